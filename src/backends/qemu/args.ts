@@ -3,7 +3,7 @@ import type { Uuid } from '../../core/base/primitives.ts';
 import { rootSerial, seedSerial } from '../../core/spec/devices.ts';
 import type { VmSockets } from '../../core/spec/vm.ts';
 import type { HotplugLimits, HotplugRequest, PrivateTransport, VmConfig, VmShare } from '../../ports/backend.ts';
-import { type MachineProfile, machineProfiles } from './features.ts';
+import { hasTcgThreadRace, type MachineProfile, machineProfiles } from './features.ts';
 import { forwardRule, shutdownEvent } from './replies.ts';
 
 /** The command that runs a VM, and the identity and files that the launcher needs. */
@@ -81,12 +81,16 @@ function machineArgv(config: VmConfig, profile: MachineProfile): readonly string
   return [
     ...firmwareArgv(config.firmware),
     ...['-machine', `${type},${profile.machineOptions[accelerator]}${pflash}${sharedMemory}`],
-    ...['-accel', accelerator],
+    ...['-accel', needsSingleThread(config) ? 'tcg,thread=single' : accelerator],
     ...['-cpu', profile.cpuModels[accelerator]],
     // With one socket and one thread per core, hot-plugged CPUs differ only in core-id.
     ...['-smp', `cpus=${String(config.cpus)},maxcpus=${maxCpus},sockets=1,cores=${maxCpus},threads=1`],
     ...memoryArgv(config),
   ];
+}
+
+function needsSingleThread({ machine, features, maxCpus }: VmConfig): boolean {
+  return machine.accelerator === 'tcg' && machine.arch === 'amd64' && maxCpus > 1 && hasTcgThreadRace(features.version);
 }
 
 function firmwareArgv(firmware: VmConfig['firmware']): readonly string[] {

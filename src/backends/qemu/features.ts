@@ -115,6 +115,14 @@ export function isSupportedVersion(version: string): boolean {
   return versionRank(version) >= versionRank('7.2');
 }
 
+/**
+ * Before QEMU 8.1, one TCG thread can keep running code that another has overwritten. Linux patches its own code, so
+ * guests with several CPUs then panic or hang. See https://bugs.launchpad.net/bugs/2051965.
+ */
+export function hasTcgThreadRace(version: string): boolean {
+  return versionRank(version) < versionRank('8.1');
+}
+
 function versionRank(text: string): number {
   const [, major = 0, minor = 0] = /(\d+)\.(\d+)/.exec(text) ?? [];
   return Number(major) * 1000 + Number(minor);

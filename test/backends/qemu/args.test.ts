@@ -23,7 +23,7 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
     '-display none',
     '-trace qemu_system_shutdown_request',
     '-machine pc-q35-7.2,vmport=off',
-    '-accel tcg',
+    '-accel tcg,thread=single',
     '-cpu max,la57=off',
     '-smp cpus=2,maxcpus=4,sockets=1,cores=4,threads=1',
     '-m size=1024M',
@@ -159,4 +159,19 @@ test('the balloon reports free pages without taking a PCI slot', () => {
     { driver: 'virtio-rng-pci', addr: '3.0', multifunction: true },
     { driver: 'virtio-balloon-pci', addr: '3.1', 'free-page-reporting': true },
   ]);
+});
+
+test.each([
+  ['7.2.22', 'amd64', 'tcg', 4, 'tcg,thread=single'],
+  ['8.0.5', 'amd64', 'tcg', 2, 'tcg,thread=single'],
+  ['8.1.0', 'amd64', 'tcg', 4, 'tcg'],
+  ['10.0.2', 'amd64', 'tcg', 4, 'tcg'],
+  ['7.2.22', 'amd64', 'tcg', 1, 'tcg'],
+  ['7.2.22', 'arm64', 'tcg', 4, 'tcg'],
+  ['7.2.22', 'amd64', 'kvm', 4, 'kvm'],
+] as const)('QEMU %s for %s with %s and up to %i CPUs gets -accel %s', (...row) => {
+  const [version, arch, accelerator, maxCpus, expected] = row;
+  const machine = { ...sampleVm.machine, arch, accelerator };
+  const vm = { ...sampleVm, cpus: 1, maxCpus, machine, features: { ...sampleVm.features, version } };
+  expect(lines(vmProcess(vm).argv)).toContain(`-accel ${expected}`);
 });
