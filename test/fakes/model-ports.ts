@@ -77,6 +77,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
       connect: async () => ok(undefined),
       stopIfUnused: async () => ok(undefined),
     },
+    logs: { tail: () => Promise.resolve(ok(null)) },
     guest: modelGuest(host),
     images: modelImages(),
     events: { emit: (event) => void seen.push(event) },

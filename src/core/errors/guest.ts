@@ -4,7 +4,13 @@ import { formatSeconds } from './hints.ts';
 
 export interface GuestFailures {
   /** `waitedMs` is null if the login failed without a timeout. `last` is the last error. */
-  guest_not_ready: { readonly node: string; readonly waitedMs: number | null; readonly last: string };
+  guest_not_ready: {
+    readonly node: string;
+    readonly waitedMs: number | null;
+    readonly last: string;
+    /** The kernel's reason, if the guest halted in a panic. */
+    readonly panic?: string;
+  };
   guest_script_refused: { readonly node: string; readonly script: string; readonly detail: string };
   guest_script_late: { readonly node: string; readonly script: string; readonly timeoutMs: number };
   /** `wasLost` is true if the connection dropped, for example in a reboot. The script can then be retried. */
@@ -47,8 +53,10 @@ export const guestTexts = {
     class: 'runtime',
     left: 'known',
     message: (f) =>
-      `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.last})`,
-    next: (f) => [['logs', f.node]],
+      f.panic === undefined
+        ? `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.last})`
+        : `node ${f.node}: the guest halted with a kernel panic (${f.panic})`,
+    next: (f) => [['logs', f.node], ...(f.panic === undefined ? [] : [['stop', '--force', f.node]])],
   },
   guest_script_refused: {
     class: 'runtime',

@@ -3,7 +3,7 @@ import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
-import type { Approver, Clock, EventSink, HostResources, Identifiers, Processes } from '../../ports/host.ts';
+import type { Approver, Clock, EventSink, HostResources, Identifiers, LogFiles, Processes } from '../../ports/host.ts';
 import type { HostNetwork } from '../../ports/host-network.ts';
 import type { ImageStore } from '../../ports/images.ts';
 import type { LabDirectory, Layout, NodeFiles, StateStore, LockQueue } from '../../ports/state.ts';
@@ -20,6 +20,7 @@ export interface EnginePorts {
   readonly store: StateStore;
   readonly lockQueue: LockQueue;
   readonly nodeFiles: NodeFiles;
+  readonly logs: Pick<LogFiles, 'tail'>;
   readonly home: LabDirectory;
   readonly hypervisor: Hypervisor;
   readonly labSwitch: LabSwitch;

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import type { Instant } from '../../../src/core/base/primitives.ts';
 import type { Evidence } from '../../../src/core/recovery/evidence.ts';
 import { fail, failure, type Failure, ok } from '../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../src/core/errors/catalog.ts';
@@ -167,6 +168,32 @@ describe('while waiting for a guest', () => {
     expect(fixture.host.vms.size).toBe(1);
     valueOf(await stop(hostWith(fixture, { qmp: 'silent' }), stateRequest({ force: true })));
     expect(valueOf(await converge(fixture.ports, upRequest(oneNode)))).toMatchObject({ nodes: [{ ready: true }] });
+  });
+
+  const halted = '[    8.357496] ---[ end Kernel panic - not syncing: Fatal exception ]---\r\n';
+  const panicked = { reason: 'guest_not_ready', panic: 'Fatal exception' };
+
+  test.each([
+    ['reports a panic that halted this boot', halted, '10:00:09', panicked],
+    ['reports a panic of an older kernel', halted.replace(' ]---', ''), '10:00:09', panicked],
+    ['ignores a panic from an earlier boot', halted, '09:59:00', { reason: 'vm_hangs' }],
+    ['ignores a panic that reboots the guest', 'Rebooting in 10 seconds..\r\n', '10:00:09', { reason: 'vm_hangs' }],
+  ])('up %s', async (_, lastLine, loggedAt, expected) => {
+    const fixture = lab();
+    await bringUp(fixture, oneNode);
+    const modifiedAt = (file: string) =>
+      `2026-01-01T${file.endsWith('serial.log') ? loggedAt : '10:00:00'}.000Z` as Instant;
+    const lastWritten = (files: readonly string[]) =>
+      Promise.resolve(new Map(files.map((file) => [file, modifiedAt(file)])));
+    // The silent monitor ends the wait if no panic does so first.
+    const ports = {
+      ...hostWith(fixture, { qmp: 'silent' }),
+      clock: createManualClock(),
+      guest: waitedFor(fixture),
+      logs: { tail: () => Promise.resolve(ok(lastLine)) },
+      nodeFiles: { ...fixture.ports.nodeFiles, lastWritten },
+    };
+    expect(valueOf(await converge(ports, upRequest(oneNode))).failures).toMatchObject([{ failure: expected }]);
   });
 
   /** A VM that is paused on a full disk from the given poll onward. */

@@ -1,0 +1,54 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { type Lab, openLab } from '../lab/open-lab.ts';
+import { oneNode } from '../lab/two-nodes.ts';
+
+/** Each write makes the kernel patch the scheduler's code, while the pipeline keeps the other CPU running that code. */
+const patchKernel = `set -e
+yes | cat >/dev/null &
+for round in $(seq 500); do
+  echo 1 >/proc/sys/kernel/sched_schedstats
+  echo 0 >/proc/sys/kernel/sched_schedstats
+done
+kill $!
+echo "$round rounds on $(nproc) CPUs"`;
+
+const crashKernel = 'sync; echo 0 >/proc/sys/kernel/panic; (sleep 3; echo c >/proc/sysrq-trigger) >/dev/null 2>&1 &';
+
+withRealQemu(() => {
+  let lab: Lab;
+
+  async function run(...args: string[]) {
+    const result = await lab.run(args);
+    expect(result.exit, result.stderr).toBe(0);
+    return result.stdout.trim();
+  }
+
+  beforeAll(async () => {
+    lab = openLab({ manifest: oneNode.replace('vm_cpu: 1', 'vm_cpu: 2') });
+    await run('up');
+  });
+
+  afterAll(async () => {
+    await lab.close();
+  });
+
+  test('a guest with two CPUs keeps running while its kernel patches its own code', async () => {
+    expect(await run('exec', 'meta', '--', 'sudo', 'sh', '-c', patchKernel)).toBe('500 rounds on 2 CPUs');
+  });
+
+  test('up reports a kernel panic, and the suggested commands recover the node', async () => {
+    await run('exec', 'meta', '--', 'sudo', 'sh', '-c', crashKernel);
+    await expect.poll(() => run('logs', 'meta'), { timeout: 60_000, interval: 1000 }).toContain('end Kernel panic');
+    const failed = await lab.run(['up', '--json']);
+    expect(failed.exit, failed.stderr).toBe(1);
+    expect(failed.stdout).toContain('the guest halted with a kernel panic (sysrq triggered crash)');
+    expect(JSON.parse(failed.stdout)).toMatchObject({
+      next: ['paddock logs meta', 'paddock stop --force meta', 'paddock up'],
+      failures: [{ node: 'meta', reason: 'guest_not_ready' }],
+    });
+    await run('stop', '--force', 'meta');
+    await run('up');
+    expect(await run('exec', 'meta', '--', 'hostname')).toBe('meta');
+  });
+});
