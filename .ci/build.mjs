@@ -105,6 +105,7 @@ async function build() {
     'node:child_process': ['spawn'],
     'node:dgram': ['createSocket'],
     'node:net': ['connect', 'createServer'],
+    'node:v8': ['setFlagsFromString'],
   };
   const lazyBuiltins = {
     name: 'lazy-builtins',

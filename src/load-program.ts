@@ -1,7 +1,6 @@
 // Loads the bundled program, using V8's code cache for a faster start.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
@@ -22,7 +21,7 @@ export interface LoadedProgram extends Program {
 type Wrapper = (
   ...args: [
     exports: object,
-    require: NodeJS.Require,
+    require: (name: string) => unknown,
     module: { exports: object },
     file: string,
     directory: string,
@@ -49,7 +48,9 @@ export function loadProgram(directory: string): LoadedProgram {
   const wrapper = script.runInThisContext() as Wrapper;
   // A script restored from a code cache cannot use dynamic import itself.
   const importBeside = (name: string): Promise<unknown> => import(pathToFileURL(join(directory, name)).href);
-  wrapper(module.exports, createRequire(filename), module, filename, directory, importBeside);
+  // The bundle requires only built-in modules, so it can skip the slower CommonJS loader.
+  const requireBuiltin = (name: string): unknown => process.getBuiltinModule(name);
+  wrapper(module.exports, requireBuiltin, module, filename, directory, importBeside);
   const { runProgram, runWorker } = module.exports as Program;
   return {
     runProgram,

@@ -1,7 +1,8 @@
 // Output of `doctor`, `disk list` and `explain`.
 import { displaySize, oneLine } from '../core/base/text.ts';
 import type { Explanation } from '../core/report/explain.ts';
-import type { DiskListReport, DoctorReport } from '../core/report/reports.ts';
+import type { DoctorReport } from '../core/report/reports.ts';
+import type { DiskListReport } from '../core/report/schemas.ts';
 import { type InvocationOptions, failureJson } from './errors.ts';
 import { colorize, type ColorMode, formatTable, formatTime, wrapAfter } from './format.ts';
 

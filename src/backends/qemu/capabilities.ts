@@ -49,17 +49,19 @@ const maxStderrBytes = 16 * 1024;
 const biosBlockBytes = 64 * 1024;
 const foreignArch = 'guests of another architecture are emulated';
 
-const featureCacheSchema = z.object({
-  build: z.string(),
-  version: z.string(),
-  machines: z.array(z.string()),
-  accelerators: z.array(z.enum(['kvm', 'hvf', 'tcg'])),
-  virtioMem: z.boolean(),
-  nineP: z.boolean(),
-  freePageReporting: z.boolean(),
-  networkUser: z.boolean(),
-  dataFolders: z.array(z.string()),
-});
+const featureCacheSchema = z.lazy(() =>
+  z.object({
+    build: z.string(),
+    version: z.string(),
+    machines: z.array(z.string()),
+    accelerators: z.array(z.enum(['kvm', 'hvf', 'tcg'])),
+    virtioMem: z.boolean(),
+    nineP: z.boolean(),
+    freePageReporting: z.boolean(),
+    networkUser: z.boolean(),
+    dataFolders: z.array(z.string()),
+  }),
+);
 
 type QueriedFeatures = QmpFeatures & {
   readonly networkUser: boolean;

@@ -57,8 +57,10 @@ export const featureQueries: string = [
   .map((query) => `${JSON.stringify(query)}\n`)
   .join('');
 
-const versionReply = z.object({ qemu: z.object({ major: z.number(), minor: z.number(), micro: z.number() }) });
-const nameListReply = z.array(z.object({ name: z.string(), alias: z.string().optional() }));
+const versionReply = z.lazy(() =>
+  z.object({ qemu: z.object({ major: z.number(), minor: z.number(), micro: z.number() }) }),
+);
+const nameListReply = z.lazy(() => z.array(z.object({ name: z.string(), alias: z.string().optional() })));
 
 /** Parses QEMU's replies to the queries above. Returns the command's name if a required reply is missing. */
 export function parseFeatureReplies(transcript: string, machineFamily: string): QmpFeatures | string {

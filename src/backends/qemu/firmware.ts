@@ -12,14 +12,18 @@ type FlashFile = z.infer<typeof flashFileSchema>;
 type Descriptor = z.infer<typeof descriptorSchema>;
 type Mapping = Descriptor['mapping'];
 
-const flashFileSchema = z.object({ filename: z.string().startsWith('/'), format: z.enum(['raw', 'qcow2']) });
+const flashFileSchema = z.lazy(() =>
+  z.object({ filename: z.string().startsWith('/'), format: z.enum(['raw', 'qcow2']) }),
+);
 /** Matches only firmware with a separate variable store. */
-const descriptorSchema = z.object({
-  'interface-types': z.array(z.string()),
-  mapping: z.object({ executable: flashFileSchema, 'nvram-template': flashFileSchema }),
-  targets: z.array(z.object({ architecture: z.string(), machines: z.array(z.string()) })),
-  features: z.array(z.string()),
-});
+const descriptorSchema = z.lazy(() =>
+  z.object({
+    'interface-types': z.array(z.string()),
+    mapping: z.object({ executable: flashFileSchema, 'nvram-template': flashFileSchema }),
+    targets: z.array(z.object({ architecture: z.string(), machines: z.array(z.string()) })),
+    features: z.array(z.string()),
+  }),
+);
 
 const qemuArchNames = { amd64: 'x86_64', arm64: 'aarch64' } as const;
 const qcow2SizeOffset = 24;

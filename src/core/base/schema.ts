@@ -87,7 +87,8 @@ export function parseJson(json: string): unknown {
 export const nodeNamePattern = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 export const uuidPattern = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 
-// Shared instances: every schema that is constructed adds to the start-up time.
+// Shared instances: every schema that is constructed adds to the start-up time. For the same reason, schemas that
+// most commands never use are wrapped in `z.lazy`.
 export const text = z.string();
 export const flag = z.boolean();
 export const nonNegativeInt = z.int('is not a whole number from 0').min(0);

@@ -13,61 +13,64 @@ const onSnapshot = { ...onNode, snapshot: text };
 
 /** The mutation that a step performs on one artifact of one node. */
 export type Action = Infer<typeof actionSchema>;
-export const actionSchema = z.discriminatedUnion('kind', [
-  action('write_node_record', onNode),
-  action('create_host_key', onNode),
-  action('create_root_disk', onNode),
-  action('create_data_disk', onDisk),
-  action('write_seed', onNode),
-  action('create_firmware_vars', onNode),
-  // `shares` is the complete list for a stopped VM.
-  action('set_shares', { ...onNode, shares: nodeSpecSchema.shape.shares }),
-  // Starts one server process per share, before QEMU connects to them.
-  action('start_shares', onNode),
-  action('start_vm', onNode),
-  action('set_up_guest', onNode),
-  // Sends the host keys of its peers to the control node, which is `node`.
-  action('introduce_peers', onNode),
-  // `ports` is the complete list for a running VM, except for the SSH forward.
-  action('forward_ports', { ...onNode, ports: z.array(portForwardSchema) }),
-  action('stop_vm', { ...onNode, force: flag }),
-  // Saves the VM's memory and ends QEMU.
-  action('suspend_vm', onNode),
-  // Ends a suspension and deletes the data that `suspend_vm` wrote.
-  action('discard_memory', onNode),
-  action('plug_cpus', { ...onNode, cpus: positiveInt }),
-  // Grows or shrinks a running VM, but never below its boot memory.
-  action('set_memory', { ...onNode, memoryBytes: positiveInt }),
-  action('grow_root_disk', { ...onNode, sizeBytes: positiveInt }),
-  action('grow_data_disk', { ...onDisk, sizeBytes: positiveInt }),
-  // Grows partitions and file systems to fill their disks.
-  action('grow_guest_disks', onNode),
-  // Reformats a damaged file system after saving the disk as `snapshot`.
-  action('reset_data_disk', { ...onDisk, snapshot: text, proof: text }),
-  // Saves the disk as `before`, then restores `snapshot` at the current size.
-  action('restore_data_disk', { ...onDisk, snapshot: text, before: text, sizeBytes: positiveInt }),
-  action('delete_snapshot', { ...onDisk, snapshot: text }),
-  action('pause_vm', onSnapshot),
-  action('save_vm', onSnapshot),
-  action('save_disks', onSnapshot),
-  action('continue_vm', onSnapshot),
-  action('revert_disks', onSnapshot),
-  action('delete_saved_vm', onSnapshot),
-  action('remove_runtime', onNode),
-  action('remove_root_disk', onNode),
-  action('remove_data_disk', onDisk),
-  action('retain_data_disk', onDisk),
-  action('remove_seed', onNode),
-  action('remove_firmware_vars', onNode),
-  action('remove_host_key', onNode),
-  action('remove_node_record', onNode),
-  // Deletes the directory of an instance that was replaced or never ran.
-  action('remove_other_life', onNode),
-  // `node` is the former owner of the disk.
-  action('remove_retained_disk', onDisk),
-  // Ends a purge by deleting the login key, closed operations and the state. `node` is a placeholder.
-  action('erase_home', { node: matching<NodeName>(/^/, 'text'), uuid }),
-]);
+// Lazy to shorten start-up: the state contains actions only while an operation is open.
+export const actionSchema = z.lazy(() =>
+  z.discriminatedUnion('kind', [
+    action('write_node_record', onNode),
+    action('create_host_key', onNode),
+    action('create_root_disk', onNode),
+    action('create_data_disk', onDisk),
+    action('write_seed', onNode),
+    action('create_firmware_vars', onNode),
+    // `shares` is the complete list for a stopped VM.
+    action('set_shares', { ...onNode, shares: nodeSpecSchema.shape.shares }),
+    // Starts one server process per share, before QEMU connects to them.
+    action('start_shares', onNode),
+    action('start_vm', onNode),
+    action('set_up_guest', onNode),
+    // Sends the host keys of its peers to the control node, which is `node`.
+    action('introduce_peers', onNode),
+    // `ports` is the complete list for a running VM, except for the SSH forward.
+    action('forward_ports', { ...onNode, ports: z.array(portForwardSchema) }),
+    action('stop_vm', { ...onNode, force: flag }),
+    // Saves the VM's memory and ends QEMU.
+    action('suspend_vm', onNode),
+    // Ends a suspension and deletes the data that `suspend_vm` wrote.
+    action('discard_memory', onNode),
+    action('plug_cpus', { ...onNode, cpus: positiveInt }),
+    // Grows or shrinks a running VM, but never below its boot memory.
+    action('set_memory', { ...onNode, memoryBytes: positiveInt }),
+    action('grow_root_disk', { ...onNode, sizeBytes: positiveInt }),
+    action('grow_data_disk', { ...onDisk, sizeBytes: positiveInt }),
+    // Grows partitions and file systems to fill their disks.
+    action('grow_guest_disks', onNode),
+    // Reformats a damaged file system after saving the disk as `snapshot`.
+    action('reset_data_disk', { ...onDisk, snapshot: text, proof: text }),
+    // Saves the disk as `before`, then restores `snapshot` at the current size.
+    action('restore_data_disk', { ...onDisk, snapshot: text, before: text, sizeBytes: positiveInt }),
+    action('delete_snapshot', { ...onDisk, snapshot: text }),
+    action('pause_vm', onSnapshot),
+    action('save_vm', onSnapshot),
+    action('save_disks', onSnapshot),
+    action('continue_vm', onSnapshot),
+    action('revert_disks', onSnapshot),
+    action('delete_saved_vm', onSnapshot),
+    action('remove_runtime', onNode),
+    action('remove_root_disk', onNode),
+    action('remove_data_disk', onDisk),
+    action('retain_data_disk', onDisk),
+    action('remove_seed', onNode),
+    action('remove_firmware_vars', onNode),
+    action('remove_host_key', onNode),
+    action('remove_node_record', onNode),
+    // Deletes the directory of an instance that was replaced or never ran.
+    action('remove_other_life', onNode),
+    // `node` is the former owner of the disk.
+    action('remove_retained_disk', onDisk),
+    // Ends a purge by deleting the login key, closed operations and the state. `node` is a placeholder.
+    action('erase_home', { node: matching<NodeName>(/^/, 'text'), uuid }),
+  ]),
+);
 
 function action<Kind extends string, Fields extends z.ZodRawShape>(kind: Kind, fields: Fields) {
   return z.strictObject({ kind: z.literal(kind), ...fields });

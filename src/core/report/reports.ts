@@ -1,7 +1,5 @@
 // The results that commands return. Field names are public JSON keys.
-import * as z from 'zod';
 import type { Instant, NodeName, Uuid } from '../base/primitives.ts';
-import type { Infer } from '../base/schema.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import type { Failure } from '../errors/result.ts';
 import type { ActionKind } from '../plan/actions.ts';
@@ -269,46 +267,6 @@ export interface SetUpHostReport {
   readonly packages: readonly string[];
   /** The install command line. Null if nothing is missing. */
   readonly command: string | null;
-}
-
-const snapshot = z.strictObject({ name: z.string(), takenAt: z.string().describe('UTC') });
-
-const disk = z.strictObject({
-  node: z.string(),
-  path: z.string().nullable().describe('Mount path in the guest; null for the root disk'),
-  state: z.enum(['attached', 'kept']).describe('kept: it outlived its node'),
-  fs: z.enum(['auto', 'xfs', 'ext4']).nullable().describe('Requested file system; null for the root disk'),
-  persistent: z.boolean(),
-  sizeBytes: z.int(),
-  hostBytes: z.int().nullable().describe('Host space used, including snapshots; null if unreadable'),
-  file: z.string().describe('Relative to the lab directory'),
-  lastWritten: z.string().nullable().describe('UTC; null when there is no such file'),
-  snapshots: z.array(snapshot).describe('Oldest first'),
-  restoring: z.string().nullable().describe('The snapshot of an unfinished restore'),
-  problem: z.string().nullable().describe('Why its image cannot be read'),
-});
-
-const diskListSchema = z.strictObject({ note: z.string().nullable(), disks: z.array(disk) });
-
-const diskExportSchema = z.strictObject({
-  node: z.string(),
-  path: z.string(),
-  snapshot: z.string().nullable(),
-  format: z.enum(['qcow2', 'raw']),
-  file: z.string().describe('The new file'),
-});
-
-export type DiskListReport = Infer<typeof diskListSchema>;
-export type DiskExportReport = Infer<typeof diskExportSchema>;
-
-/** JSON Schema of `disk list --json`, for schemas/. */
-export function diskListJsonSchema(): unknown {
-  return { title: 'paddock disk list', ...z.toJSONSchema(diskListSchema) };
-}
-
-/** JSON Schema of `disk export --json`, for schemas/. */
-export function diskExportJsonSchema(): unknown {
-  return { title: 'paddock disk export', ...z.toJSONSchema(diskExportSchema) };
 }
 
 /** The result of `recover --adopt`. */

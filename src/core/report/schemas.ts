@@ -3,7 +3,6 @@ import * as z from 'zod';
 import type { Infer } from '../base/schema.ts';
 import { manifestJsonSchema } from '../manifest/json-schema.ts';
 import { nodeSpecSchema } from '../spec/spec.ts';
-import { diskExportJsonSchema, diskListJsonSchema } from './reports.ts';
 
 /** The generator of each file that `npm run generate` writes. */
 export const publishedSchemas: { readonly [file: string]: () => unknown } = {
@@ -297,4 +296,42 @@ export type PlanDocument = Infer<typeof planDocumentSchema>;
 /** JSON Schema of `plan --json`, for schemas/. */
 export function planJsonSchema(): unknown {
   return { title: 'paddock plan', ...z.toJSONSchema(planDocumentSchema) };
+}
+
+const diskSnapshot = z.strictObject({ name: z.string(), takenAt: z.string().describe('UTC') });
+
+const listedDisk = z.strictObject({
+  node: z.string(),
+  path: z.string().nullable().describe('Mount path in the guest; null for the root disk'),
+  state: z.enum(['attached', 'kept']).describe('kept: it outlived its node'),
+  fs: z.enum(['auto', 'xfs', 'ext4']).nullable().describe('Requested file system; null for the root disk'),
+  persistent: z.boolean(),
+  sizeBytes: z.int(),
+  hostBytes: z.int().nullable().describe('Host space used, including snapshots; null if unreadable'),
+  file: z.string().describe('Relative to the lab directory'),
+  lastWritten: z.string().nullable().describe('UTC; null when there is no such file'),
+  snapshots: z.array(diskSnapshot).describe('Oldest first'),
+  restoring: z.string().nullable().describe('The snapshot of an unfinished restore'),
+  problem: z.string().nullable().describe('Why its image cannot be read'),
+});
+
+const diskListSchema = z.strictObject({ note: z.string().nullable(), disks: z.array(listedDisk) });
+
+const diskExportSchema = z.strictObject({
+  node: z.string(),
+  path: z.string(),
+  snapshot: z.string().nullable(),
+  format: z.enum(['qcow2', 'raw']),
+  file: z.string().describe('The new file'),
+});
+
+export type DiskListReport = Infer<typeof diskListSchema>;
+export type DiskExportReport = Infer<typeof diskExportSchema>;
+
+function diskListJsonSchema(): unknown {
+  return { title: 'paddock disk list', ...z.toJSONSchema(diskListSchema) };
+}
+
+function diskExportJsonSchema(): unknown {
+  return { title: 'paddock disk export', ...z.toJSONSchema(diskExportSchema) };
 }

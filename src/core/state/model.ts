@@ -57,15 +57,17 @@ export const processIdentitySchema = z.strictObject({
 });
 
 export type FailedCommand = Infer<typeof failedCommandSchema>;
-const failedCommandSchema = z.strictObject({
-  name: text,
-  argv: z.array(text),
-  exitStatus: nonNegativeInt.nullable(),
-  signal: text.nullable(),
-  timedOut: flag,
-  /** The end of stderr: at most 20 lines and 4 KiB. */
-  stderr: text,
-});
+const failedCommandSchema = z.lazy(() =>
+  z.strictObject({
+    name: text,
+    argv: z.array(text),
+    exitStatus: nonNegativeInt.nullable(),
+    signal: text.nullable(),
+    timedOut: flag,
+    /** The end of stderr: at most 20 lines and 4 KiB. */
+    stderr: text,
+  }),
+);
 
 export type StepError = Infer<typeof stepErrorSchema>;
 const stepErrorSchema = z.strictObject({ reason: text, message: text, command: failedCommandSchema.nullable() });
@@ -75,27 +77,31 @@ export type StepState = Infer<typeof stepStateSchema>;
 const stepStateSchema = z.enum(['pending', 'claimed', 'running', 'complete', 'error', 'lost']);
 
 export type StepRecord = Infer<typeof stepRecordSchema>;
-const stepRecordSchema = z.strictObject({
-  /** `<node>/<action kind>`, plus `/<disk>` for a disk. Unique in the operation. */
-  id: text,
-  action: actionSchema,
-  state: stepStateSchema,
-  startedAt: instant.nullable(),
-  endedAt: instant.nullable(),
-  error: stepErrorSchema.nullable(),
-});
+const stepRecordSchema = z.lazy(() =>
+  z.strictObject({
+    /** `<node>/<action kind>`, plus `/<disk>` for a disk. Unique in the operation. */
+    id: text,
+    action: actionSchema,
+    state: stepStateSchema,
+    startedAt: instant.nullable(),
+    endedAt: instant.nullable(),
+    error: stepErrorSchema.nullable(),
+  }),
+);
 
 /** The arguments needed to repeat a command. Confirmations and plan hashes apply to one run and are not stored. */
 export type CommandArguments = Infer<typeof commandArgumentsSchema>;
-const commandArgumentsSchema = z.strictObject({
-  /** No node names were given. */
-  whole: flag,
-  /** The name given to a `snapshot` command. */
-  snapshot: snapshotNameSchema.exactOptional(),
-  options: z.array(
-    z.enum(['--force', '--restart', '--rollback', '--no-wait', '--delete-persistent', '--shares', '--disk-only']),
-  ),
-});
+const commandArgumentsSchema = z.lazy(() =>
+  z.strictObject({
+    /** No node names were given. */
+    whole: flag,
+    /** The name given to a `snapshot` command. */
+    snapshot: snapshotNameSchema.exactOptional(),
+    options: z.array(
+      z.enum(['--force', '--restart', '--rollback', '--no-wait', '--delete-persistent', '--shares', '--disk-only']),
+    ),
+  }),
+);
 
 export type CommandOption = CommandArguments['options'][number];
 
@@ -255,18 +261,20 @@ const deploymentSchema = z.strictObject({
 
 /** A data disk that outlived its node. */
 export type RetainedDisk = Infer<typeof retainedDiskSchema>;
-const retainedDiskSchema = z.strictObject({
-  diskUuid: uuid,
-  node: nodeName,
-  /** DiskSpec.id in that node. */
-  disk: text,
-  path: text,
-  fs: diskSpecSchema.shape.fs,
-  virtualSizeBytes: positiveInt,
-  file: labPath,
-  retainedAt: instant,
-  ...diskMarksSchema.shape,
-});
+const retainedDiskSchema = z.lazy(() =>
+  z.strictObject({
+    diskUuid: uuid,
+    node: nodeName,
+    /** DiskSpec.id in that node. */
+    disk: text,
+    path: text,
+    fs: diskSpecSchema.shape.fs,
+    virtualSizeBytes: positiveInt,
+    file: labPath,
+    retainedAt: instant,
+    ...diskMarksSchema.shape,
+  }),
+);
 
 export type RecordedEvent = Infer<typeof recordedEventSchema>;
 const recordedEventSchema = z.strictObject({

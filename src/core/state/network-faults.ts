@@ -6,15 +6,17 @@ import { type Infer, nodeName, nonNegativeInt } from '../base/schema.ts';
 export const maxDelayMs = 60_000;
 
 export type NetworkFault = Infer<typeof networkFaultSchema>;
-export const networkFaultSchema = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.literal('partition'), nodes: z.array(nodeName) }),
-  z.strictObject({
-    kind: z.literal('delay'),
-    node: nodeName,
-    delayMs: nonNegativeInt,
-    lossPercent: z.number().min(0).max(100),
-  }),
-]);
+export const networkFaultSchema = z.lazy(() =>
+  z.discriminatedUnion('kind', [
+    z.strictObject({ kind: z.literal('partition'), nodes: z.array(nodeName) }),
+    z.strictObject({
+      kind: z.literal('delay'),
+      node: nodeName,
+      delayMs: nonNegativeInt,
+      lossPercent: z.number().min(0).max(100),
+    }),
+  ]),
+);
 
 /** The combined effect of all faults on one node. Delay and loss apply to the frames that the node sends. */
 export interface LinkConditions {

@@ -19,34 +19,40 @@ export const snapshotNamePattern = /^[a-z0-9][a-z0-9._-]{0,39}$/;
 export const snapshotNameSchema = matching(snapshotNamePattern, 'a snapshot name');
 
 export type SavedDisk = Infer<typeof savedDiskSchema>;
-const savedDiskSchema = z.strictObject({
-  /** DiskSpec.id, or null for the root disk. */
-  disk: text.nullable(),
-  sizeBytes: positiveInt,
-  marks: diskMarksSchema,
-});
+const savedDiskSchema = z.lazy(() =>
+  z.strictObject({
+    /** DiskSpec.id, or null for the root disk. */
+    disk: text.nullable(),
+    sizeBytes: positiveInt,
+    marks: diskMarksSchema,
+  }),
+);
 
 export type SavedNode = Infer<typeof savedNodeSchema>;
-const savedNodeSchema = z.strictObject({
-  name: nodeName,
-  uuid,
-  wasRunning: flag,
-  cpus: positiveInt,
-  memoryBytes: positiveInt,
-  disks: z.array(savedDiskSchema),
-  /** The space that the disks occupied on the host. */
-  diskBytes: nonNegativeInt,
-  memory: savedVmSchema.shape.memory,
-});
+const savedNodeSchema = z.lazy(() =>
+  z.strictObject({
+    name: nodeName,
+    uuid,
+    wasRunning: flag,
+    cpus: positiveInt,
+    memoryBytes: positiveInt,
+    disks: z.array(savedDiskSchema),
+    /** The space that the disks occupied on the host. */
+    diskBytes: nonNegativeInt,
+    memory: savedVmSchema.shape.memory,
+  }),
+);
 
 export type LabSnapshot = Infer<typeof labSnapshotSchema>;
-export const labSnapshotSchema = z.strictObject({
-  name: snapshotNameSchema,
-  createdAt: instant,
-  /** False during a save or a deletion. The record then only tracks the data to delete. */
-  complete: flag,
-  nodes: z.array(savedNodeSchema),
-});
+export const labSnapshotSchema = z.lazy(() =>
+  z.strictObject({
+    name: snapshotNameSchema,
+    createdAt: instant,
+    /** False during a save or a deletion. The record then only tracks the data to delete. */
+    complete: flag,
+    nodes: z.array(savedNodeSchema),
+  }),
+);
 
 const tagPrefix = 'paddock-snapshot-';
 

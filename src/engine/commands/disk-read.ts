@@ -5,7 +5,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { findBackingChainProblem } from '../../core/image/facts.ts';
 import { attachedDisk, findDataDisk, unknownDisk } from '../../core/plan/authorize-disk.ts';
 import { sortedNodeRecords, selectNodes } from '../../core/plan/desired.ts';
-import type { DiskExportReport, DiskListReport } from '../../core/report/reports.ts';
+import type { DiskExportReport, DiskListReport } from '../../core/report/schemas.ts';
 import { retainedDisksOf } from '../../core/state/disks.ts';
 import type { NodeRecord, Resource, RetainedDisk, StateDocument } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';

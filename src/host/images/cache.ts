@@ -1,6 +1,6 @@
 // Reads the image cache: verifies image files and loads image records and build recipes.
 import { createHash } from 'node:crypto';
-import type { BigIntStats } from 'node:fs';
+import { type BigIntStats, readdirSync, readFileSync } from 'node:fs';
 import { open, readdir, readFile, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -189,7 +189,7 @@ export async function listRecipes(folder: string): Promise<readonly string[]> {
 export async function readRecipe(recipes: string, name: string): Promise<Recipe> {
   const folder = join(recipes, name);
   const { boot, architectures } = recipeSchema.parse(JSON.parse(await readFile(join(folder, 'recipe.json'), 'utf8')));
-  return { name, folder, boot, architectures, digest: await digestDirectory(folder) };
+  return { name, folder, boot, architectures, digest: digestDirectory(folder) };
 }
 
 /** Fails if the recipe cannot build images for `arch`. */
@@ -199,15 +199,16 @@ export function checkRecipeArch({ name, architectures }: Recipe, arch: ImageReco
   return fail(failure('recipe_needs', { recipe: name, detail }));
 }
 
-async function digestDirectory(folder: string): Promise<string> {
-  const entries = await readdir(folder, { recursive: true, withFileTypes: true });
+/** Synchronous, because the files are small and `plan` would otherwise wait for four thread pool calls per file. */
+function digestDirectory(folder: string): string {
+  const entries = readdirSync(folder, { recursive: true, withFileTypes: true });
   const files = entries
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name))
     .toSorted();
   const hash = createHash('sha256');
   for (const file of files) {
-    const bytes = await readFile(file);
+    const bytes = readFileSync(file);
     hash.update(`${relative(folder, file)}\0${String(bytes.length)}\0`).update(bytes);
   }
   return `sha256:${hash.digest('hex')}`;

@@ -92,8 +92,8 @@ function chooseSocketDirectory(home: string, options: LayoutOptions): string {
 /** Returns null if the path is not a directory or cannot be inspected. */
 function directoryOwner(directory: string): number | null {
   try {
-    const stats = lstatSync(directory);
-    return stats.isDirectory() ? stats.uid : null;
+    const stats = lstatSync(directory, { throwIfNoEntry: false });
+    return stats?.isDirectory() === true ? stats.uid : null;
   } catch {
     return null;
   }

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import type { DiskListReport, OperationReport } from '../../../src/core/report/reports.ts';
+import type { OperationReport } from '../../../src/core/report/reports.ts';
+import type { DiskListReport } from '../../../src/core/report/schemas.ts';
 import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
 import { buildChangedMini, xfsTools } from '../lab/build-changed-mini.ts';
 import { damagedXfs, fillImage, hashGuestData, unknownXfs } from '../lab/disks/disk-contents.ts';

@@ -1,7 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { DiskListReport, OperationReport } from '../../../src/core/report/reports.ts';
+import type { OperationReport } from '../../../src/core/report/reports.ts';
+import type { DiskListReport } from '../../../src/core/report/schemas.ts';
 import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
 import {
   type Content,
