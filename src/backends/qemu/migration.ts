@@ -57,7 +57,7 @@ async function migrateOut(monitor: Monitor, path: string, transfer: Transfer): P
   const ended = await waitForMigration(monitor);
   if (!ended.ok) return ended;
   if (ended.value.status !== 'completed')
-    return refused(monitor, 'migrate', ended.value['error-desc'] ?? 'the migration did not complete');
+    return refused(monitor, 'migrate', ended.value['error-desc'] ?? "the VM's memory was not completely saved");
   await syncPath(file);
   await syncPath(dirname(file));
   return ok((await stat(file)).size);
@@ -100,7 +100,7 @@ export async function readMemory(monitor: Monitor, target: VmTarget, file: strin
     if (state.value !== awaitingMemory) return ok(undefined);
     await sleep(pollMs);
   }
-  return refused(monitor, command, 'the migration did not complete');
+  return refused(monitor, command, "the VM's memory was not completely saved");
 }
 
 const blockersReply = z.object({ 'blocked-reasons': z.array(z.string()) });

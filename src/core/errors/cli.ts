@@ -73,7 +73,7 @@ export const cliTexts = {
   log_absent: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) => `node ${f.node}: has no ${f.source} log`,
+    message: (f) => `node ${f.node} has no ${f.source} log`,
   },
   output_failed: {
     class: 'runtime',

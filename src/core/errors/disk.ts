@@ -62,7 +62,7 @@ export const diskTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: has no data disk ${f.path}${f.known.length === 0 ? '' : `; it has ${f.known.join(', ')}`}`,
+      `node ${f.node} has no data disk ${f.path}${f.known.length === 0 ? '' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['disk', 'list']],
   },
   unknown_snapshot: {
@@ -140,7 +140,7 @@ export const resizeTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: the new size needs a restart. The VM is running, although the state lists it as stopped`,
+      `node ${f.node}: the VM is running, although the state lists it as stopped. To apply the new size, resize with --restart`,
     next: (f) => [['resize', '--restart', f.node]],
   },
   memory_in_use: {

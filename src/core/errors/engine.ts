@@ -79,7 +79,10 @@ export type UnknownStatusReason = 'probe_unavailable' | 'identity_unverifiable' 
 
 const fileProblems = { missing: 'is missing, empty or not a regular file', cut_off: 'is truncated' } as const;
 
-const rebuildAdvice = { recreate: 'recreate the node', destroy: 'destroy the node and create it again' } as const;
+const rebuildAdvice = {
+  recreate: 'recreate the node, which erases the root disk and non-persistent data disks',
+  destroy: 'destroy the node and create it again',
+} as const;
 
 export const engineTexts = {
   evidence_unknown: {

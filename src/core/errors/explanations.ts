@@ -62,7 +62,7 @@ export const explanations: Readonly<Record<Reason, ReasonHelp>> = {
   ],
   wrong_type: ['A value has the wrong type, such as a list instead of a number.'],
   ambiguous_scalar: [
-    'YAML 1.1 and 1.2 read the value differently, so Ansible and Paddock could disagree. Use the spelling in the error.',
+    'YAML 1.1 and 1.2 read the value differently, so Ansible and Paddock could disagree. Use the spelling that the error shows.',
   ],
   jinja_value: ['A variable that Paddock reads contains a Jinja template. Use a literal value.'],
   tagged_value: ['A variable that Paddock reads has a YAML tag, such as !vault. Use an untagged value.'],
@@ -312,7 +312,7 @@ export const explanations: Readonly<Record<Reason, ReasonHelp>> = {
   ],
   download_failed: ['A download failed. Retry to resume it, or set PADDOCK_MIRROR to another server.'],
   checksum_mismatch: ['The file does not match its expected checksum and was not cached. Check the source and retry.'],
-  image_exists: ['A different image already has the name. Import under another name.', 'image list'],
+  image_exists: ['A different image already has that name. Import under another name.', 'image list'],
   image_damaged: [
     'A cached image is missing or has changed. Pull, build or import it again.',
     'image build <recipe> --force',
@@ -329,7 +329,7 @@ export const explanations: Readonly<Record<Reason, ReasonHelp>> = {
   image_chain_broken: [
     'A root disk or its base image is damaged or has changed. Restore the original; a recreate erases the root disk and non-persistent data disks.',
   ],
-  recipe_unknown: ['No build recipe has the name. The error lists the recipes.'],
+  recipe_unknown: ['No build recipe has that name. The error lists the recipes.'],
   recipe_needs: ['The host lacks a dependency of the image recipe. Install it and build again.'],
   recipe_failed: ["The image build failed. Check the recipe's output in the error."],
 
@@ -358,7 +358,7 @@ export const explanations: Readonly<Record<Reason, ReasonHelp>> = {
   exec_failed: ['The command of exec --all returned a nonzero status on a node. The other nodes still ran it.'],
   script_failed: ['The provision script returned a nonzero status. Status 255 can also mean that SSH failed.'],
   script_timed_out: ['The provision script exceeded its timeout and was terminated. Its changes remain in the guest.'],
-  ssh_config_left_alone: ['Paddock cannot safely edit your SSH configuration. Make the edit in the error yourself.'],
+  ssh_config_left_alone: ['Paddock cannot safely edit your SSH configuration. Make the edit that the error shows.'],
   ssh_config_path: ['A path has a character that an OpenSSH configuration cannot contain. Connect with paddock ssh.'],
 
   // Disks and resizing
@@ -367,7 +367,7 @@ export const explanations: Readonly<Record<Reason, ReasonHelp>> = {
     'A file that the node needs is missing or empty. Restore it; rebuilding the node erases the root disk and non-persistent data disks.',
   ],
   disk_cut_off: [
-    'A disk file is truncated. Restore the complete file, or export the remains of a data disk before rebuilding the node.',
+    'A disk file is truncated. Restore the complete file, or export the readable part of a data disk before rebuilding the node.',
     'disk export <node> <path> <file>',
   ],
   retained_incompatible: [

@@ -46,7 +46,8 @@ export interface GuestFailures {
 
 /** The guest has probably regenerated its host key, so a retry does not help. */
 const hostKeyAdvice =
-  '. If the key was changed in the guest, restart restores it on local-mini, and recreate generates a new key on any image';
+  '. If the key was changed in the guest, restart a local-mini node to restore it. For other images, recreate the node, which erases the root disk and non-persistent data disks';
+const instanceIdAdvice = '. Check whether its disk was replaced, or whether another VM uses its SSH port';
 
 export const guestTexts = {
   guest_not_ready: {
@@ -77,13 +78,13 @@ export const guestTexts = {
     class: 'integrity',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: its guest was set up for spec ${f.guest.slice(0, 12)}, which differs from ${f.wanted.slice(0, 12)} by more than the control role, the default image and aliases`,
+      `node ${f.node}: its guest was set up for another configuration (spec ${f.guest.slice(0, 12)}, expected ${f.wanted.slice(0, 12)}). Restore the matching disk, or recreate the node, which erases the root disk and non-persistent data disks`,
     next: (f) => [['recreate', f.node]],
   },
   guest_identity: {
     class: 'integrity',
     left: 'nothing',
-    message: (f) => `node ${f.node}: ${f.detail}${f.differs === 'host key' ? hostKeyAdvice : ''}`,
+    message: (f) => `node ${f.node}: ${f.detail}${f.differs === 'host key' ? hostKeyAdvice : instanceIdAdvice}`,
   },
   command_too_long: {
     class: 'usage',
@@ -94,7 +95,7 @@ export const guestTexts = {
   path_unusable: {
     class: 'usage',
     left: 'nothing',
-    message: (f) => `${f.path}: ${f.problem}`,
+    message: (f) => `host path ${f.path}: ${f.problem}`,
   },
   path_in_home: {
     class: 'usage',

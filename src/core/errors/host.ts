@@ -154,7 +154,7 @@ export const hostTexts = {
   packages_incomplete: {
     class: 'capability',
     left: 'known',
-    message: (f) => `the packages were installed, but these tools are still missing: ${f.tools.join(', ')}`,
+    message: (f) => `the packages were installed, but these tools are still missing: ${f.tools.join(', ')}. Check PATH`,
   },
 } satisfies FailureTexts<HostFailures>;
 

@@ -50,7 +50,8 @@ export const imageTexts = {
   image_absent: {
     class: 'capability',
     left: 'nothing',
-    message: (f) => `vm_image = ${f.selector}: not in the image cache yet`,
+    message: (f) =>
+      `vm_image = ${f.selector}: not in the image cache yet. ${f.recipe === null ? 'Add it with image import' : 'Build it first'}`,
     next: (f) => (f.recipe === null ? [] : [['image', 'build', f.recipe, ...archOption(f)]]),
   },
   image_not_local: {
@@ -94,7 +95,8 @@ export const imageTexts = {
   image_damaged: {
     class: 'integrity',
     left: 'nothing',
-    message: (f) => `image ${f.alias}: ${f.file} ${f.problem}`,
+    message: (f) =>
+      `image ${f.alias}: ${f.file} ${f.problem}. ${f.recipe === null ? 'Pull or import' : 'Build'} the image again`,
     next: (f) => (f.recipe === null ? [] : [['image', 'build', f.recipe, ...archOption(f), '--force']]),
   },
   image_record_damaged: {

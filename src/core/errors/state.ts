@@ -66,7 +66,8 @@ export const stateTexts = {
   state_stale: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) => `the state changed while this command was preparing version ${String(f.version)}`,
+    message: (f) =>
+      `another command changed the state before this one could save state version ${String(f.version)}. Run the command again`,
   },
   state_not_durable: {
     class: 'runtime',

@@ -39,7 +39,7 @@ interface Pull extends Transfer {
 const defaultStallTimeoutMs = 30_000;
 const maxBuildsPerPull = 3;
 
-/** `ImageStore.ensure`. It never moves a pin. */
+/** `ImageStore.ensure`. It never changes the pinned build. */
 export async function ensureImage(cache: ImageCache, request: PullRequest): Promise<Result<ImageRecord>> {
   const { selector, arch } = request;
   const listed = findCatalogImage(selector);

@@ -60,7 +60,7 @@ function selfIdentity(): ProcessIdentity {
   const registry = runTool('ioreg', ['-rd1', '-c', 'IOPlatformExpertDevice']);
   return {
     machineId: findUuid(registry, '"IOPlatformUUID" = "')?.replaceAll('-', '') ?? null,
-    // kern.boottime is no alternative, because it moves when the clock is set.
+    // kern.boottime is unsuitable, because it moves when the clock is set.
     bootId: findUuid(runTool('sysctl', ['-n', 'kern.bootsessionuuid']), '^'),
     // All processes share one PID space. No Linux namespace has this number.
     pidNamespace: 'pid:[0]',
