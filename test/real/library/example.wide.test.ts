@@ -10,18 +10,18 @@ import { openLab } from '../lab/open-lab.ts';
 import { commitWorkingTree } from '../lab/source-repository.ts';
 
 const { version, devDependencies } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
-const otherNode = process.env['PADDOCK_TEST_NODE'] ?? process.execPath;
+const runtimes = [...new Set([process.execPath, process.env['PADDOCK_TEST_NODE'] ?? process.execPath])];
 
-test(`the example passes from the tarball, on ${process.execPath}`, async () => {
+test.each(runtimes)('the example passes from the tarball, on %s', async (node) => {
   const directory = temporaryDirectory('paddock-tarball-');
   await execa('npm', ['pack', '--pack-destination', directory], { cwd: checkout });
-  await expectExamplePasses(join(directory, `paddock-${version}.tgz`), process.execPath);
+  await expectExamplePasses(join(directory, `paddock-${version}.tgz`), node);
 });
 
-test(`the example passes from a Git URL, on ${otherNode}`, async () => {
+test.each(runtimes)('the example passes from a Git URL, on %s', async (node) => {
   const source = temporaryDirectory('paddock-source-');
   commitWorkingTree(source);
-  await expectExamplePasses(`git+${pathToFileURL(source).href}`, otherNode);
+  await expectExamplePasses(`git+${pathToFileURL(source).href}`, node);
 });
 
 async function expectExamplePasses(spec: string, node: string) {
