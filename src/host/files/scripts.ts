@@ -19,7 +19,8 @@ export function createScriptFiles(stdin: Readable): ScriptFiles {
   return {
     async read(path, signal) {
       try {
-        return await (path === '-' ? readScript('<stdin>', addAbortSignal(signal, stdin)) : readScriptFile(path));
+        if (path === '-') return await readScript('<stdin>', addAbortSignal(signal, stdin));
+        return await readScriptFile(path, signal);
       } catch (error) {
         const code = errorCode(error);
         if (code === 'ABORT_ERR') return fail(failure('interrupted', { command: 'provision' }));
@@ -29,14 +30,14 @@ export function createScriptFiles(stdin: Readable): ScriptFiles {
   };
 }
 
-async function readScriptFile(path: string): Promise<Result<Uint8Array>> {
+async function readScriptFile(path: string, signal: AbortSignal): Promise<Result<Uint8Array>> {
   // Without O_NONBLOCK, opening a named pipe would wait for a writer and could not be interrupted.
   const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const stats = await handle.stat();
     if (stats.isDirectory()) return unreadable(path, 'is a directory');
     if (!stats.isFile() && !stats.isFIFO()) return unreadable(path, 'is not a regular file or a pipe');
-    return await readScript(path, readChunks(handle));
+    return await readScript(path, readChunks(handle, signal));
   } finally {
     await handle.close();
   }
@@ -73,13 +74,13 @@ function hasByteOrderMark([first, second, third]: Uint8Array): boolean {
 }
 
 /** Polls a non-blocking file until EOF or the idle timeout. A pipe without a writer is at EOF immediately. */
-async function* readChunks(handle: FileHandle): AsyncGenerator<Uint8Array> {
+async function* readChunks(handle: FileHandle, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   let idleMs = 0;
   while (idleMs < pipeIdleTimeoutMs) {
     const chunk = await readChunk(handle);
     if (chunk?.length === 0) return;
     if (chunk !== null) yield chunk;
-    else await sleep(pipePollMs);
+    else await sleep(pipePollMs, undefined, { signal });
     idleMs = chunk === null ? idleMs + pipePollMs : 0;
   }
   throw Object.assign(new Error('timed out reading from the pipe'), { code: 'ETIMEDOUT' });

@@ -1,9 +1,11 @@
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { checkCopyPaths } from '../../../src/host/ssh/copy.ts';
 import { createScriptFiles } from '../../../src/host/files/scripts.ts';
 
@@ -32,15 +34,6 @@ const unusable = [
   ['circle', 'has too many levels of symbolic links'],
   ['x'.repeat(300), 'is too long'],
 ] as const;
-
-/** A FIFO reports end of file until a writer opens it. */
-async function waitFor(read: () => Promise<unknown>): Promise<unknown> {
-  for (;;) {
-    const found = await read();
-    if (typeof found === 'string') return found;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-}
 
 function problems(result: Awaited<ReturnType<typeof checkCopyPaths>>): readonly string[] {
   return result.ok ? [] : result.failures.map((each) => (each.reason === 'path_unusable' ? each.problem : each.reason));
@@ -87,10 +80,24 @@ describe('a script', () => {
 
   test('is read through a symlink or from a pipe with a writer', async () => {
     expect(await read('link')).toBe('echo here\n');
-    const writer = spawn('sh', ['-c', '(echo first; sleep 0.3; echo last) > "$0"', at('pipe')], { stdio: 'ignore' });
-    const script = await waitFor(() => read('pipe'));
-    expect(script).toBe('first\nlast\n');
-    writer.kill();
+    // Opening for reading and writing does not wait for a reader, so the pipe has its writer before the read starts.
+    const writer = await open(at('pipe'), 'r+');
+    onTestFinished(() => writer.close());
+    const script = read('pipe');
+    // More than a pipe holds: this write returns only after the reader has opened the pipe.
+    const first = 'first\n'.repeat(200_000);
+    await writer.writeFile(first);
+    await sleep(100);
+    await writer.writeFile('last\n');
+    await writer.close();
+    expect(await script).toBe(`${first}last\n`);
+  });
+
+  test('can be interrupted while the writer of a pipe is idle', async () => {
+    const writer = await open(at('pipe'), 'r+');
+    onTestFinished(() => writer.close());
+    const result = await createScriptFiles(new PassThrough()).read(at('pipe'), AbortSignal.timeout(10));
+    expect(result).toMatchObject({ failures: [{ reason: 'interrupted' }] });
   });
 
   test('does not block on a pipe without a writer', async () => {
