@@ -2,9 +2,17 @@
 import { shellQuote } from '../core/base/text.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
-import { checkBridge, ownedLinks, planInstall, planUninstall, tapName, tapState } from '../core/network/bridge.ts';
+import {
+  checkBridge,
+  type NetworkStatus,
+  type NodeLink,
+  ownedLinks,
+  planInstall,
+  planUninstall,
+  tapName,
+  tapState,
+} from '../core/network/bridge.ts';
 import { editHostsBlock, type HostsEntry, hostsFile } from '../core/network/hosts-block.ts';
-import type { NetworkStatus, NodeLink } from '../core/network/status.ts';
 import { allInstances } from '../core/state/queries.ts';
 import { labHosts } from '../engine/commands/access.ts';
 import { status } from '../engine/commands/status.ts';

@@ -1,6 +1,6 @@
 // The list of all CLI commands.
 import type { Command } from './command.ts';
-import { consoleCommand, cpCommand, execCommand, sshCommand } from './commands/access.ts';
+import { consoleCommand, cpCommand, execCommand, provisionCommand, sshCommand } from './commands/access.ts';
 import {
   planCommand,
   recreateCommand,
@@ -9,9 +9,8 @@ import {
   upCommand,
   validateCommand,
 } from './commands/apply.ts';
-import { hostsCommand, inventoryCommand, sshConfigCommand } from './commands/connections.ts';
+import { hostsCommand, inventoryCommand, proxyCommand, sshConfigCommand } from './commands/connections.ts';
 import { diskCommands } from './commands/disk.ts';
-import { hostNetworkCommands, hostsFileCommands } from './commands/host-network.ts';
 import { imageCommands } from './commands/image.ts';
 import { historyCommand, historyShowCommand, recoverCommand, statusCommand } from './commands/inspect.ts';
 import { labCommands } from './commands/labs.ts';
@@ -25,9 +24,7 @@ import {
   suspendCommand,
 } from './commands/lifecycle.ts';
 import { logsCommand } from './commands/logs.ts';
-import { networkFaultCommands } from './commands/network.ts';
-import { provisionCommand } from './commands/provision.ts';
-import { proxyCommand } from './commands/proxy.ts';
+import { hostNetworkCommands, hostsFileCommands, networkFaultCommands } from './commands/network.ts';
 import {
   completionCommand,
   doctorCommand,

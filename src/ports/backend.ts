@@ -1,4 +1,4 @@
-// The interfaces through which the engine runs VMs, manages their disks and attaches to their consoles.
+// The interfaces through which the engine runs and saves VMs, manages their disks and attaches to their consoles.
 import type { NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { ImageInfo } from '../core/image/facts.ts';
@@ -10,7 +10,7 @@ import type { NodeSpec, PortForward } from '../core/spec/spec.ts';
 import type { AcceleratorReport, DiskStall, KvmProblem, VmExit, VmSockets } from '../core/spec/vm.ts';
 import type { MachineRecord, ProcessIdentity } from '../core/state/model.ts';
 import type { Running } from '../core/state/permits.ts';
-import type { SavedVms } from './saved-vms.ts';
+import type { SavedMemory, SavedVm } from '../core/state/saved-vm.ts';
 
 /** A VM backend. Methods that change a lab take a `Running` permit, which proves that their step is committed. */
 export interface Hypervisor extends SavedVms<VmTarget> {
@@ -346,3 +346,60 @@ export interface Console {
 }
 
 export type DetachReason = 'left' | 'input_ended' | 'vm_ended' | 'aborted';
+
+/** Part of `Hypervisor`. `Target` identifies a VM. Every method is safe to repeat after a crash. */
+export interface SavedVms<Target> {
+  /** Lists the reasons why the memory of a running VM cannot be saved. Empty if it can. */
+  memoryBlockers(target: Target): Promise<Result<readonly string[]>>;
+  /** Pauses a running VM and flushes its disks. `cont` resumes it. */
+  pause(running: Running<Action>, target: Target): Promise<Result<void>>;
+  /**
+   * Durably saves a VM, replacing any data with the same tag. A running VM is left paused. A stopped VM has
+   * no memory to save. A failure leaves no memory file; `deleteSavedVm` deletes the rest.
+   */
+  saveVm(running: Running<Action>, target: Target, request: SaveRequest): Promise<Result<SavedVm>>;
+  /** Ends QEMU without running the guest, whose memory must be saved. Succeeds once the process is proven gone. */
+  terminate(running: Running<Action>, target: Target): Promise<Result<unknown>>;
+  /** Checks that the saved data is complete, and whether the disks have changed since. Starts no process. */
+  inspectSavedVm(files: SavedFiles, memory: SavedMemory | null): Promise<Result<SavedVmCondition>>;
+  /** Reverts the disks and UEFI variables of a stopped VM. Disks also return to their saved size. */
+  revertDisks(running: Running<Action>, files: SavedFiles): Promise<Result<void>>;
+  /**
+   * Loads memory into a VM that was launched with `awaitsMemory`, and leaves it paused. Fails with
+   * `saved_memory_unusable` if QEMU rejects the memory.
+   */
+  loadMemory(running: Running<Action>, target: Target, request: LoadRequest): Promise<Result<void>>;
+  /** Deletes all data with this tag, online or offline. Resumes a VM that is still paused after a save or load. */
+  deleteSavedVm(running: Running<Action>, target: Target, files: SavedFiles): Promise<Result<void>>;
+}
+
+/** Locates a saved VM. Paths are absolute. */
+export interface SavedFiles {
+  readonly tag: string;
+  /** The node directory, which holds the memory file. */
+  readonly directory: string;
+  /** The root disk and the data disks. */
+  readonly disks: readonly string[];
+  /** Null for a VM that boots with BIOS. */
+  readonly firmwareVars: string | null;
+}
+
+export interface SaveRequest extends SavedFiles {
+  readonly contents: 'memory' | 'disks';
+  /** Receives the number of bytes of memory written so far. */
+  readonly onProgress: (writtenBytes: number) => void;
+  readonly signal: AbortSignal;
+}
+
+export interface LoadRequest extends SavedFiles {
+  readonly memory: SavedMemory;
+  /** The VM's log, in which QEMU explains a failure. */
+  readonly logFile: string;
+}
+
+export interface SavedVmCondition {
+  /** Files that are absent, incomplete or lack the snapshot. */
+  readonly missing: readonly string[];
+  /** Disks that were written or resized since the save or revert. Meaningful only while the VM is stopped. */
+  readonly changed: readonly string[];
+}

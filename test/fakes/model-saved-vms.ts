@@ -1,7 +1,6 @@
 import { fail, failure, ok } from '../../src/core/errors/result.ts';
 import { labPaths } from '../../src/core/state/paths.ts';
-import type { VmTarget } from '../../src/ports/backend.ts';
-import type { SavedVms } from '../../src/ports/saved-vms.ts';
+import type { SavedVms, VmTarget } from '../../src/ports/backend.ts';
 import { type ModelHost, recordEffect } from './model-host.ts';
 
 const takenAt = '2026-01-01T00:00:00.000Z';

@@ -11,8 +11,7 @@ import { labTexts } from '../../src/core/errors/lab.ts';
 import { manifestTexts } from '../../src/core/errors/manifest.ts';
 import { planTexts } from '../../src/core/errors/plan.ts';
 import { qemuTexts } from '../../src/core/errors/backend.ts';
-import { savedVmTexts } from '../../src/core/errors/saved-vm.ts';
-import { snapshotTexts } from '../../src/core/errors/snapshot.ts';
+import { savedVmTexts, snapshotTexts } from '../../src/core/errors/snapshot.ts';
 import { stateTexts } from '../../src/core/errors/state.ts';
 
 const stages = [

@@ -11,8 +11,7 @@ import { listVms } from './process-table.ts';
 import { savedVmMethods } from './saved-vms.ts';
 import { deleteSnapshot, exportImage, restoreSnapshot, takeSnapshot } from './snapshots.ts';
 import { stopVm } from './stop.ts';
-import { findShareServer } from './virtiofsd-command.ts';
-import { stopShareServers, launchShareServer, findShareProcesses } from './virtiofsd.ts';
+import { findShareProcesses, findShareServer, launchShareServer, stopShareServers } from './virtiofsd.ts';
 import {
   convertImage,
   createImage,

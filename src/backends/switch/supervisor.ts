@@ -10,7 +10,7 @@ import type { SwitchStatus } from '../../core/report/reports.ts';
 import type { ProcessIdentity } from '../../core/state/model.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
 import type { Processes } from '../../ports/host.ts';
-import type { LabSwitch, SwitchMember } from '../../ports/switch.ts';
+import type { LabSwitch, SwitchMember } from '../../ports/network.ts';
 import { ensureSocketDirectory } from '../qemu/files.ts';
 import { failedCommand, spawnDetached } from '../qemu/launch.ts';
 import { findSwitchSocket, flushTransmitQueue, isMulticastInUse } from '../qemu/private-network.ts';

@@ -1,8 +1,19 @@
-// The `network` subcommands that inject faults into the private network.
+// The `network` and `hosts` subcommands, which inject network faults and connect the host to a lab.
+import { describeLab } from '../../api/environment.ts';
+import type { OwnedLab } from '../../api/lab-owner.ts';
+import type { Result } from '../../core/errors/result.ts';
 import type { FaultChange } from '../../engine/commands/network.ts';
 import { faultLines } from '../../ui/network.ts';
-import { type Command, type CommandResult, type Invocation, success, usageError } from '../command.ts';
-import { nodeArgument, nodesArgument, selectedNodes, textOption } from '../options.ts';
+import { type Command, type CommandResult, type Invocation, type OptionSpec, success, usageError } from '../command.ts';
+import {
+  fileOption,
+  manifestLocation,
+  nodeArgument,
+  nodesArgument,
+  selectedNodes,
+  textOption,
+  yesOption,
+} from '../options.ts';
 
 const partitionCommand: Command = {
   name: 'network partition',
@@ -56,4 +67,133 @@ async function applyChange(invocation: Invocation, change: FaultChange): Promise
   const { faults } = changed.value;
   const text = faults.length === 0 ? 'the network has no faults' : faultLines(faults).join('\n');
   return success({ document: changed.value, text });
+}
+
+interface ChangeCommand extends Pick<Command, 'name' | 'summary' | 'options'> {
+  readonly details: string;
+  readonly planner: 'planBridgeInstall' | 'planBridgeUninstall' | 'planHostsInstall' | 'planHostsUninstall';
+  /** Introduces the plan. */
+  readonly heading: string;
+}
+
+const userOption: OptionSpec = {
+  flags: '--user <name>',
+  description: "As root, the lab's owner (default: the user who ran sudo)",
+};
+
+const networkStatusCommand: Command = {
+  name: 'network status',
+  summary: "Show the lab's switch or bridge, and active faults",
+  arguments: [],
+  options: [fileOption, userOption],
+  examples: ['paddock network status', 'paddock network status --json'],
+  async run(invocation) {
+    const opened = await openLab(invocation);
+    if (!opened.ok) return opened;
+    const { networkStatus } = await import('../../api/host-network.ts');
+    const { networkStatusOutput } = await import('../../ui/network.ts');
+    const status = await networkStatus(opened.value.ports, manifestLocation(invocation));
+    return status.ok ? success(networkStatusOutput(status.value, invocation.commandOptions)) : status;
+  },
+};
+
+export const hostNetworkCommands: readonly Command[] = [
+  networkStatusCommand,
+  changeCommand({
+    name: 'network install',
+    summary: 'Create the bridge and tap devices for vm_network: bridge',
+    details: 'Run it again after adding nodes or rebooting the host.',
+    options: [fileOption],
+    planner: 'planBridgeInstall',
+    heading: 'commands to run as root:',
+  }),
+  changeCommand({
+    name: 'network uninstall',
+    summary: "Delete the lab's bridge and tap devices",
+    details: 'The nodes must be stopped.',
+    options: [],
+    planner: 'planBridgeUninstall',
+    heading: 'commands to run as root:',
+  }),
+];
+
+export const hostsFileCommands: readonly Command[] = [
+  changeCommand({
+    name: 'hosts install',
+    summary: "Add or update the lab's block in /etc/hosts",
+    details: 'Run it again after changing nodes or their names.',
+    options: [{ ...fileOption, description: 'Manifest to read vm_hosts from (default: the last applied manifest)' }],
+    planner: 'planHostsInstall',
+    heading: 'changes to /etc/hosts:',
+  }),
+  changeCommand({
+    name: 'hosts uninstall',
+    summary: "Remove the lab's block from /etc/hosts",
+    details: 'Also works after purge.',
+    options: [],
+    planner: 'planHostsUninstall',
+    heading: 'changes to /etc/hosts:',
+  }),
+];
+
+function changeCommand(command: ChangeCommand): Command {
+  const { name, summary, details, options } = command;
+  return {
+    name,
+    summary,
+    details: `Shows its plan, asks for confirmation and uses sudo. ${details}`,
+    arguments: [],
+    options: [
+      ...options,
+      yesOption,
+      { flags: '--dry-run', description: 'Show the plan and change nothing' },
+      userOption,
+    ],
+    examples: [`paddock ${name} --dry-run`, `paddock ${name} --yes`],
+    run: (invocation) => changeHost(command, invocation),
+  };
+}
+
+async function changeHost({ name, planner, heading }: ChangeCommand, invocation: Invocation): Promise<CommandResult> {
+  const opened = await openLab(invocation);
+  if (!opened.ok) return opened;
+  const { lab, ports, shell } = opened.value;
+  const planners = await import('../../api/host-network.ts');
+  const change = await planners[planner](ports, manifestLocation(invocation));
+  if (!change.ok) return change;
+  const { plan, script, warnings } = change.value;
+  const lines = [
+    ...(script === null ? [] : [heading, ...plan.map((line) => `  ${line}`)]),
+    ...warnings.map((warning) => `warning: ${warning}`),
+  ];
+  const finish = (status: string, summary: string, shown = [describeLab(lab), ...lines]): CommandResult =>
+    success({
+      document: { status, home: lab.home, uid: ports.resources.uid(), plan, warnings },
+      text: [...shown, `${name}: ${summary}`].join('\n'),
+    });
+  if (script === null) return finish('unchanged', 'nothing to do');
+  if (invocation.options['dryRun'] === true) return finish('planned', 'dry run, nothing was changed');
+  if (invocation.options['yes'] === true) {
+    const applied = await shell(script);
+    return applied.ok ? finish('changed', 'done') : applied;
+  }
+
+  const { requireConfirmation } = await import('../../engine/runtime/confirmation.ts');
+  const user = textOption(invocation, 'user');
+  const confirmed = [...name.split(' '), ...(user === null ? [] : ['--user', user]), '--yes'];
+  const approved = await requireConfirmation(ports, { lines, expected: 'yes', command: name, confirmed });
+  if (!approved.ok) return approved;
+  // A node may have started during the prompt. The other commands' scripts fail by themselves if the host has changed.
+  const current = planner === 'planBridgeUninstall' ? await planners.planBridgeUninstall(ports) : change;
+  const applied = current.ok ? await shell(script) : current;
+  return applied.ok ? finish('changed', 'done', []) : applied;
+}
+
+async function openLab(invocation: Invocation): Promise<Result<OwnedLab>> {
+  const { openAsOwner } = await import('../../api/lab-owner.ts');
+  return openAsOwner(invocation.environment, {
+    lab: invocation.global.lab ?? null,
+    file: textOption(invocation, 'file'),
+    user: textOption(invocation, 'user'),
+  });
 }

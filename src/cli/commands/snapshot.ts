@@ -1,6 +1,6 @@
 // The `snapshot` subcommands, which save and restore several nodes at once.
 import type { SnapshotRequest } from '../../engine/commands/snapshot.ts';
-import { snapshotListText } from '../../ui/snapshots.ts';
+import { snapshotListText } from '../../ui/listings.ts';
 import { type ArgumentSpec, type Command, type Invocation, success, withPorts } from '../command.ts';
 import { ignoredYesOption, nodesArgument, yesOption } from '../options.ts';
 import { operationOutcome } from '../outcomes.ts';

@@ -13,8 +13,7 @@ import { labTexts } from './lab.ts';
 import { manifestTexts } from './manifest.ts';
 import { planTexts } from './plan.ts';
 import type { Failure, FailureFields, Result } from './result.ts';
-import { savedVmTexts } from './saved-vm.ts';
-import { snapshotTexts } from './snapshot.ts';
+import { savedVmTexts, snapshotTexts } from './snapshot.ts';
 import { stateTexts } from './state.ts';
 
 export const failureTexts = {

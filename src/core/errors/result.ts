@@ -10,8 +10,7 @@ import type { ImageFailures } from './image.ts';
 import type { LabFailures } from './lab.ts';
 import type { ManifestFailures } from './manifest.ts';
 import type { PlanFailures } from './plan.ts';
-import type { SavedVmFailures } from './saved-vm.ts';
-import type { SnapshotFailures } from './snapshot.ts';
+import type { SavedVmFailures, SnapshotFailures } from './snapshot.ts';
 import type { StateFailures } from './state.ts';
 
 /** A value, or a list of failures so that the user sees all problems at once. */

@@ -1,5 +1,6 @@
 // Plans the Linux bridge and the tap devices of a lab. The devices record their owner, so no file can become stale.
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
+import type { NetworkReport } from '../report/reports.ts';
 
 /** The host's network as one lab sees it. */
 export interface HostNetworkState {
@@ -36,7 +37,7 @@ interface Route {
   readonly device: string | null;
 }
 
-export type TapState = 'missing' | 'ready' | 'connected';
+type TapState = 'missing' | 'ready' | 'connected';
 
 type Argv = readonly string[];
 
@@ -181,4 +182,21 @@ function overlaps(destination: string, subnet: string): boolean {
 /** Ignores a prefix length. */
 function toNumber(address: string): number {
   return address.split('.').reduce((total, octet) => total * 256 + Number.parseInt(octet, 10), 0);
+}
+
+export interface NetworkStatus extends NetworkReport {
+  /** The lab's bridges with the host's IPv4 addresses. A lab that no longer uses a bridge may still own one. */
+  readonly bridges: readonly { readonly device: string; readonly addresses: readonly string[] }[];
+  readonly nodes: readonly NodeLink[];
+  /** The commands that `network install` would run. */
+  readonly plan: readonly string[];
+  readonly problems: readonly Failure[];
+}
+
+export interface NodeLink {
+  readonly name: string;
+  readonly address: string;
+  /** The tap device of a bridged node. */
+  readonly device: string | null;
+  readonly link: TapState | 'disconnected' | 'unknown';
 }

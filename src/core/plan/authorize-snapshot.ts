@@ -4,7 +4,7 @@ import { finishRecreateCommand } from '../report/history.ts';
 import { unfinishedRestores } from '../state/disks.ts';
 import type { NodeRecord, StateDocument } from '../state/model.ts';
 import { isResizeOpen } from '../state/resize.ts';
-import { type LabSnapshot, type SavedNode, snapshotNamePattern, snapshotTag } from '../state/snapshot-record.ts';
+import { type LabSnapshot, type SavedNode, snapshotNamePattern, snapshotTag } from '../state/saved-vm.ts';
 import { findLabSnapshot, labSnapshots, lostNodes, restorableNodes } from '../state/snapshots.ts';
 import type { Action, Authorized } from './actions.ts';
 import { authorizeState } from './authorize-state.ts';

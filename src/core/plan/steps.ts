@@ -3,7 +3,7 @@ import { type Instant, type NodeName, unreachable, type Uuid } from '../base/pri
 import { snapshotName } from '../spec/disks.ts';
 import type { PortForward, ShareSpec } from '../spec/spec.ts';
 import type { NodeRecord, Resource, RetainedDisk, StateDocument } from '../state/model.ts';
-import { withShares } from '../state/shares.ts';
+import { withShares } from '../state/nodes.ts';
 import { stopDiscardsMemory } from '../state/suspension.ts';
 import { type Action, type ActionOf, type Authorized, type Grant, noNode } from './actions.ts';
 import { sharedAddress } from './address-conflicts.ts';

@@ -4,7 +4,7 @@ import { displaySize } from '../base/text.ts';
 import { type AuthorizedSnapshot, detachesShares, type RestoreGrant } from '../plan/authorize-snapshot.ts';
 import { diskPath } from '../spec/disks.ts';
 import { isPersistentDisk, type StateDocument } from '../state/model.ts';
-import type { LabSnapshot } from '../state/snapshot-record.ts';
+import type { LabSnapshot } from '../state/saved-vm.ts';
 import { labSnapshots, lostNodes } from '../state/snapshots.ts';
 
 /** The JSON of `snapshot list`. */

@@ -1,7 +1,7 @@
 // Rules for reformatting damaged data disks and naming their safety snapshots.
 import type { Instant } from '../base/primitives.ts';
 import type { Resource } from '../state/model.ts';
-import { isSavedVmTag } from '../state/snapshot-record.ts';
+import { isSavedVmTag } from '../state/saved-vm.ts';
 import type { NodeSpec } from './spec.ts';
 import { formatSize } from './units.ts';
 

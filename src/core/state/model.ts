@@ -20,8 +20,7 @@ import { actionSchema, mutatingCommandSchema } from '../plan/actions.ts';
 import { diskSpecSchema, nodeSpecSchema, portForwardSchema, sharedPolicySchema } from '../spec/spec.ts';
 import { networkFaultSchema } from './network-faults.ts';
 import { type DiskMarks, diskMarksSchema, resourceOutputsSchema } from './outputs.ts';
-import { suspensionSchema } from './saved-vm.ts';
-import { labSnapshotSchema, snapshotNameSchema } from './snapshot-record.ts';
+import { labSnapshotSchema, snapshotNameSchema, suspensionSchema } from './saved-vm.ts';
 
 /** Version of the state format. Newer state is read-only, and older state is upgraded by migrations.ts. */
 export const stateSchemaVersion = 2;

@@ -1,8 +1,8 @@
-// State transitions in the lifecycle of a node: creation, replacement, stopping and destruction.
-import type { Instant, NodeName, Uuid } from '../base/primitives.ts';
+// State transitions in the lifecycle of a node: creation, replacement, changed shares, stopping and destruction.
+import type { Instant, NodeName, Sha256, Uuid } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
-import type { Action } from '../plan/actions.ts';
-import type { NodeSpec, SharedPolicy } from '../spec/spec.ts';
+import type { Action, ActionOf } from '../plan/actions.ts';
+import { hashSpec, type NodeSpec, type SharedPolicy, type ShareSpec } from '../spec/spec.ts';
 import { persistentDisks } from './disks.ts';
 import {
   type AppliedNode,
@@ -11,8 +11,8 @@ import {
   type ImageRecord,
   type MachineRecord,
   type NodeRecord,
-  type Resource,
   type ProcessIdentity,
+  type Resource,
   type RetainedDisk,
   type StateDocument,
 } from './model.ts';
@@ -72,7 +72,7 @@ function initialResources(node: NewNode, folder: string): readonly Resource[] {
   ];
 }
 
-export function pendingResource(kind: Resource['kind'], file: string | null): Resource {
+function pendingResource(kind: Resource['kind'], file: string | null): Resource {
   return { kind, disk: null, diskUuid: null, state: 'pending', file, outputs: {}, error: null };
 }
 
@@ -272,4 +272,31 @@ export function updateInstance(
     };
     return { ...state, replacements: { ...state.replacements, [node]: replaced } };
   };
+}
+
+/** Updates the instance and its applied configuration together, so that a plan always sees the shares in effect. */
+export function commitShares(state: StateDocument, action: ActionOf<'set_shares'>, sha256: Sha256): StateDocument {
+  const { node, shares } = action;
+  const next = updateInstance(action, (record) => withShares(record, shares))(state);
+  const { deployment } = next;
+  const current = deployment?.applied[node];
+  if (deployment === null || current === undefined) return next;
+  const spec = { ...current.spec, shares };
+  const specHash = hashSpec({ envelope: deployment.envelope, node: spec }, sha256);
+  const applied = { ...deployment.applied, [node]: { ...current, spec, specHash } };
+  return { ...next, deployment: { ...deployment, applied } };
+}
+
+/**
+ * Gives the new shares unused mount tags. The guest boots once more with its old /etc/fstab, where a reused tag would
+ * mount one host directory at the path of another.
+ */
+export function withShares(record: NodeRecord, shares: readonly ShareSpec[]): NodeRecord {
+  // An existing resource records whether the node's IDs are mapped, which must not change.
+  const resource = record.parts.find(({ kind }) => kind === 'shares') ?? pendingResource('shares', null);
+  const parts = record.parts
+    .filter(({ kind }) => kind !== 'shares')
+    .flatMap((part) => (part.kind === 'vm' && shares.length > 0 ? [resource, part] : [part]));
+  const firstShareTag = (record.firstShareTag ?? 0) + record.spec.shares.length;
+  return { ...record, spec: { ...record.spec, shares }, parts, firstShareTag };
 }

@@ -1,6 +1,17 @@
-// The record of a saved VM, which snapshots and suspended nodes share.
+// The stored records of saved VMs: the nodes of a lab snapshot, and suspended nodes.
 import * as z from 'zod';
-import { flag, type Infer, matching, nonNegativeInt, positiveInt, text } from '../base/schema.ts';
+import {
+  flag,
+  type Infer,
+  instant,
+  matching,
+  nodeName,
+  nonNegativeInt,
+  positiveInt,
+  text,
+  uuid,
+} from '../base/schema.ts';
+import { diskMarksSchema } from './outputs.ts';
 
 /** The tag of a suspended node. Unlike a snapshot, it is deleted once the guest runs again. */
 export const suspendTag = 'paddock-suspend';
@@ -29,7 +40,7 @@ const savedMemorySchema = z.strictObject({
 
 /** One moment of a VM: an internal snapshot in each of its disks and, optionally, a memory file. */
 export type SavedVm = Infer<typeof savedVmSchema>;
-export const savedVmSchema = z.strictObject({
+const savedVmSchema = z.strictObject({
   /** Names the disk snapshots, and is part of file names. */
   tag: matching(/^paddock-[\w.-]+$/, 'a snapshot tag'),
   /** Null if only the disks were saved. */
@@ -37,3 +48,55 @@ export const savedVmSchema = z.strictObject({
 });
 
 export const suspensionSchema = z.strictObject({ ...savedVmSchema.shape, memory: savedMemorySchema });
+
+/** A name becomes part of file names, and some file systems ignore case. */
+export const snapshotNamePattern = /^[a-z0-9][a-z0-9._-]{0,39}$/;
+export const snapshotNameSchema = matching(snapshotNamePattern, 'a snapshot name');
+
+export type SavedDisk = Infer<typeof savedDiskSchema>;
+const savedDiskSchema = z.lazy(() =>
+  z.strictObject({
+    /** DiskSpec.id, or null for the root disk. */
+    disk: text.nullable(),
+    sizeBytes: positiveInt,
+    marks: diskMarksSchema,
+  }),
+);
+
+export type SavedNode = Infer<typeof savedNodeSchema>;
+const savedNodeSchema = z.lazy(() =>
+  z.strictObject({
+    name: nodeName,
+    uuid,
+    wasRunning: flag,
+    cpus: positiveInt,
+    memoryBytes: positiveInt,
+    disks: z.array(savedDiskSchema),
+    /** The space that the disks occupied on the host. */
+    diskBytes: nonNegativeInt,
+    memory: savedVmSchema.shape.memory,
+  }),
+);
+
+export type LabSnapshot = Infer<typeof labSnapshotSchema>;
+export const labSnapshotSchema = z.lazy(() =>
+  z.strictObject({
+    name: snapshotNameSchema,
+    createdAt: instant,
+    /** False during a save or a deletion. The record then only tracks the data to delete. */
+    complete: flag,
+    nodes: z.array(savedNodeSchema),
+  }),
+);
+
+const tagPrefix = 'paddock-snapshot-';
+
+/** The name under which the disks and the memory of each node are saved. */
+export function snapshotTag(name: string): string {
+  return `${tagPrefix}${name}`;
+}
+
+/** True for a disk snapshot that was taken as part of a lab snapshot or by `suspend`. */
+export function isSavedVmTag(name: string): boolean {
+  return name.startsWith(tagPrefix) || name === suspendTag;
+}

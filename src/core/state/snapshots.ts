@@ -5,7 +5,7 @@ import type { NodeSizes } from '../spec/spec.ts';
 import { diskMarks, isDiskResource, type NodeRecord, type Resource, type StateDocument } from './model.ts';
 import { updateInstance, updateNode } from './nodes.ts';
 import { beginResize, commitResize, observedSpec } from './resize.ts';
-import { type LabSnapshot, type SavedDisk, type SavedNode, snapshotTag } from './snapshot-record.ts';
+import { type LabSnapshot, type SavedDisk, type SavedNode, snapshotTag } from './saved-vm.ts';
 import { withSuspension } from './suspension.ts';
 
 /** Oldest first, including incomplete snapshots. */

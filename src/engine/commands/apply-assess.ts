@@ -24,7 +24,7 @@ import { reattachableDisks } from '../../core/state/disks.ts';
 import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
 import { formatForward, formatForwards, hostPortKey, activeForwards } from '../../core/state/queries.ts';
 import { beginResize, isStartDue, observedSpec } from '../../core/state/resize.ts';
-import { withShares } from '../../core/state/shares.ts';
+import { withShares } from '../../core/state/nodes.ts';
 import { type FilePorts, findUnresumableReplacements } from '../inspect/disks.ts';
 import { checkGuest, prefetchGuestProbes, type GuestProbes } from '../inspect/guests.ts';
 import type { SourcePorts } from '../inspect/shares.ts';

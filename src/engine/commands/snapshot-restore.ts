@@ -11,8 +11,8 @@ import {
 import type { OperationReport } from '../../core/report/reports.ts';
 import { restoreLines } from '../../core/report/snapshots.ts';
 import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
-import { withShares } from '../../core/state/shares.ts';
-import { snapshotTag } from '../../core/state/snapshot-record.ts';
+import { withShares } from '../../core/state/nodes.ts';
+import { snapshotTag } from '../../core/state/saved-vm.ts';
 import { revertNode } from '../../core/state/snapshots.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
 import type { PreflightResult } from '../preflight/findings.ts';

@@ -10,7 +10,7 @@ import type { OperationReport } from '../../core/report/reports.ts';
 import { diskPath } from '../../core/spec/disks.ts';
 import { isDiskResource } from '../../core/state/model.ts';
 import { resourceOutputs } from '../../core/state/queries.ts';
-import { type LabSnapshot, type SavedNode, snapshotTag } from '../../core/state/snapshot-record.ts';
+import { type LabSnapshot, type SavedNode, snapshotTag } from '../../core/state/saved-vm.ts';
 import { findLabSnapshot, newSavedNode, setSnapshot, updateSnapshot } from '../../core/state/snapshots.ts';
 import { requireNoDiskLoss } from '../inspect/disks.ts';
 import { checkMemorySavable } from '../preflight/saved-vm.ts';

@@ -6,7 +6,7 @@ import type { Deployment, StateDocument } from '../../core/state/model.ts';
 import { linkConditions } from '../../core/state/network-faults.ts';
 import { allInstances, resourceOutputs } from '../../core/state/queries.ts';
 import type { PrivateTransport } from '../../ports/backend.ts';
-import type { SwitchMember } from '../../ports/switch.ts';
+import type { SwitchMember } from '../../ports/network.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 

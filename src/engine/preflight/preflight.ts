@@ -2,19 +2,19 @@
 import { displaySize } from '../../core/base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
+import { checkBridge } from '../../core/network/bridge.ts';
 import { multicastGroup } from '../../core/spec/devices.ts';
 import { type NodeShares, shareOverlaps } from '../../core/spec/shares.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import { chooseFirmware, describeKvmProblem } from '../../core/spec/vm.ts';
 import { resourceOutputs } from '../../core/state/queries.ts';
-import { requestedSpec, observedSpec } from '../../core/state/resize.ts';
+import { observedSpec, requestedSpec } from '../../core/state/resize.ts';
 import { firmwareMissing, selectFirmware } from '../inspect/firmware.ts';
 import { selectTransport } from '../inspect/network.ts';
 import { identifyShareSource, type SourcePorts } from '../inspect/shares.ts';
 import type { HostPreflight } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { checkHostBridge } from './bridge.ts';
-import type { Check, PreflightResult, PreflightRequest } from './findings.ts';
+import type { Check, PreflightRequest, PreflightResult } from './findings.ts';
 import { findBaseImages, findImages } from './images.ts';
 import { checkShareTransport } from './share-transport.ts';
 import { checkDisks, checkFiles, checkRetainedDisks, checkSpace } from './storage.ts';
@@ -248,6 +248,20 @@ export async function checkShareSources(ports: SourcePorts, specs: readonly Node
   const results = specs.flatMap(({ name, shares }) => shares.map((share) => identifyShareSource(ports, name, share)));
   return (await Promise.all(results)).flatMap((each) => (each.ok ? [] : each.failures));
 }
+
+const checkHostBridge: Check = {
+  name: 'bridge',
+  needs: 'a tap device for every bridged node',
+  run: async ({ hostNetwork }, { runtime, creates, starts, restarts }) => {
+    const addresses = [
+      ...(runtime.network === 'bridge' ? creates : []),
+      ...[...starts, ...restarts].filter(({ madeFor }) => madeFor.runtime.network === 'bridge'),
+    ].map(({ address }) => address);
+    if (addresses.length === 0) return [];
+    const host = await hostNetwork.inspect();
+    return host.ok ? checkBridge(host.value, addresses) : host.failures;
+  },
+};
 
 const checks: readonly Check[] = [
   checkSpace,

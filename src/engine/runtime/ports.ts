@@ -4,10 +4,9 @@ import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
 import type { Approver, Clock, EventSink, HostResources, Identifiers, LogFiles, Processes } from '../../ports/host.ts';
-import type { HostNetwork } from '../../ports/host-network.ts';
+import type { HostNetwork, LabSwitch } from '../../ports/network.ts';
 import type { ImageStore } from '../../ports/images.ts';
 import type { LabDirectory, Layout, NodeFiles, StateStore, LockQueue } from '../../ports/state.ts';
-import type { LabSwitch } from '../../ports/switch.ts';
 
 /** All of the engine's dependencies. The CLI builds them once per command. */
 export interface EnginePorts {

@@ -9,7 +9,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
 import type { SavedVm } from '../../core/state/saved-vm.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
-import type { SavedFiles, SaveRequest } from '../../ports/saved-vms.ts';
+import type { SavedFiles, SaveRequest } from '../../ports/backend.ts';
 import type { Layout } from '../../ports/state.ts';
 import { getNodeRecord, guestTarget, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';

@@ -3,7 +3,7 @@ import { ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import type { StateDocument } from '../../core/state/model.ts';
 import type { Running } from '../../core/state/permits.ts';
-import { type LabSnapshot, snapshotTag } from '../../core/state/snapshot-record.ts';
+import { type LabSnapshot, snapshotTag } from '../../core/state/saved-vm.ts';
 import {
   beginRestore,
   findLabSnapshot,

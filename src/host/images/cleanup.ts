@@ -8,7 +8,7 @@ import type { PruneRequest, RemoveRequest } from '../../ports/images.ts';
 import { fileFailure } from '../files/fs.ts';
 import { type ImageCache, readImageRecords } from './cache.ts';
 import { aliasOf, resolveImage } from './lookup.ts';
-import { listPartialFiles } from './partial-files.ts';
+import { listPartialFiles } from './download.ts';
 
 interface ImageFile extends CacheFile {
   readonly digest: string;

@@ -2,8 +2,7 @@
 import { posix } from 'node:path';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import { type CatalogImage, matchesVersion } from '../../core/image/catalog.ts';
-import { parseChecksums } from '../../core/image/checksums.ts';
-import type { ImageLocation } from '../../core/image/publishers.ts';
+import { type ImageLocation, parseChecksums } from '../../core/image/publishers.ts';
 import type { ImageSource } from '../../core/image/records.ts';
 import { effectiveUrl, fetchText, type HttpContext } from './http.ts';
 

@@ -5,7 +5,7 @@ import { chmod, copyFile, link, mkdir, open, readdir, rm, stat, writeFile } from
 import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ImageRecord, serializeImageRecord, type ImageSource } from '../../core/image/records.ts';
-import { bootHeaderBytes, checkImport, checkRawDisk, detectUnsupportedFormat } from '../../core/image/validate.ts';
+import { bootHeaderBytes, checkImport, checkRawDisk, detectUnsupportedFormat } from '../../core/image/facts.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
 import type { ImportRequest } from '../../ports/images.ts';

@@ -3,11 +3,11 @@ import { rm } from 'node:fs/promises';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import type { ImageRecord, ImageSource } from '../../core/image/records.ts';
-import { checkImport } from '../../core/image/validate.ts';
+import { checkImport } from '../../core/image/facts.ts';
 import type { FetchRequest, ImageUpdate, UrlImportRequest } from '../../ports/images.ts';
 import { buildImage } from './build.ts';
 import { type ImageCache, readImageRecords, verifyImage } from './cache.ts';
-import { type Download, downloadFile } from './download.ts';
+import { type Download, downloadFile, withPartialFile } from './download.ts';
 import { findBuild, isAbsent, type WantedImage } from './find-build.ts';
 import { displayUrl, effectiveUrl, type HttpContext } from './http.ts';
 import {
@@ -19,7 +19,6 @@ import {
   registerImage,
 } from './import.ts';
 import { findRecord, imageAvailability, resolveImage, toStoredImage } from './lookup.ts';
-import { withPartialFile } from './partial-files.ts';
 
 interface PullRequest extends FetchRequest {
   readonly selector: string;

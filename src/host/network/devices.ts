@@ -4,7 +4,7 @@ import { closeSync, openSync } from 'node:fs';
 import * as z from 'zod';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Link } from '../../core/network/bridge.ts';
-import type { HostNetwork } from '../../ports/host-network.ts';
+import type { HostNetwork } from '../../ports/network.ts';
 import type { Programs } from '../../ports/host.ts';
 import { realPath } from '../files/fs.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readShareServer, shareCommand } from '../../../src/backends/qemu/virtiofsd-command.ts';
+import { readShareServer, shareCommand } from '../../../src/backends/qemu/virtiofsd.ts';
 import type { ShareProcess } from '../../../src/core/spec/shares.ts';
 
 const inC = readShareServer(

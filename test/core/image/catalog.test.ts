@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { findCatalogImage, matchesVersion, nearestImageName } from '../../../src/core/image/catalog.ts';
-import { parseChecksums } from '../../../src/core/image/checksums.ts';
+import { parseChecksums } from '../../../src/core/image/publishers.ts';
 import { readVersionPrefix } from '../../../src/core/manifest/device-readers.ts';
 import { normalizeImage, parseImageSelector } from '../../../src/core/spec/spec.ts';
 

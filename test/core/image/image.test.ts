@@ -5,7 +5,7 @@ import {
   parseImageRecord,
   type StoredImage,
 } from '../../../src/core/image/records.ts';
-import { checkImport, detectUnsupportedFormat } from '../../../src/core/image/validate.ts';
+import { checkImport, detectUnsupportedFormat } from '../../../src/core/image/facts.ts';
 import { imageJson, imageListText } from '../../../src/ui/images.ts';
 
 const digest = `sha256:${'ab'.repeat(32)}`;

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { stateDocumentSchema, stateSchemaVersion } from '../../../src/core/state/model.ts';
 import { validate } from '../../../src/core/base/schema.ts';
-import { migrateState } from '../../../src/core/state/migrations.ts';
+import { migrateState } from '../../../src/core/state/serialize.ts';
 import { modelDocument } from '../../fakes/model-document.ts';
 
 const current: { readonly [key: string]: unknown } = { ...modelDocument(2), version: 1 };

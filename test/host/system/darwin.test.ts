@@ -1,8 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { parseLsof, parsePs, parseVmStat } from '../../../src/host/system/darwin-output.ts';
-import { darwin } from '../../../src/host/system/darwin.ts';
+import { darwin, parseLsof, parsePs, parseVmStat } from '../../../src/host/system/darwin.ts';
 import { createHostResources } from '../../../src/host/system/resources.ts';
 import { useDarwinTools } from '../../fakes/darwin-host.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';

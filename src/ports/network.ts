@@ -1,10 +1,16 @@
-// The interface through which the engine supervises the switch of a lab's private network.
+// The interfaces through which the engine inspects the host's network devices and supervises a lab's switch.
 import type { Result } from '../core/errors/result.ts';
+import type { HostNetworkState } from '../core/network/bridge.ts';
 import type { SwitchStatus } from '../core/report/reports.ts';
 import type { MulticastGroup } from '../core/spec/devices.ts';
 import type { LinkConditions } from '../core/state/network-faults.ts';
 import type { LockCheck } from '../core/state/permits.ts';
 import type { VmTarget } from './backend.ts';
+
+export interface HostNetwork {
+  /** Reads the devices and IPv4 routes without root. Fails with `bridge_unsupported` on a host other than Linux. */
+  inspect(): Promise<Result<HostNetworkState>>;
+}
 
 /** Methods take every instance of the lab, and ignore those that are not running or use another transport. */
 export interface LabSwitch {
