@@ -151,7 +151,7 @@ function describeVmEffect({ outcome, committed, effects, settled, desired }: Pla
     case 'envelope-drift':
       return effects.restarts ? 'stops and replaces the VM' : 'replaces the VM';
     case 'missing':
-      return 'removed from the manifest or skipped';
+      return 'removed from the manifest or skipped; it stays until destroy, which:';
     default:
       return unreachable(outcome);
   }
@@ -217,6 +217,7 @@ function summarize(nodes: readonly PlanNode[]): string {
     .join(', ');
 }
 
+/** `accelerator.asked` is the value of `vm_accel`. A node's `leaves` lists the changes that need a later `up`. */
 export function planJson(
   plan: Plan,
   { probed, commandOptions: options, note, missingImages = [] }: PlanView,

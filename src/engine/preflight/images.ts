@@ -1,4 +1,5 @@
 // Checks that the images for new nodes and the base images of existing nodes are available and intact.
+import type { NextCommand } from '../../core/errors/classes.ts';
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
@@ -105,13 +106,21 @@ export async function checkPlanImages(
     .filter(({ outcome, committed }) => committed === null || outcome === 'recreate' || outcome === 'envelope-drift')
     .flatMap(({ desired }) => desired?.spec ?? []);
   const { missingImages, refusals } = await findMissingImages(lookup, specs, plan.envelope.arch);
-  const blocked = [...plan.blocked, ...refusals.map(({ nodes, cause }) => ({ ...blockedBy(cause), nodes }))];
   const refused = new Set(refusals.flatMap(({ nodes }) => nodes));
+  const blocked = [
+    ...plan.blocked.map((block) => ({ ...block, next: block.next.filter((next) => !recreatesAny(next, refused)) })),
+    ...refusals.map(({ nodes, cause }) => ({ ...blockedBy(cause), nodes })),
+  ];
   const nodes = plan.nodes.map((node) => (refused.has(node.name) ? { ...node, next: null } : node));
   return { plan: { ...plan, nodes, blocked }, missingImages };
 }
 
-interface ImageSurvey {
+/** A `recreate` without node names covers the whole lab. */
+function recreatesAny([verb, ...names]: NextCommand, nodes: ReadonlySet<string>): boolean {
+  return verb === 'recreate' && (names.length === 0 ? nodes.size > 0 : names.some((name) => nodes.has(name)));
+}
+
+interface ImageCheckResult {
   readonly missingImages: readonly MissingImage[];
   /** Why nodes cannot be created: an unknown image or an unreadable cache record. */
   readonly refusals: readonly { readonly nodes: readonly string[]; readonly cause: Failure }[];
@@ -122,9 +131,9 @@ export async function findMissingImages(
   lookup: ImageLookup,
   specs: readonly Pick<NodeSpec, 'name' | 'image'>[],
   arch: Plan['envelope']['arch'],
-): Promise<ImageSurvey> {
+): Promise<ImageCheckResult> {
   const missingImages: MissingImage[] = [];
-  const refusals: ImageSurvey['refusals'][number][] = [];
+  const refusals: ImageCheckResult['refusals'][number][] = [];
   for (const image of new Set(specs.map((spec) => spec.image))) {
     const nodes = specs.filter((spec) => spec.image === image).map(({ name }) => name);
     const found = await lookup.images.availability(image, arch === 'native' ? lookup.resources.arch() : arch);

@@ -68,3 +68,14 @@ test.each([
   expect(missingImages).toEqual([{ image, nodes: ['meta', 'node-1'], status, nearest }]);
   expect(plan.blocked.map(({ reason }) => reason)).toEqual(blocked);
 });
+
+test.each([
+  ['u24', ['recreate meta node-1']],
+  ['local-mimi', ['image list']],
+])('a plan that changes the image to %s suggests only commands that can succeed', async (image, suggested) => {
+  const fixture = await watchedLab(twoNodes);
+  const document = valueOf(await fixture.ports.store.read());
+  const planned = valueOf(computePlan(fixture.ports, { ...upRequest(withImage(image)), document }));
+  const { plan } = await checkPlanImages(fixture.ports, planned);
+  expect(plan.blocked.flatMap(({ next }) => next.map((argv) => argv.join(' ')))).toEqual(suggested);
+});
