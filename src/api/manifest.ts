@@ -131,7 +131,7 @@ export async function readExtraHosts(
 async function lastManifest(store: StateStore): Promise<{ path: string; savedCopy: string | null } | null> {
   const { findOperations } = await import('../engine/commands/history.ts');
   const history = await findOperations({ store });
-  for (const { operation, inputs } of history.ok ? history.value.filed : []) {
+  for (const { operation, inputs } of history.ok ? history.value.operations : []) {
     if (operation.manifest !== null) return { path: operation.manifest.path, savedCopy: inputs };
   }
   return null;

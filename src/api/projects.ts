@@ -26,7 +26,7 @@ export async function findProjectConflict(lab: SelectedLab, query: LabQuery): Pr
   if (name === null || project === null || manifest === null) return null;
   const directory = directories.realPath(dirname(manifest));
   if (directory === project) return null;
-  // A project may name any file. A manifest that the search finds in a subdirectory marks a nested project.
+  // Inside a project, `-f` may name any manifest. Without `-f`, a manifest in a subdirectory is a nested project.
   const isInProject = isWithin(manifest, project) || (query.cwd !== null && isWithin(join(query.cwd, '-'), project));
   if (query.file !== null && isInProject) return null;
   const isAbandoned =

@@ -152,11 +152,11 @@ function commandCases(table: readonly CompletionEntry[]): string {
 
 /** Generates the exceptions for switches such as `logs -f`, whose name takes a value in other commands. */
 function switchOverrides(table: readonly CompletionEntry[]): string {
-  const valued = `${optionPattern(table, 'file')}|${optionPattern(table, 'other')}`.split('|');
+  const optionsWithValue = `${optionPattern(table, 'file')}|${optionPattern(table, 'other')}`.split('|');
   const lines = table.flatMap(({ command, options }) =>
     options
       .flatMap(({ names, value }) => (value === 'none' ? names : []))
-      .filter((name) => valued.includes(name))
+      .filter((name) => optionsWithValue.includes(name))
       .map((name) => `  [[ "$command $previous" != '${command} ${name}' ]] || previous=''`),
   );
   return lines.join('\n');

@@ -67,7 +67,7 @@ function parseAs(variable: 'vm_cpu' | 'vm_mem', text: string): number | undefine
   const ignore = (): void => undefined;
   return variables[variable].read(
     { kind: 'scalar', text, style: 'quoted', tag: null, offset: 0, size: 1 },
-    { subject: 'init', variable, place: () => noPosition, report: ignore, notify: ignore },
+    { subject: 'init', variable, locate: () => noPosition, report: ignore, notify: ignore },
   );
 }
 

@@ -53,7 +53,10 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   if (!selected.ok) return selected;
   const lab = selected.value;
   if (lab.selectedBy === 'home' && query.lab !== null && query.lab !== lab.name)
-    await tell(request, `warning: ignoring --lab ${query.lab}, because --home or PADDOCK_HOME selects ${lab.home}`);
+    await printNotice(
+      request,
+      `warning: ignoring --lab ${query.lab}, because --home or PADDOCK_HOME selects ${lab.home}`,
+    );
   if (command.changesLab === true) await preserveProject(lab, query);
   return command.name === 'up' ? chooseForUp(lab, query, request) : ok(await completeChoice(lab, query, request));
 }
@@ -76,7 +79,7 @@ async function chooseForUp(lab: SelectedLab, query: LabQuery, request: LabReques
   if (claimed.value !== null && lab.selectedBy === 'name') {
     const { project, selects } = claimed.value;
     const caveat = selects === lab.name ? '' : `; without --lab, commands there still use lab ${selects}`;
-    await tell(request, `created lab ${lab.name ?? ''} for ${project}${caveat}`);
+    await printNotice(request, `created lab ${lab.name ?? ''} for ${project}${caveat}`);
   }
   return ok(await completeChoice({ ...lab, project: claimed.value?.project ?? lab.project }, query, request));
 }
@@ -89,15 +92,18 @@ async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabReq
   if (conflict === null) return choice;
   await suggestAttach(conflict, request);
   const remedy = formatCommand(['up', '--lab', conflict.suggestedName], { file: query.file, home: null });
-  await tell(request, `warning: lab ${conflict.name} belongs to ${conflict.owner}. For a separate lab, run: ${remedy}`);
+  await printNotice(
+    request,
+    `warning: lab ${conflict.name} belongs to ${conflict.owner}. For a separate lab, run: ${remedy}`,
+  );
   return { ...choice, conflict: { ...conflict, remedy } };
 }
 
-/** If the lab's project has moved here, a separate lab would leave its nodes behind. */
+/** Suggests `attach` if the lab's project may have moved here, because a new lab would not have its nodes. */
 async function suggestAttach({ name, owner, movedTo }: ProjectConflict, request: LabRequest): Promise<void> {
   if (movedTo === undefined) return;
   const attach = formatCommand(['attach', name, movedTo], { file: null, home: null });
-  await tell(request, `note: ${owner} no longer exists. If you moved that project here, run: ${attach}`);
+  await printNotice(request, `note: ${owner} no longer exists. If you moved that project here, run: ${attach}`);
 }
 
 /** Commands such as `destroy` take no `-f`, so they need `--lab` if the manifest's location selected the lab. */
@@ -114,7 +120,7 @@ function isInteractive({ streams, global, input: { options } }: LabRequest): boo
   return streams.stdin.isTTY === true && streams.stderr.isTTY === true && !isScripted;
 }
 
-async function tell({ streams }: LabRequest, line: string): Promise<void> {
+async function printNotice({ streams }: LabRequest, line: string): Promise<void> {
   await writeAll(streams.stderr, `${escapeForTerminal(line)}\n`);
 }
 

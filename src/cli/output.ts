@@ -58,7 +58,7 @@ function writeOnce(stream: Writable, text: string): Promise<WriteOutcome> {
 }
 
 async function presentStream({ chunks, end }: StreamOutcome, presentation: Presentation): Promise<number> {
-  let lost: WriteOutcome = 'written';
+  let writeStatus: WriteOutcome = 'written';
   const { untilReaderCloses } = await import('./streaming.ts');
   for await (const { to, text } of end === undefined
     ? untilReaderCloses(chunks, presentation.streams.stdout)
@@ -67,9 +67,9 @@ async function presentStream({ chunks, end }: StreamOutcome, presentation: Prese
     if (written === 'written') continue;
     if (end === undefined) return exitAfterWrite(written, 0, presentation);
     // Work in progress runs to completion even if its output cannot be written.
-    if (written !== 'unread') lost = written;
+    if (written !== 'unread') writeStatus = written;
   }
-  return exitAfterWrite(lost, end === undefined ? 0 : await present(await end(), presentation), presentation);
+  return exitAfterWrite(writeStatus, end === undefined ? 0 : await present(await end(), presentation), presentation);
 }
 
 /** Describes a failed command for the CLI and the library, including the failed nodes and the command to retry. */
@@ -91,22 +91,25 @@ async function presentFailure(outcome: FailedOutcome, presentation: Presentation
   const error = report === null || report.status === 'error' ? failed.error : report.status;
   // The report has more detailed `failures` and `nodes`, so its keys take precedence.
   const document = { ...failed, error, ...(typeof report?.document === 'object' ? report.document : {}) };
-  const end = await writeResult({ document, text: report?.text ?? '' }, presentation);
-  const { failures } = commandFailureJson([...outcome.failures, ...outputFailures(end)], presentation.commandOptions);
+  const written = await writeResult({ document, text: report?.text ?? '' }, presentation);
+  const { failures } = commandFailureJson(
+    [...outcome.failures, ...outputFailures(written)],
+    presentation.commandOptions,
+  );
   await writeFailures({ failures, next: failed.next }, presentation);
   return outcome.exit ?? presentation.failureExit ?? exitCodes[error];
 }
 
 /** Returns `exit` unless the output could not be written, which is reported as a failure. */
-async function exitAfterWrite(end: WriteOutcome, exit: number, presentation: Presentation): Promise<number> {
-  if (typeof end === 'string') return exit;
-  const lost = commandFailureJson(outputFailures(end), presentation.commandOptions);
-  await writeFailures(lost, presentation);
-  return presentation.failureExit ?? exitCodes[lost.error];
+async function exitAfterWrite(written: WriteOutcome, exit: number, presentation: Presentation): Promise<number> {
+  if (typeof written === 'string') return exit;
+  const writeFailure = commandFailureJson(outputFailures(written), presentation.commandOptions);
+  await writeFailures(writeFailure, presentation);
+  return presentation.failureExit ?? exitCodes[writeFailure.error];
 }
 
-function outputFailures(end: WriteOutcome): readonly Failure[] {
-  return typeof end === 'string' ? [] : [failure('output_failed', { code: end.lost })];
+function outputFailures(written: WriteOutcome): readonly Failure[] {
+  return typeof written === 'string' ? [] : [failure('output_failed', { code: written.lost })];
 }
 
 async function writeResult(output: Output, { format, streams, color }: Presentation): Promise<WriteOutcome> {

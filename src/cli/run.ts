@@ -49,7 +49,7 @@ interface Context {
   readonly presentation: CliPresentation;
   /** Open progress views, which must be closed before the result is printed. */
   readonly views: EventView[];
-  /** A failed choice is reported only if the command asks for the lab's ports. */
+  /** The selected lab. A failure to select it is reported only if the command asks for the lab's ports. */
   readonly choice: Result<LabChoice>;
 }
 
@@ -69,7 +69,7 @@ export async function runCli(argv: readonly string[], host: CliHost): Promise<nu
     return await present(outcome, { ...presentation, commandOptions });
   } catch (error) {
     closeViews(views);
-    const { problem, stack } = describeBug(error);
+    const { problem, stack } = describeException(error);
     if (presentation.global.verbose) await writeAll(host.process.stderr, `${escapeForTerminal(stack)}\n`);
     return present({ kind: 'failed', failures: [failure('internal_error', { problem })], report: null }, presentation);
   }
@@ -205,7 +205,7 @@ async function updateSshConfig(
   }
 }
 
-export function describeBug(error: unknown): { readonly problem: string; readonly stack: string } {
+export function describeException(error: unknown): { readonly problem: string; readonly stack: string } {
   if (!(error instanceof Error)) return { problem: String(error), stack: '' };
   const [line = ''] = error.message.split('\n');
   return { problem: line, stack: error.stack ?? '' };

@@ -8,7 +8,7 @@ import type { Answer, Confirmation } from '../ports/host.ts';
 import { commandFailureJson } from '../ui/errors.ts';
 import { commands } from './command-table.ts';
 import { failedOutcomeJson } from './output.ts';
-import { describeBug, runEmbedded } from './run.ts';
+import { describeException, runEmbedded } from './run.ts';
 
 /** Resolves once the reply is sent. If the caller exits, the command stops as it does after Ctrl-C. */
 export async function serveCall(stop: AbortController): Promise<void> {
@@ -23,11 +23,14 @@ export async function serveCall(stop: AbortController): Promise<void> {
   try {
     await send(await (request.command === null ? select(request) : run(request, stop.signal)));
   } catch (error) {
-    await send(failed([failure('internal_error', { problem: describeBug(error).problem })]));
+    await send(failed([failure('internal_error', { problem: describeException(error).problem })]));
   }
 }
 
-/** Refuses the two selections about which the CLI only warns, because a program would not notice a warning. */
+/**
+ * Selects the lab. Fails if PADDOCK_HOME overrides the requested lab, or if the lab belongs to another project. The CLI
+ * only warns in these cases, but a program would not notice a warning.
+ */
 async function select({ cwd, home, lab, options: { file } }: WorkerRequest): Promise<WorkerReply> {
   const query = { env: process.env, cwd, home, lab, file: typeof file === 'string' ? file : null, allowNew: true };
   const selected = await selectLab(query);

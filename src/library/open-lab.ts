@@ -38,7 +38,7 @@ const commands = {
 
 type CommandName = keyof typeof commands;
 
-/** The documents of the commands that return no operation. The compiler checks the public types against them. */
+/** The JSON results of commands that return no OperationReport. The compiler checks the public types against them. */
 interface Documents
   extends Record<'network partition' | 'network delay' | 'network heal', { readonly faults: readonly NetworkFault[] }> {
   plan: ReturnType<typeof planJson>;

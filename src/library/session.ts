@@ -85,7 +85,7 @@ export class Session {
     // Unlike a listener for each call, this causes no leak warning when many calls share a signal.
     const signal = call.signal === undefined ? stop.signal : AbortSignal.any([stop.signal, call.signal]);
     const run = (): Promise<unknown> => this.#run(call, signal);
-    const result = call.concurrent === true ? run() : takeTurn(this.home, signal, run);
+    const result = call.concurrent === true ? run() : enqueue(this.home, signal, run);
     this.#unfinished.set(stop, result);
     // Node collects a timeout signal to which only `AbortSignal.any` refers, and the timeout then never fires.
     callerSignals.set(stop, call.signal);
@@ -134,7 +134,7 @@ const callerSignals = new WeakMap<AbortController, AbortSignal | undefined>();
 const queues = new Map<string, Promise<unknown>>();
 
 /** Calls `run` after all earlier calls, or as soon as the signal aborts, in which case `run` must do nothing. */
-function takeTurn(home: string, signal: AbortSignal, run: () => Promise<unknown>): Promise<unknown> {
+function enqueue(home: string, signal: AbortSignal, run: () => Promise<unknown>): Promise<unknown> {
   if (signal.aborted) return run();
   const previous = queues.get(home) ?? Promise.resolve();
   const waiting = new AbortController();

@@ -18,13 +18,13 @@ interface WorkerOptions {
   readonly listeners?: readonly CallOptions['onEvent'][];
 }
 
-interface Conversation {
+interface WorkerOutput {
   reply: WorkerReply | null;
   stderr: string;
   readonly callbackErrors: unknown[];
 }
 
-/** Returns the command's document. Settles only after the worker has exited, so the lock is always available again. */
+/** Returns the command's JSON result. Settles only after the worker has exited, so the lock is available again. */
 export async function callWorker(request: Omit<WorkerRequest, 'canApprove'>, options: WorkerOptions): Promise<unknown> {
   const command = request.command ?? 'openLab';
   if (options.signal.aborted) throw interruptedError(command, options.signal);
@@ -45,7 +45,7 @@ export async function callWorker(request: Omit<WorkerRequest, 'canApprove'>, opt
   throw new PaddockError(reply.error, signal.aborted ? { cause: signal.reason } : {});
 }
 
-async function runWorker(request: WorkerRequest, options: WorkerOptions): Promise<Conversation & { exit: string }> {
+async function runWorker(request: WorkerRequest, options: WorkerOptions): Promise<WorkerOutput & { exit: string }> {
   const { env, signal, input } = options;
   const child = spawn(process.execPath, [join(import.meta.dirname, 'worker.cjs')], {
     cwd: '/',
@@ -55,7 +55,7 @@ async function runWorker(request: WorkerRequest, options: WorkerOptions): Promis
     detached: true,
   });
   await once(child, 'spawn');
-  const conversation = listen(child, options);
+  const output = listen(child, options);
   const abort = (): void => {
     send(child, { kind: 'abort' });
   };
@@ -66,12 +66,12 @@ async function runWorker(request: WorkerRequest, options: WorkerOptions): Promis
   signal.addEventListener('abort', abort);
   await once(child, 'close');
   signal.removeEventListener('abort', abort);
-  return { ...conversation, exit: child.signalCode ?? `status ${String(child.exitCode)}` };
+  return { ...output, exit: child.signalCode ?? `status ${String(child.exitCode)}` };
 }
 
 /** Fills the returned object as messages arrive. A callback that throws aborts the call. */
-function listen(child: ChildProcess, { approve, listeners = [] }: WorkerOptions): Conversation {
-  const conversation: Conversation = { reply: null, stderr: '', callbackErrors: [] };
+function listen(child: ChildProcess, { approve, listeners = [] }: WorkerOptions): WorkerOutput {
+  const output: WorkerOutput = { reply: null, stderr: '', callbackErrors: [] };
   const handle = async (message: WorkerMessage): Promise<void> => {
     switch (message.kind) {
       case 'event': {
@@ -86,19 +86,19 @@ function listen(child: ChildProcess, { approve, listeners = [] }: WorkerOptions)
       }
       case 'result':
       case 'failed':
-        conversation.reply = message;
+        output.reply = message;
     }
   };
   child.on('message', (message: WorkerMessage) => {
     handle(message).catch((error: unknown) => {
-      conversation.callbackErrors.push(error);
+      output.callbackErrors.push(error);
       send(child, { kind: 'abort' });
     });
   });
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-    conversation.stderr = (conversation.stderr + text).slice(-maxStderrLength);
+    output.stderr = (output.stderr + text).slice(-maxStderrLength);
   });
-  return conversation;
+  return output;
 }
 
 /** Returns null for events that repeat the call's result or error. */

@@ -194,8 +194,8 @@ export type PrivateTransport =
 
 /** A shared host directory. `way` is the transport: virtiofs needs a separate server, while QEMU serves 9p itself. */
 export type VmShare =
-  | { readonly way: 'virtiofs'; readonly tag: string; readonly socket: string }
-  | { readonly way: '9p'; readonly tag: string; readonly source: string; readonly readonly: boolean };
+  | { readonly transport: 'virtiofs'; readonly tag: string; readonly socket: string }
+  | { readonly transport: '9p'; readonly tag: string; readonly source: string; readonly readonly: boolean };
 
 export interface HotplugRequest extends Pick<NodeSpec, 'cpus' | 'memoryBytes'> {
   readonly arch: MachineRecord['arch'];
@@ -263,7 +263,7 @@ export interface AcceleratorRequest {
   /** Ignores a cached failure. */
   readonly retryFailed?: true;
   readonly arch: 'amd64' | 'arm64';
-  readonly asked: 'auto' | 'kvm' | 'hvf' | 'tcg';
+  readonly requested: 'auto' | 'kvm' | 'hvf' | 'tcg';
   readonly features: HostFeatures;
 }
 
@@ -310,8 +310,8 @@ export interface ShutdownOptions {
   readonly shutDown?: () => Promise<boolean>;
   /** Called once, when the wait for the guest to shut down begins. */
   readonly onWait?: (timeoutMs: number) => void;
-  /** What happens if the guest does not shut down in time. `left alone` fails with `guest_still_up`. */
-  readonly late?: 'ended' | 'left alone';
+  /** If the guest does not shut down in time, either terminate the VM, or keep it and fail with `guest_still_up`. */
+  readonly onTimeout?: 'ended' | 'keep_running';
 }
 
 /** Identifies one VM instance. */
@@ -345,6 +345,7 @@ export interface Console {
   attach(target: VmTarget, signal: AbortSignal): Promise<Result<DetachReason>>;
 }
 
+/** `left` means that the user pressed the escape key. */
 export type DetachReason = 'left' | 'input_ended' | 'vm_ended' | 'aborted';
 
 /** Part of `Hypervisor`. `Target` identifies a VM. Every method is safe to repeat after a crash. */

@@ -58,7 +58,7 @@ export interface Guest {
   /** Serves SOCKS on a loopback port until the connection ends or the signal aborts. Fails if it never listened. */
   proxy(target: GuestTarget, request: ProxyRequest): Promise<Result<void>>;
   /** Reports `tool_missing` for each required SSH program that is not installed. Starts no process. */
-  tools(): Result<void>;
+  requireTools(): Result<void>;
   /** Returns the lab's public login key, generating the pair on first use. */
   loginKey(): Promise<Result<string>>;
   /** Returns the named control key, generating it on first use. Deletes earlier control keys, which are obsolete. */
@@ -80,13 +80,13 @@ export interface OnReadyScript {
   readonly script: GuestScript;
   readonly timeoutMs: number;
   /** Returns the script's stdin, or null to skip the script. */
-  readonly input: (seen: GuestInfo) => Promise<string | null>;
+  readonly input: (info: GuestInfo) => Promise<string | null>;
 }
 
 export interface ReadyGuest {
-  readonly seen: GuestInfo;
+  readonly info: GuestInfo;
   /** Null when nothing was run. */
-  readonly ran: Result<ScriptResult> | null;
+  readonly scriptResult: Result<ScriptResult> | null;
 }
 
 export interface ScriptResult {

@@ -180,7 +180,7 @@ export interface SshConfigFiles {
    * Updates the `Include` after the lab directory was moved, but not after it was copied. Call it before `write`, which
    * overwrites the record of the old location.
    */
-  follow(config: string): Promise<Result<void>>;
+  updateIncludeAfterMove(config: string): Promise<Result<void>>;
   /**
    * Removes the `Include`, even if it points to the lab's location before a move. Changes nothing else, including an
    * `Include` inside a `Host` block. The fragment stays, because another configuration may include it.
@@ -256,7 +256,7 @@ export interface Confirmation {
   /** The command's name, for the error message. */
   readonly command: string;
   /** The arguments that repeat the command without a prompt. */
-  readonly confirmed: NextCommand;
+  readonly nonInteractiveCommand: NextCommand;
 }
 
 export type Answer =

@@ -8,7 +8,9 @@ export interface RegisteredLab {
   readonly home: string;
   /** The real path of the project directory, or null if none is recorded. */
   readonly project: string | null;
+  /** The project directory's `Directories.identity`, which detects a moved project. Null if unknown. */
   readonly identity: string | null;
+  /** If several labs have the same project directory, it selects the lab with the highest priority. */
   readonly priority: number;
 }
 

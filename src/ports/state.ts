@@ -40,7 +40,7 @@ export interface StateStore {
    */
   archive(operation: Operation, options: ArchiveOptions): Promise<Result<void>>;
   /** Saves the resolved manifest as `operations/<id>/manifest.yml`, mode 0600. Fails with `fenced` like `archive`. */
-  saveManifest(operation: Operation, kept: SaveManifestOptions): Promise<Result<void>>;
+  saveManifest(operation: Operation, options: SaveManifestOptions): Promise<Result<void>>;
   /** The most recently archived operation that held the lock. Null if it is missing or unreadable. */
   lastClosed(): Promise<Operation | null>;
   /** Lists archived operations, newest first. Damaged files are reported separately. */
@@ -164,7 +164,7 @@ export interface LabDirectory {
   /** True if the path, which need not exist, resolves to the lab directory or a location inside it. */
   contains(path: string): Promise<boolean>;
   /** True if the lab directory is inside `directory` at any depth, after resolving symlinks. */
-  isBelow(directory: string): Promise<boolean>;
+  isInside(directory: string): Promise<boolean>;
   /**
    * Stores a verified image as the lab's own base image: a hard link, or a copy across file systems. The file appears
    * atomically and its name determines its content, so this needs neither a step nor the lock.
@@ -185,7 +185,7 @@ export interface LabDirectory {
    */
   erase(running: Running<ActionOf<'erase_home'>>): Promise<Result<void>>;
   /** Lists the relative paths of unrecognized files that a purge leaves. Omits those that `checkErasable` reports. */
-  foreign(): Promise<readonly string[]>;
+  listUnknownFiles(): Promise<readonly string[]>;
   /**
    * Truncates logs over 8 MiB in these node directories, in place and without following symlinks. Needs no permit,
    * because nothing depends on old log output.
@@ -196,8 +196,8 @@ export interface LabDirectory {
 export interface NodeDirectory {
   readonly name: string;
   /** The owner according to `node.json`. Null if that file is missing or damaged. */
-  readonly made: DirectoryOwner | null;
-  /** The node name taken from the directory name. Set only if `made` is null and the directory is not empty. */
+  readonly identity: DirectoryOwner | null;
+  /** The node name taken from the directory name. Set only for a non-empty directory without a known owner. */
   readonly fallbackName: NodeName | null;
   /** True if the guest has written to its console log. */
   readonly hasRun: boolean;

@@ -12,7 +12,9 @@ interface FailureJson {
   readonly reason: string;
   readonly message: string;
   readonly nodes: readonly string[];
+  /** Suggested command lines. */
   readonly next: readonly string[];
+  /** The changes left behind: none (`nothing`), all recorded in the state (`known`), or `unknown`. */
   readonly left: DescribedFailure['left'];
   readonly operationId: string | null;
   readonly command: FailedCommand | null;
@@ -105,13 +107,13 @@ export function stderrLines(stderr: string): readonly string[] {
 /** Formats a suggested command for pasting into a shell, with the current `--home`, `--lab` and `-f` options. */
 export function formatCommand(next: NextCommand, options: InvocationOptions): string {
   const nameLength = manifestCommands.has(next.slice(0, 2).join(' ')) ? 2 : 1;
-  const argv = [...programWords(options), ...next.slice(0, nameLength)];
+  const argv = [...programArgv(options), ...next.slice(0, nameLength)];
   // Stdin cannot be read twice, so show a placeholder.
   if (options.file !== null && takesManifest(next)) argv.push('-f', options.file === '-' ? 'FILE' : options.file);
   return shellQuote([...argv, ...next.slice(nameLength)]);
 }
 
-function programWords({ home, lab = null }: Pick<InvocationOptions, 'home' | 'lab'>): string[] {
+function programArgv({ home, lab = null }: Pick<InvocationOptions, 'home' | 'lab'>): string[] {
   if (home !== null) return ['paddock', '--home', home];
   return lab === null ? ['paddock'] : ['paddock', '--lab', lab];
 }
@@ -141,7 +143,7 @@ export function addHomeToWarnings<N extends { readonly warnings: readonly string
   nodes: readonly N[],
   options: Pick<InvocationOptions, 'home' | 'lab'>,
 ): readonly N[] {
-  const prefix = shellQuote(programWords(options));
+  const prefix = shellQuote(programArgv(options));
   return nodes.map((node) => ({
     ...node,
     warnings: node.warnings.map((text) => text.replace(embeddedCommand, () => prefix)),

@@ -53,13 +53,13 @@ export function imageListText({ images, damagedRecords }: ImageListing): string 
 }
 
 /** The public fields of a cached image, for JSON output. */
-export function imageJson(image: StoredImage): Omit<StoredImage, 'shareWays'> {
+export function imageJson(image: StoredImage): Omit<StoredImage, 'shareTransports'> {
   const { alias, arch, file, digest, virtualSizeBytes, boot, origin, addedAt } = image;
   return { alias, arch, file, digest, virtualSizeBytes, boot, origin, addedAt };
 }
 
 /** The output of `image info`. The fields of a stored image are present only when it is cached. */
-interface ImageInfo extends Partial<Omit<StoredImage, 'shareWays'>> {
+interface ImageInfo extends Partial<Omit<StoredImage, 'shareTransports'>> {
   readonly alias: string;
   readonly arch: StoredImage['arch'];
   readonly title: string | null;

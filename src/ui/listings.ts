@@ -34,6 +34,7 @@ export function doctorText(
   ].join('\n');
 }
 
+/** For each check, `needs` is the requirement and `saw` is the value found on the host. */
 export function doctorJson({ ready, findings }: DoctorReport, options: InvocationOptions) {
   return {
     ready,
@@ -95,7 +96,9 @@ export function explainText(explanation: Explanation): string {
       `default: ${standard ?? 'none'}`,
       `example: ${name}: ${example}`,
       `when changed: ${change}`,
-    ].join('\n');
+    ]
+      .map((line) => wrapAfter('', line, 2))
+      .join('\n');
   }
   const { name, left, exit, says, next } = explanation;
   return [

@@ -12,7 +12,7 @@ export interface LiveModel {
   readonly title: string;
   readonly rows: readonly LiveRow[];
   /** Messages that belong to no row, in order. */
-  readonly remarks: readonly string[];
+  readonly messages: readonly string[];
   readonly download: DownloadProgress | null;
 }
 
@@ -25,20 +25,20 @@ export interface LiveRow {
   readonly result: 'working' | 'good' | 'bad';
 }
 
-export const emptyLiveModel: LiveModel = { title: '', rows: [], remarks: [], download: null };
+export const emptyLiveModel: LiveModel = { title: '', rows: [], messages: [], download: null };
 
 /** The model after one more event, seen at `atMs`. */
 export function nextLiveModel(model: LiveModel, event: Event, atMs: number): LiveModel {
   switch (event.kind) {
     case 'note':
-      return addRemark(model, event.text);
+      return addMessage(model, event.text);
     case 'warning':
-      return addRemark(model, `warning: ${event.node === null ? '' : `${nodeLabel(event.node)}: `}${event.text}`);
+      return addMessage(model, `warning: ${event.node === null ? '' : `${nodeLabel(event.node)}: `}${event.text}`);
     case 'download':
-      if (event.progress.ended) return addRemark({ ...model, download: null }, downloadLine(event.progress));
+      if (event.progress.ended) return addMessage({ ...model, download: null }, downloadLine(event.progress));
       return { ...model, download: event.progress };
     case 'waiting':
-      if (event.node === null) return addRemark(model, `waiting for ${event.what}`);
+      if (event.node === null) return addMessage(model, `waiting for ${event.what}`);
       return updateRow(model, { node: event.node, atMs, stage: `waiting for ${event.what}` });
     case 'operation_opened':
       return event.nodes.reduce((next, node) => updateRow(next, { node, atMs, stage: 'waiting for its turn' }), {
@@ -63,8 +63,8 @@ export function nextLiveModel(model: LiveModel, event: Event, atMs: number): Liv
   }
 }
 
-function addRemark(model: LiveModel, text: string): LiveModel {
-  return { ...model, remarks: [...model.remarks, text] };
+function addMessage(model: LiveModel, text: string): LiveModel {
+  return { ...model, messages: [...model.messages, text] };
 }
 
 interface RowChange {
@@ -74,8 +74,8 @@ interface RowChange {
   readonly result?: 'good' | 'bad';
 }
 
-function updateRow(model: LiveModel, { node: about, atMs, stage, result }: RowChange): LiveModel {
-  const node = nodeLabel(about);
+function updateRow(model: LiveModel, { node: nodeName, atMs, stage, result }: RowChange): LiveModel {
+  const node = nodeLabel(nodeName);
   const before = model.rows.find((row) => row.node === node);
   const row: LiveRow = {
     node,
@@ -118,8 +118,8 @@ export function eventLine(event: Event, detail: 'normal' | 'verbose'): string | 
 }
 
 function checkLine({ name, needs, failures }: Extract<Event, { readonly kind: 'checked' }>): string {
-  const seen = failures.map((each) => describeFailure(each).message);
-  return `checked ${name} (needs ${needs}): ${seen.length === 0 ? 'right' : seen.join('; ')}`;
+  const problems = failures.map((each) => describeFailure(each).message);
+  return `checked ${name} (needs ${needs}): ${problems.length === 0 ? 'ok' : problems.join('; ')}`;
 }
 
 type StepChanged = Extract<Event, { readonly kind: 'step_changed' }>;
@@ -175,6 +175,7 @@ export function recordedEventLines(events: readonly RecordedEvent[]): readonly s
   return events.map(({ at, node, text }) => `${at}  ${node === null ? '' : `${node}: `}${text}`);
 }
 
+/** Steps that belong to no node act on the lab directory, which is labeled `home` after the `--home` option. */
 function nodeLabel(node: string): string {
   return node === noNode ? 'home' : node;
 }

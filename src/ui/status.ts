@@ -99,6 +99,7 @@ function retainedDiskLine({ path, node, virtualSizeBytes, file }: RetainedDisk):
   return `retained disk: ${path} of ${node}, ${displaySize(virtualSizeBytes)}, ${file}`;
 }
 
+/** `made` is the node's identity. It is null if nothing shows that Paddock created the orphan. */
 function orphanLine(orphan: OrphanedNode): string {
   const kind = orphan.folder === null ? 'VM' : 'directory';
   const label = orphan.made === null ? 'unknown' : 'orphaned';

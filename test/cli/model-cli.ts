@@ -159,7 +159,9 @@ function manifestsIn(texts: ReadonlyMap<string, string>): ManifestFiles {
       const name = file?.replace(/^\/work\//u, '') ?? 'paddock.yml';
       const text = texts.get(name);
       if (text === undefined)
-        return Promise.resolve(fail({ reason: 'manifest_not_found', looked: [name], named: file !== null } as const));
+        return Promise.resolve(
+          fail({ reason: 'manifest_not_found', searchedPaths: [name], isExplicit: file !== null } as const),
+        );
       const sha256 = '0'.repeat(64);
       return Promise.resolve(ok({ file: name, path: `/work/${name}`, folder: '/work', text, sha256 }));
     },

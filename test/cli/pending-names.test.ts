@@ -10,7 +10,7 @@ async function warned(cli: ModelCli): Promise<readonly string[]> {
     readonly warnings: readonly string[];
   }[];
   return nodes.flatMap(({ name, warnings }) =>
-    warnings.some((text) => text.startsWith('names is pending')) ? [name] : [],
+    warnings.some((text) => text.startsWith('hosts file update pending')) ? [name] : [],
   );
 }
 

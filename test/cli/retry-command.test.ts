@@ -4,7 +4,7 @@ import type { Failure } from '../../src/core/errors/result.ts';
 import type { NodeName } from '../../src/core/base/primitives.ts';
 import type { NodeReport, OperationReport } from '../../src/core/report/reports.ts';
 
-const silent: Failure = { reason: 'guest_not_ready', node: 'c', waitedMs: 1, last: 'refused' };
+const silent: Failure = { reason: 'guest_not_ready', node: 'c', waitedMs: 1, lastError: 'refused' };
 
 function node(name: string, state: NodeReport['state']): NodeReport {
   const rest = { outcome: null, ready: false, address: '', ssh: null, accelerator: null, warnings: [], repairs: [] };

@@ -75,7 +75,9 @@ describe('a scope', () => {
   test('keeps its file and node names in suggested commands', async () => {
     const cli = await copyOf(whole);
     cli.manifests.set('other.yml', manifest);
-    cli.host.failing.set('ready node-1', [{ reason: 'guest_not_ready', node: 'node-1', waitedMs: 1, last: 'refused' }]);
+    cli.host.failing.set('ready node-1', [
+      { reason: 'guest_not_ready', node: 'node-1', waitedMs: 1, lastError: 'refused' },
+    ]);
     cli.host.failing.set('launch node-2', [{ reason: 'vm_unreachable', node: 'node-2', detail: 'gone' }]);
     expect((await cli.run('stop')).exit).toBe(0);
     const partial = await cli.run('up -f other.yml');

@@ -8,7 +8,12 @@ import { recordEffect, type ModelHost } from './model-host.ts';
 export function modelGuest(host: ModelHost): Guest {
   const answer = (target: GuestTarget): Result<GuestInfo> => {
     if (host.vms.get(target.uuid)?.state !== 'running') {
-      return fail({ reason: 'guest_not_ready', node: target.name, waitedMs: 0, last: 'connection refused' } as const);
+      return fail({
+        reason: 'guest_not_ready',
+        node: target.name,
+        waitedMs: 0,
+        lastError: 'connection refused',
+      } as const);
     }
     if (!host.pinned.has(target.uuid)) {
       return fail({
@@ -44,9 +49,12 @@ export function modelGuest(host: ModelHost): Guest {
       const failures = recordEffect(host, `ready ${target.name}`);
       const answered = failures === null ? answer(target) : fail(...failures);
       if (!answered.ok) return answered;
-      const seen = answered.value;
-      const stdin = (await work?.input(seen)) ?? null;
-      return ok({ seen, ran: work === undefined || stdin === null ? null : runScript(target, { ...work, stdin }) });
+      const info = answered.value;
+      const stdin = (await work?.input(info)) ?? null;
+      return ok({
+        info,
+        scriptResult: work === undefined || stdin === null ? null : runScript(target, { ...work, stdin }),
+      });
     },
     check: (target) => Promise.resolve(answer(target)),
     run: () => Promise.resolve(ok(0)),
@@ -64,7 +72,7 @@ export function modelGuest(host: ModelHost): Guest {
       return Promise.resolve(ok(undefined));
     },
     disconnect: () => Promise.resolve(),
-    tools: () => ok(undefined),
+    requireTools: () => ok(undefined),
     loginKey: () => Promise.resolve(ok('ssh-ed25519 login')),
     controlKey: (name) => Promise.resolve(ok({ privateKey: `private ${name}\n`, publicKey: `ssh-ed25519 ${name}` })),
   };

@@ -12,7 +12,7 @@ const mini: StoredImage = {
   boot: 'bios',
   origin: 'recipe mini',
   addedAt: '2026-01-01T00:00:00.000Z',
-  shareWays: null,
+  shareTransports: null,
 };
 
 /** An image cache in memory. It starts with two images, can build `local-debian` and can download the catalog. */

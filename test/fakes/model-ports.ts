@@ -196,7 +196,7 @@ function modelHome(host: ModelHost): LabDirectory {
         const record = host.files.get(`${folder}/node.json`);
         const made = decodeDirectoryOwner(record ?? '');
         const fallbackName = made !== null || record === undefined ? null : parseNodeDirectoryName(name);
-        return { name, made, fallbackName, hasRun: host.ran.has(folder) };
+        return { name, identity: made, fallbackName, hasRun: host.ran.has(folder) };
       };
       return Promise.resolve(ok([...new Set(folders)].sort().map(look)));
     },
@@ -207,7 +207,7 @@ function modelHome(host: ModelHost): LabDirectory {
     isUnused: () => Promise.resolve(host.files.size === 0),
     controlKeys: () => Promise.resolve(ok([])),
     contains: (path) => Promise.resolve(`${path}/`.startsWith(`${modelLayout.home}/`)),
-    isBelow: (folder) => Promise.resolve(`${modelLayout.home}/`.startsWith(join(folder, '/'))),
+    isInside: (folder) => Promise.resolve(`${modelLayout.home}/`.startsWith(join(folder, '/'))),
     checkErasable: () => {
       const failures = host.failing.get('check home');
       return Promise.resolve(failures === undefined ? ok(undefined) : fail(...failures));
@@ -216,7 +216,7 @@ function modelHome(host: ModelHost): LabDirectory {
     pruneBases: () => Promise.resolve(ok(undefined)),
     refuseSymlinks: () => Promise.resolve(ok(undefined)),
     truncateLogs: () => Promise.resolve(ok(undefined)),
-    foreign: () => Promise.resolve([]),
+    listUnknownFiles: () => Promise.resolve([]),
     erase: () => {
       const failures = recordEffect(host, 'erase home');
       return Promise.resolve(failures === null ? ok(undefined) : fail(...failures));

@@ -13,7 +13,7 @@ export function modelShares(
         ok({
           executable: '/usr/lib/qemu/virtiofsd',
           kind: 'rust',
-          refusesWrites: false,
+          supportsReadonly: false,
           asRoot: true,
           mapping: { kind: 'translate' },
         } as const),

@@ -54,7 +54,7 @@ describe('progress event lines', () => {
       'meta: not started',
     ],
     [{ kind: 'node_finished', node: meta, result: 'ready', detail: '7 s' }, 'meta: ready (7 s)', 'meta: ready (7 s)'],
-    [{ kind: 'checked', name: 'programs', needs: 'ssh', failures: [] }, null, 'checked programs (needs ssh): right'],
+    [{ kind: 'checked', name: 'programs', needs: 'ssh', failures: [] }, null, 'checked programs (needs ssh): ok'],
     [
       {
         kind: 'checked',

@@ -128,7 +128,7 @@ function memoryBackend(config: VmConfig, id: string, size: number): object {
 
 /** virtiofsd is a separate process that maps all of the guest's memory. */
 function needsSharedMemory({ shares }: VmConfig): boolean {
-  return shares.some(({ way }) => way === 'virtiofs');
+  return shares.some(({ transport }) => transport === 'virtiofs');
 }
 
 /**
@@ -207,7 +207,7 @@ function nicArgv(netdev: string, mac: string): readonly string[] {
 
 /** A virtiofs server must already be listening, or QEMU fails to start. */
 function shareArgv(share: VmShare, id: string): readonly string[] {
-  if (share.way === 'virtiofs') {
+  if (share.transport === 'virtiofs') {
     const device = { driver: 'vhost-user-fs-pci', id: `device-${id}`, chardev: id, tag: share.tag };
     return ['-chardev', `socket,id=${id},path=${escapeOption(share.socket)}`, ...jsonOption('-device', device)];
   }

@@ -23,7 +23,10 @@ import {
   setBackingFile,
 } from './volumes.ts';
 
-/** Methods that change a lab first check that the lock is still held, either here (`whileOwned`) or internally. */
+/**
+ * Methods that change a lab first check that the lock is still held, either here (`runIfLockHeld`) or internally.
+ * Their first parameter is the committed step. It carries the lock check and the requested values, such as `cpus`.
+ */
 export function qemuHypervisor(host: QemuHost): Hypervisor {
   return {
     features: (arch) => detectFeatures(arch, host),
@@ -36,11 +39,12 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     isTruncated: isTruncatedImage,
     replacedDisks: (target, files) => findReplacedDisks(target, files, host.processes),
     fileSystem: (file) => findFileSystem(file, host),
-    createOverlay: (running, overlay) => createImage({ ...overlay, running }, host),
+    createOverlay: (running, overlay) => createImage({ ...overlay, lock: running }, host),
     setBackingFile: (running, overlay) => runIfLockHeld(running, () => setBackingFile(overlay, host)),
-    createFirmwareVars: (running, file, source) => convertImage({ file, source, running }, host),
-    createDisk: (running, disk) => createImage({ ...disk, base: null, running }, host),
-    launch: (running, config, mayEnd) => launchVm(vmProcess(config), { running, mayEnd, processes: host.processes }),
+    createFirmwareVars: (running, file, source) => convertImage({ file, source, lock: running }, host),
+    createDisk: (running, disk) => createImage({ ...disk, base: null, lock: running }, host),
+    launch: (running, config, canKill) =>
+      launchVm(vmProcess(config), { lock: running, canKill, processes: host.processes }),
     discard: (_running, target) => discardVm(target, host.processes),
     shareServer: () => findShareServer(host),
     launchShare: (running, share) => runIfLockHeld(running, () => launchShareServer(share, host)),

@@ -34,7 +34,7 @@ import { errorCode, isReadable, type QemuHost, readCacheFile, writeCacheFile } f
 import { findFirmwares } from './firmware.ts';
 
 type Arch = QemuHost['arch'];
-type SearchHost = Pick<QemuHost, 'searchPath' | 'otherFolders' | 'platform' | 'arch'>;
+type SearchHost = Pick<QemuHost, 'searchPath' | 'fallbackDirectories' | 'platform' | 'arch'>;
 type HardwareAccelerator = 'kvm' | 'hvf';
 
 const queryTimeoutMs = 15_000;
@@ -47,7 +47,7 @@ const killTimeoutMs = 2_000;
 const maxStderrBytes = 16 * 1024;
 /** QEMU rejects a BIOS whose size is not a multiple of this. */
 const biosBlockBytes = 64 * 1024;
-const foreignArch = 'guests of another architecture are emulated';
+const foreignArchReason = 'guests of another architecture are emulated';
 
 const featureCacheSchema = z.lazy(() =>
   z.object({
@@ -156,12 +156,12 @@ export async function probeAccelerator(
   request: AcceleratorRequest,
   host: QemuHost,
 ): Promise<Result<SelectedAccelerator>> {
-  const { asked } = request;
-  if (asked === 'tcg') return ok({ accelerator: 'tcg', reason: 'software emulation, as requested' });
-  const accelerator = asked === 'auto' ? nativeAccelerator(host) : asked;
+  const { requested } = request;
+  if (requested === 'tcg') return ok({ accelerator: 'tcg', reason: 'software emulation, as requested' });
+  const accelerator = requested === 'auto' ? nativeAccelerator(host) : requested;
   const problem = await checkAccelerator(accelerator, request, host);
   if (problem === null) return ok(acceleratorReport(accelerator, null));
-  if (asked === 'auto') {
+  if (requested === 'auto') {
     const expectsKvm =
       accelerator === 'kvm' && request.arch === host.arch && request.features.accelerators.includes('kvm');
     return ok({ ...acceleratorReport(accelerator, problem), ...(expectsKvm && { kvmProblem: classifyKvmProblem() }) });
@@ -175,7 +175,7 @@ export async function readCachedAccelerator(
   host: Omit<QemuHost, 'programs'>,
 ): Promise<AcceleratorReport | null> {
   const accelerator = nativeAccelerator(host);
-  if (arch !== host.arch) return acceleratorReport(accelerator, foreignArch);
+  if (arch !== host.arch) return acceleratorReport(accelerator, foreignArchReason);
   const cached = await readCacheFile(probeCacheFile(host.cache, arch, accelerator), parseCachedProbe);
   if (cached === null || cached.bootId !== host.processes.self().bootId) return null;
   const emulator = findTool(emulatorName(arch), host);
@@ -199,7 +199,7 @@ async function checkAccelerator(
   host: QemuHost,
 ): Promise<string | null> {
   const { arch, features } = request;
-  if (arch !== host.arch) return foreignArch;
+  if (arch !== host.arch) return foreignArchReason;
   const { bootId } = host.processes.self();
   const file = probeCacheFile(host.cache, arch, accelerator);
   const blocker = findBlocker(accelerator, features);
@@ -226,7 +226,7 @@ async function checkAccelerator(
 
 function shouldProbeAgain({ problem, timeouts, probedAtMs }: CachedProbe, request: AcceleratorRequest): boolean {
   if (problem === null) return false;
-  if (request.asked !== 'auto' || request.retryFailed === true) return true;
+  if (request.requested !== 'auto' || request.retryFailed === true) return true;
   return Math.abs(Date.now() - probedAtMs) >= Math.min(probeRetryMs * 4 ** Math.max(0, timeouts - 1), maxProbeRetryMs);
 }
 
@@ -315,6 +315,7 @@ export async function runAcceleratorProbe(
 type CachedProbe = z.infer<typeof cachedProbeSchema>;
 const cachedProbeSchema = z.object({
   bootId: z.string(),
+  /** The `buildId` of the QEMU binary that was probed. */
   build: z.string(),
   /** Null if the accelerator works. */
   problem: z.string().nullable(),
@@ -347,7 +348,7 @@ function toolHost(host: SearchHost): ToolHost {
 
 function findProgram(tool: string, host: SearchHost): string | undefined {
   const onPath = host.searchPath.split(':').filter((directory) => isAbsolute(directory));
-  const fallbacks = host.otherFolders ?? toolLocations.folders;
+  const fallbacks = host.fallbackDirectories ?? toolLocations.folders;
   // Enterprise distributions install the native emulator outside PATH, under a name such as qemu-kvm.
   const native = emulatorName(host.arch);
   const aliases = tool === native ? toolLocations.otherNames[native] : [];

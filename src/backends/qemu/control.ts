@@ -73,7 +73,7 @@ export function plugCpus(target: VmTarget, count: number): Promise<Result<{ read
 
 /** Fills the first free slot and waits until QEMU lists the new CPU. */
 async function addCpu(monitor: Monitor, slots: readonly CpuSlot[]): Promise<Result<void>> {
-  const slot = slots.find(({ isTaken }) => !isTaken);
+  const slot = slots.find(({ isOccupied }) => !isOccupied);
   if (slot === undefined) return refused(monitor, 'device_add', 'the VM has no free CPU slot');
   // The ID is derived from the slot, so QEMU rejects a duplicate.
   const id = `cpu-${Object.values(slot.props).join('-')}`;
@@ -97,7 +97,7 @@ async function queryCpuSlots(monitor: Monitor): Promise<Result<readonly CpuSlot[
 }
 
 function countCpus(slots: readonly CpuSlot[]): number {
-  return slots.filter((slot) => slot.isTaken).length;
+  return slots.filter((slot) => slot.isOccupied).length;
 }
 
 interface MemorySize {

@@ -39,6 +39,7 @@ export interface QmpFeatures {
   readonly machines: readonly string[];
   readonly accelerators: readonly ('kvm' | 'hvf' | 'tcg')[];
   readonly virtioMem: boolean;
+  /** Whether QEMU has the virtio-9p device for shared directories. */
   readonly nineP: boolean;
   readonly freePageReporting: boolean;
 }
@@ -138,8 +139,9 @@ export function listsUserNetwork(help: string): boolean {
 /** A tiny firmware image that runs a few instructions and exits QEMU. Its source is in qemu/accelerator-probe/. */
 interface AcceleratorProbe {
   readonly imageBytes: number;
-  /** The offset of the code, `hex`. The rest of the image is zeros. */
+  /** The offset of the code in the image. The rest of the image is zeros. */
   readonly at: number;
+  /** The machine code, in hexadecimal. */
   readonly hex: string;
   /** QEMU's exit status when the probe runs to completion. */
   readonly successStatus: number;

@@ -25,7 +25,7 @@ export interface QemuHost {
   /** The user's PATH, which is searched first. */
   readonly searchPath: string;
   /** Fallback directories for QEMU programs. Defaults to those in qemu/tool-locations.json. */
-  readonly otherFolders?: readonly string[];
+  readonly fallbackDirectories?: readonly string[];
   readonly platform: 'linux' | 'darwin';
   readonly arch: 'amd64' | 'arm64';
   /** How long a guest may take to shut itself down; 90 s by default. */

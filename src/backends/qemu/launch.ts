@@ -23,9 +23,9 @@ const discardTimeoutMs = 5_000;
 const maxStderrBytes = 64 * 1024;
 
 interface LaunchOptions {
-  readonly running: LockCheck;
+  readonly lock: LockCheck;
   /** Decides whether a child that could not be identified may be killed. */
-  readonly mayEnd: (launched: ProcessIdentity) => Promise<boolean>;
+  readonly canKill: (launched: ProcessIdentity) => Promise<boolean>;
   readonly processes: Processes;
 }
 
@@ -40,7 +40,7 @@ export async function launchVm(spec: ProcessSpec, options: LaunchOptions): Promi
   if (!serialLog.ok) return serialLog;
   const free = await checkSocketsFree(spec);
   if (!free.ok) return free;
-  const owned = await options.running.stillOwned();
+  const owned = await options.lock.stillOwned();
   if (!owned.ok) return owned;
   const marked = appendPrivateLog(spec.logFile, `${launchMarker}\n`);
   if (!marked.ok) return marked;
@@ -54,9 +54,9 @@ export async function launchVm(spec: ProcessSpec, options: LaunchOptions): Promi
 }
 
 /** An unidentified QEMU would keep its disks locked without being recorded in the state. */
-async function killUnidentified(child: DetachedProcess, { mayEnd, processes }: LaunchOptions): Promise<void> {
+async function killUnidentified(child: DetachedProcess, { canKill: canKill, processes }: LaunchOptions): Promise<void> {
   const observed = processes.inspect(child.pid);
-  if (child.exit() !== null || (observed.kind === 'present' && !(await mayEnd(observed.identity)))) return;
+  if (child.exit() !== null || (observed.kind === 'present' && !(await canKill(observed.identity)))) return;
   child.kill();
   await Promise.race([child.exited, sleep(qmpTimeoutMs)]);
 }

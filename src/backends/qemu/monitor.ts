@@ -47,20 +47,20 @@ export async function cancelMigration(monitor: Monitor): Promise<void> {
   if ((await monitor.run('migrate_cancel')).ok) await waitForMigration(monitor);
 }
 
-const endedMigration = z.object({
+const finishedMigrationReply = z.object({
   status: z.enum(['none', 'completed', 'failed', 'cancelled']).optional(),
   'error-desc': z.string().optional(),
 });
 
 /** Waits until no migration is in progress. QEMU changes the run state shortly after the migration's status. */
-export async function waitForMigration(monitor: Monitor): Promise<Result<z.infer<typeof endedMigration>>> {
+export async function waitForMigration(monitor: Monitor): Promise<Result<z.infer<typeof finishedMigrationReply>>> {
   const deadline = performance.now() + migrationEndTimeoutMs;
   while (performance.now() < deadline) {
     const reply = await monitor.run('query-migrate');
     if (!reply.ok) return reply;
     const state = await queryRunState(monitor);
     if (!state.ok) return state;
-    const ended = endedMigration.safeParse(reply.value);
+    const ended = finishedMigrationReply.safeParse(reply.value);
     if (ended.success && state.value !== 'finish-migrate') return ok(ended.data);
     await sleep(pollMs);
   }

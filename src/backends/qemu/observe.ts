@@ -60,14 +60,14 @@ export function inspectRecordedProcess(
   processes: Processes,
 ): RecordedProcess {
   if (recorded === null) return { kind: 'none' };
-  const place = locateProcess(recorded, processes.self());
-  if (place !== 'here') return { kind: place };
+  const location = locateProcess(recorded, processes.self());
+  if (location !== 'here') return { kind: location };
   const { pid } = recorded;
   const live = processes.inspect(pid);
   if (live.kind !== 'present') return { kind: 'here', pid, seen: live.kind };
   if (live.identity.startTime === null) return { kind: 'here', pid, seen: 'unreadable' };
   if (live.identity.startTime !== recorded.startTime) return { kind: 'here', pid, seen: 'reused' };
-  // The same process with another executable or other arguments is proven neither to be the VM nor to be gone.
+  // If the start time matches but the executable or arguments do not, the VM's status is unknown.
   const matches = live.identity.executable === recorded.executable && hasUuidArgument(live.argv, uuid);
   if (!matches) return { kind: 'here', pid, seen: 'unreadable' };
   const owner = findOwningLab(live, rootDisk, processes);
@@ -175,8 +175,8 @@ export async function checkImageLock(
   } catch {
     return 'unknown';
   }
-  const listed = tools.processes.checkFileLock(file);
-  if (listed !== 'unknown' || tools.qemuImg === null) return listed;
+  const lockState = tools.processes.checkFileLock(file);
+  if (lockState !== 'unknown' || tools.qemuImg === null) return lockState;
   return probeLockWithQemuImg(lockedImage(file, tools), tools.qemuImg, tools.programs);
 }
 

@@ -97,7 +97,7 @@ export function hasClient(reply: unknown, id: string): boolean {
 export interface CpuSlot {
   readonly type: string;
   readonly props: Readonly<Record<string, unknown>>;
-  readonly isTaken: boolean;
+  readonly isOccupied: boolean;
 }
 
 const slotsReply = z.array(
@@ -110,7 +110,7 @@ export function readCpuSlots(reply: unknown): readonly CpuSlot[] | null {
   if (slots === undefined) return null;
   // QEMU lists the highest slot first, but guests number their CPUs in ascending slot order.
   return slots
-    .map((slot) => ({ type: slot.type, props: slot.props, isTaken: slot['qom-path'] !== undefined }))
+    .map((slot) => ({ type: slot.type, props: slot.props, isOccupied: slot['qom-path'] !== undefined }))
     .reverse();
 }
 
@@ -208,8 +208,8 @@ export function hostEndpoint({ hostAddress, hostPort, protocol }: Omit<PortForwa
   return `${protocol ?? 'tcp'}:${hostAddress}:${String(hostPort)}`;
 }
 
-/** The traces that an exited QEMU leaves. */
-export interface ExitTraces {
+/** The files left by an exited QEMU that show why it exited. */
+export interface ExitEvidence {
   /** The end of QEMU's log, or null if it is unreadable. */
   readonly log: string | null;
   /** QEMU deletes its sockets on a clean exit. */
@@ -235,7 +235,7 @@ const shutdownCauses: { readonly [reason: string]: VmExitKind } = {
 const virtiofsdLine = /^(?:(?:virtio|fv|lo|fuse|stop_all_queues)(?:_\w+)?:|\[\d{4}-)/u;
 
 /** Determines why the most recently launched QEMU exited. It must be proven gone. */
-export function parseExitCause({ log, sockets }: ExitTraces): VmExit {
+export function parseExitCause({ log, sockets }: ExitEvidence): VmExit {
   const lines = (log ?? '').split('\n').map((line) => line.trim());
   const lastRun = lines.slice(lines.lastIndexOf(launchMarker) + 1);
   const signal = lastRun.findLast((line) => line.includes('terminating on signal'));

@@ -1,4 +1,4 @@
-// Saves a VM as internal snapshots of its images plus a memory file, and returns to it.
+// Saves a VM as internal snapshots of its images plus a memory file, and restores it.
 // Memory moves as a migration through a Unix socket. Unlike `snapshot-save`, a migration keeps the monitors responsive,
 // ends when Paddock dies, and leaves nothing in the disks when it fails.
 import { once } from 'node:events';
@@ -161,7 +161,7 @@ async function loadMemory(target: VmTarget, request: LoadRequest): Promise<Resul
   const plugged = hardware.cpus > hardware.bootCpus ? await plugCpus(target, hardware.cpus) : ok(undefined);
   if (!plugged.ok) return plugged;
   const file = labPaths.savedMemory(request.directory, request.tag);
-  const loaded = await withMonitor(target, qmpTimeoutMs, (monitor) => readMemory(monitor, target, file));
+  const loaded = await withMonitor(target, qmpTimeoutMs, (monitor) => migrateIn(monitor, target, file));
   if (loaded.ok) return loaded;
   const output = (readLogTail(request.logFile) ?? '').split(launchMarker).at(-1) ?? '';
   const cause = output.split('\n').find((line) => line.trim() !== '' && !line.includes('warning:'));
@@ -285,7 +285,7 @@ async function acceptMigration(monitor: Monitor, path: string): Promise<Result<S
 }
 
 /** Sends a memory file to a VM that was launched with `-incoming defer`. QEMU exits if it cannot load the file. */
-async function readMemory(monitor: Monitor, target: VmTarget, file: string): Promise<Result<void>> {
+async function migrateIn(monitor: Monitor, target: VmTarget, file: string): Promise<Result<void>> {
   const command = 'migrate-incoming';
   const path = migrationSocket(target);
   const listening = await monitor.run(command, { uri: `unix:${path}` });

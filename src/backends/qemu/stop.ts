@@ -75,7 +75,8 @@ async function stopGracefully(target: VmTarget, options: StopOptions, host: Qemu
   if (!pressed.ok) return pressed;
   const answer = pressed.value;
   if (answer.qmp !== 'ours') return shutDownOverSsh(target, answer, options, host);
-  const protectWrites = !options.force && options.late === 'left alone';
+  // `late` is the caller's policy for a guest that does not shut down in time: keep it running, or terminate QEMU.
+  const protectWrites = !options.force && options.onTimeout === 'keep_running';
   // A paused guest cannot react to the power button.
   const waitMs = options.force || answer.paused ? 0 : (host.powerdownTimeoutMs ?? shutdownTimeoutMs);
   if (waitMs > 0) {
@@ -83,7 +84,7 @@ async function stopGracefully(target: VmTarget, options: StopOptions, host: Qemu
     if (!exited.ok) return exited;
     if (exited.value) return ok({ how: 'powerdown' });
     // A guest that paused during its shutdown will never finish it.
-    if (protectWrites && !(await isPaused(target, host))) return stillUp(target, waitMs);
+    if (protectWrites && !(await isPaused(target, host))) return shutdownTimedOut(target, waitMs);
   }
   const flushed = protectWrites ? await checkNoStalledWrites(target, answer) : ok(undefined);
   return flushed.ok ? quitQemu(target, options, host) : flushed;
@@ -147,16 +148,16 @@ async function shutDownOverSsh(
     const waitMs = host.powerdownTimeoutMs ?? shutdownTimeoutMs;
     options.onWait?.(waitMs);
     if (await waitForVmExit(target, host, waitMs)) return ok({ how: 'powerdown' });
-    return options.late === 'left alone' ? stillUp(target, waitMs) : escalate;
+    return options.onTimeout === 'keep_running' ? shutdownTimedOut(target, waitMs) : escalate;
   }
-  if (options.late !== 'left alone') return escalate;
+  if (options.onTimeout !== 'keep_running') return escalate;
   if (await isStopped(target, host)) return ok({ how: 'powerdown' });
   // The unreachable guest may be paused with unwritten data.
   const detail = 'its monitor is gone and the guest is unreachable over SSH';
   return fail(failure('stop_unconfirmed', { node: target.name, detail, remedy: 'force' }));
 }
 
-function stillUp({ name: node }: VmTarget, waitedMs: number): Result<never> {
+function shutdownTimedOut({ name: node }: VmTarget, waitedMs: number): Result<never> {
   return fail(failure('guest_still_up', { node, waitedMs }));
 }
 
@@ -175,7 +176,7 @@ async function checkNoStalledWrites(target: VmTarget, atPowerdown: IdentityAnswe
   });
   if (!stalled.ok || stalled.value === null) return ok(undefined);
   const { file, noSpace } = stalled.value.disk ?? { file: null, noSpace: false };
-  return fail(failure('guest_unwritten', { node: target.name, file, noSpace, asked: !atPowerdown.paused }));
+  return fail(failure('guest_unwritten', { node: target.name, file, noSpace, shutdownRequested: !atPowerdown.paused }));
 }
 
 async function quitQemu(target: VmTarget, options: StopOptions, host: QemuHost): Promise<Result<StopAttempt>> {
@@ -214,7 +215,7 @@ async function stopWithSignals(
   { force }: StopOptions,
   host: QemuHost,
 ): Promise<Result<StopResult>> {
-  const identityProven = isProvenOurs(target, host.processes);
+  const identityProven = isIdentityVerified(target, host.processes);
   const processNote = identityProven ? `, and process ${String(target.process?.pid)} with its UUID still exists` : '';
   // The VM may have exited since it was last observed.
   const failUnlessStopped = async (how: StopResult['how'], problem: string, remedy: 'force' | null) =>
@@ -249,7 +250,7 @@ export async function signalVm(target: VmTarget, processes: Processes): Promise<
   if (identity === null) return false;
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
     if (isGone(identity, processes)) return true;
-    if (!isProvenOurs(target, processes)) return false;
+    if (!isIdentityVerified(target, processes)) return false;
     sendSignal(identity.pid, signal);
     if (await waitForProcessExit(identity, processes, signalTimeoutMs)) return true;
   }
@@ -264,12 +265,12 @@ export function sendSignal(pid: number, signal: 'SIGTERM' | 'SIGKILL'): void {
   }
 }
 
-function isProvenOurs(target: VmTarget, processes: Processes): boolean {
+function isIdentityVerified(target: VmTarget, processes: Processes): boolean {
   const recorded = inspectRecordedProcess(target, processes);
   return recorded.kind === 'here' && recorded.seen === 'ours';
 }
 
-/** Polls the process if it is known, and otherwise all evidence about the VM. Returns false on timeout. */
+/** Polls the VM's process if its pid is known, and `observeVm` otherwise. Returns false on timeout. */
 async function waitForVmExit(target: VmTarget, host: QemuHost, timeoutMs: number): Promise<boolean> {
   if (target.process !== null) return waitForProcessExit(target.process, host.processes, timeoutMs);
   const deadline = performance.now() + timeoutMs;

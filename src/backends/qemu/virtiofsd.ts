@@ -146,7 +146,7 @@ type InstalledServer = Pick<ShareServer, 'executable' | 'asRoot'>;
 /** Detects the implementation and its read-only support from `virtiofsd --help`. */
 export function readShareServer(found: InstalledServer, help: string): Omit<ShareServer, 'mapping'> {
   const kind = help.includes('--shared-dir') ? 'rust' : 'c';
-  return { ...found, kind, refusesWrites: /(?:^|\s)--readonly\b/mu.test(help) };
+  return { ...found, kind, supportsReadonly: /(?:^|\s)--readonly\b/mu.test(help) };
 }
 
 async function probeTranslation(host: QemuHost, server: Omit<ShareServer, 'mapping'>): Promise<Result<ShareServer>> {
@@ -196,18 +196,19 @@ interface ShareCommand extends CommandLine {
 export function shareCommand(share: ShareProcess): ShareCommand {
   const { server, login, socket } = share;
   const { executable, mapping, asRoot } = server;
-  const listening = (options: readonly string[]): CommandLine =>
+  const serverCommand = (options: readonly string[]): CommandLine =>
     enforceReadOnly(share, { executable, argv: serverArgv(share, socketArgument(socket), options) });
-  if (login === null || mapping.kind === 'none') return listening(asRoot ? [] : ['--sandbox=none']);
+  if (login === null || mapping.kind === 'none') return serverCommand(asRoot ? [] : ['--sandbox=none']);
   const chroot = server.kind === 'c' ? ['-o', 'sandbox=chroot'] : ['--sandbox=chroot'];
   if (mapping.kind === 'translate') {
     const options = translateOptions(server, login);
-    return asRoot ? listening(options) : asNamespaceRoot(listening([...chroot, ...options]));
+    return asRoot ? serverCommand(options) : asNamespaceRoot(serverCommand([...chroot, ...options]));
   }
   // A socket created inside the namespace would belong to another user, and the C version would need to write to /run.
   const argv = [serverTitle(socket), executable, ...serverArgv(share, '--fd=3', chroot)];
   const serve = bashCommand('exec -a "$@" 3<&0 4<&- </dev/null', argv);
-  // Root mounts first: `mount` is setuid, and its owner becomes the login user inside root's namespace.
+  // As root, mount before entering the user namespace. `mount` is setuid, and inside the namespace its owner (root)
+  // maps to the login user.
   const command = asRoot
     ? enforceReadOnly(share, withMappedIds(serve, mapping.ids, login))
     : withMappedIds(enforceReadOnly(share, serve), mapping.ids, login);
@@ -227,7 +228,7 @@ function serverTitle(socket: string): string {
 function serverArgv({ server, source, readonly }: ShareProcess, listen: string, options: readonly string[]): string[] {
   // Commas separate the options of -o, and a backslash escapes the next character.
   if (server.kind === 'c') return ['-f', listen, '-o', `source=${source.replaceAll(/[\\,]/gu, '\\$&')}`, ...options];
-  return [listen, `--shared-dir=${source}`, ...options, ...(readonly && server.refusesWrites ? ['--readonly'] : [])];
+  return [listen, `--shared-dir=${source}`, ...options, ...(readonly && server.supportsReadonly ? ['--readonly'] : [])];
 }
 
 /** The server sees the host user as ID 0. An ordinary user has no other ID, so every guest user writes as that ID. */
@@ -241,7 +242,7 @@ function translateOptions({ asRoot }: ShareServer, login: LoginIds): readonly st
 
 /** Uses a read-only mount on the host if the server has no read-only mode, because a guest can remount a share. */
 function enforceReadOnly({ source, readonly, server }: ShareProcess, command: CommandLine): CommandLine {
-  if (!readonly || server.refusesWrites) return command;
+  if (!readonly || server.supportsReadonly) return command;
   const { executable, argv } = command;
   const script = 'mount --bind "$1" "$1" && mount -o remount,bind,ro "$1" && shift && exec "$@"';
   return {

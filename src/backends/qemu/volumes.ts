@@ -39,7 +39,7 @@ interface NewImage {
   readonly sizeBytes: number;
   /** The absolute path of a qcow2 or raw backing file, or null for an empty disk. */
   readonly base: string | null;
-  readonly running: LockCheck;
+  readonly lock: LockCheck;
 }
 
 /**
@@ -91,7 +91,7 @@ function describeMismatch(info: ImageInfo, image: NewImage): string | null {
 
 /** Creates a private qcow2 copy of a small image, atomically. The name must be free. */
 export async function convertImage(
-  image: Pick<NewImage, 'file' | 'running'> & { readonly source: string },
+  image: Pick<NewImage, 'file' | 'lock'> & { readonly source: string },
   host: QemuHost,
 ): Promise<Result<void>> {
   const format = await detectFormat(image.source);
@@ -123,12 +123,12 @@ async function backingArgs(base: string | null): Promise<Result<readonly string[
 
 /** Runs qemu-img to write a temporary file, then publishes that file under its final name. */
 async function writeImage(
-  { file, running }: Pick<NewImage, 'file' | 'running'>,
+  { file, lock }: Pick<NewImage, 'file' | 'lock'>,
   argumentsFor: (tempFile: string) => readonly string[],
   host: QemuHost,
 ): Promise<Result<void>> {
   const tempFile = `${file}.new`;
-  const created = await runIfLockHeld(running, () => createPrivateFile(tempFile));
+  const created = await runIfLockHeld(lock, () => createPrivateFile(tempFile));
   if (!created.ok) return created;
   const written = await runQemuImg(argumentsFor(tempFile), createTimeoutMs, host);
   if (!written.ok) {
@@ -136,7 +136,7 @@ async function writeImage(
     return written;
   }
   // If the lock was lost, leave the temporary file alone: the new owner uses the same name.
-  return runIfLockHeld(running, () => publish(tempFile, file));
+  return runIfLockHeld(lock, () => publish(tempFile, file));
 }
 
 /** qemu-img keeps the mode of an existing file, but would create a world-readable one. */

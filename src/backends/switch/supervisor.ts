@@ -1,4 +1,4 @@
-// Starts, inspects and stops the switch process of a lab. The contract is documented in ports/switch.ts.
+// Starts, inspects and stops the switch process of a lab. The contract is documented in ports/network.ts.
 import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { basename, dirname, join } from 'node:path';

@@ -203,8 +203,8 @@ async function runInGuest(
   { command, ...session }: { readonly command: 'ssh' | 'exec'; readonly forwarding?: Forwarding },
 ): Promise<CommandResult> {
   const { signal } = invocation;
-  const [node = null, ...words] = invocation.arguments;
-  const argv = command === 'ssh' ? shellCommand(words) : words;
+  const [node = null, ...guestArgs] = invocation.arguments;
+  const argv = command === 'ssh' ? shellCommand(guestArgs) : guestArgs;
   const { findGuest } = await import('../../engine/commands/access.ts');
   const target = await findGuest(ports, { node, command });
   if (!target.ok) return target;
@@ -284,7 +284,7 @@ export const provisionCommand: Command = {
   ],
   examples: ['paddock provision --script setup.sh', 'paddock provision --script setup.sh --sudo meta node-1'],
   async run(invocation) {
-    const options = readOptions(invocation);
+    const options = readProvisionOptions(invocation);
     if (!options.ok) return options;
     const parallel = parallelLimit(invocation);
     if (!parallel.ok) return parallel;
@@ -303,14 +303,15 @@ export const provisionCommand: Command = {
     };
     const { provision } = await import('../../engine/commands/exec.ts');
     const { nodesOutcome, streamNodeOutput } = await import('../node-output.ts');
-    if (invocation.global.format !== 'text') return nodesOutcome(await provision(ports.value, request), summarize);
+    if (invocation.global.format !== 'text')
+      return nodesOutcome(await provision(ports.value, request), summarizeProvision);
     return streamNodeOutput('if_several', async (onOutput) =>
-      nodesOutcome(await provision(ports.value, { ...request, maxOutputCharacters: 0, onOutput }), summarize),
+      nodesOutcome(await provision(ports.value, { ...request, maxOutputCharacters: 0, onOutput }), summarizeProvision),
     );
   },
 };
 
-function readOptions(invocation: Invocation): Result<{ path: string; timeoutSeconds: number; sudo: boolean }> {
+function readProvisionOptions(invocation: Invocation): Result<{ path: string; timeoutSeconds: number; sudo: boolean }> {
   const file = textOption(invocation, 'script');
   if (file === null) return usageError('specify the script with --script FILE');
   const path = file === '-' ? ok(file) : resolvePath(invocation, file);
@@ -325,7 +326,7 @@ function readOptions(invocation: Invocation): Result<{ path: string; timeoutSeco
 }
 
 /** With a single node, the script's exit status is passed through. */
-function summarize(report: ProvisionReport): { text: string; exit: number | null } {
+function summarizeProvision(report: ProvisionReport): { text: string; exit: number | null } {
   if (report.nodes.length > 1) return { text: provisionText(report), exit: null };
   return { text: '', exit: report.nodes[0]?.exitStatus ?? null };
 }

@@ -199,7 +199,7 @@ async function applyManifest(prefetch: Prefetch, context: ApplyContext): Promise
   for (const notice of notices) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
   const { converge } = await import('../../engine/commands/apply.ts');
   const result = await converge(ports, applyRequest(desired.value, { invocation, command }), prefetch);
-  const savedManifest = (id: Uuid): string => ports.layout.absolute(labPaths.keptInputs(id));
+  const savedManifest = (id: Uuid): string => ports.layout.absolute(labPaths.savedManifest(id));
   // The notices were printed above, so only the document needs them.
   const outcome = withNotices(await operationOutcome(command, result, { ...invocation, savedManifest }), notices, []);
   // New and recreated nodes make an existing connection inventory stale.

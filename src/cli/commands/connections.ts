@@ -149,7 +149,7 @@ async function readLab(
 async function installConfig(ports: SshConfigPorts, invocation: Invocation, lab: LabConfig): Promise<CommandResult> {
   const { sshConfig } = ports;
   const target = configTarget(invocation);
-  await sshConfig.follow(target.path);
+  await sshConfig.updateIncludeAfterMove(target.path);
   const written = await sshConfig.write(lab.text);
   if (!written.ok) return written;
   const included = await sshConfig.include(target.path);

@@ -19,7 +19,7 @@ export const statusCommand: Command = {
     const { status } = await import('../../engine/commands/status.ts');
     const report = await status(ports, {
       scope: selectedNodes(invocation),
-      ...(invocation.options['check'] === true ? { ask: { signal: invocation.signal } } : {}),
+      ...(invocation.options['check'] === true ? { guestProbe: { signal: invocation.signal } } : {}),
     });
     if (!report.ok) return report;
     const commandOptions = await suggestionOptions(
@@ -63,6 +63,7 @@ export const historyShowCommand: Command = {
     const found = await operationDetails(ports.value, invocation.arguments[0] ?? '');
     if (!found.ok) return found;
     const commandOptions = { ...invocation.commandOptions, file: null };
+    // `again` is the command that repeats the operation.
     const { again } = found.value;
     return success({
       document: { ...found.value, again: again === null ? null : formatCommand(again, commandOptions) },

@@ -22,7 +22,7 @@ const partitionCommand: Command = {
   arguments: [{ ...nodesArgument, required: true, description: 'Node names' }],
   options: [],
   examples: ['paddock network partition node-1', 'paddock network partition node-1 node-2'],
-  run: (invocation) => applyChange(invocation, { kind: 'partition', nodes: invocation.arguments }),
+  run: (invocation) => applyFaultChange(invocation, { kind: 'partition', nodes: invocation.arguments }),
 };
 
 const delayCommand: Command = {
@@ -43,7 +43,7 @@ const delayCommand: Command = {
     if (!/^(?:0|\d+(?:\.\d+)?%)$/u.test(loss)) return usageError(`--loss ${loss}: expected a percentage, such as 5%`);
     // An exponent converts seconds exactly, which multiplication does not.
     const delayMs = Number(unit === 's' ? `${amount}e3` : amount);
-    return applyChange(invocation, { kind: 'delay', node, delayMs, lossPercent: Number.parseFloat(loss) });
+    return applyFaultChange(invocation, { kind: 'delay', node, delayMs, lossPercent: Number.parseFloat(loss) });
   },
 };
 
@@ -53,12 +53,12 @@ const healCommand: Command = {
   arguments: [nodesArgument],
   options: [],
   examples: ['paddock network heal', 'paddock network heal node-1'],
-  run: (invocation) => applyChange(invocation, { kind: 'heal', nodes: selectedNodes(invocation) }),
+  run: (invocation) => applyFaultChange(invocation, { kind: 'heal', nodes: selectedNodes(invocation) }),
 };
 
 export const networkFaultCommands: readonly Command[] = [partitionCommand, delayCommand, healCommand];
 
-async function applyChange(invocation: Invocation, change: FaultChange): Promise<CommandResult> {
+async function applyFaultChange(invocation: Invocation, change: FaultChange): Promise<CommandResult> {
   const ports = await invocation.ports();
   if (!ports.ok) return ports;
   const { changeFaults } = await import('../../engine/commands/network.ts');
@@ -69,7 +69,7 @@ async function applyChange(invocation: Invocation, change: FaultChange): Promise
   return success({ document: changed.value, text });
 }
 
-interface ChangeCommand extends Pick<Command, 'name' | 'summary' | 'options'> {
+interface HostChangeCommand extends Pick<Command, 'name' | 'summary' | 'options'> {
   readonly details: string;
   readonly planner: 'planBridgeInstall' | 'planBridgeUninstall' | 'planHostsInstall' | 'planHostsUninstall';
   /** Introduces the plan. */
@@ -99,7 +99,7 @@ const networkStatusCommand: Command = {
 
 export const hostNetworkCommands: readonly Command[] = [
   networkStatusCommand,
-  changeCommand({
+  hostChangeCommand({
     name: 'network install',
     summary: 'Create the bridge and tap devices for vm_network: bridge',
     details: 'Run it again after adding nodes or rebooting the host.',
@@ -107,7 +107,7 @@ export const hostNetworkCommands: readonly Command[] = [
     planner: 'planBridgeInstall',
     heading: 'commands to run as root:',
   }),
-  changeCommand({
+  hostChangeCommand({
     name: 'network uninstall',
     summary: "Delete the lab's bridge and tap devices",
     details: 'The nodes must be stopped.',
@@ -118,7 +118,7 @@ export const hostNetworkCommands: readonly Command[] = [
 ];
 
 export const hostsFileCommands: readonly Command[] = [
-  changeCommand({
+  hostChangeCommand({
     name: 'hosts install',
     summary: "Add or update the lab's block in /etc/hosts",
     details: 'Run it again after changing nodes or their names.',
@@ -126,7 +126,7 @@ export const hostsFileCommands: readonly Command[] = [
     planner: 'planHostsInstall',
     heading: 'changes to /etc/hosts:',
   }),
-  changeCommand({
+  hostChangeCommand({
     name: 'hosts uninstall',
     summary: "Remove the lab's block from /etc/hosts",
     details: 'Also works after purge.',
@@ -136,7 +136,7 @@ export const hostsFileCommands: readonly Command[] = [
   }),
 ];
 
-function changeCommand(command: ChangeCommand): Command {
+function hostChangeCommand(command: HostChangeCommand): Command {
   const { name, summary, details, options } = command;
   return {
     name,
@@ -154,7 +154,10 @@ function changeCommand(command: ChangeCommand): Command {
   };
 }
 
-async function changeHost({ name, planner, heading }: ChangeCommand, invocation: Invocation): Promise<CommandResult> {
+async function changeHost(
+  { name, planner, heading }: HostChangeCommand,
+  invocation: Invocation,
+): Promise<CommandResult> {
   const opened = await openLab(invocation);
   if (!opened.ok) return opened;
   const { lab, ports, shell } = opened.value;
@@ -180,8 +183,13 @@ async function changeHost({ name, planner, heading }: ChangeCommand, invocation:
 
   const { requireConfirmation } = await import('../../engine/runtime/confirmation.ts');
   const user = textOption(invocation, 'user');
-  const confirmed = [...name.split(' '), ...(user === null ? [] : ['--user', user]), '--yes'];
-  const approved = await requireConfirmation(ports, { lines, expected: 'yes', command: name, confirmed });
+  const confirmArgs = [...name.split(' '), ...(user === null ? [] : ['--user', user]), '--yes'];
+  const approved = await requireConfirmation(ports, {
+    lines,
+    expected: 'yes',
+    command: name,
+    nonInteractiveCommand: confirmArgs,
+  });
   if (!approved.ok) return approved;
   // A node may have started during the prompt. The other commands' scripts fail by themselves if the host has changed.
   const current = planner === 'planBridgeUninstall' ? await planners.planBridgeUninstall(ports) : change;

@@ -41,7 +41,7 @@ export interface QemuFailures {
     readonly file: string | null;
     readonly noSpace: boolean;
     /** True if the guest received the shutdown request and will power off when it resumes. */
-    readonly asked: boolean;
+    readonly shutdownRequested: boolean;
   };
   vm_hangs: { readonly node: string; readonly pid: number | null; readonly silentMs: number };
   vm_refused: { readonly node: string; readonly command: string; readonly detail: string };
@@ -66,7 +66,7 @@ export interface QemuFailures {
   faults_need_switch: { readonly transport: 'multicast' | 'bridge' };
   share_server_left: { readonly sockets: readonly string[] };
   share_source: { readonly node: NodeName; readonly source: string; readonly problem: string };
-  /** `other` is one of Paddock's directories if `isOurs` is true, and otherwise another share. */
+  /** `other` is one of Paddock's own directories or another share. */
   share_overlap: {
     readonly node: NodeName;
     readonly source: string;

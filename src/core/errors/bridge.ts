@@ -6,6 +6,7 @@ export interface BridgeFailures {
   bridge_not_requested: object;
   bridge_not_installed: { readonly addresses: readonly string[]; readonly uid: number };
   bridge_taken: { readonly subnet: string; readonly device: string; readonly lab: string | null };
+  /** The tap devices that running nodes have open, and the bridge ports that Paddock did not create. */
   bridge_in_use: { readonly open: readonly string[]; readonly foreign: readonly string[] };
   subnet_collides: { readonly subnet: string; readonly route: string; readonly device: string | null };
   tun_unusable: object;

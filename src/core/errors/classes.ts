@@ -23,6 +23,7 @@ export type NextCommand = readonly string[];
 /** How one reason code is classified and reported. */
 export interface FailureText<Fields> {
   readonly class: FailureClass;
+  /** The changes that the failed command leaves behind by default. */
   readonly left: RemainingChanges;
   /** What is wrong, then what to do. One line that starts in lower case and has no final period. */
   readonly message: (fields: Fields) => string;

@@ -23,11 +23,13 @@ export interface DiskFailures {
   /** `persistent` is true for a persistent disk. */
   disk_attached: { readonly node: NodeName; readonly path: string; readonly persistent: boolean };
   disk_retained: { readonly node: NodeName; readonly path: string };
-  /**
-   * A restore first saves the current contents as a snapshot. `snapshot` is the restore target; `kept` is the
-   * count.
-   */
-  snapshot_limit: { readonly node: NodeName; readonly path: string; readonly kept: number; readonly snapshot: string };
+  /** A restore first takes a snapshot, but the disk has the maximum number. `snapshot` is the restore target. */
+  snapshot_limit: {
+    readonly node: NodeName;
+    readonly path: string;
+    readonly snapshotCount: number;
+    readonly snapshot: string;
+  };
   snapshot_exists: { readonly file: string; readonly snapshot: string };
   restore_unfinished: { readonly node: NodeName; readonly path: string; readonly snapshot: string };
   export_exists: { readonly path: string };
@@ -42,8 +44,8 @@ export interface ResizeFailures {
     readonly asked: string;
     readonly seen: string;
     readonly detail: string;
-    /** Whether a restart would apply the size. `cannot be asked for` means that QEMU is unresponsive. */
-    readonly restart: 'helps' | 'does not help' | 'cannot be asked for' | 'another size first';
+    /** Whether a restart would apply the size, or what prevents it: an unresponsive QEMU or an impossible size. */
+    readonly restart: 'helps' | 'does_not_help' | 'vm_unresponsive' | 'needs_larger_size';
   };
   resize_needs_restart: { readonly node: NodeName };
   /** The running guest cannot release `takenBytes` and still have `reserveBytes` available. */
@@ -102,7 +104,7 @@ export const diskTexts = {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: disk ${f.path} already has ${String(f.kept)} snapshots, so its current contents cannot be saved before the restore. Delete a snapshot other than ${f.snapshot} with disk delete-snapshot`,
+      `node ${f.node}: disk ${f.path} already has ${String(f.snapshotCount)} snapshots, so its current contents cannot be saved before the restore. Delete a snapshot other than ${f.snapshot} with disk delete-snapshot`,
     // Only the user can decide which snapshot to delete.
     next: () => [['disk', 'list']],
   },
@@ -131,9 +133,9 @@ export const resizeTexts = {
     left: 'known',
     message: (f) => `node ${f.node}: requested ${f.variable} = ${f.asked}, but observed ${f.seen} (${f.detail})`,
     next: (f) => [
-      ...(f.restart === 'another size first' ? [] : [['resize', f.node]]),
+      ...(f.restart === 'needs_larger_size' ? [] : [['resize', f.node]]),
       ...(f.restart === 'helps' ? [['resize', '--restart', f.node]] : []),
-      ...(f.restart === 'cannot be asked for' ? [['stop', '--force', f.node]] : []),
+      ...(f.restart === 'vm_unresponsive' ? [['stop', '--force', f.node]] : []),
     ],
   },
   resize_needs_restart: {

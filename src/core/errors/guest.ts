@@ -3,23 +3,24 @@ import type { FailureTexts } from './classes.ts';
 import { formatSeconds } from './hints.ts';
 
 export interface GuestFailures {
-  /** `waitedMs` is null if the login failed without a timeout. `last` is the last error. */
+  /** `waitedMs` is null if the login failed without a timeout. */
   guest_not_ready: {
     readonly node: string;
     readonly waitedMs: number | null;
-    readonly last: string;
+    readonly lastError: string;
     /** The kernel's reason, if the guest halted in a panic. */
     readonly panic?: string;
   };
   guest_script_refused: { readonly node: string; readonly script: string; readonly detail: string };
   guest_script_late: { readonly node: string; readonly script: string; readonly timeoutMs: number };
-  /** `wasLost` is true if the connection dropped, for example in a reboot. The script can then be retried. */
+  /** The script ended without a result. It can be retried if the connection dropped, for example in a reboot. */
   guest_script_cut_off: {
     readonly node: string;
     readonly script: string;
     readonly detail: string;
-    readonly wasLost: boolean;
+    readonly connectionLost: boolean;
   };
+  /** The spec hash that the guest reports differs from the expected hash. */
   guest_spec_unexplained: { readonly node: string; readonly guest: string; readonly wanted: string };
   /** `differs` is the identifier that did not match. */
   guest_identity: { readonly node: string; readonly detail: string; readonly differs: 'host key' | 'instance id' };
@@ -55,7 +56,7 @@ export const guestTexts = {
     left: 'known',
     message: (f) =>
       f.panic === undefined
-        ? `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.last})`
+        ? `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})`
         : `node ${f.node}: the guest halted with a kernel panic (${f.panic})`,
     next: (f) => [['logs', f.node], ...(f.panic === undefined ? [] : [['stop', '--force', f.node]])],
   },

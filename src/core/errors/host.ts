@@ -7,8 +7,8 @@ import { describeProgram, type PortHolder } from './hints.ts';
 
 /** Why a path cannot be used as the lab directory. */
 export type LabDirectoryProblem =
-  | { readonly kind: 'not_a_folder' | 'dangling_link' | 'link_circle' | 'system_folder' | 'no_access' }
-  | { readonly kind: 'another_users'; readonly uid: number }
+  | { readonly kind: 'not_a_directory' | 'dangling_link' | 'symlink_loop' | 'virtual_file_system' | 'no_access' }
+  | { readonly kind: 'wrong_owner'; readonly uid: number }
   | { readonly kind: 'too_long'; readonly what: 'path' | 'name'; readonly bytes: number; readonly limit: number }
   | { readonly kind: 'not_writable'; readonly code: string };
 
@@ -180,17 +180,17 @@ function abbreviatePath(path: string): string {
 
 function describeDirectoryProblem(problem: LabDirectoryProblem): string {
   switch (problem.kind) {
-    case 'not_a_folder':
+    case 'not_a_directory':
       return 'is not a directory';
     case 'dangling_link':
       return 'is a dangling symlink';
-    case 'link_circle':
+    case 'symlink_loop':
       return 'is a symlink loop';
-    case 'system_folder':
+    case 'virtual_file_system':
       return 'is on a virtual file system';
     case 'no_access':
       return 'is not accessible';
-    case 'another_users':
+    case 'wrong_owner':
       return `belongs to another user (uid ${String(problem.uid)})`;
     case 'too_long':
       return `has a ${problem.what} of ${String(problem.bytes)} bytes (the limit is ${String(problem.limit)})`;

@@ -11,8 +11,8 @@ export interface ManifestFailures
     ManifestValueFailures {}
 
 interface ManifestFileFailures {
-  /** `looked` lists the paths that were tried. `named` is true if the user specified the path. */
-  manifest_not_found: { readonly looked: readonly string[]; readonly named: boolean };
+  /** Lists the paths that were tried, and whether the user specified the path. */
+  manifest_not_found: { readonly searchedPaths: readonly string[]; readonly isExplicit: boolean };
   manifest_not_regular: { readonly path: string; readonly kind: string };
   manifest_too_large: { readonly path: string; readonly bytes: number | null; readonly limit: number };
   manifest_unreadable: { readonly path: string; readonly code: string };
@@ -64,7 +64,7 @@ interface InventoryFailures {
   not_a_mapping: { readonly at: Position; readonly what: string; readonly shown: string; readonly example: string };
   unknown_group_key: { readonly at: Position; readonly group: string; readonly key: string; readonly hint: string };
   group_cycle: { readonly at: Position; readonly groups: readonly string[] };
-  host_range: { readonly at: Position; readonly host: string; readonly written: readonly string[] };
+  host_range: { readonly at: Position; readonly host: string; readonly examples: readonly string[] };
   host_not_address: { readonly at: Position; readonly host: string; readonly hint: string };
   address_reserved: { readonly at: Position; readonly address: string; readonly why: string };
   address_not_private: { readonly at: Position; readonly address: string };
@@ -119,9 +119,9 @@ export interface ValueLocation {
   readonly shown: string;
 }
 
-/** `write` is a valid value to suggest. */
+/** A valid value to suggest. */
 interface Suggestion {
-  readonly write: string;
+  readonly suggestion: string;
 }
 
 interface ManifestValueFailures {
@@ -188,9 +188,11 @@ const manifestFileTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
-      f.named ? `${f.looked.join()}: file not found` : `no manifest found: looked for ${f.looked.join(', ')}`,
+      f.isExplicit
+        ? `${f.searchedPaths.join()}: file not found`
+        : `no manifest found: looked for ${f.searchedPaths.join(', ')}`,
     // `init` would not create the file that the user specified.
-    next: (f) => (f.named ? [] : [['init']]),
+    next: (f) => (f.isExplicit ? [] : [['init']]),
   },
   manifest_not_regular: {
     class: 'usage',
@@ -271,7 +273,7 @@ const inventoryTexts = {
   unknown_group_key: positionedError((f) => `group ${f.group}: unknown key ${f.key}; ${f.hint}`),
   group_cycle: positionedError((f) => `groups contain each other: ${f.groups.join(' > ')}`),
   host_range: positionedError(
-    (f) => `host ${f.host}: the range is malformed, empty or too large; valid examples: ${f.written.join(', ')}`,
+    (f) => `host ${f.host}: the range is malformed, empty or too large; valid examples: ${f.examples.join(', ')}`,
   ),
   host_not_address: positionedError((f) => `host ${f.host}: not an IPv4 address; ${f.hint}`),
   address_reserved: positionedError((f) => `host ${f.address}: ${f.why}. Use an address from .2 to .254`),
@@ -310,12 +312,12 @@ const manifestValueTexts = {
   unknown_variable: positionedError((f) => `${f.subject} ${f.variable}: unknown variable${didYouMean(f.nearest)}`),
   misplaced_variable: positionedError((f) => `${f.subject} ${f.variable}: belongs in ${f.place}`),
   wrong_type: valueError((f) => `expected ${f.expected}`),
-  ambiguous_scalar: valueError((f) => `YAML 1.1 and 1.2 read this differently. Write ${f.write}`),
+  ambiguous_scalar: valueError((f) => `YAML 1.1 and 1.2 read this differently. Write ${f.suggestion}`),
   jinja_value: valueError(() => 'templates are not evaluated here. Use a literal value'),
   tagged_value: valueError((f) => `the tag ${f.tag} is not accepted here. Use an untagged value`),
   out_of_range: valueError((f) => `${f.rule}, for example ${f.example}`),
-  bad_size: valueError((f) => `invalid size. Use ${f.write}`),
-  size_granularity: valueError((f) => `must be a multiple of ${f.multiple}, for example ${f.write}`),
+  bad_size: valueError((f) => `invalid size. Use ${f.suggestion}`),
+  size_granularity: valueError((f) => `must be a multiple of ${f.multiple}, for example ${f.suggestion}`),
   bad_choice: valueError((f) => `expected one of ${f.choices.join(', ')}${didYouMean(f.nearest)}`),
   bad_node_name: valueError((f) => f.rule),
   bad_user_name: valueError((f) => f.rule),
@@ -334,7 +336,7 @@ const manifestValueTexts = {
   duplicate_disk: valueError(
     (f) => `has the same disk ID (${f.id}) as ${f.other} on this node. Change one of the paths`,
   ),
-  disk_too_small: valueError((f) => `too small for ${f.fs}, which needs at least ${f.write}`),
+  disk_too_small: valueError((f) => `too small for ${f.fs}, which needs at least ${f.suggestion}`),
   duplicate_share: valueError((f) => `${f.other} is already mounted at this path`),
   covering_share: valueError((f) => `the share would hide the data disk ${f.disk}. Mount it beside or inside the disk`),
   too_many_disks: valueError((f) => `a node can have at most ${String(f.limit)} data disks`),

@@ -36,6 +36,7 @@ export interface PlanFailures {
     };
   /** `owner` is the lab's project directory, if the manifest belongs to another project. */
   nodes_removed: StartOffer & AffectedNodes & { readonly owner?: string };
+  /** The lab-wide settings (the envelope) changed. `paths` names the changed settings. */
   envelope_changed: StartOffer & JointRecreate & { readonly paths: readonly string[] };
   whole_recreate_required: JointRecreate;
   not_created: AffectedNodes;

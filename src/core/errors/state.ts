@@ -1,4 +1,5 @@
 // Errors about the state file, the lab lock, interrupted operations and orphaned nodes.
+// See `FailureText` in classes.ts for the meaning of `class`, `left` and `next`.
 import type { Instant, NodeName, Uuid } from '../base/primitives.ts';
 import {
   isAdoptable,
@@ -18,10 +19,11 @@ export interface StateFailures {
     readonly problem: string;
     readonly lastGood: string | null;
     /** The file has the highest possible version number, so no later version can be written. */
-    readonly isLast?: true;
+    readonly isMaxVersion?: true;
   };
   state_outdated: object;
   state_newer_schema: { readonly file: string; readonly writtenBy: string };
+  /** This command lost the lab lock to another command. */
   fenced: { readonly epoch: number };
   deployment_busy: {
     readonly command: string;
@@ -49,12 +51,12 @@ export interface StateFailures {
   unregistered_nodes: {
     readonly found: readonly OrphanedNode[];
     /** The lab ID in the state, if it differs from the lab ID of the nodes on disk. */
-    readonly recordOf: Uuid | null;
+    readonly stateLabId: Uuid | null;
   };
   /** Orphaned nodes that `recover --adopt` skipped. They block other commands until the user resolves them. */
   not_adopted: { readonly found: readonly OrphanedNode[] };
-  /** Retained disks that the state does not list. `stops` is the action that they block. */
-  unregistered_disks: { readonly found: readonly OrphanedDisk[]; readonly stops: 'creation' | 'purge' };
+  /** Retained disks that the state does not list. They block the creation of a node or a purge. */
+  unregistered_disks: { readonly found: readonly OrphanedDisk[]; readonly blockedAction: 'creation' | 'purge' };
   /** The orphaned nodes cannot be combined into one state. */
   adoption_conflict: { readonly problems: readonly string[] };
   /** The ID or prefix matches no operation in the history, or more than one. */
@@ -79,7 +81,7 @@ export const stateTexts = {
     left: 'nothing',
     message: (f) => `${f.file}: cannot read the state (${f.problem}), so nothing was changed. ${damagedStateAdvice(f)}`,
     next: (f) => [
-      ...(f.isLast === true ? [] : [['recover', '--adopt']]),
+      ...(f.isMaxVersion === true ? [] : [['recover', '--adopt']]),
       // Without a readable version, status may fail in the same way.
       ...(f.lastGood === null ? [] : [['status']]),
     ],
@@ -138,7 +140,7 @@ export const stateTexts = {
     class: 'integrity',
     left: 'nothing',
     message: (f) =>
-      `${f.recordOf === null ? '' : `the state belongs to another lab (${f.recordOf}); `}${f.found.map(describeOrphanedNode).join('; ')}: created by paddock but missing from the state, so nothing was changed${orphanAdvice(f.found)}`,
+      `${f.stateLabId === null ? '' : `the state belongs to another lab (${f.stateLabId}); `}${f.found.map(describeOrphanedNode).join('; ')}: created by paddock but missing from the state, so nothing was changed${orphanAdvice(f.found)}`,
     next: (f) => (f.found.some(isAdoptable) ? [['recover', '--adopt'], ['status']] : [['status']]),
   },
   not_adopted: {
@@ -151,9 +153,9 @@ export const stateTexts = {
     left: 'nothing',
     message: (f) => {
       const them = f.found.length === 1 ? 'it' : 'them';
-      return `${f.found.map(describeOrphanedDisk).join('; ')}: retained from an earlier node but missing from the state, so ${f.stops === 'purge' ? 'nothing was deleted' : 'the node was not created'}. Adopt ${them}, or move ${them} out of the lab directory`;
+      return `${f.found.map(describeOrphanedDisk).join('; ')}: retained from an earlier node but missing from the state, so ${f.blockedAction === 'purge' ? 'nothing was deleted' : 'the node was not created'}. Adopt ${them}, or move ${them} out of the lab directory`;
     },
-    next: (f) => [['recover', '--adopt'], [f.stops === 'purge' ? 'purge' : 'status']],
+    next: (f) => [['recover', '--adopt'], [f.blockedAction === 'purge' ? 'purge' : 'status']],
   },
   adoption_conflict: {
     class: 'conflict',
@@ -177,8 +179,8 @@ export const stateTexts = {
   },
 } satisfies FailureTexts<StateFailures>;
 
-function damagedStateAdvice({ lastGood, isLast }: StateFailures['state_damaged']): string {
-  if (isLast === true) return 'Its version number is too high to have come from paddock. Move the file elsewhere';
+function damagedStateAdvice({ lastGood, isMaxVersion }: StateFailures['state_damaged']): string {
+  if (isMaxVersion === true) return 'Its version number is too high to have come from paddock. Move the file elsewhere';
   if (lastGood === null) return 'There is no readable earlier version';
   return `The last good version is ${lastGood}. To rebuild the state from it and the lab's files, run recover --adopt`;
 }
@@ -190,6 +192,7 @@ function orphanAdvice(found: readonly OrphanedNode[]): string {
   const unadoptable = orphans.filter((orphan) => !isAdoptable(orphan));
   const advice: string[] = [];
   if (orphans.some(isAdoptable)) advice.push('Restore the state directory if it was moved, or run recover --adopt');
+  // `untold` is the reason why a VM's status is unknown, and `made` is the node's identity.
   if (unadoptable.some(({ folder, untold }) => folder !== null && untold === null))
     advice.push(
       'A directory without a readable node.json cannot be adopted. Restore that file, or move the directory out of the lab',

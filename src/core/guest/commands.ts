@@ -110,7 +110,9 @@ export function checkAndRunCommand(runner: string): readonly string[] {
 }
 
 interface SessionOutput {
-  readonly seen: string;
+  /** The output of the guest check. */
+  readonly checkOutput: string;
+  /** The output of the script runner. */
   readonly output: string;
 }
 
@@ -118,7 +120,7 @@ interface SessionOutput {
 export function splitSessionOutput(stdout: string): SessionOutput | null {
   const mark = `\n${checkEndMarker}\n`;
   const index = stdout.indexOf(mark);
-  return index === -1 ? null : { seen: stdout.slice(0, index + 1), output: stdout.slice(index + mark.length) };
+  return index === -1 ? null : { checkOutput: stdout.slice(0, index + 1), output: stdout.slice(index + mark.length) };
 }
 
 /**
@@ -264,9 +266,9 @@ export function unpackCommand(unpacker: string, copy: DirectoryCopy): readonly s
  */
 export function tarSendArgv(
   { source, preserve }: Pick<DirectoryCopy, 'source' | 'preserve'>,
-  reader: { readonly words: readonly string[]; readonly folder: string },
+  reader: { readonly argv: readonly string[]; readonly cwd: string },
 ): readonly string[] {
-  const filter = `cd ${remoteCommand([reader.folder])} && exec ${remoteCommand(reader.words)} >/dev/null`;
+  const filter = `cd ${remoteCommand([reader.cwd])} && exec ${remoteCommand(reader.argv)} >/dev/null`;
   // BusyBox applies a directory's read-only mode before it extracts the contents.
   const modes = preserve ? [] : ['--mode=u+w'];
   return ['-C', source, ...modes, '-I', filter, '-c', '-f', '-', '.'];

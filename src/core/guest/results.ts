@@ -30,7 +30,7 @@ export function parseScriptOutput(stdout: string): ScriptOutput {
 export interface ObservedGuest {
   readonly marker: ReadyMarker | null;
   /** Mount sources by mount point, escaped as in /proc/mounts. A whole disk with a serial is `disk SERIAL`. */
-  readonly mounts: { readonly [place: string]: string };
+  readonly mounts: { readonly [mountPoint: string]: string };
   /** The current checksum of the managed files, if reported. */
   readonly files: string | null;
   /** 0 if the offset is too small to measure over SSH. */
@@ -93,13 +93,13 @@ export function parseMarker(lines: readonly string[]): ReadyMarker | null {
  */
 export function clockOffsetSeconds(
   guestSeconds: number | null,
-  request: { readonly askedMs: number; readonly answeredMs: number },
+  request: { readonly sentMs: number; readonly receivedMs: number },
 ): number {
   if (guestSeconds === null) return 0;
-  const earliest = Math.floor(request.askedMs / 1000) - 1;
-  const latest = Math.ceil(request.answeredMs / 1000) + 1;
+  const earliest = Math.floor(request.sentMs / 1000) - 1;
+  const latest = Math.ceil(request.receivedMs / 1000) + 1;
   if (guestSeconds >= earliest && guestSeconds <= latest) return 0;
-  return Math.round(guestSeconds - request.answeredMs / 1000);
+  return Math.round(guestSeconds - request.receivedMs / 1000);
 }
 
 const clockToleranceSeconds = 3;
@@ -109,12 +109,12 @@ export function isClockOff({ clockAheadSeconds }: { readonly clockAheadSeconds: 
   return Math.abs(clockAheadSeconds) > clockToleranceSeconds;
 }
 
-/** The report of set-up.sh. A stage that is absent did not finish. */
+/** The report of set-up.sh. A stage that is absent did not finish, and the next `up` retries a `limited` stage. */
 export interface SetupResult {
   readonly stages: { readonly [S in GuestStage]?: 'ok' | 'limited' };
   readonly warnings: readonly StageNote[];
   readonly repairs: readonly StageNote[];
-  /** Data disks whose file systems are proven to be damaged. */
+  /** Data disks with a damaged file system. `proof` is a fingerprint of the checker's result. */
   readonly damaged: readonly { readonly serial: string; readonly proof: string }[];
   /** The serials of correctly mounted data disks. */
   readonly mounted: readonly string[];
@@ -223,7 +223,10 @@ export interface DiskObservations {
   readonly mounted: readonly string[];
 }
 
-/** Stores findings in the `damage` and `notReset` outputs, and clears both on healthy disks. */
+/**
+ * Stores findings in the outputs `damage` (the fingerprint) and `notReset` (why the disk was not reformatted). Clears
+ * both on healthy disks.
+ */
 export function recordDiskObservations(record: NodeRecord, { findings, mounted }: DiskObservations): NodeRecord {
   const parts = record.parts.map((part) => {
     if (part.kind !== 'data_disk') return part;
@@ -234,7 +237,10 @@ export function recordDiskObservations(record: NodeRecord, { findings, mounted }
   return { ...record, parts };
 }
 
-/** If a disk mounts after an unfinished reformat, it has since been repaired or reformatted. */
+/**
+ * The stored `reset` output is the progress of a reformat. If a disk mounts after an unfinished reformat, it has since
+ * been repaired or reformatted, which is stored as `mended`.
+ */
 function markRepaired(outputs: Resource['outputs']): Resource['outputs'] {
   const { reset } = outputs;
   return reset === 'begun' || reset === 'failed' ? { ...outputs, ...clearedReformatOutputs, reset: 'mended' } : outputs;
@@ -252,8 +258,8 @@ function applyFinding(
 }
 
 export const pendingUpdateWarnings = {
-  control_revoke: 'control_revoke is pending: the guest still has a previous control key. To remove it, run up',
-  peer_keys: 'control is pending: the guest lacks the host key of a peer. To add it, run up',
+  control_revoke: 'key removal pending: the guest still has a previous control key. To remove it, run up',
+  peer_keys: 'host key update pending: the guest lacks the host key of a peer. To add it, run up',
 } as const satisfies { readonly [O in PendingUpdate]: string };
 
 /** A node's warnings from its last setup, its disks and its pending updates. */
@@ -265,7 +271,7 @@ export function guestWarnings(
   return [...(record.guest?.warnings ?? []), ...diskWarnings(record), ...pending];
 }
 
-/** Only a committed instance has disks that the user can restore. */
+/** Only a fully created node (`committed`) has disks that the user can restore. */
 function diskWarnings(record: NodeRecord): readonly string[] {
   if (record.life !== 'committed') return [];
   return record.parts.flatMap((part) => {
@@ -276,6 +282,7 @@ function diskWarnings(record: NodeRecord): readonly string[] {
   });
 }
 
+/** Stored outputs: `growthDue` means that the file system has yet to grow, and `notGrown` says why it did not. */
 function growthWarnings(variable: string, { outputs: { growthDue, notGrown } }: Resource): readonly string[] {
   return growthDue === true && typeof notGrown === 'string' ? [`${variable}: ${notGrown}`] : [];
 }

@@ -34,7 +34,7 @@ export interface SetupContext {
   readonly sha256: Sha256;
 }
 
-/** The lab as its guests should see it. */
+/** The lab as its guests should see it. `envelope` holds the lab-wide settings. */
 export interface LabView {
   readonly envelope: Envelope;
   readonly control: NodeName | null;
@@ -160,7 +160,7 @@ function isStageCurrent(stage: GuestStage, { uuid, stages }: DesiredSetup, { mar
 }
 
 /** True if the managed files were edited after a successful setup. */
-export function isTampered(desired: DesiredSetup, observed: ObservedGuest): boolean {
+export function hasEditedFiles(desired: DesiredSetup, observed: ObservedGuest): boolean {
   const { files, marker } = observed;
   const before = marker?.files ?? null;
   const isChanged = files !== null && before !== null && files !== before;
@@ -240,6 +240,7 @@ function stageInput(desired: DesiredSetup, stage: GuestStage, inputs: RuntimeInp
   return stage === 'control' ? lines.flatMap((line) => controlInput(line, inputs.controlKey)) : lines;
 }
 
+/** Tells the guest whether the disk is known to be empty (`blank`) or may hold data (`unproven`). */
 function diskInput(line: string, blankDisks: readonly string[]): string {
   const [keyword, serial, fs, ...rest] = line.split(' ');
   const path = rest.join(' ');
@@ -265,7 +266,9 @@ export function staleHostsWarning(
   const { names } = resourceOutputs(record, 'guest');
   if (typeof names !== 'string' || record.life !== 'committed' || document.deployment === null) return null;
   const { stages } = desiredSetup(record, { document, lab: appliedLab(document), sha256 });
-  return stages.names.digest === names ? null : 'names is pending: its hosts file is out of date. To update it, run up';
+  return stages.names.digest === names
+    ? null
+    : 'hosts file update pending: the guest has outdated node names. To update them, run up';
 }
 
 /** The lab as it was last applied. The lab must exist. */

@@ -290,6 +290,7 @@ const markerComments = {
   folder: `${markerComment} (it made this file and its folder)`,
 } as const satisfies { readonly [M in CreatedForInclude]: string };
 
+/** A fragment is a lab's generated ssh_config file, identified by its path. */
 export function includeLine(fragment: string): string {
   return `Include "${fragment}"`;
 }
@@ -352,11 +353,11 @@ export function withoutInclude(
 /** Points the Include at a fragment's new path. Returns null if the old path is not included. */
 export function withMovedInclude(
   text: string,
-  { was, now }: { readonly was: string; readonly now: string },
+  { oldPath, newPath }: { readonly oldPath: string; readonly newPath: string },
 ): string | null {
-  const rest = withoutInclude(text, was);
-  if (rest === null || hasInclude(text, now)) return rest?.text ?? null;
-  return withInclude(rest.text, now, rest.created);
+  const rest = withoutInclude(text, oldPath);
+  if (rest === null || hasInclude(text, newPath)) return rest?.text ?? null;
+  return withInclude(rest.text, newPath, rest.created);
 }
 
 /** The lines before the first `Host` or `Match`, which apply to all hosts. */

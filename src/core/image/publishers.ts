@@ -25,8 +25,8 @@ interface Publisher {
   readonly buildPattern: string;
   /** Whether build versions start with a date or with the release number. */
   readonly versioning: 'date' | 'release';
-  /** Null when the guest kernel's support is not known. */
-  readonly shareWays: readonly ShareTransport[] | null;
+  /** The share transports that the guest kernel supports. Null if unknown. */
+  readonly shareTransports: readonly ShareTransport[] | null;
   /** Locations of the current build, in the order to try. */
   readonly latest: readonly ImageLocation[];
   /** Locations of specific builds, in the order to try. */
@@ -58,7 +58,7 @@ const ubuntu: Publisher = {
   archNames: debianArches,
   buildPattern: String.raw`\d{8}(?:\.\d+)?`,
   versioning: 'date',
-  shareWays: null,
+  shareTransports: null,
   latest: [{ image: `${ubuntuRoot}/{codename}/release/${ubuntuFile}`, checksums: 'SHA256SUMS' }],
   builds: [
     {
@@ -82,7 +82,7 @@ const debian: Publisher = {
   archNames: debianArches,
   buildPattern: String.raw`\d{8}-\d+`,
   versioning: 'date',
-  shareWays: null,
+  shareTransports: null,
   latest: [{ image: `${debianRoot}/latest/${debianFile}.qcow2`, checksums: 'SHA512SUMS' }],
   builds: [
     {
@@ -97,7 +97,7 @@ const enterpriseLinux = {
   archNames: rpmArches,
   buildPattern: String.raw`\d+\.\d+-\d{8}(?:\.\d+)?`,
   versioning: 'release',
-  shareWays: ['virtiofs'],
+  shareTransports: ['virtiofs'],
 } as const;
 
 const rockyCurrent = 'https://dl.rockylinux.org/pub/rocky/{release}/images/{arch}/Rocky-{release}-GenericCloud';
@@ -137,7 +137,7 @@ const fedora: Publisher = {
   archNames: rpmArches,
   buildPattern: String.raw`\d+-\d+\.\d+`,
   versioning: 'release',
-  shareWays: null,
+  shareTransports: null,
   latest: [fedoraCurrent],
   builds: [
     fedoraCurrent,

@@ -73,7 +73,7 @@ export interface StoredImage {
   /** Present for a downloaded image. */
   readonly source?: ImageSource | undefined;
   /** The share transports that the image's kernel supports. Null if unknown. */
-  readonly shareWays: readonly ShareTransport[] | null;
+  readonly shareTransports: readonly ShareTransport[] | null;
 }
 
 /** All paths in the image cache, relative to its root. */

@@ -99,8 +99,8 @@ function readDisk(node: YamlNode, context: ReadContext): DiskSpec | undefined {
     fields.persistent === undefined ? false : readBoolean(fields.persistent, childContext(context, '.persistent'));
   if (mount === undefined || fs === undefined || sizeBytes === undefined || persistent === undefined) return undefined;
   if (fs === 'xfs' && sizeBytes < minXfsBytes && fields.size !== undefined) {
-    const about = locateValue(fields.size, childContext(context, '.size'));
-    context.report(failure('disk_too_small', { ...about, fs, write: formatSize(minXfsBytes) }));
+    const location = locateValue(fields.size, childContext(context, '.size'));
+    context.report(failure('disk_too_small', { ...location, fs, suggestion: formatSize(minXfsBytes) }));
     return undefined;
   }
   return { ...mount, sizeBytes, fs, persistent };

@@ -11,6 +11,7 @@ import { isNodeName, nodeNameRule, showText } from './value-readers.ts';
 import type { VariableName } from './variables.ts';
 
 export interface Host {
+  /** The host's name in the inventory, not an SSH key. */
   readonly hostKey: string;
   /** An IPv4 address. A skipped host without one has its key here. */
   readonly address: string;

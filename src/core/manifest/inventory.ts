@@ -98,20 +98,20 @@ export function parseManifest(text: string, file: string): Result<Manifest> {
   const isMapping = yaml.ok && yaml.value.root?.kind === 'map';
   if (!isMapping && looksLikeIni(text)) return fail(failure('manifest_is_ini', { at: start }));
   if (!yaml.ok) return yaml;
-  const { root, place } = yaml.value;
+  const { root, locate } = yaml.value;
   if (root === null) return fail(failure('manifest_empty', { at: start }));
   if (root.kind !== 'map') {
     const example = 'all: { hosts: { 10.10.10.10: } }';
     return fail(
       failure('not_a_mapping', {
-        at: place(root.offset),
+        at: locate(root.offset),
         what: 'the manifest',
         shown: 'a list or a single value',
         example,
       }),
     );
   }
-  const { value, errors } = collectErrors([], (report) => readInventory(root, { place, report, notify }));
+  const { value, errors } = collectErrors([], (report) => readInventory(root, { locate, report, notify }));
   return value === null ? fail(...errors) : ok({ file, ...value, errors, notices: notices() });
 }
 
@@ -169,12 +169,12 @@ function readTopLevelEntry(name: string, entry: YamlEntry, inventory: Inventory)
     return;
   }
   const message = `${showText(name)} is not a group and is ignored; variables go below all.vars`;
-  file.notify({ level: 'warning', reason: 'ignored_key', at: file.place(key.offset), message });
+  file.notify({ level: 'warning', reason: 'ignored_key', at: file.locate(key.offset), message });
 }
 
-function looksLikeGroup(node: YamlNode, { place }: FileContext): boolean {
+function looksLikeGroup(node: YamlNode, { locate }: FileContext): boolean {
   if (node.kind !== 'map') return false;
-  const entries = mergedEntries(node, { place, report: () => undefined, keys: 'any' });
+  const entries = mergedEntries(node, { locate, report: () => undefined, keys: 'any' });
   return sections.some((section) => entries.has(section));
 }
 
@@ -188,7 +188,7 @@ function withUngrouped(hosts: readonly HostEntry[]): readonly HostEntry[] {
 }
 
 function ensureGroup(name: string, key: YamlNode, { groups, file }: Inventory): GroupBuilder {
-  const group = groups.get(name) ?? { name, at: file.place(key.offset), priority: 1, parents: new Set(), vars: [] };
+  const group = groups.get(name) ?? { name, at: file.locate(key.offset), priority: 1, parents: new Set(), vars: [] };
   groups.set(name, group);
   return group;
 }
@@ -224,7 +224,7 @@ function readChildren(node: YamlNode, parent: string, inventory: Inventory): voi
 
 function readHosts(node: YamlNode, group: string, { file, hosts }: Inventory): void {
   for (const [pattern, entry] of membersOf(node, file, `${group}.hosts`, 'hosts: { 10.10.10.10: }')) {
-    const at = file.place(entry.key.offset);
+    const at = file.locate(entry.key.offset);
     // A host may be named like a variable, but its value is then a mapping or null.
     if (documentedVariables.has(pattern) && entry.value.kind !== 'map' && !isNull(entry.value)) {
       const place = 'a host entry or vars, but its indentation makes it a host. Indent it deeper than its host';
@@ -233,7 +233,7 @@ function readHosts(node: YamlNode, group: string, { file, hosts }: Inventory): v
     }
     const example = `${pattern}: { vm_cpu: 2 }`;
     const fields = mappingOf(entry.value, file, { what: `host ${pattern}`, example, keys: 'any' });
-    const subject = writtenName(fields.get('nodename')?.value) ?? pattern;
+    const subject = explicitNodeName(fields.get('nodename')?.value) ?? pattern;
     const where = `host entry in group ${group}`;
     const vars = readVars(fields, { ...file, subject, where, isAll: false, isVarsFile: false });
     const keys = expandHostPattern(pattern);
@@ -242,7 +242,7 @@ function readHosts(node: YamlNode, group: string, { file, hosts }: Inventory): v
         failure('host_range', {
           at,
           host: showText(pattern),
-          written: ['10.10.10.[10:12]', 'web[01:09:2]', 'db-[a:c]'],
+          examples: ['10.10.10.[10:12]', 'web[01:09:2]', 'db-[a:c]'],
         }),
       );
     } else hosts.push(...keys.map((key) => ({ key, group, at, vars })));
@@ -250,14 +250,14 @@ function readHosts(node: YamlNode, group: string, { file, hosts }: Inventory): v
 }
 
 /** The valid `nodename` of a host, for messages about its other variables. */
-function writtenName(nodename: YamlNode | undefined): string | null {
+function explicitNodeName(nodename: YamlNode | undefined): string | null {
   if (nodename?.kind !== 'scalar' || !isNodeName(nodename.text)) return null;
   return nodename.style === 'plain' && classifyScalar(nodename.text) !== 'text' ? null : nodename.text;
 }
 
 /** Ansible skips unknown sections. That is an error here only when it would lose hosts or Paddock's variables. */
 function reportUnknownSection(key: string, entry: YamlEntry, group: string, file: FileContext): void {
-  const at = file.place(entry.key.offset);
+  const at = file.locate(entry.key.offset);
   const hint = misplacedSectionHint(key, entry.value, group, file);
   const message = `group ${group}: ${showText(key)} is ignored; a group has only ${sections.join(', ')}`;
   if (hint === null) file.notify({ level: 'warning', reason: 'ignored_key', at, message });
@@ -288,15 +288,15 @@ interface Expected extends Pick<MergeOptions, 'keys'> {
 }
 
 /** The entries of a mapping. Null is an empty mapping; any other value is reported. */
-function mappingOf(node: YamlNode, { place, report }: FileContext, { what, example, keys }: Expected): Entries {
-  if (node.kind === 'map' && !hasCustomTag(node)) return mergedEntries(node, { place, report, keys });
+function mappingOf(node: YamlNode, { locate, report }: FileContext, { what, example, keys }: Expected): Entries {
+  if (node.kind === 'map' && !hasCustomTag(node)) return mergedEntries(node, { locate, report, keys });
   const shown = hasCustomTag(node) ? `${shortTag(node.tag)} ${showNode(node)}` : showNode(node);
-  if (!isNull(node)) report(failure('not_a_mapping', { at: place(node.offset), what, shown, example }));
+  if (!isNull(node)) report(failure('not_a_mapping', { at: locate(node.offset), what, shown, example }));
   return new Map();
 }
 
 /** Positions in one file, and where its errors and warnings go. */
-export type FileContext = Pick<ReadContext, 'place' | 'report' | 'notify'>;
+export type FileContext = Pick<ReadContext, 'locate' | 'report' | 'notify'>;
 
 interface VarsOwner extends FileContext {
   /** The owner in messages: a node, `group lab` or `all`. */
@@ -311,21 +311,21 @@ const vmNames = variableNames.filter((name) => name.startsWith('vm_'));
 
 /** Reads the variables that Paddock uses. The values of all other variables are dropped: they may be secrets. */
 export function readVars(entries: ReadonlyMap<string, YamlEntry>, owner: VarsOwner): readonly Assignment[] {
-  const { subject, where, isVarsFile, place, report, notify } = owner;
+  const { subject, where, isVarsFile, locate, report, notify } = owner;
   const assignments: Assignment[] = [];
   for (const [name, entry] of entries) {
     const { key, value } = entry;
-    const origin = { at: place(value.offset), where, isVarsFile };
+    const origin = { at: locate(value.offset), where, isVarsFile };
     const connection = connectionVariables.find((candidate) => candidate === name);
     if (hasCustomTag(key)) {
-      if (isVariableName(name) || name.startsWith('vm_')) report(failure('key_not_text', { at: place(key.offset) }));
+      if (isVariableName(name) || name.startsWith('vm_')) report(failure('key_not_text', { at: locate(key.offset) }));
     } else if (connection !== undefined) {
       const text = literalText(value);
       assignments.push({ ...origin, name: connection, value: text, shown: text ?? '' });
     } else if (!isVariableName(name)) {
       checkForeignVariable(name, entry, owner);
     } else if (name !== 'admin_ip' || owner.isAll) {
-      const read = variables[name].read(value, { subject, variable: name, place, report, notify });
+      const read = variables[name].read(value, { subject, variable: name, locate, report, notify });
       // The compiler cannot see that the name and the value come from the same row of the table.
       assignments.push({ ...origin, name, value: read, shown: showNode(value) } as Assignment);
     }
@@ -342,7 +342,7 @@ function literalText(node: YamlNode): string | undefined {
 /** Reports a variable that was probably meant for Paddock but is misspelled or wrongly indented. */
 function checkForeignVariable(name: string, { key, value }: YamlEntry, owner: VarsOwner): void {
   const { subject } = owner;
-  const at = owner.place(key.offset);
+  const at = owner.locate(key.offset);
   const warn = (reason: string, problem: string): void => {
     owner.notify({ level: 'warning', reason, at, message: `${subject}: ${problem}` });
   };
@@ -373,9 +373,9 @@ function isAddressPattern(name: string): boolean {
   return ipv4Octets(name.replaceAll(/\[[\d:]+\]/g, '1')) !== null;
 }
 
-const bareNames = new Map(variableNames.map((name) => [bareName(name), name]));
+const variablesByNormalizedName = new Map(variableNames.map((name) => [normalizeName(name), name]));
 
-function bareName(name: string): string {
+function normalizeName(name: string): string {
   return name.toLowerCase().replaceAll(/[-_. ]/g, '');
 }
 
@@ -385,16 +385,19 @@ function bareName(name: string): string {
  */
 function findSimilarVariable(name: string): string | null {
   if (name.startsWith('_')) return null;
-  const bare = bareName(name);
-  const same = bareNames.get(bare);
+  const normalized = normalizeName(name);
+  const same = variablesByNormalizedName.get(normalized);
   if (same !== undefined) return same;
   if (/^(?:vm|mv_|v[a-z]_)/i.test(name)) {
-    const typo = vmNames.find((candidate) => isOneEditApart(bare, bareName(candidate)));
+    const typo = vmNames.find((candidate) => isOneEditApart(normalized, normalizeName(candidate)));
     if (typo !== undefined) return typo;
   }
-  if (!bare.startsWith('n')) return null;
-  if (bare === 'nodeadminuser') return 'node_admin_username';
-  return ['nodename', 'node_admin_username'].find((candidate) => isOneEditApart(bare, bareName(candidate))) ?? null;
+  if (!normalized.startsWith('n')) return null;
+  if (normalized === 'nodeadminuser') return 'node_admin_username';
+  return (
+    ['nodename', 'node_admin_username'].find((candidate) => isOneEditApart(normalized, normalizeName(candidate))) ??
+    null
+  );
 }
 
 /** One character inserted, deleted or replaced, or two neighbors swapped. */

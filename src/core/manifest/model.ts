@@ -6,6 +6,7 @@ import type { Notice } from './diagnostics.ts';
 import type { ExtraHost } from './value-readers.ts';
 
 export interface ResolvedLab {
+  /** The lab-wide settings: subnet, login user, architecture and default image. */
   readonly envelope: Envelope;
   readonly runtime: RuntimePolicy;
   /** `admin_ip`. If null, the lab keeps its control node, and a new lab uses the first managed host. */
@@ -18,6 +19,7 @@ export interface ResolvedLab {
   readonly notices: readonly Notice[];
 }
 
+/** "Unhashed" fields are not part of the spec hash, so changing them never needs a recreate. */
 export interface ResolvedNode {
   /** Omits `control`, which the planner assigns because it depends on the state. */
   readonly spec: Omit<NodeSpec, 'control'>;
@@ -26,7 +28,7 @@ export interface ResolvedNode {
   /** Unhashed: `vm_protect` restricts commands and does not affect the guest. */
   readonly protect: boolean;
   /** True for an explicit `vm_protect: false`. Omitting the variable does not unprotect a disk. */
-  readonly liftsProtection: boolean;
+  readonly removesProtection: boolean;
   /** Unhashed: can change while the VM runs. */
   readonly ports: readonly PortForward[];
   /** Unhashed: `vm_hosts`, which only `paddock hosts` prints. */
@@ -35,7 +37,7 @@ export interface ResolvedNode {
   readonly userDataFile: string | null;
   /** True if the node or one of its groups selects the image, false if it uses the lab's default. */
   readonly ownImage: boolean;
-  /** The position of the host key. */
+  /** The position of the host's name in the inventory. */
   readonly at: Position;
 }
 
@@ -43,12 +45,12 @@ export interface ResolvedNode {
  * Adds user-data digests to the node specs. `files` must have an entry for every path, as written in the
  * manifest.
  */
-export function withUserData(deployment: ResolvedLab, files: ReadonlyMap<string, UserData>): ResolvedLab {
-  const nodes = deployment.nodes.map((node) => {
+export function withUserData(lab: ResolvedLab, files: ReadonlyMap<string, UserData>): ResolvedLab {
+  const nodes = lab.nodes.map((node) => {
     if (node.userDataFile === null) return node;
     const userDataSha256 = files.get(node.userDataFile)?.sha256;
     if (userDataSha256 === undefined) throw new Error(`user data was not loaded: ${node.userDataFile}`);
     return { ...node, spec: { ...node.spec, userDataSha256 } };
   });
-  return { ...deployment, nodes };
+  return { ...lab, nodes };
 }

@@ -9,8 +9,8 @@ import { type DerivedField, specVariables, type VariableName, writeValue } from 
  * Renders a resolved lab as a manifest that gives the same specs and hashes when read from any directory. It
  * contains only Paddock's variables.
  */
-export function renderSavedManifest(deployment: ResolvedLab): string {
-  const { envelope, runtime, adminAddress, nodes, skipped } = deployment;
+export function renderSavedManifest(lab: ResolvedLab): string {
+  const { envelope, runtime, adminAddress, nodes, skipped } = lab;
   const image = imageVars(envelope.image);
   const vars = {
     ...(adminAddress === null ? {} : { admin_ip: adminAddress }),
@@ -40,7 +40,15 @@ function hostLine(key: string, address: string, vars: object): string {
 
 type Vars = Partial<Record<VariableName, unknown>>;
 
-function nodeVars({ spec, ports, extraHosts, protect, liftsProtection, userDataFile, ownImage }: ResolvedNode): Vars {
+function nodeVars({
+  spec,
+  ports,
+  extraHosts,
+  protect,
+  removesProtection: removesProtection,
+  userDataFile,
+  ownImage,
+}: ResolvedNode): Vars {
   // hostLine writes the address, and admin_ip selects the control node.
   const derived: Record<Exclude<DerivedField, 'address' | 'control'>, Vars> = {
     name: { nodename: spec.name },
@@ -55,7 +63,7 @@ function nodeVars({ spec, ports, extraHosts, protect, liftsProtection, userDataF
     vm_ports: ports.map(formatForward),
     ...(extraHosts === undefined ? {} : { vm_hosts: extraHosts }),
     // An explicit false removes protection, so write it only if the user did.
-    ...(protect || liftsProtection ? { vm_protect: protect } : {}),
+    ...(protect || removesProtection ? { vm_protect: protect } : {}),
   };
 }
 

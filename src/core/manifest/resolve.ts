@@ -83,7 +83,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
     },
     hostKey,
     protect: vars.get('vm_protect')?.value ?? variables.vm_protect.default,
-    liftsProtection: vars.get('vm_protect')?.value === false,
+    removesProtection: vars.get('vm_protect')?.value === false,
     ports: vars.get('vm_ports')?.value ?? variables.vm_ports.default,
     ...(extraHosts === undefined ? {} : { extraHosts }),
     userDataFile: vars.get('vm_user_data')?.value ?? null,

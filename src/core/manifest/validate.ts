@@ -146,8 +146,8 @@ export function checkMounts(
   for (const { guest } of shares?.value ?? []) {
     const disk = disks.find(({ path }) => `${path}/`.startsWith(`${guest}/`))?.path;
     if (shares === undefined || disk === undefined) continue;
-    const about = { at: shares.at, subject, variable: 'vm_shares', shown: guest };
-    if (disk === guest) report(failure('duplicate_share', { ...about, other: `the data disk ${guest}` }));
-    else report(failure('covering_share', { ...about, disk }));
+    const location = { at: shares.at, subject, variable: 'vm_shares', shown: guest };
+    if (disk === guest) report(failure('duplicate_share', { ...location, other: `the data disk ${guest}` }));
+    else report(failure('covering_share', { ...location, disk }));
   }
 }

@@ -19,7 +19,8 @@ import {
 export interface ReadContext {
   readonly subject: string;
   readonly variable: string;
-  readonly place: PositionResolver;
+  /** Converts a node's offset to its file, line and column. */
+  readonly locate: PositionResolver;
   readonly report: (failure: Failure) => void;
   readonly notify: Notify;
 }
@@ -32,7 +33,7 @@ export function readText(node: YamlNode, context: ReadContext): string | undefin
   if (kind === 'text') return scalar.text;
   const about = locateValue(node, context);
   const write = JSON.stringify(scalar.text);
-  if (kind === 'ambiguous') context.report(failure('ambiguous_scalar', { ...about, write }));
+  if (kind === 'ambiguous') context.report(failure('ambiguous_scalar', { ...about, suggestion: write }));
   else
     context.report(
       failure('wrong_type', { ...about, expected: scalar.text === '' ? 'text' : `text, in quotes: ${write}` }),
@@ -105,7 +106,7 @@ export function readInteger(node: YamlNode, context: ReadContext, range: Integer
   const about = locateValue(node, context);
   const kind = scalar.style === 'plain' ? classifyScalar(scalar.text) : 'text';
   if (kind === 'ambiguous')
-    context.report(failure('ambiguous_scalar', { ...about, write: `a decimal number such as ${range.example}` }));
+    context.report(failure('ambiguous_scalar', { ...about, suggestion: `a decimal number such as ${range.example}` }));
   else if (!/^[-+]?(?:0|[1-9][0-9]*)$/.test(scalar.text)) {
     context.report(failure('wrong_type', { ...about, expected }));
   } else {
@@ -186,7 +187,7 @@ export function readFields<const F extends string>(
   allowed: AllowedFields<F>,
 ): Partial<Record<F, YamlNode>> | undefined {
   if (rejectTemplateOrTag(node, context)) return undefined;
-  const { subject, variable, place, report } = context;
+  const { subject, variable, locate, report } = context;
   const { fields, required, example } = allowed;
   if (node.kind !== 'map') {
     report(failure('wrong_type', { ...locateValue(node, context), expected: `a mapping, for example ${example}` }));
@@ -196,21 +197,21 @@ export function readFields<const F extends string>(
   let isValid = true;
   const reportUnknown = (name: string, key: YamlNode): void => {
     isValid = false;
-    const about = { at: place(key.offset), subject, variable, field: name, fields };
+    const about = { at: locate(key.offset), subject, variable, field: name, fields };
     report(failure('unknown_field', { ...about, nearest: nearestName(name, fields) }));
   };
   const reportInvalidKey = (error: Failure): void => {
     isValid = false;
     report(error);
   };
-  for (const [name, { key, value }] of mergedEntries(node, { place, report: reportInvalidKey, keys: 'strict' })) {
+  for (const [name, { key, value }] of mergedEntries(node, { locate, report: reportInvalidKey, keys: 'strict' })) {
     const field = fields.find((candidate) => candidate === name);
     if (field === undefined) reportUnknown(name, key);
     else found[field] = value;
   }
   for (const field of required.filter((name) => found[name] === undefined)) {
     isValid = false;
-    report(failure('missing_field', { at: place(node.offset), subject, variable, field, example }));
+    report(failure('missing_field', { at: locate(node.offset), subject, variable, field, example }));
   }
   return isValid ? found : undefined;
 }
@@ -252,7 +253,7 @@ export function readSize(node: YamlNode, context: ReadContext, rule: SizeRule): 
     );
   else if (bytes % stepBytes !== 0) {
     const write = formatSize(bytes - (bytes % stepBytes));
-    context.report(failure('size_granularity', { ...about, multiple: formatSpacedSize(stepBytes), write }));
+    context.report(failure('size_granularity', { ...about, multiple: formatSpacedSize(stepBytes), suggestion: write }));
   } else {
     if (isDecimal && bytes !== exactBytes) {
       const binary = `${String(size.amount)}${size.unit.charAt(0)}iB`;
@@ -267,8 +268,8 @@ export function readSize(node: YamlNode, context: ReadContext, rule: SizeRule): 
 function reportMalformedSize(scalar: YamlScalar, context: ReadContext, { example }: SizeRule): void {
   const about = locateValue(scalar, context);
   if (scalar.style === 'plain' && classifyScalar(scalar.text) === 'ambiguous')
-    context.report(failure('ambiguous_scalar', { ...about, write: `a size such as ${example}` }));
-  else context.report(failure('bad_size', { ...about, write: `a value such as ${example}` }));
+    context.report(failure('ambiguous_scalar', { ...about, suggestion: `a size such as ${example}` }));
+  else context.report(failure('bad_size', { ...about, suggestion: `a value such as ${example}` }));
 }
 
 function formatSpacedSize(bytes: number): string {
@@ -449,16 +450,16 @@ function findReservedDirectory(path: string): string | undefined {
 /** The fields that all errors about a value share. */
 export function locateValue(node: YamlNode, context: ReadContext): ValueLocation {
   return {
-    at: context.place(node.offset),
+    at: context.locate(node.offset),
     subject: context.subject,
     variable: context.variable,
     shown: showNode(node),
   };
 }
 
-/** The context of a list item or a field. `step` is for example `[0]` or `.size`. */
-export function childContext(context: ReadContext, step: string): ReadContext {
-  return { ...context, variable: `${context.variable}${step}` };
+/** The context of a list item or a field. `suffix` is for example `[0]` or `.size`. */
+export function childContext(context: ReadContext, suffix: string): ReadContext {
+  return { ...context, variable: `${context.variable}${suffix}` };
 }
 
 /** Abbreviates a value for a message. */

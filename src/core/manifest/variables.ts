@@ -109,7 +109,7 @@ export const variables = {
     example: 'true',
     default: false,
     change: 'none',
-    changeHelp: 'missing: a skipped node stays until you run destroy NODE',
+    changeHelp: 'a skipped node stays until you run destroy NODE',
   }),
   vm_image: variable(image, {
     help: 'Base image: ALIAS, ALIAS:CHANNEL, ALIAS@VERSION or local-NAME.',
@@ -207,7 +207,7 @@ export const variables = {
     example: '["8080:80"]',
     default: [],
     change: 'record',
-    changeHelp: 'unchanged: plan lists the change and up applies it, live where QEMU can',
+    changeHelp: 'plan lists the change and up applies it, live where QEMU can',
   }),
   vm_protect: variable(boolean, {
     help: 'Protect the node from recreate, destroy and purge.',
@@ -263,6 +263,7 @@ export interface VariableHelp {
   readonly example: string;
   /** The default value. */
   readonly standard: string | null;
+  /** How a change to the variable is applied. */
   readonly change: string;
 }
 
@@ -284,11 +285,11 @@ function describeDefault(descriptor: Documented): string | null {
 }
 
 const changeTexts: Readonly<Record<ChangeClass, string>> = {
-  recreate: 'recreate: run recreate NODE, which erases the root disk',
-  resize: 'resize: run resize NODE, which avoids a restart when possible',
+  recreate: 'recreate NODE applies it, and erases the root disk and non-persistent data disks',
+  resize: 'resize NODE applies it, without a restart where possible',
   grow: 'resize NODE grows the disk; shrinking it needs recreate NODE',
-  record: 'unchanged: plan lists the change and up applies it',
-  drift: 'envelope-drift: recreate the whole lab',
+  record: 'plan lists the change and up applies it',
+  drift: 'recreate the whole lab (plan reports envelope-drift)',
   rename: 'up creates a node with the new name; the old node is listed as missing until you destroy it',
-  none: 'none: no node is affected',
+  none: 'no node is affected',
 };

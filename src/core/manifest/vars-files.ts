@@ -44,7 +44,7 @@ export function withVarsFiles(manifest: Manifest, files: readonly VarsFile[]): R
 
 function parseVarsFile(
   { directory, owner, file, text }: VarsFile,
-  { report, notify }: Omit<FileContext, 'place'>,
+  { report, notify }: Omit<FileContext, 'locate'>,
 ): readonly Assignment[] {
   const at = { file, line: 1, column: 1 };
   if (text.startsWith('$ANSIBLE_VAULT;')) {
@@ -57,7 +57,7 @@ function parseVarsFile(
     for (const error of yaml.failures) report(error);
     return [];
   }
-  const { root, place } = yaml.value;
+  const { root, locate } = yaml.value;
   if (root === null || (root.kind === 'list' && root.items.length === 0)) return [];
   if (root.kind !== 'map') {
     report(failure('not_a_mapping', { at, what: 'the file', shown: 'a list or a single value', example: 'vm_cpu: 2' }));
@@ -65,6 +65,6 @@ function parseVarsFile(
   }
   const isAll = directory === 'group_vars' && owner === 'all';
   const subject = directory === 'host_vars' || isAll ? owner : `group ${owner}`;
-  const entries = mergedEntries(root, { place, report, keys: 'any' });
-  return readVars(entries, { place, report, notify, subject, where: file, isAll, isVarsFile: true });
+  const entries = mergedEntries(root, { locate, report, keys: 'any' });
+  return readVars(entries, { locate, report, notify, subject, where: file, isAll, isVarsFile: true });
 }

@@ -87,33 +87,34 @@ const scalarPatterns: readonly (readonly [RegExp, PlainKind])[] = [
 ];
 
 export interface MergeOptions {
-  readonly place: PositionResolver;
+  readonly locate: PositionResolver;
   readonly report: (failure: Failure) => void;
   /** `strict` reports keys that are not text. `any` allows them, for mappings that also hold other tools' variables. */
   readonly keys: 'strict' | 'any';
 }
 
 /** Returns a mapping's entries with merge keys (`<<`) applied. Explicit keys win, then the first merged mapping. */
-export function mergedEntries(map: YamlMap, merging: MergeOptions): ReadonlyMap<string, YamlEntry> {
-  const { place, report, keys } = merging;
+export function mergedEntries(map: YamlMap, options: MergeOptions): ReadonlyMap<string, YamlEntry> {
+  const { locate, report, keys } = options;
   const entries = new Map<string, YamlEntry>();
   const merges: YamlEntry[] = [];
   for (const entry of map.entries) {
     const { key } = entry;
     if (keys === 'strict' && (key.kind !== 'scalar' || hasCustomTag(key))) {
-      report(failure('key_not_text', { at: place(key.offset) }));
+      report(failure('key_not_text', { at: locate(key.offset) }));
     } else if (key.kind !== 'scalar') continue;
     else if (key.text === '<<' && key.style === 'plain') merges.push(entry);
     else entries.set(key.text, entry);
   }
   const merged = new Map<string, MergedEntry>();
   for (const { key: mergeKey, value } of merges) {
-    for (const [key, entry] of expandMergeKey(value, merging)) {
+    for (const [key, entry] of expandMergeKey(value, options)) {
       if (entries.has(key)) continue;
       const first = merged.get(key);
       // Ansible takes the last merge key. Only the structure and `vm_` variables must be unambiguous.
       if (first === undefined || (keys === 'any' && !key.startsWith('vm_'))) merged.set(key, { mergeKey, entry });
-      else if (!sameNode(first.entry.value, entry.value)) report(mergeConflict(key, [first.mergeKey, mergeKey], place));
+      else if (!sameNode(first.entry.value, entry.value))
+        report(mergeConflict(key, [first.mergeKey, mergeKey], locate));
     }
   }
   for (const [key, { entry }] of merged) entries.set(key, entry);
@@ -126,19 +127,19 @@ interface MergedEntry {
 }
 
 // YAML parsers disagree about which of several merge keys wins. The error omits the values, which may be secrets.
-function mergeConflict(key: string, [first, second]: readonly [YamlNode, YamlNode], place: PositionResolver): Failure {
-  return failure('merge_conflict', { at: place(second.offset), key, firstLine: place(first.offset).line });
+function mergeConflict(key: string, [first, second]: readonly [YamlNode, YamlNode], locate: PositionResolver): Failure {
+  return failure('merge_conflict', { at: locate(second.offset), key, firstLine: locate(first.offset).line });
 }
 
 /** The entries that one merge key adds. In a list, the first mapping that has a key wins. */
-function expandMergeKey(value: YamlNode, merging: MergeOptions): ReadonlyMap<string, YamlEntry> {
+function expandMergeKey(value: YamlNode, options: MergeOptions): ReadonlyMap<string, YamlEntry> {
   const entries = new Map<string, YamlEntry>();
   for (const source of mergeSources(value)) {
     if (source.kind !== 'map' || hasCustomTag(source)) {
-      merging.report(failure('bad_merge_key', { at: merging.place(source.offset) }));
+      options.report(failure('bad_merge_key', { at: options.locate(source.offset) }));
       continue;
     }
-    for (const [key, entry] of mergedEntries(source, merging)) {
+    for (const [key, entry] of mergedEntries(source, options)) {
       if (!entries.has(key)) entries.set(key, entry);
     }
   }

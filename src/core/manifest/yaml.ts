@@ -30,33 +30,33 @@ const expandedNodesLimit = 1_000_000;
 interface YamlFile {
   /** Null for an empty document. */
   readonly root: YamlNode | null;
-  readonly place: PositionResolver;
+  readonly locate: PositionResolver;
 }
 
 /** Reads a YAML file into a tree with positions and resolved aliases. */
 export function readYaml(source: string, file: string, notify: Notify): Result<YamlFile> {
   const text = source.replace(/^\uFEFF/, '').replaceAll(/\r(?!\n)/g, '\n');
-  const place = lineIndex(text, file);
-  const textErrors = checkText(text, place);
+  const locate = lineIndex(text, file);
+  const textErrors = checkText(text, locate);
   if (textErrors.length > 0) return fail(...textErrors);
-  const document = parseDocument(text, place);
+  const document = parseDocument(text, locate);
   if (!document.ok) return document;
-  const root = document.value === null ? ok(null) : convert(document.value, place);
+  const root = document.value === null ? ok(null) : convert(document.value, locate);
   if (!root.ok) return root;
-  if (root.value === null || isNull(root.value)) return ok({ root: null, place });
-  const repeated = checkKeys(root.value, place, notify);
-  return repeated.length > 0 ? fail(...repeated) : ok({ root: root.value, place });
+  if (root.value === null || isNull(root.value)) return ok({ root: null, locate });
+  const repeated = checkKeys(root.value, locate, notify);
+  return repeated.length > 0 ? fail(...repeated) : ok({ root: root.value, locate });
 }
 
 /** Finds control characters and merge conflict markers before parsing. */
-function checkText(text: string, place: PositionResolver): readonly Failure[] {
+function checkText(text: string, locate: PositionResolver): readonly Failure[] {
   const control = controlCharacter.exec(text);
   if (control !== null) {
-    return [failure('control_character', { at: place(control.index), code: text.charCodeAt(control.index) })];
+    return [failure('control_character', { at: locate(control.index), code: text.charCodeAt(control.index) })];
   }
   const failures: Failure[] = [];
   for (const { index } of text.matchAll(conflictMarker)) {
-    failures.push(failure('merge_conflict_marker', { at: place(index) }));
+    failures.push(failure('merge_conflict_marker', { at: locate(index) }));
     if (failures.length >= maxSyntaxErrors) break;
   }
   return failures;
@@ -77,18 +77,18 @@ const nestingLimit = 64;
 const markers: ReadonlySet<string> = new Set(['\u0002', '\u0018', '\u001f']);
 
 /** Parses one YAML document with the syntax that Ansible accepts. Returns null for a text without a document. */
-function parseDocument(text: string, place: PositionResolver): Result<Document.Parsed | null> {
-  const strict = parseWith(new Lexer(), text, place);
+function parseDocument(text: string, locate: PositionResolver): Result<Document.Parsed | null> {
+  const strict = parseWith(new Lexer(), text, locate);
   if (strict.ok || !strict.failures.some(({ reason }) => reason === 'yaml_syntax' || reason === 'tab_character')) {
     return strict;
   }
   // If both fail, the strict errors are closer to an unclosed bracket or quote.
-  const lenient = parseWith(lenientLexer(), text, place);
+  const lenient = parseWith(lenientLexer(), text, locate);
   return lenient.ok ? lenient : strict;
 }
 
-function parseWith(lexer: Lexer, text: string, place: PositionResolver): Result<Document.Parsed | null> {
-  const tokens = tokenize(lexer, text, place);
+function parseWith(lexer: Lexer, text: string, locate: PositionResolver): Result<Document.Parsed | null> {
+  const tokens = tokenize(lexer, text, locate);
   if (!tokens.ok) return tokens;
   // Scalars stay text and tags stay unresolved. The library's duplicate check is quadratic, so checkKeys replaces it.
   const composer = new Composer({
@@ -100,12 +100,12 @@ function parseWith(lexer: Lexer, text: string, place: PositionResolver): Result<
   });
   const documents = [...composer.compose(tokens.value, false, text.length)];
   const errors = documents.flatMap((document) => document.errors).filter((error) => !isUnspacedComment(error));
-  if (errors.length > 0) return fail(...toSyntaxFailures(errors, text, place));
+  if (errors.length > 0) return fail(...toSyntaxFailures(errors, text, locate));
   const [first = null, second] = documents;
-  return second === undefined ? ok(first) : fail(failure('several_documents', { at: place(second.range[0]) }));
+  return second === undefined ? ok(first) : fail(failure('several_documents', { at: locate(second.range[0]) }));
 }
 
-function tokenize(lexer: Lexer, text: string, place: PositionResolver): Result<readonly CST.Token[]> {
+function tokenize(lexer: Lexer, text: string, locate: PositionResolver): Result<readonly CST.Token[]> {
   const parser = new Parser();
   const tokens: CST.Token[] = [];
   let offset = 0;
@@ -114,9 +114,9 @@ function tokenize(lexer: Lexer, text: string, place: PositionResolver): Result<r
     count += 1;
     for (const token of parser.next(lexeme)) tokens.push(token);
     if (parser.stack.length > nestingLimit) {
-      return fail(failure('nesting_too_deep', { at: place(offset), limit: nestingLimit }));
+      return fail(failure('nesting_too_deep', { at: locate(offset), limit: nestingLimit }));
     }
-    if (count > lexemeLimit) return fail(failure('too_much_syntax', { at: place(offset), limit: lexemeLimit }));
+    if (count > lexemeLimit) return fail(failure('too_much_syntax', { at: locate(offset), limit: lexemeLimit }));
     if (!markers.has(lexeme)) offset += lexeme.length;
   }
   for (const token of parser.end()) tokens.push(token);
@@ -137,7 +137,7 @@ interface LexerInternals extends Record<(typeof delimitedStates)[number], () => 
 
 /**
  * Ansible ignores indentation inside brackets and quotes, where YAML 1.2 requires it. The library has no option for
- * that, so this lexer has its private minimum indentation suspended there. The syntax tests cover it across upgrades.
+ * that, so this sets the lexer's private `indentNext` to 0 there. The syntax tests detect an upgrade that breaks this.
  */
 function lenientLexer(): Lexer {
   const lexer = new Lexer();
@@ -156,15 +156,15 @@ function lenientLexer(): Lexer {
 }
 
 /** Converts the parser's errors. Keeps only the first on each line, because one mistake often causes several. */
-function toSyntaxFailures(errors: readonly YAMLError[], text: string, place: PositionResolver): readonly Failure[] {
+function toSyntaxFailures(errors: readonly YAMLError[], text: string, locate: PositionResolver): readonly Failure[] {
   const seen = new Set<number>();
   const failures: Failure[] = [];
   for (const error of errors) {
     if (failures.length >= maxSyntaxErrors) break;
-    if (seen.has(place(error.pos[0]).line)) continue;
-    const found = toSyntaxFailure(error, text, place);
+    if (seen.has(locate(error.pos[0]).line)) continue;
+    const found = toSyntaxFailure(error, text, locate);
     if (!seen.has(found.at.line)) failures.push(found);
-    seen.add(found.at.line).add(place(error.pos[0]).line);
+    seen.add(found.at.line).add(locate(error.pos[0]).line);
   }
   return failures;
 }
@@ -172,12 +172,12 @@ function toSyntaxFailures(errors: readonly YAMLError[], text: string, place: Pos
 /** Further errors usually have the same cause. */
 const maxSyntaxErrors = 20;
 
-function toSyntaxFailure(error: YAMLError, text: string, place: PositionResolver) {
+function toSyntaxFailure(error: YAMLError, text: string, locate: PositionResolver) {
   const [start, end] = error.pos;
   const lineStart = text.lastIndexOf('\n', start - 1) + 1;
   const tab = /(?<=^|\n) *\t/.exec(text.slice(lineStart, Math.max(end, start + 1)));
-  if (tab !== null) return failure('tab_character', { at: place(lineStart + tab.index + tab[0].length - 1) });
-  return failure('yaml_syntax', { at: place(start), problem: syntaxMessages[error.code] });
+  if (tab !== null) return failure('tab_character', { at: locate(lineStart + tab.index + tab[0].length - 1) });
+  return failure('yaml_syntax', { at: locate(start), problem: syntaxMessages[error.code] });
 }
 
 /** Replaces the library's messages, which refer to parser internals. */
@@ -219,15 +219,15 @@ class ConversionError extends Error {
 }
 
 interface Conversion {
-  readonly place: PositionResolver;
+  readonly locate: PositionResolver;
   /** Null while the anchored node is being converted. An alias to it would then form a cycle. */
   readonly anchors: Map<string, YamlNode | null>;
   anchorCount: number;
 }
 
-function convert(document: Document.Parsed, place: PositionResolver): Result<YamlNode | null> {
+function convert(document: Document.Parsed, locate: PositionResolver): Result<YamlNode | null> {
   try {
-    return ok(convertNode(document.contents, 0, { place, anchors: new Map(), anchorCount: 0 }));
+    return ok(convertNode(document.contents, 0, { locate, anchors: new Map(), anchorCount: 0 }));
   } catch (error) {
     if (error instanceof ConversionError) return fail(error.failure);
     throw error;
@@ -248,10 +248,10 @@ function convertNode(node: ParsedNode | null, emptyOffset: number, conversion: C
   return conversion.anchorCount > anchorCount ? { ...converted, hasAnchor: true } : converted;
 }
 
-function aliasTarget(name: string, offset: number, { place, anchors }: Conversion): YamlNode {
+function aliasTarget(name: string, offset: number, { locate, anchors }: Conversion): YamlNode {
   const target = anchors.get(name);
-  if (target === undefined) throw new ConversionError(failure('unknown_alias', { at: place(offset), name }));
-  if (target === null) throw new ConversionError(failure('alias_cycle', { at: place(offset), name }));
+  if (target === undefined) throw new ConversionError(failure('unknown_alias', { at: locate(offset), name }));
+  if (target === null) throw new ConversionError(failure('alias_cycle', { at: locate(offset), name }));
   return target;
 }
 
@@ -280,7 +280,7 @@ function convertContent(
     size += converted.size;
     if (size <= expandedNodesLimit) return converted;
     throw new ConversionError(
-      failure('expansion_too_large', { at: conversion.place(offset), limit: expandedNodesLimit }),
+      failure('expansion_too_large', { at: conversion.locate(offset), limit: expandedNodesLimit }),
     );
   };
   if (isSeq(node))
@@ -307,7 +307,7 @@ const styles = {
 } as const;
 
 /** Finds repeated keys. In a `vm_` variable they are errors. Elsewhere the last value wins with a warning, as in Ansible. */
-function checkKeys(root: YamlNode, place: PositionResolver, notify: Notify): readonly Failure[] {
+function checkKeys(root: YamlNode, locate: PositionResolver, notify: Notify): readonly Failure[] {
   return collectErrors([], (report) => {
     const pending = [{ node: root, strict: false }];
     for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
@@ -315,8 +315,8 @@ function checkKeys(root: YamlNode, place: PositionResolver, notify: Notify): rea
       if (node.kind === 'list') for (const item of node.items) pending.push({ node: item, strict });
       if (node.kind !== 'map') continue;
       for (const [first, key] of repeatedKeys(node)) {
-        const at = place(key.offset);
-        const firstLine = place(first.offset).line;
+        const at = locate(key.offset);
+        const firstLine = locate(first.offset).line;
         const message = `key ${key.text} is repeated and replaces the value on line ${String(firstLine)}`;
         if (strict || isVmKey(key)) report(failure('duplicate_key', { at, key: key.text, firstLine }));
         else notify({ level: 'warning', reason: 'duplicate_key', at, message });

@@ -44,7 +44,7 @@ export const actionSchema = z.lazy(() =>
     action('grow_data_disk', { ...onDisk, sizeBytes: positiveInt }),
     // Grows partitions and file systems to fill their disks.
     action('grow_guest_disks', onNode),
-    // Reformats a damaged file system after saving the disk as `snapshot`.
+    // Reformats a damaged file system after saving the disk as `snapshot`. `proof` is the damage that the guest found.
     action('reset_data_disk', { ...onDisk, snapshot: text, proof: text }),
     // Saves the disk as `before`, then restores `snapshot` at the current size.
     action('restore_data_disk', { ...onDisk, snapshot: text, before: text, sizeBytes: positiveInt }),
@@ -63,7 +63,7 @@ export const actionSchema = z.lazy(() =>
     action('remove_firmware_vars', onNode),
     action('remove_host_key', onNode),
     action('remove_node_record', onNode),
-    // Deletes the directory of an instance that was replaced or never ran.
+    // Deletes the directory of a non-current instance ("other life") that was replaced or never ran.
     action('remove_other_life', onNode),
     // `node` is the former owner of the disk.
     action('remove_retained_disk', onDisk),
@@ -86,6 +86,7 @@ export type Authorized<T> = T & Brand<'Authorized'>;
 /** What a command may do with one node. */
 export type Grant =
   | { readonly kind: 'create'; readonly node: NodeName }
+  /** `up` on an unchanged node: starts it if needed and finishes its setup and cleanup. */
   | { readonly kind: 'converge'; readonly node: NodeName }
   | { readonly kind: 'start'; readonly node: NodeName }
   | { readonly kind: 'suspend'; readonly node: NodeName }
@@ -104,7 +105,7 @@ export type Grant =
 
 export type GrantKind = Grant['kind'];
 
-/** Commands that pass through the authority table. */
+/** Commands that need a grant from one of the authorize*.ts modules. */
 export type MutatingCommand = Infer<typeof mutatingCommandSchema>;
 export const mutatingCommandSchema = z.enum([
   'up',

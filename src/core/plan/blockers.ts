@@ -44,10 +44,10 @@ function retainedDiskBlockers(desired: DesiredNode | null, document: StateDocume
 
 /** Applied protection lasts until the manifest says `vm_protect: false`, so that deleting a line cannot cost a disk. */
 export function isProtected(node: {
-  readonly desired: Pick<DesiredNode, 'protect' | 'liftsProtection'>;
+  readonly desired: Pick<DesiredNode, 'protect' | 'removesProtection'>;
   readonly wasProtected: boolean;
 }): boolean {
-  return node.desired.protect || (node.wasProtected && !node.desired.liftsProtection);
+  return node.desired.protect || (node.wasProtected && !node.desired.removesProtection);
 }
 
 type BlockedNode = Pick<PlanNode, 'name' | 'obstacles'>;

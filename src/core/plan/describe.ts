@@ -33,8 +33,8 @@ export function replacementLines(
     const current = document?.nodes[name];
     if (grant.kind !== 'recreate' || document === null || current === undefined) return [];
     const mode = chooseRecreateMode(document, { desired, shared: plan, lost });
-    const going = document.replacements[name]?.going ?? [];
-    const leftovers = diskLines(going.flatMap((instance) => supersededDispositions(instance, [current])));
+    const superseded = document.replacements[name]?.going ?? [];
+    const leftovers = diskLines(superseded.flatMap((instance) => supersededDispositions(instance, [current])));
     if (mode === 'finish') {
       const persistentDisks = supersededDispositions(current, []).flatMap((disk) =>
         disk.end === 'set_aside' ? [{ ...disk, end: 'kept' } as const] : [],
@@ -134,7 +134,7 @@ export function destructionLines(destruction: Destruction, written: LastWritten)
     untouched.length === 0 ? [] : [`  keeps   node${untouched.length > 1 ? 's' : ''} ${untouched.join(', ')}`];
   return [
     ...nodeLines,
-    'the rest',
+    'elsewhere in the lab',
     ...snapshotLines,
     ...others,
     ...retainedLines,

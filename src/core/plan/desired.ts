@@ -57,7 +57,7 @@ function assignControl(
       spec,
       specHash: hashSpec({ envelope: resolved.envelope, node: spec }, sha256),
       protect: node.protect,
-      liftsProtection: node.liftsProtection,
+      removesProtection: node.removesProtection,
       ports: node.ports,
       userDataFile: node.userDataFile,
       order,
@@ -93,7 +93,7 @@ function fromApplied(
   record: NodeRecord | undefined,
   { deployment, sha256 }: { readonly deployment: Deployment; readonly sha256: Sha256 },
 ): UnorderedNode {
-  const unhashed = { protect: applied.protect, liftsProtection: false, ports: applied.ports, userDataFile: null };
+  const unhashed = { protect: applied.protect, removesProtection: false, ports: applied.ports, userDataFile: null };
   const isResizing = record !== undefined && isResizeOpen(record);
   const control = applied.spec.name === deployment.control;
   if (!isResizing && applied.spec.control === control) {
@@ -106,7 +106,7 @@ function fromApplied(
 
 function fromRecord(record: NodeRecord, envelope: Envelope, sha256: Sha256): UnorderedNode {
   const specHash = hashSpec({ envelope, node: record.spec }, sha256);
-  return { spec: record.spec, specHash, protect: false, liftsProtection: false, ports: [], userDataFile: null };
+  return { spec: record.spec, specHash, protect: false, removesProtection: false, ports: [], userDataFile: null };
 }
 
 /** Records the given nodes and the control role as applied. Other nodes keep their applied specs. */

@@ -23,7 +23,7 @@ export interface Destruction {
   readonly untouched: readonly NodeName[];
   /** The lab snapshots that can no longer restore these nodes afterwards. Absent if there are none. */
   readonly unusableSnapshots?: readonly string[];
-  /** Keys, history and state. */
+  /** What happens to the keys, history and state in the lab directory. */
   readonly home: 'erased' | 'kept';
 }
 
@@ -41,6 +41,7 @@ export interface AffectedDisk {
   readonly sizeBytes: number;
   /** Relative to the lab directory. */
   readonly file: string;
+  /** What happens to the disk. The field name is part of the plan hash. */
   readonly end: 'deleted' | 'kept';
 }
 

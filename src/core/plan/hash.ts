@@ -19,8 +19,8 @@ function hashedNodeFields({ outcome, changes, effects, committed, desired }: Pla
   const wanted =
     desired === null ? null : { specHash: desired.specHash, protect: desired.protect, ports: desired.ports };
   // `needs` is omitted, because the outcome and effects already cover it.
-  const differs = changes.map(({ path, from, to }) => ({ path, from, to }));
-  return { outcome, changes: differs, effects, committed, wanted };
+  const hashedChanges = changes.map(({ path, from, to }) => ({ path, from, to }));
+  return { outcome, changes: hashedChanges, effects, committed, wanted };
 }
 
 /** Excludes unaffected nodes, and modification times because a running guest writes constantly. */
@@ -42,18 +42,18 @@ export interface CurrentPlan {
 }
 
 /** Builds the failure for a hash mismatch, naming the nodes that appear to have changed. */
-export function planChanged(expected: string, now: CurrentPlan): FailureOf<'plan_changed'> {
-  const names = now.nodes.map(({ node }) => node);
-  const found = laneDifference(expected, now.hash, names);
+export function planChanged(expected: string, current: CurrentPlan): FailureOf<'plan_changed'> {
+  const names = current.nodes.map(({ node }) => node);
+  const found = laneDifference(expected, current.hash, names);
   const nodes = names.filter((name) => found?.names.includes(name) === true);
   return failure('plan_changed', {
     expected,
-    actual: now.hash,
+    actual: current.hash,
     nodes,
-    changed: now.nodes.filter(({ node }) => nodes.includes(node)),
-    shared: found?.shared === true ? now.shared : null,
+    changed: current.nodes.filter(({ node }) => nodes.includes(node)),
+    shared: found?.shared === true ? current.shared : null,
     elsewhere: found?.elsewhere === true,
-    next: now.next,
+    next: current.next,
   });
 }
 
@@ -87,7 +87,7 @@ export function lanedHash({ shared, named }: HashInput, sha256: Sha256): string 
   const whole = sha256([sharedText, ...texts.map(([, text]) => text)].join('\n'));
   const lane = (number: number): string => texts.flatMap(([own, text]) => (own === number ? [text] : [])).join('\n');
   const bytes = [sharedText, ...Array.from({ length: lanes }, (_, number) => lane(number))];
-  const digits = bytes.map((text, place) => sha256(`${String(place)} ${text}`).slice(0, laneDigits));
+  const digits = bytes.map((text, index) => sha256(`${String(index)} ${text}`).slice(0, laneDigits));
   return [whole.slice(0, wholeDigits), ...digits].join('');
 }
 
@@ -98,11 +98,11 @@ export function laneDifference(a: string, b: string, names: readonly string[]): 
   const differing = Array.from({ length: lanes }, (_, lane) => lane).filter((lane) => differs(lane + 1));
   const shared = differs(0);
   if (!shared && differing.length === 0) return null;
-  const held = new Set(names.map(laneOf));
+  const occupiedLanes = new Set(names.map(laneOf));
   return {
     shared,
     names: names.filter((name) => differing.includes(laneOf(name))),
-    elsewhere: differing.some((lane) => !held.has(lane)),
+    elsewhere: differing.some((lane) => !occupiedLanes.has(lane)),
   };
 }
 

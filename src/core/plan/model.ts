@@ -5,8 +5,8 @@ import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spe
 import type { NodeRecord } from '../state/model.ts';
 
 /**
- * How a node compares with the manifest. `missing`: the node exists but the manifest no longer lists it. `envelope-
- * drift`: a lab-wide setting, such as the subnet, has changed since the node was created.
+ * How a node compares with the manifest. `missing`: the node exists but the manifest no longer lists it.
+ * `envelope-drift`: a lab-wide setting, such as the subnet, has changed since the node was created.
  */
 export type Outcome = 'create' | 'unchanged' | 'resize' | 'recreate' | 'missing' | 'envelope-drift';
 
@@ -29,7 +29,7 @@ export interface ClassifiedChange extends Change {
   readonly needs: 'recreate' | 'resize' | 'record';
 }
 
-/** What the resolving command would do to this node. */
+/** What the resolving command (the command that makes the node match the manifest) would do to this node. */
 export interface Effects {
   /** A VM that does not run would be started. */
   readonly starts: boolean;
@@ -47,7 +47,7 @@ export interface Effects {
   readonly attaches: readonly string[];
   /** Disks that would be created. */
   readonly makes: readonly string[];
-  /** The running control node that would receive the new host key, if any. */
+  /** The running control node whose known SSH hosts would get this node's new host key, if any. */
   readonly introducedTo: NodeName | null;
 }
 
@@ -57,7 +57,7 @@ export interface DesiredNode {
   readonly specHash: SpecHash;
   readonly protect: boolean;
   /** The manifest explicitly sets `vm_protect: false`. */
-  readonly liftsProtection: boolean;
+  readonly removesProtection: boolean;
   readonly ports: readonly PortForward[];
   readonly userDataFile: string | null;
   /** Zero-based position in the manifest. Not hashed, so that inserting a host causes no drift. */
@@ -84,9 +84,9 @@ export interface PlanNode {
   readonly next: readonly string[] | null;
   /** Fields that still need `up` after `next`, because a resize applies only sizes. */
   readonly leaves: readonly string[];
-  /** True when `up` has nothing to do or to record for it. */
+  /** True if the node is up to date: `up` would change neither the node nor its state. */
   readonly settled: boolean;
-  /** Null when nothing exists. */
+  /** The existing instance, even if it is only partly created. Null if there is none. */
   readonly committed: CommittedNode | null;
   /** Null for `missing`. */
   readonly desired: DesiredNode | null;

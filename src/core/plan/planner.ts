@@ -287,7 +287,7 @@ interface EffectContext {
 
 function creationEffects(spec: NodeSpec, { document, keyRecipient }: EffectContext): Effects {
   const disks = diskEffects(creationDispositions(spec, document));
-  return { ...noEffects, starts: true, ...disks, introducedTo: introducedTo(spec, keyRecipient) };
+  return { ...noEffects, starts: true, ...disks, introducedTo: hostKeyRecipientFor(spec, keyRecipient) };
 }
 
 interface NodeChange extends EffectContext {
@@ -307,18 +307,24 @@ function effectsOn(outcome: Exclude<Outcome, 'create'>, change: NodeChange): Eff
   }
   if (outcome === 'resize') return resizeEffects(existing, to);
   const disks = diskEffects(replacementDispositions(record, to, document));
-  return { ...noEffects, ...disks, starts: !running, restarts: running, introducedTo: introducedTo(to, keyRecipient) };
+  return {
+    ...noEffects,
+    ...disks,
+    starts: !running,
+    restarts: running,
+    introducedTo: hostKeyRecipientFor(to, keyRecipient),
+  };
 }
 
 /** Lists the superseded disks that finishing an interrupted recreate would delete. */
 function replacedDisks(record: NodeRecord, document: StateDocument | null): readonly string[] {
-  const going = document?.replacements[record.name]?.going ?? [];
-  return diskEffects(going.flatMap((instance) => supersededDispositions(instance, [record]))).removes.map(
+  const superseded = document?.replacements[record.name]?.going ?? [];
+  return diskEffects(superseded.flatMap((instance) => supersededDispositions(instance, [record]))).removes.map(
     (disk) => `replaced ${disk}`,
   );
 }
 
-function introducedTo({ name }: NodeSpec, keyRecipient: KeyRecipient): KeyRecipient {
+function hostKeyRecipientFor({ name }: NodeSpec, keyRecipient: KeyRecipient): KeyRecipient {
   return name === keyRecipient ? null : keyRecipient;
 }
 

@@ -6,7 +6,7 @@ import type { ActionKind } from './actions.ts';
 export interface StepKind {
   /** The node resource whose state follows the step, if any. */
   readonly part: ResourceKind | null;
-  /** A `change` leaves the resource usable even if the step fails or is interrupted. */
+  /** What the step does to `part`. A `change` leaves the resource usable even if the step fails or is interrupted. */
   readonly effect: 'make' | 'use' | 'change' | 'remove' | 'retain';
   /** Resources that are destroyed together with `part`. */
   readonly children?: readonly ResourceKind[];

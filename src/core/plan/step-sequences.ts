@@ -127,7 +127,7 @@ export function resizeActions(record: NodeRecord, context: ResizeContext): reado
   // A paused VM may never have run. In that case the steps query its sizes.
   const hasRun = context.vm === 'running' || (context.launched && resourceOutputs(record, 'vm').power === 'running');
   if (hasRun && context.restart) return [...disks, stopStep(record), ...start, ...guest];
-  if (context.vm === 'running') return liveActions(record, [...disks, ...vmActions(record), ...guest]);
+  if (context.vm === 'running') return withGuestSetup(record, [...disks, ...vmActions(record), ...guest]);
   if (context.launched) return [...disks, ...start, ...vmActions(record), ...guest];
   return isStartDue(record) ? [...disks, ...start, ...guest] : disks;
 }
@@ -140,7 +140,7 @@ function stopStep({ name: node, uuid }: NodeRecord): Action {
  * Setup normally runs last, to update the guest marker. A guest that was never set up needs it first, to confirm the
  * new sizes.
  */
-function liveActions({ name: node, uuid, parts }: NodeRecord, changes: readonly Action[]): readonly Action[] {
+function withGuestSetup({ name: node, uuid, parts }: NodeRecord, changes: readonly Action[]): readonly Action[] {
   const setUp: Action = { kind: 'set_up_guest', node, uuid };
   const isSetUp = parts.some((resource) => resource.kind === 'guest' && resource.state === 'complete');
   return isSetUp ? [...changes, setUp] : [setUp, ...changes];
@@ -155,8 +155,8 @@ function vmActions(record: NodeRecord): readonly Action[] {
   const { name: node, uuid, spec } = record;
   const requested = requestedSpec(record);
   const observed = observedSpec(record);
-  const differs = (of: (sizes: NodeSpec) => number): boolean =>
-    of(requested) !== of(spec) || of(requested) !== of(observed);
+  const differs = (sizeOf: (sizes: NodeSpec) => number): boolean =>
+    sizeOf(requested) !== sizeOf(spec) || sizeOf(requested) !== sizeOf(observed);
   const { cpus, memoryBytes } = requested;
   return [
     ...(differs((sizes) => sizes.cpus) ? [{ kind: 'plug_cpus', node, uuid, cpus } as const] : []),

@@ -228,7 +228,7 @@ interface ReformatContext {
   readonly record: NodeRecord;
   readonly at: Instant;
   /** Existing snapshot names by disk UUID. */
-  readonly taken: ReadonlyMap<Uuid, readonly string[]>;
+  readonly existingSnapshots: ReadonlyMap<Uuid, readonly string[]>;
 }
 
 /**
@@ -237,13 +237,13 @@ interface ReformatContext {
  */
 export function reformatActions(
   _setUp: Authorized<ActionOf<'set_up_guest'>>,
-  { record, at, taken }: ReformatContext,
+  { record, at, existingSnapshots }: ReformatContext,
 ): readonly Authorized<Action>[] {
   const { name: node, uuid, parts } = record;
   const reformats = parts.flatMap(({ disk, diskUuid, outputs }): readonly Action[] => {
     const { damage: proof } = outputs;
     if (disk === null || diskUuid === null || typeof proof !== 'string') return [];
-    const snapshot = snapshotName('reset', { at, taken: taken.get(diskUuid) ?? [] });
+    const snapshot = snapshotName('reset', { at, taken: existingSnapshots.get(diskUuid) ?? [] });
     return [{ kind: 'reset_data_disk', node, uuid, disk, diskUuid, snapshot, proof }];
   });
   if (reformats.length === 0) return [];

@@ -42,7 +42,7 @@ export interface FoundNode {
 /** An entry of `nodes/`, with the identity from its node.json. */
 interface NodeDirectory {
   readonly name: string;
-  readonly made: NodeIdentity | null;
+  readonly identity: NodeIdentity | null;
 }
 
 /** The name, address, SSH port and disks of a node. No two nodes may share any of them. */
@@ -132,13 +132,13 @@ export interface PlacedNodes {
 
 /** Separates out copied and renamed directories. The state, if any, must belong to this lab. */
 export function partitionByPlacement(found: readonly FoundNode[], state: StateDocument | null): PlacedNodes {
-  const onDisk = found.map(({ folder, file }) => ({ name: folder.slice('nodes/'.length), made: file }));
+  const onDisk = found.map(({ folder, file }) => ({ name: folder.slice('nodes/'.length), identity: file }));
   const misplaced = findMisplacedDirectories(onDisk, state);
   return {
     nodes: found.filter(({ folder }) => !misplaced.has(folder)),
     misplaced: found.flatMap(({ folder, file }) => {
-      const elsewhere = misplaced.get(folder);
-      return elsewhere === undefined ? [] : [{ folder, problem: describeMisplaced(file, elsewhere) }];
+      const misplacement = misplaced.get(folder);
+      return misplacement === undefined ? [] : [{ folder, problem: describeMisplaced(file, misplacement) }];
     }),
   };
 }
@@ -152,15 +152,15 @@ export function findMisplacedDirectories(
   directories: readonly NodeDirectory[],
   state: StateDocument | null,
 ): ReadonlyMap<string, MisplacedDirectory> {
-  const onDisk = new Map(directories.map(({ name, made }) => [`nodes/${name}`, made]));
+  const onDisk = new Map(directories.map(({ name, identity }) => [`nodes/${name}`, identity]));
   const instances = new Map((state === null ? [] : allInstances(state)).map((instance) => [instance.uuid, instance]));
   const found = new Map<string, MisplacedDirectory>();
-  for (const [folder, made] of onDisk) {
-    if (made === null) continue;
-    const instance = instances.get(made.uuid);
-    const expected = instance?.folder ?? labPaths.nodeFolder(made.name, made.uuid);
+  for (const [folder, identity] of onDisk) {
+    if (identity === null) continue;
+    const instance = instances.get(identity.uuid);
+    const expected = instance?.folder ?? labPaths.nodeFolder(identity.name, identity.uuid);
     if (folder === expected) continue;
-    const originalExists = onDisk.get(expected)?.uuid === made.uuid;
+    const originalExists = onDisk.get(expected)?.uuid === identity.uuid;
     found.set(folder, { of: expected, kind: originalExists || instance?.life === 'destroyed' ? 'copy' : 'renamed' });
   }
   return found;
@@ -175,7 +175,7 @@ export function isForeignState(state: StateDocument | null, directories: readonl
   if (state === null || deployment === null) return false;
   const existing = new Set(allInstances(state).flatMap(({ life, folder }) => (life === 'destroyed' ? [] : [folder])));
   const recorded = directories.filter(({ name }) => existing.has(`nodes/${name}`));
-  const ids = (recorded.length > 0 ? recorded : directories).flatMap(({ made }) => made?.deploymentId ?? []);
+  const ids = (recorded.length > 0 ? recorded : directories).flatMap(({ identity }) => identity?.deploymentId ?? []);
   return ids.length > 0 && !ids.includes(deployment.id);
 }
 

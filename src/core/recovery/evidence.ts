@@ -39,10 +39,13 @@ type UnknownVm = Extract<Evidence, { readonly kind: 'unknown' }>;
 /** Local signs of a VM that ran elsewhere. The user may confirm its exit only if there are none. */
 type Trace = 'none' | 'disk_in_use' | 'unreadable';
 
-/** The result of querying the QMP monitor. */
+/** The result of querying the QMP monitor. `ours`: it reported the node's UUID. `silent`: it did not reply. */
 export type QmpEvidence = 'ours' | 'other_uuid' | 'error_reply' | 'silent' | 'no_listener' | 'not_asked';
 
-/** The result of looking for the VM in the process table. */
+/**
+ * The result of looking for the VM in the process table. `reused`: another process has the recorded pid. `other_home`:
+ * the process belongs to another lab directory. `not_asked`: no recorded pid could be inspected.
+ */
 type ProcessEvidence =
   | 'ours'
   | 'absent'
@@ -111,10 +114,11 @@ export type FileEvidence =
   /** The file is valid. `outputs` are the values that the step would have reported. */
   | { readonly kind: 'right'; readonly outputs: Resource['outputs'] }
   | { readonly kind: 'absent' }
+  /** The file exists but is invalid. */
   | {
       readonly kind: 'wrong';
       readonly detail: string;
-      /** `this_creation` if only the unfinished creation can have written the file. */
+      /** `this_creation` if only the unfinished creation can have written the file, otherwise `somebody`. */
       readonly madeBy: 'this_creation' | 'somebody';
     }
   | { readonly kind: 'unknown'; readonly why: UnknownStatusReason; readonly detail: string };
@@ -303,11 +307,11 @@ interface VmDetails {
   /** For a live VM: QEMU's run state, and the disk that stalled it. */
   readonly live: { readonly status: string; readonly stall: DiskStall | null } | null;
   /** For a VM that has exited: the cause. */
-  readonly ending: VmExit | null;
+  readonly exit: VmExit | null;
   /** Disk files are missing or truncated, so the VM cannot start. */
   readonly lacksDisks: boolean;
   /** An interrupted command requested a shutdown. */
-  readonly wasAsked: boolean;
+  readonly shutdownRequested: boolean;
 }
 
 /**
@@ -364,14 +368,14 @@ export function describeMonitorProblem(evidence: Evidence): string | null {
 
 function describeStopped(
   why: Extract<Evidence, { kind: 'not_running' }>['why'],
-  { ending, wasAsked }: Pick<VmDetails, 'ending' | 'wasAsked'>,
+  { exit, shutdownRequested: shutdownRequested }: Pick<VmDetails, 'exit' | 'shutdownRequested'>,
 ): string {
   switch (why) {
     case 'other_boot':
       return 'the host was rebooted';
     case 'process_gone':
-      if (ending?.kind === 'by_guest' && wasAsked) return 'its guest shut down as requested';
-      return ending === null ? 'its QEMU process has exited' : describeExit(ending);
+      if (exit?.kind === 'by_guest' && shutdownRequested) return 'its guest shut down as requested';
+      return exit === null ? 'its QEMU process has exited' : describeExit(exit);
     case 'never_started':
       return 'its QEMU process was never recorded';
     default:

@@ -71,7 +71,7 @@ export function reconstructState(input: RebuildInput): Result<StateDocument> {
 
 /** Clears the state if it describes a different lab than the node directories do. */
 export function dropForeignLab(state: StateDocument | null, found: readonly FoundNode[]): StateDocument | null {
-  const directories = found.map(({ folder, file }) => ({ name: folder.slice('nodes/'.length), made: file }));
+  const directories = found.map(({ folder, file }) => ({ name: folder.slice('nodes/'.length), identity: file }));
   return state !== null && isForeignState(state, directories) ? withoutLab(state) : state;
 }
 
@@ -224,7 +224,7 @@ function observedVmResource(
 /** An archived operation and the text of its saved manifest. */
 export interface OperationWithManifest {
   readonly operation: Operation;
-  readonly inputs: string;
+  readonly manifestText: string;
 }
 
 /** A node's applied configuration according to the archive, with node.json as the fallback. */
@@ -241,8 +241,8 @@ const applyingCommands: ReadonlySet<MutatingCommand> = new Set(['up', 'reload', 
  * operation failed, because extra protection can be removed but a destroyed node cannot be restored.
  */
 export function recoverNodeConfig(file: NodeFile, history: readonly OperationWithManifest[]): RecoveredConfig {
-  const requests = operationsOnInstance(file, history).flatMap(({ operation, inputs }) => {
-    const node = parseSavedManifest(inputs)?.nodes.find(({ spec }) => spec.name === file.name);
+  const requests = operationsOnInstance(file, history).flatMap(({ operation, manifestText }) => {
+    const node = parseSavedManifest(manifestText)?.nodes.find(({ spec }) => spec.name === file.name);
     return node === undefined ? [] : [{ node, operation, done: isDone(operation, file.name) }];
   });
   const applies = requests.filter(({ operation }) => applyingCommands.has(operation.command));
@@ -260,9 +260,9 @@ export function recoverNodeConfig(file: NodeFile, history: readonly OperationWit
 
 /** The control node of the newest completed operation that applied the role, if any. */
 export function recoverControlNode(history: readonly OperationWithManifest[]): NodeName | null {
-  for (const { operation, inputs } of history) {
+  for (const { operation, manifestText } of history) {
     if (!applyingCommands.has(operation.command) || operation.status !== 'complete') continue;
-    const { adminAddress, nodes } = parseSavedManifest(inputs) ?? { adminAddress: null, nodes: [] };
+    const { adminAddress, nodes } = parseSavedManifest(manifestText) ?? { adminAddress: null, nodes: [] };
     const holder = nodes.find(({ spec }) => spec.address === adminAddress)?.spec.name;
     if (holder !== undefined && operation.scope.includes(holder)) return holder;
   }

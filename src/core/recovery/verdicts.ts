@@ -80,7 +80,7 @@ interface VerdictInput {
 /** Returns a verdict for every combination of step kind, state, evidence and intent. */
 export function classifyStep(
   step: { readonly kind: ActionKind; readonly state: StepRecord['state'] },
-  by: VerdictInput,
+  input: VerdictInput,
 ): Verdict {
   switch (step.state) {
     case 'pending':
@@ -90,9 +90,9 @@ export function classifyStep(
       return 'stays';
     case 'claimed':
       // The effect never started.
-      return by.evidence.about === 'owner' ? 'resolved' : 'lost';
+      return input.evidence.about === 'owner' ? 'resolved' : 'lost';
     case 'running':
-      return classifyRunningStep(stepKinds[step.kind].recovery, by);
+      return classifyRunningStep(stepKinds[step.kind].recovery, input);
     default:
       return unreachable(step.state);
   }
@@ -171,7 +171,7 @@ interface RecoveryInput extends Pick<ClosingCommands, 'by'> {
   readonly judged: readonly ClassifiedStep[];
   readonly at: Instant;
   /** The archived copy, if the command was interrupted between archiving and closing the operation. */
-  readonly filed: Operation | null;
+  readonly archived: Operation | null;
 }
 
 /**
@@ -181,23 +181,23 @@ interface RecoveryInput extends Pick<ClosingCommands, 'by'> {
 export function recoverOperation(state: StateDocument, input: RecoveryInput): RecoveryResult {
   const { operation } = state;
   if (operation === null) return { document: state, closed: null };
-  const { judged, at, by, filed } = input;
+  const { judged, at, by, archived } = input;
   const commands = { by, interrupted: operation.command };
   const isOpen = blockingSteps(judged, commands).length > 0;
-  const endings = new Map(
+  const finalStates = new Map(
     judged.map((each) => [each.step.id, finalStepState(each.verdict, isOpen ? 'stays_open' : 'closes')]),
   );
   let next = state;
   for (const each of judged)
-    next = recordVerdict(next, { ...each, at, operation, end: endings.get(each.step.id) ?? null });
+    next = recordVerdict(next, { ...each, at, operation, end: finalStates.get(each.step.id) ?? null });
   const steps = operation.steps.map((step) => {
-    const end = endings.get(step.id) ?? null;
+    const end = finalStates.get(step.id) ?? null;
     // `endedAt` stays null because the end was not observed.
     return end === null ? step : { ...step, state: end };
   });
   if (isOpen) return { document: { ...next, operation: { ...operation, steps } }, closed: null };
   // Prefer the archived copy, which was written by the command that saw the result.
-  const closed = filed ?? { ...operation, steps, ...finalOperationStatus(steps, judged) };
+  const closed = archived ?? { ...operation, steps, ...finalOperationStatus(steps, judged) };
   return { document: closeOperation(next, { status: closed.status, at }), closed };
 }
 
@@ -251,8 +251,8 @@ function finalOperationStatus(
   classified: readonly ClassifiedStep[],
 ): Pick<Operation, 'status' | 'endedAt'> {
   if (steps.every(({ state }) => state === 'complete')) {
-    const endings = steps.map(({ endedAt }) => endedAt);
-    return { status: 'complete', endedAt: endings.includes(null) ? null : (endings.sort().at(-1) ?? null) };
+    const endTimes = steps.map(({ endedAt }) => endedAt);
+    return { status: 'complete', endedAt: endTimes.includes(null) ? null : (endTimes.sort().at(-1) ?? null) };
   }
   return { status: classified.some(({ verdict }) => verdict === 'retry') ? 'superseded' : 'lost', endedAt: null };
 }

@@ -31,8 +31,8 @@ export function recoveredOperation(
   };
 }
 
-function recoveredStep(about: RecoveryContext): RecoveredStep {
-  const { classified } = about;
+function recoveredStep(context: RecoveryContext): RecoveredStep {
+  const { classified } = context;
   const { step, evidence, verdict, accepted } = classified;
   const { action } = step;
   return {
@@ -43,14 +43,14 @@ function recoveredStep(about: RecoveryContext): RecoveredStep {
     evidence,
     verdict,
     accepted,
-    next: commandAfterVerdict(about),
+    next: commandAfterVerdict(context),
     check: verdict === 'manual' ? manualCheck(classified) : null,
   };
 }
 
-function commandAfterVerdict(about: RecoveryContext): readonly string[] | null {
-  const { verdict, evidence } = about.classified;
-  const again = retryCommand(about);
+function commandAfterVerdict(context: RecoveryContext): readonly string[] | null {
+  const { verdict, evidence } = context.classified;
+  const retry = retryCommand(context);
   switch (verdict) {
     case 'resolved':
       return ['status'];
@@ -59,22 +59,22 @@ function commandAfterVerdict(about: RecoveryContext): readonly string[] | null {
     case 'complete':
       return null;
     case 'retry':
-      return evidence.seen.kind === 'unknown' ? ['recover'] : again;
+      return evidence.seen.kind === 'unknown' ? ['recover'] : retry;
     case 'adopt':
     case 'lost':
     case 'rollback_due':
-      return again;
+      return retry;
     default:
       return unreachable(verdict);
   }
 }
 
 /** Operations do not record mount paths, so disk commands point to `disk list`. */
-function retryCommand(about: RecoveryContext): readonly string[] {
-  const { command } = about.operation;
+function retryCommand(context: RecoveryContext): readonly string[] {
+  const { command } = context.operation;
   if (isDiskCommand(command)) return ['disk', 'list'];
   // `purge` takes no node arguments.
-  return command === 'purge' || about.classified.step.action.node === noNode ? [command] : resumeCommand(about);
+  return command === 'purge' || context.classified.step.action.node === noNode ? [command] : resumeCommand(context);
 }
 
 function manualCheck({ step, evidence }: ClassifiedStep): string {
@@ -107,7 +107,7 @@ export function finishPowerChangeCommand(operation: Operation, steps: readonly S
 function resumeCommand({ operation, document, classified }: RecoveryContext): readonly string[] {
   const { command } = operation;
   const { node, kind } = classified.step.action;
-  const same = originalCommand(operation, [node]);
+  const original = originalCommand(operation, [node]);
   // `up` accepts the recorded options of `recreate` and `reload`.
   const options = originalOptions(operation);
   // Few commands other than the original may take over a pending start or stop.
@@ -119,12 +119,12 @@ function resumeCommand({ operation, document, classified }: RecoveryContext): re
       return [...finishRecreateCommand(document, node), ...options];
     case 'reload':
       // `up` cannot apply shares that are still pending.
-      if (options.includes('--shares')) return same;
-      return wasStopped(operation, node) ? ['up', node, ...options] : same;
+      if (options.includes('--shares')) return original;
+      return wasStopped(operation, node) ? ['up', node, ...options] : original;
     case 'restart':
-      return wasStopped(operation, node) ? ['start', node] : same;
+      return wasStopped(operation, node) ? ['start', node] : original;
     default:
-      return same;
+      return original;
   }
 }
 
@@ -185,10 +185,10 @@ function repeatCommand({ operation, inputs }: ArchivedOperation): readonly strin
   // Disk commands are not repeatable: the contents, or the disk at that path, may have changed.
   if (isDiskCommand(command)) return null;
   if (command === 'purge') return scope.length === 0 ? null : [command];
-  const given = readsManifest[command] && inputs !== null ? ['-f', inputs] : [];
+  const manifestArgs = readsManifest[command] && inputs !== null ? ['-f', inputs] : [];
   // A scoped recreate is refused if lab-wide settings changed.
   const isWhole = command === 'recreate' && operation.asked?.whole === true;
-  return [...originalCommand(operation, isWhole ? [] : scope), ...given];
+  return [...originalCommand(operation, isWhole ? [] : scope), ...manifestArgs];
 }
 
 /** Warns about an unfinished recreate. */
@@ -203,8 +203,8 @@ export function recreateWarnings(
   }
   const finishing = finishRecreateCommand(document, node);
   // Rollback is possible while the old instance is still current.
-  const back = finishing[0] === 'recreate' && document.nodes[node]?.life === 'committed';
-  const rollbackHint = back ? `, and paddock up ${node} rolls it back if the manifest needs no recreate` : '';
+  const canRollBack = finishing[0] === 'recreate' && document.nodes[node]?.life === 'committed';
+  const rollbackHint = canRollBack ? `, and paddock up ${node} rolls it back if the manifest needs no recreate` : '';
   return [`recreate is incomplete: paddock ${finishing.join(' ')} finishes it${rollbackHint}`];
 }
 
@@ -234,12 +234,12 @@ export function finishRecreateCommand(
   { nodes, replacements }: Pick<StateDocument, 'nodes' | 'replacements'>,
   node: string,
 ): NextCommand {
-  const own = nodes[node];
-  const coming = replacements[node]?.coming ?? null;
-  if (own === undefined || own.life === 'destroyed') return ['recreate', node];
-  if (coming === null) return ['up', node];
+  const current = nodes[node];
+  const replacement = replacements[node]?.coming ?? null;
+  if (current === undefined || current.life === 'destroyed') return ['recreate', node];
+  if (replacement === null) return ['up', node];
   // Lab-wide settings need a whole-lab recreate.
-  return compareEnvelope(own.madeFor, coming.record.madeFor).length > 0 ? ['recreate'] : ['recreate', node];
+  return compareEnvelope(current.madeFor, replacement.record.madeFor).length > 0 ? ['recreate'] : ['recreate', node];
 }
 
 /** Rebuilds the command line for these nodes. `--delete-persistent` takes no node arguments. */

@@ -17,7 +17,7 @@ import type { SizeProgress } from '../state/resize.ts';
 export interface StatusReport {
   readonly deployment: {
     readonly id: Uuid;
-    /** Null if no readable state has it. */
+    /** Null if the creation time cannot be read from the state. */
     readonly createdAt: Instant | null;
     readonly subnet: string;
     readonly user: string;
@@ -79,7 +79,7 @@ export interface GuestAnswer {
   readonly answers: boolean;
   /** Null if the guest responds. */
   readonly problem: string | null;
-  /** How far ahead its clock was, in whole seconds; null when it does not answer. */
+  /** How far the guest's clock was ahead of the host's, in whole seconds. Null if the guest does not respond. */
   readonly clockAheadSeconds: number | null;
   /** Whether the clock was corrected. */
   readonly clockMoved: boolean;
@@ -229,6 +229,7 @@ export interface HostFinding {
   readonly needs: string;
   /** `limited` means that an optional feature is affected. */
   readonly state: 'ok' | 'limited' | 'missing';
+  /** The value that the check found. A key of `doctor --json`. */
   readonly saw: string | null;
   readonly failures: readonly Failure[];
 }
@@ -248,9 +249,9 @@ export interface ProvisionedNode {
   /** The tail of the output, up to the capture limit. */
   readonly stdout: string;
   readonly stderr: string;
-  /** True when the beginning of either is missing. */
+  /** True if the beginning of stdout or stderr was dropped. */
   readonly truncated: boolean;
-  /** Null for a script that ended with 0. */
+  /** Null if the script exited with status 0. */
   readonly failure: Failure | null;
 }
 
@@ -262,7 +263,7 @@ export interface ProvisionReport {
 /** The result of `setup`. */
 export interface SetUpHostReport {
   readonly status: 'nothing_missing' | 'planned' | 'installed';
-  /** Before anything was installed. */
+  /** The tools that were missing before the installation. */
   readonly missing: readonly NeededTool[];
   readonly packages: readonly string[];
   /** The install command line. Null if nothing is missing. */
@@ -281,7 +282,7 @@ export interface AdoptReport {
     readonly state: 'running' | 'paused' | 'stopped' | 'creating';
     readonly pid: number | null;
     readonly protect: boolean;
-    /** False if protection and ports could not be recovered. The next `up` applies them. */
+    /** True if `vm_protect` and `vm_ports` were recovered from the history. Otherwise the next `up` applies them. */
     readonly agreedOnFile: boolean;
   }[];
   readonly retained: readonly { readonly node: NodeName; readonly disk: string; readonly file: string }[];

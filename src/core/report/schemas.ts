@@ -35,7 +35,7 @@ const hash = z.string().regex(/^[0-9a-f]{64}$/u);
 const sourceSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('file'), path: z.string(), sha256: hash }),
   z.strictObject({ kind: z.literal('stdin'), sha256: hash }),
-  z.strictObject({ kind: z.literal('applied') }).describe('No manifest was found; the applied specs stand in'),
+  z.strictObject({ kind: z.literal('applied') }).describe('No manifest; the last applied configuration is used'),
 ]);
 
 /** Lab-wide settings. */
@@ -66,7 +66,7 @@ const missingImage = z.strictObject({
   nodes: z.array(z.string()),
   status: z
     .enum(['download', 'build', 'unknown'])
-    .describe('How up and recreate obtain it; they refuse an unknown image'),
+    .describe('download or build: how up and recreate obtain the image. unknown: no image has this name, so they fail'),
   nearest: z.string().nullable().describe('For an unknown image, the most similar known name'),
 });
 
@@ -133,7 +133,7 @@ const vm = z.discriminatedUnion('kind', [
     trace: z
       .enum(['none', 'disk_in_use', 'unreadable'])
       .optional()
-      .describe('Local evidence of a VM that cannot be probed; if none, the user may confirm that it stopped'),
+      .describe('Local evidence of a VM that cannot be probed. With the value none, the user may declare it stopped'),
   }),
 ]);
 
@@ -196,7 +196,7 @@ const disk = z.strictObject({
   sizeBytes: z.int(),
   file: z.string().describe('Relative to the lab directory'),
   end: z.enum(['deleted', 'kept']),
-  lastWritten: z.string().nullable().describe('UTC; null when there is no such file'),
+  lastWritten: z.string().nullable().describe('Modification time in UTC; null if the disk file is missing'),
 });
 
 /** Output of `destroy --dry-run --json` and `purge --dry-run --json`. */
@@ -204,16 +204,16 @@ export const destructionDocumentSchema = z.strictObject({
   planHash: z
     .string()
     .regex(/^[0-9a-f]{64}$/u)
-    .describe('For --expect-plan; excludes disk modification times'),
+    .describe('The value for --expect-plan; it does not depend on disk modification times'),
   command: z.enum(['destroy', 'purge']),
   nodes: z.array(z.strictObject({ name: z.string(), uuid: z.string(), address: z.string(), disks: z.array(disk) })),
   retained: z.array(disk).describe('Retained disks of nodes destroyed earlier'),
-  untouched: z.array(z.string()).describe('Nodes that stay as they are'),
+  untouched: z.array(z.string()).describe('Nodes that the command does not affect'),
   unusableSnapshots: z
     .array(z.string())
     .optional()
     .describe('Snapshots that can no longer restore these nodes, if any'),
-  home: z.enum(['erased', 'kept']).describe('Keys, history and state'),
+  home: z.enum(['erased', 'kept']).describe('What happens to the keys, history and state in the lab directory'),
 });
 
 export type DestructionDocument = Infer<typeof destructionDocumentSchema>;
@@ -228,17 +228,20 @@ const change = z
   .describe('A changed field in manifest notation; an absent value is null');
 
 const effects = z.strictObject({
-  starts: z.boolean().describe('A VM that does not run would be started'),
+  starts: z.boolean().describe('The VM is not running and would be started'),
   restarts: z.boolean().describe('The VM would be stopped and started'),
-  replaces: z.array(z.string()).describe('Artifacts whose bytes would be replaced'),
+  replaces: z.array(z.string()).describe('Artifacts, such as disks, whose contents would be replaced'),
   removes: z.array(z.string()).describe('Disks that would be deleted without replacement'),
-  keeps: z.array(z.string()).describe('Artifacts that would be kept where they are'),
+  keeps: z.array(z.string()).describe('Artifacts, such as disks, that would be kept in place'),
   setsAside: z.array(z.string()).describe('Disks that would be detached and retained'),
   attaches: z
     .array(z.string())
     .describe('Retained disks that would be reattached, with files relative to the lab directory'),
   makes: z.array(z.string()).describe('Disks that would be created'),
-  introducedTo: z.string().nullable().describe('The running control node that would receive the new host key'),
+  introducedTo: z
+    .string()
+    .nullable()
+    .describe("The running control node that would be set up to trust this node's new SSH host key; null if none"),
 });
 
 const node = z.strictObject({
@@ -247,17 +250,17 @@ const node = z.strictObject({
   outcome: z.enum(['create', 'unchanged', 'resize', 'recreate', 'missing', 'envelope-drift']),
   changes: z.array(
     change.extend({
-      needs: z.enum(['recreate', 'resize', 'record']).describe('How the change is applied; up applies record changes'),
+      needs: z.enum(['recreate', 'resize', 'record']).describe('The command that applies the change; record means up'),
     }),
   ),
-  effects: effects.describe('What the resolving command would do'),
+  effects: effects.describe('The effects of the command that brings the node up to date'),
   obstacles: z
     .array(z.strictObject({ reason: z.string(), message: z.string() }))
-    .describe('Reasons why the resolving command would be refused'),
-  specHash: hash.nullable().describe('Hash of the wanted spec; null for a missing node'),
-  settled: z.boolean().describe('up has nothing to do or to record for it'),
-  leaves: z.array(z.string()).describe('Fields that still need up after the next command'),
-  next: z.string().nullable().describe('The resolving command; null if the node is up to date or blocked'),
+    .describe('Reasons why the command that brings the node up to date would be refused'),
+  specHash: hash.nullable().describe('Hash of the requested configuration; null if the outcome is missing'),
+  settled: z.boolean().describe('True if up would change neither the node nor its entry in the state'),
+  leaves: z.array(z.string()).describe('Changed fields that the next command leaves for a later up to apply'),
+  next: z.string().nullable().describe('The command that brings the node up to date; null if unneeded or blocked'),
 });
 
 const blocked = z.strictObject({
@@ -272,7 +275,7 @@ export type MissingImage = Infer<typeof missingImage>;
 /** Output of `plan --json`. */
 export const planDocumentSchema = z.strictObject({
   lab: z.string().optional().describe('Name of the lab; absent for a lab directory that has no name'),
-  planHash: hash.describe('Equal hashes mean equal effects'),
+  planHash: hash.describe('The value for --expect-plan; plans with the same hash have the same effects'),
   source: sourceSchema,
   scope: z.array(z.string()).nullable().describe('Nodes chosen on the command line, or null for all'),
   control: z.string().nullable(),
@@ -281,7 +284,7 @@ export const planDocumentSchema = z.strictObject({
     probed: z
       .strictObject({ accelerator: z.enum(['kvm', 'hvf', 'tcg']), reason: z.string() })
       .nullable()
-      .describe('Answer of the last probe; null when not probed yet'),
+      .describe('Result of the last accelerator probe; null if none has run'),
   }),
   envelope: z.strictObject({ ...envelopeFields, drift: z.array(change) }),
   nodes: z.array(node),
@@ -303,16 +306,16 @@ const diskSnapshot = z.strictObject({ name: z.string(), takenAt: z.string().desc
 const listedDisk = z.strictObject({
   node: z.string(),
   path: z.string().nullable().describe('Mount path in the guest; null for the root disk'),
-  state: z.enum(['attached', 'kept']).describe('kept: it outlived its node'),
+  state: z.enum(['attached', 'kept']).describe('kept: the disk is retained and not attached to a node'),
   fs: z.enum(['auto', 'xfs', 'ext4']).nullable().describe('Requested file system; null for the root disk'),
   persistent: z.boolean(),
   sizeBytes: z.int(),
   hostBytes: z.int().nullable().describe('Host space used, including snapshots; null if unreadable'),
   file: z.string().describe('Relative to the lab directory'),
-  lastWritten: z.string().nullable().describe('UTC; null when there is no such file'),
+  lastWritten: z.string().nullable().describe('Modification time in UTC; null if the disk file is missing'),
   snapshots: z.array(diskSnapshot).describe('Oldest first'),
-  restoring: z.string().nullable().describe('The snapshot of an unfinished restore'),
-  problem: z.string().nullable().describe('Why its image cannot be read'),
+  restoring: z.string().nullable().describe('The target snapshot of an unfinished restore, if any'),
+  problem: z.string().nullable().describe('Why the disk file cannot be read; null if it is readable'),
 });
 
 const diskListSchema = z.strictObject({ note: z.string().nullable(), disks: z.array(listedDisk) });
@@ -322,7 +325,7 @@ const diskExportSchema = z.strictObject({
   path: z.string(),
   snapshot: z.string().nullable(),
   format: z.enum(['qcow2', 'raw']),
-  file: z.string().describe('The new file'),
+  file: z.string().describe('Path of the exported file'),
 });
 
 export type DiskListReport = Infer<typeof diskListSchema>;

@@ -57,7 +57,7 @@ export function restoreLines(
   return [
     title(snapshot),
     ...grants.flatMap(restoredNodeLines),
-    'the rest',
+    'elsewhere in the lab',
     ...others,
     '  keeps    every snapshot, and the files in shared directories',
   ];

@@ -35,11 +35,11 @@ interface NicIdentity {
  * Returns a MAC in QEMU's `52:54` range that survives a recreate. It ends in a NIC bit and the last IP octet, so it is
  * unique in the lab.
  */
-export function macAddress(place: NicIdentity, sha256: Sha256): string {
-  const digest = sha256(`mac ${place.deployment}`);
+export function macAddress(identity: NicIdentity, sha256: Sha256): string {
+  const digest = sha256(`mac ${identity.deployment}`);
   const byteAt = (index: number): number => Number.parseInt(digest.slice(index * 2, index * 2 + 2), 16);
-  const nicBit = place.nic === 'private' ? 1 : 0;
-  const lastOctet = Number(place.address.split('.').at(-1));
+  const nicBit = identity.nic === 'private' ? 1 : 0;
+  const lastOctet = Number(identity.address.split('.').at(-1));
   return [0x52, 0x54, byteAt(0), byteAt(1), (byteAt(2) & 0xfe) | nicBit, lastOctet]
     .map((byte) => byte.toString(16).padStart(2, '0'))
     .join(':');

@@ -14,6 +14,7 @@ export function reformatBlocker(
   // Check both: the user can delete the snapshot, and rebuilt state lacks the flag.
   const wasRestored = outputs.restored === true || snapshots.some(isFromRestore);
   if (wasRestored) return 'it was restored from a snapshot, so you must repair it manually';
+  // The state calls a reformat a `reset`. `resetProof` is the damage that led to the last reformat.
   const { reset, resetProof } = outputs;
   // Each retry would fail again and add a snapshot.
   if (reset === 'failed') return 'an earlier reformat failed, so you must repair it manually';
@@ -22,7 +23,7 @@ export function reformatBlocker(
     return 'an earlier reformat was interrupted, so you must repair it manually';
   const count = countDiskSnapshots(snapshots);
   if (count >= maxSnapshots) {
-    return `it has ${String(count)} snapshots, so its data cannot be saved in another. Delete one with disk delete-snapshot`;
+    return `it has ${String(count)} snapshots, which is the limit, and a reformat needs one more. Delete a snapshot with disk delete-snapshot`;
   }
   return null;
 }
@@ -45,8 +46,8 @@ export function snapshotName(
 ): string {
   const prefix = why === 'reset' ? beforeReset : beforeRestore;
   const name = `${prefix}-${at.replaceAll(/[-:]|\.\d+/gu, '')}`;
-  const free = [name, ...Array.from({ length: maxSnapshots + 1 }, (_, index) => `${name}-${String(index + 2)}`)];
-  return free.find((each) => !taken.includes(each)) ?? name;
+  const candidates = [name, ...Array.from({ length: maxSnapshots + 1 }, (_, index) => `${name}-${String(index + 2)}`)];
+  return candidates.find((each) => !taken.includes(each)) ?? name;
 }
 
 function isFromRestore({ name }: { readonly name: string }): boolean {
@@ -79,9 +80,9 @@ export function withoutSnapshot(outputs: Outputs, snapshot: string): Outputs {
  * Describes an image smaller than recorded, which must be a different disk. A larger one can result from an interrupted
  * resize.
  */
-export function describeShrinkage(seenBytes: number, recorded: unknown): string | null {
-  if (typeof recorded !== 'number' || seenBytes >= recorded) return null;
-  return `has ${formatSize(seenBytes)}, and the disk had ${formatSize(recorded)}`;
+export function describeShrinkage(observedBytes: number, recorded: unknown): string | null {
+  if (typeof recorded !== 'number' || observedBytes >= recorded) return null;
+  return `has ${formatSize(observedBytes)}, and the disk had ${formatSize(recorded)}`;
 }
 
 /** Returns the mount path, or the id if the disk is no longer in the spec. */

@@ -28,12 +28,12 @@ export interface NeededTool {
 export type ToolPurpose = 'machines' | 'shares' | 'firmware' | 'mini' | 'debian';
 
 export const toolPurposes = {
-  machines: { words: 'VMs and SSH access', required: true },
-  firmware: { words: 'machines that boot by UEFI', required: false },
-  shares: { words: 'vm_shares', required: false },
-  mini: { words: 'image build mini', required: false },
-  debian: { words: 'image build debian', required: false },
-} as const satisfies { readonly [P in ToolPurpose]: { readonly words: string; readonly required: boolean } };
+  machines: { description: 'VMs and SSH access', required: true },
+  firmware: { description: 'machines that boot by UEFI', required: false },
+  shares: { description: 'vm_shares', required: false },
+  mini: { description: 'image build mini', required: false },
+  debian: { description: 'image build debian', required: false },
+} as const satisfies { readonly [P in ToolPurpose]: { readonly description: string; readonly required: boolean } };
 
 const openssh = { apt: ['openssh-client'], dnf: ['openssh-clients'], pacman: ['openssh'], brew: ['openssh'] } as const;
 

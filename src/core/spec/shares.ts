@@ -38,10 +38,13 @@ interface ShareOverlap {
  * Finds shares that overlap a Paddock directory, or each other unless both are read-only. Paths must be normalized and
  * free of symlinks. Different nodes may write to the same directory, because neither can replace the directory itself.
  */
-export function shareOverlaps(all: readonly NodeShares[], ours: readonly string[]): readonly ShareOverlap[] {
+export function shareOverlaps(
+  all: readonly NodeShares[],
+  paddockDirectories: readonly string[],
+): readonly ShareOverlap[] {
   const shares = all.flatMap(({ node, shares: each }) => each.map((share) => ({ node, ...share })));
   return shares.flatMap((share, index) => {
-    const own = ours.find((folder) => overlap(share.host, folder));
+    const own = paddockDirectories.find((folder) => overlap(share.host, folder));
     const other = shares
       .slice(0, index)
       .filter((before) => before.node === share.node || before.host !== share.host)
@@ -78,7 +81,7 @@ export interface ShareServer {
   readonly executable: string;
   readonly kind: 'c' | 'rust';
   /** Supports read-only mode. Otherwise the server needs a read-only mount. */
-  readonly refusesWrites: boolean;
+  readonly supportsReadonly: boolean;
   readonly asRoot: boolean;
   readonly mapping: IdMapping;
 }
@@ -133,7 +136,7 @@ export function shareTag(index: number): string {
   return `paddock-share-${String(index)}`;
 }
 
-/** Defaults to virtiofs if no transport was recorded. */
+/** The state stores the transport as the output `way`. Defaults to virtiofs if no transport was recorded. */
 export function recordedShareTransport({ parts }: Pick<NodeRecord, 'parts'>): ShareTransport {
   const part = parts.find(({ kind }) => kind === 'shares');
   return part?.outputs.way === '9p' ? '9p' : 'virtiofs';

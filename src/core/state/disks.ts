@@ -166,21 +166,21 @@ export function unfinishedRestores(record: NodeRecord): readonly {
 
 /**
  * Decides what happens to a guest that does not shut down in time. Terminating it loses unwritten data, so that is
- * allowed only if the operation deletes all of its disks.
+ * allowed only if the operation deletes all of its disks. The result `ended` means that the VM is terminated.
  */
 export function shutdownTimeoutPolicy(
   operation: Pick<Operation, 'command' | 'asked'>,
   record: NodeRecord,
-): 'ended' | 'left alone' {
+): 'ended' | 'keep_running' {
   switch (operation.command) {
     case 'purge':
       return 'ended';
     case 'recreate':
     case 'destroy': {
       const deletesAll = operation.asked?.options.includes('--delete-persistent') === true;
-      return deletesAll || persistentDisks(record).length === 0 ? 'ended' : 'left alone';
+      return deletesAll || persistentDisks(record).length === 0 ? 'ended' : 'keep_running';
     }
     default:
-      return 'left alone';
+      return 'keep_running';
   }
 }

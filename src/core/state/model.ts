@@ -28,12 +28,12 @@ export const stateSchemaVersion = 2;
 /** Number of most recent events that the state keeps. */
 export const maxEvents = 500;
 
-/** Guest setup stages, in order. A stage that fails does not stop the others. */
+/** Guest setup stages, in order. `names` updates /etc/hosts. A stage that fails does not stop the others. */
 export const guestStages = ['hostname', 'names', 'address', 'time', 'control', 'disks', 'shares', 'user_data'] as const;
 
 export type GuestStage = (typeof guestStages)[number];
 
-/** A normalized relative path. The state decides which files are deleted, so paths must stay inside the lab directory. */
+/** A normalized relative path. Paths in the state select files to delete, so they must stay in the lab directory. */
 const labPath = matching(/^(?!.*(?:^|\/)\.{1,2}(?:\/|$))[^/\0]+(?:\/[^/\0]+)*$/, 'a path inside the lab directory');
 
 /** Identifies a process even if its pid is reused. Unknown values are null and never count as a match. */
@@ -71,7 +71,10 @@ const failedCommandSchema = z.lazy(() =>
 export type StepError = Infer<typeof stepErrorSchema>;
 const stepErrorSchema = z.strictObject({ reason: text, message: text, command: failedCommandSchema.nullable() });
 
-/** A step is committed as `running` before its effect starts. */
+/**
+ * A `claimed` step is selected to run, but its effect has not started. A step is committed as `running` before its
+ * effect starts. A `lost` step was interrupted.
+ */
 export type StepState = Infer<typeof stepStateSchema>;
 const stepStateSchema = z.enum(['pending', 'claimed', 'running', 'complete', 'error', 'lost']);
 
@@ -111,6 +114,7 @@ export const operationSchema = z.strictObject({
   command: mutatingCommandSchema,
   /** The affected nodes, in step order. */
   scope: z.array(nodeName),
+  /** The command-line arguments. */
   asked: commandArgumentsSchema.exactOptional(),
   startedAt: instant,
   manifest: z.strictObject({ path: text, sha256: text }).nullable(),
@@ -195,13 +199,14 @@ export const nodeRecordSchema = z.strictObject({
   life: z.enum(['creating', 'committed', 'destroying', 'destroyed']),
   /** The spec that the artifacts were built from. */
   spec: nodeSpecSchema,
-  /** The lab-wide settings at creation. The seed keeps them even if the lab's settings change. */
+  /** The lab-wide settings that the instance was created with. Its seed keeps them if the lab's settings change. */
   madeFor: sharedPolicySchema,
   /** Pinned at creation. */
   machine: machineRecordSchema.nullable(),
   image: imageRecordSchema.nullable(),
   /** `nodes/<name>-<uuid8>`. */
   folder: labPath,
+  /** The resources of the instance, such as its disks and its VM. */
   parts: z.array(resourceSchema),
   /** The most recently started VM process. Kept after it exits. */
   process: processIdentitySchema.nullable(),
@@ -239,6 +244,7 @@ const replacementInstanceSchema = z.strictObject({ record: nodeRecordSchema, app
 /** The instances of a node other than the current one. */
 export type Replacement = Infer<typeof replacementSchema>;
 const replacementSchema = z.strictObject({
+  /** The new instance that a recreate is building. Null once it has become current or was removed. */
   coming: replacementInstanceSchema.nullable(),
   /** Replaced or abandoned instances. Their artifacts stay until the current guest is ready. */
   going: z.array(nodeRecordSchema),
@@ -352,7 +358,7 @@ export function emptyState(writtenBy: string): StateDocument {
   };
 }
 
-/** Extracts the marks that are set on a resource's outputs or on a retained disk. */
+/** Extracts the metadata that follows a disk between instances (`DiskMarks`) from outputs or a retained disk. */
 export function diskMarks(source: Pick<Resource['outputs'], keyof DiskMarks>): DiskMarks {
   const marks = diskMarksSchema.keyof().options.filter((name) => (source[name] ?? false) !== false);
   return Object.fromEntries(marks.map((name) => [name, source[name]]));

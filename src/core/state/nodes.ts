@@ -77,17 +77,19 @@ function pendingResource(kind: Resource['kind'], file: string | null): Resource 
 }
 
 function dataDiskResource(node: NewNode, disk: string): Resource {
-  const kept = node.retained.find((each) => each.node === node.spec.name && each.disk === disk);
-  const diskUuid = kept?.diskUuid ?? node.diskUuids[disk];
+  const retainedDisk = node.retained.find((each) => each.node === node.spec.name && each.disk === disk);
+  const diskUuid = retainedDisk?.diskUuid ?? node.diskUuids[disk];
   if (diskUuid === undefined) throw new Error(`no UUID was generated for disk ${disk}`);
   return {
     kind: 'data_disk',
     disk,
     diskUuid,
-    state: kept === undefined ? 'pending' : 'complete',
-    file: kept?.file ?? labPaths.dataDisk(diskUuid),
+    state: retainedDisk === undefined ? 'pending' : 'complete',
+    file: retainedDisk?.file ?? labPaths.dataDisk(diskUuid),
     outputs:
-      kept === undefined ? {} : { virtualSizeBytes: kept.virtualSizeBytes, reattached: true, ...diskMarks(kept) },
+      retainedDisk === undefined
+        ? {}
+        : { virtualSizeBytes: retainedDisk.virtualSizeBytes, reattached: true, ...diskMarks(retainedDisk) },
     error: null,
   };
 }

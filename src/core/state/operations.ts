@@ -70,7 +70,7 @@ interface OperationStart {
   /** New nodes. Each overwrites the entry of a destroyed node with the same name. */
   readonly created: readonly NodeRecord[];
   /** Replacements for existing nodes. An unfinished earlier replacement is abandoned. */
-  readonly coming?: readonly ReplacementInstance[];
+  readonly replacements?: readonly ReplacementInstance[];
 }
 
 /**
@@ -78,13 +78,13 @@ interface OperationStart {
  * the first mutation. No other operation may be open.
  */
 export function openOperation(state: StateDocument, start: OperationStart): StateDocument {
-  const coming = start.coming ?? [];
-  const instances = [...start.created, ...coming.map(({ record }) => record)];
+  const replacementInstances = start.replacements ?? [];
+  const instances = [...start.created, ...replacementInstances.map(({ record }) => record)];
   const attachedDisks = new Set(instances.flatMap((node) => node.parts.map((part) => part.diskUuid)));
   const nodes = { ...state.nodes };
   for (const record of start.created) nodes[record.name] = record;
   const replacements = { ...state.replacements };
-  for (const instance of coming) replacements[instance.record.name] = addReplacement(state, instance);
+  for (const instance of replacementInstances) replacements[instance.record.name] = addReplacement(state, instance);
   return {
     ...state,
     deployment: state.deployment ?? start.deployment,

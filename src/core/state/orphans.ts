@@ -13,7 +13,7 @@ export interface NodeIdentity {
 export interface OrphanedNode {
   /** Relative to the lab directory. Null if only the VM is left. */
   readonly folder: string | null;
-  /** The node's identity, or null if nothing shows that Paddock created the directory. A key of `status --json`. */
+  /** The instance that Paddock created the directory for, or null if there is no evidence. A key of `status --json`. */
   readonly made: NodeIdentity | null;
   /** Processes with this UUID. An empty list proves nothing, because other users' processes may be unreadable. */
   readonly pids: readonly number[];

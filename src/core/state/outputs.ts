@@ -83,6 +83,7 @@ const vmOutputs = {
   startDue: flag,
 };
 
+/** `way` is the transport of the node's shares. */
 const shareOutputs = { way: z.enum(['virtiofs', '9p']) };
 
 const guestOutputs = {

@@ -42,7 +42,7 @@ export const labPaths = {
   /** The guest's SSH host key, generated on the host. */
   hostKey: (uuid: Uuid): string => `keys/host-${uuid}`,
   /** The saved manifest of an operation. */
-  keptInputs: (operation: Uuid): string => `operations/${operation}/manifest.yml`,
+  savedManifest: (operation: Uuid): string => `operations/${operation}/manifest.yml`,
   /** The key with which the host logs in to every guest. */
   loginKey: 'keys/login',
   /** The key with which the control node logs in to its peers. Each new control node gets a new key. */

@@ -22,7 +22,7 @@ export interface Step<A extends Action> {
 }
 
 /** Runs the effect, or fails with `fenced` if another command has taken the lock. */
-export async function runIfLockHeld<T>(running: LockCheck, effect: () => Promise<Result<T>>): Promise<Result<T>> {
-  const owned = await running.stillOwned();
+export async function runIfLockHeld<T>(lock: LockCheck, effect: () => Promise<Result<T>>): Promise<Result<T>> {
+  const owned = await lock.stillOwned();
   return owned.ok ? effect() : owned;
 }

@@ -32,6 +32,7 @@ interface FoundNode {
   readonly document: StateDocument;
   readonly deployment: Deployment;
   readonly record: NodeRecord;
+  /** Whether the node is in the state, is missing from it, or is in state that a newer Paddock wrote. */
   readonly registration: RegistrationStatus;
 }
 
@@ -154,20 +155,22 @@ export interface SshConfigPorts {
  */
 export async function refreshSshConfig(
   ports: SshConfigPorts,
-  after: { readonly command: string; readonly config: string | null },
+  finished: { readonly command: string; readonly config: string | null },
 ): Promise<readonly Failure[]> {
   const installed = await ports.sshConfig.current();
   // Most labs have no installed configuration, so avoid reading the state again.
-  if (after.command !== 'purge' && installed.ok && installed.value === null) return [];
+  if (finished.command !== 'purge' && installed.ok && installed.value === null) return [];
   const state = await ports.store.read();
   if (!state.ok) return [];
-  if (after.command === 'purge' && state.value === null) return removeInclude(ports, after.config);
+  if (finished.command === 'purge' && state.value === null) return removeInclude(ports, finished.config);
   if (!installed.ok) return installed.failures;
   if (installed.value === null) return [];
   const text = renderLabSshConfig(ports.layout, state.value);
   if (!text.ok) return text.failures;
   if (text.value === installed.value) return [];
-  const includeUpdated = after.config === null ? ok(undefined) : await ports.sshConfig.follow(after.config);
+  // If the lab directory has moved, the Include line in the user's configuration must point to the new location.
+  const includeUpdated =
+    finished.config === null ? ok(undefined) : await ports.sshConfig.updateIncludeAfterMove(finished.config);
   const written = await ports.sshConfig.write(text.value);
   return [includeUpdated, written].flatMap((result) => (result.ok ? [] : result.failures));
 }
@@ -193,6 +196,7 @@ export function sshConfigHosts(document: StateDocument | null, lab?: string): re
   if (document === null || document.deployment === null) return [];
   return existingNodes(document).flatMap(({ name, uuid, sshPort, address, madeFor }) => {
     if (sshPort === null) return [];
+    // The login user comes from the lab-wide settings that the node was created with.
     const { user } = madeFor.envelope;
     const qualified = lab === undefined ? [] : [`${name}.${lab}`];
     return [{ names: [name, ...(hosts.get(name)?.aliases ?? []), address, ...qualified], uuid, user, port: sshPort }];

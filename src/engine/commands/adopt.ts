@@ -76,6 +76,7 @@ export async function adopt(ports: EnginePorts, request: AdoptRequest): Promise<
   if (!current.ok) return current;
   if (current.value.damage !== null) return replaceDamagedState(ports, current.value);
   const lock = { command: 'recover --adopt', signal: request.signal, whenFull: 'delete_old_versions' } as const;
+  // Taking the lock normally truncates logs, but this command must change only the state.
   return withLock(withoutLogTruncation(ports), lock, async (session) => {
     const locked = recheck(ports, await planAdoption(ports, session.document, null), confirmedHash);
     if (!locked.ok) return locked;
@@ -103,7 +104,7 @@ async function readAndPlan(ports: EnginePorts): Promise<Result<Adoption>> {
 
 /** Damage is repaired by writing the next state version, so there must be a version number left. */
 function isRepairable(error: Failure): error is Damage {
-  return error.reason === 'state_damaged' && error.isLast !== true;
+  return error.reason === 'state_damaged' && error.isMaxVersion !== true;
 }
 
 /** Compares the lab directory and the running VMs with `state`, and builds the corrected state. Read-only. */
@@ -121,7 +122,7 @@ async function planAdoption(
   const { nodes, misplaced } = partitionByPlacement(found.value.nodes, ownState);
   const { adoptable, unverifiable } = classifyUntracked(nodes, ownState);
   const attachedDisks = nodes.flatMap(({ file }) => Object.values(file.disks));
-  const disks = await findUntrackedDisks(ports, { document: ownState, named: attachedDisks });
+  const disks = await findUntrackedDisks(ports, { document: ownState, referenced: attachedDisks });
   if (!disks.ok) return disks;
   // The fallback for damaged state may predate the last apply, so the settings of all nodes are read again.
   const settings = await readAppliedSettings(ports, damage === null ? adoptable : nodes);
@@ -185,17 +186,24 @@ function confirm(ports: EnginePorts, adoption: Adoption): Promise<Result<void>> 
   const { damaged, adopted, retained, leftAlone } = adoptionReport(adoption);
   const source =
     adoption.base === null ? 'scratch, because no version is readable' : `version ${String(adoption.base.version)}`;
-  const unsaved = adopted.flatMap((node) => (node.agreedOnFile ? [] : node.name)).join(', ');
+  const namesWithoutSettings = adopted.flatMap((node) => (node.agreedOnFile ? [] : node.name)).join(', ');
   const lines = [
     ...(damaged === null ? [] : [`${damaged} is unreadable. The state will be rebuilt from ${source}`]),
     ...adopted.map(describeNode),
     ...retained.map(({ node, disk, file }) => `  adopts retained disk ${disk} of ${node} (${file})`),
     ...leftAlone.map(({ path, problem }) => `  skips ${path}: ${problem}`),
-    ...(unsaved === '' ? [] : [`  no protection or port settings were saved for ${unsaved}; the next up applies them`]),
+    ...(namesWithoutSettings === ''
+      ? []
+      : [`  no protection or port settings were saved for ${namesWithoutSettings}; the next up applies them`]),
     '  changes only the state',
   ];
-  const confirmed = ['recover', '--adopt', '--yes'];
-  return requireConfirmation(ports, { command: 'recover --adopt', lines, expected: 'adopt', confirmed });
+  const confirmedArgv = ['recover', '--adopt', '--yes'];
+  return requireConfirmation(ports, {
+    command: 'recover --adopt',
+    lines,
+    expected: 'adopt',
+    nonInteractiveCommand: confirmedArgv,
+  });
 }
 
 function describeNode({ name, uuid, address, state, pid, protect }: AdoptReport['adopted'][number]): string {
@@ -218,8 +226,8 @@ function fingerprint(ports: EnginePorts, adoption: Adoption): CurrentPlan {
 }
 
 /**
- * Writes the rebuilt state without the lock. The current lock owner is unreadable, so the owner in the last good version
- * must have exited. A later owner competes for the same version number, so only one of the two commits can succeed.
+ * Writes the rebuilt state without the lock, which is stored in the damaged version. Fails unless the lock owner in the
+ * last good version has exited. A later owner competes for the same version number, so only one commit can succeed.
  */
 async function replaceDamagedState(ports: EnginePorts, adoption: Adoption): Promise<Result<AdoptReport>> {
   const { fence } = adoption.rebuiltState;
@@ -265,9 +273,11 @@ function adoptionReport({
       state: vm === null ? (hasRun ? 'stopped' : 'creating') : vm.paused ? 'paused' : 'running',
       pid: vm?.identity.pid ?? null,
       protect: appliedConfigs.get(file.uuid)?.protect ?? false,
+      // True if the node's protection and port settings were recovered from an archived operation.
       agreedOnFile: appliedConfigs.get(file.uuid)?.isArchived ?? false,
     })),
     retained: disks.known.map(({ node, disk, file }) => ({ node, disk, file })),
+    // The VMs, directories and disks that are not adopted, each with the reason.
     leftAlone: [
       ...vmsWithoutDirectory.map((vm) => ({ path: describeOrphanedNode(vm), problem: missingDirectoryHint(vm) })),
       ...misplaced.map(({ folder, problem }) => ({ path: folder, problem })),

@@ -65,6 +65,7 @@ export interface NodeNeed {
   readonly need: 'create' | 'start' | 'set_up' | 'forward' | 'restart' | 'resize' | 'replace' | 'finish' | 'nothing';
   /** A paused or unrecorded VM counts as `not_running`, because the start step takes it over. */
   readonly vm: 'running' | 'not_running';
+  /** The instance that has a QEMU process: the current one (`own`), one left by a recreate (`other`), or `none`. */
   readonly launched: LaunchedInstance;
   /** `differ` if the VM keeps running and its port forwards must change. */
   readonly forwards: 'differ' | 'agree';
@@ -280,14 +281,14 @@ export function buildPreflightRequest(
     runtime,
     loginUid: envelope.uid,
     userData: work.reviewed.userData,
-    sharing: work.reviewed.plan.nodes.flatMap(({ name, desired }) =>
+    sharesByNode: work.reviewed.plan.nodes.flatMap(({ name, desired }) =>
       desired === null ? [] : [{ node: name, shares: desired.spec.shares }],
     ),
     creates: starting.filter(needsNewInstance).map((node) => node.desired.spec),
     replaces: replacing.flatMap(({ record: current, desired, launched }) =>
       current === null ? [] : [{ current, spec: desired.spec, launched: launched !== 'none' }],
     ),
-    kept: starting
+    disksToReattach: starting
       .filter((node) => needsNewInstance(node) || node.need === 'replace')
       .flatMap(({ desired }) => disksToReattach(desired.spec, work.document)),
     resizes: resizing.map(({ record }) => record),
@@ -441,7 +442,7 @@ async function checkShares(
 }
 
 /** True if `reload --shares` leaves size changes of this node for `resize` to apply. */
-export function leavesResize({ grant, name }: NodeNeed, plan: Plan): boolean {
+export function defersResize({ grant, name }: NodeNeed, plan: Plan): boolean {
   const changes = plan.nodes.find((node) => node.name === name)?.changes ?? [];
   return 'shares' in grant && changes.some(({ needs }) => needs === 'resize');
 }

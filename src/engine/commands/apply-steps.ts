@@ -33,7 +33,7 @@ import {
 import type { StateSession } from '../runtime/lock.ts';
 import type { EnginePorts, PlannedRequest } from '../runtime/ports.ts';
 import {
-  leavesResize,
+  defersResize,
   recordWithPendingResize,
   needsNewInstance,
   type NodeNeed,
@@ -66,7 +66,7 @@ export async function runPlan(
     operation: plannedOperation(ports, run, steps),
     deployment: session.document.deployment ?? newLab(ports, prepared),
     created: [...instances.values()].filter(({ name }) => !replaced.some((node) => node.name === name)),
-    coming: replaced.flatMap(({ name, desired }) => {
+    replacements: replaced.flatMap(({ name, desired }) => {
       const record = instances.get(name);
       return record === undefined ? [] : [{ record, applied: appliedNode(desired) }];
     }),
@@ -126,7 +126,7 @@ function finalUpdate(
  */
 function appliedNodeNames(document: StateDocument, { needs, plan, portConflicts }: PreparedPlan): readonly NodeName[] {
   return needs
-    .filter((node) => !portConflicts.has(node.name) && !leavesResize(node, plan))
+    .filter((node) => !portConflicts.has(node.name) && !defersResize(node, plan))
     .filter(({ name, need, desired }) => {
       if (document.nodes[name]?.life !== 'committed' || hasUnappliedChange(document, name)) return false;
       return need !== 'replace' || document.deployment?.applied[name]?.specHash === desired.specHash;
@@ -158,7 +158,7 @@ function nodeWork(
       ports,
       session,
       name: node.name,
-      life: null,
+      instanceUuid: null,
       host: prepared.findings?.host ?? null,
       // A resize applies only sizes. Peers, names and roles keep their applied values.
       lab: request.command === 'resize' ? null : plannedLab(prepared.plan, session.document),
@@ -250,7 +250,7 @@ function hostKeyDistribution(
   }
   if (actions.length === 0 || delivery !== 'now') return null;
   const host = prepared.findings?.host ?? null;
-  const context = { ports, session, name, host, life: null, lab: null, forwards: [], userData: new Map() };
+  const context = { ports, session, name, host, instanceUuid: null, lab: null, forwards: [], userData: new Map() };
   return { context: { ...context, signal: request.signal }, steps: createSteps(actions) };
 }
 

@@ -26,10 +26,10 @@ import type { NodeRun } from '../runtime/executor.ts';
 import { isIdle, type Mutation, runMutation, verifyState } from '../runtime/mutation.ts';
 import type { EnginePorts, PlannedRequest } from '../runtime/ports.ts';
 import { nodeReport, operationReport, stopWarnings, warnAboutAffectedNodes } from '../runtime/report.ts';
-import { storeBaseImages, protectBaseImages } from '../steps/base-images.ts';
+import { storeBaseImages, storeMissingBaseImages } from '../steps/base-images.ts';
 import {
   assessPlan,
-  leavesResize,
+  defersResize,
   newForwards,
   type NodeNeed,
   buildPreflightRequest,
@@ -61,7 +61,7 @@ export async function converge(
         : prepare(ports, reviewed, { document: reviewed.document, probes, signal }),
     finishIfNoop: async (prepared, document) => {
       if (!isNoop(request, prepared, document)) return null;
-      await protectBaseImages(ports, document);
+      await storeMissingBaseImages(ports, document);
       return operationReport(document, null, nodeReports(prepared, document, new Map()));
     },
     prompt:
@@ -80,10 +80,10 @@ export async function converge(
       const pinned = await storeBaseImages(ports, prepared.findings);
       if (!pinned.ok) return markNothingChanged(pinned);
       const before = session.document;
-      await protectBaseImages(ports, before);
+      await storeMissingBaseImages(ports, before);
       const result = await runPlan(ports, session, { request, prepared });
       const after = session.document;
-      warnAboutAffectedNodes(ports, { before, after, about: prepared.needs.map(({ name }) => name) });
+      warnAboutAffectedNodes(ports, { before, after, scope: prepared.needs.map(({ name }) => name) });
       return result.ok
         ? ok(operationReport(after, result.value, nodeReports(prepared, after, result.value.runs)))
         : result;
@@ -146,7 +146,7 @@ function reviewPlan(ports: EnginePorts, request: PlannedRequest, document: State
   if (!grants.ok) {
     const { failures } = grants;
     return fail(
-      ...(request.command === 'up' ? offerStart(failures, plan.value, withExitedVms(ports, document)) : failures),
+      ...(request.command === 'up' ? suggestStart(failures, plan.value, withExitedVms(ports, document)) : failures),
     );
   }
   return ok({ document, plan: plan.value, grants: grants.value, userData: request.userData });
@@ -160,7 +160,7 @@ const driftReasons = new Set<Failure['reason']>([
 ]);
 
 /** If selected nodes are stopped, adds `start` to the last drift failure, because `start` ignores the manifest. */
-function offerStart(
+function suggestStart(
   failures: readonly Failure[],
   { nodes, scope }: Plan,
   document: StateDocument | null,
@@ -198,7 +198,7 @@ async function prepare(
   const hostNeeds = buildPreflightRequest(ports, { reviewed, needs: needs.value, document });
   if (hostNeeds === null) {
     // No VM starts, so only the SSH tools and the new port forwards need checking.
-    const tools = needs.value.some((node) => node.need === 'set_up') ? ports.guest.tools() : ok(undefined);
+    const tools = needs.value.some((node) => node.need === 'set_up') ? ports.guest.requireTools() : ok(undefined);
     if (!tools.ok || fatal.length > 0) return fail(...(tools.ok ? [] : tools.failures), ...fatal);
     return ok({ ...reviewed, needs: needs.value, findings: null, portConflicts });
   }
@@ -273,10 +273,10 @@ async function recreateQuestion(
   { document, plan, grants }: ReviewedPlan,
 ): Promise<Confirmation | null> {
   if (grants.length === 0) return null;
-  const written = await readModificationTimes(ports, document === null ? [] : diskFiles(document));
+  const modificationTimes = await readModificationTimes(ports, document === null ? [] : diskFiles(document));
   const lines = replacementLines(document, plan, {
     grants,
-    written,
+    written: modificationTimes,
     lost: await findUnresumableReplacements(ports, document),
   });
   const expectPlanArgs = expectPlan === null ? [] : ['--expect-plan', expectPlan];
@@ -284,7 +284,13 @@ async function recreateQuestion(
     command,
     lines,
     expected: expectedAnswer(command, grants),
-    confirmed: [command, '--yes', ...expectPlanArgs, ...(wait === 'ready' ? [] : ['--no-wait']), ...(scope ?? [])],
+    nonInteractiveCommand: [
+      command,
+      '--yes',
+      ...expectPlanArgs,
+      ...(wait === 'ready' ? [] : ['--no-wait']),
+      ...(scope ?? []),
+    ],
   };
 }
 
@@ -314,7 +320,7 @@ function nodeReports(
     if (unapplied.length > 0) {
       warnings.push(`${unapplied.join(', ')}: not changed. To apply the manifest, run up ${node.name}`);
     }
-    if (leavesResize(node, plan))
+    if (defersResize(node, plan))
       warnings.push(`its size was not changed. To apply the manifest, run resize ${node.name}`);
     // A guest that needed setup is ready only if the command waited for that step.
     const ready = report.ready && (node.need !== 'set_up' || run?.done.includes('set_up_guest') === true);

@@ -6,11 +6,11 @@ import { destructionHash } from '../../core/plan/hash.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import type { Confirmation } from '../../ports/host.ts';
 import { readModificationTimes } from '../inspect/disks.ts';
-import { orUnregistered, requireCurrentState } from '../inspect/orphans.ts';
+import { preferOrphanFailure, requireCurrentState } from '../inspect/orphans.ts';
 import { expectedAnswer } from '../runtime/confirmation.ts';
 import type { EnginePorts, StateRequest } from '../runtime/ports.ts';
 import { assessLifecycleNeeds, checkLabContents } from './lifecycle-assess.ts';
-import { runLifecycleCommand, type ReviewedState, reviewLifecycleCommand } from './lifecycle.ts';
+import { runLifecycleCommand, type ReviewedLifecycleChange, reviewLifecycleCommand } from './lifecycle.ts';
 
 type DestroyCommand = 'destroy' | 'purge';
 
@@ -42,7 +42,7 @@ export async function previewDestruction(
   const verified = await requireCurrentState(ports, document);
   if (!verified.ok) return verified;
   const grants = reviewLifecycleCommand(ports, change, document);
-  if (!grants.ok) return orUnregistered(ports, document, grants);
+  if (!grants.ok) return preferOrphanFailure(ports, document, grants);
   const checked = await checkLabContents(ports, change, { document, grants: grants.value });
   if (!checked.ok) return checked;
   const assessed = document === null ? ok([]) : await assessLifecycleNeeds(ports, grants.value, document);
@@ -53,11 +53,16 @@ export async function previewDestruction(
 }
 
 function promptBuilder(ports: EnginePorts, command: DestroyCommand, request: StateRequest) {
-  return async ({ document, grants }: ReviewedState): Promise<Confirmation | null> => {
+  return async ({ document, grants }: ReviewedLifecycleChange): Promise<Confirmation | null> => {
     if (grants.length === 0) return null;
     const destruction = planDestruction(document, grants);
     const lines = destructionLines(destruction, await readModificationTimes(ports, diskFiles(destruction)));
-    return { command, lines, expected: expectedAnswer(command, grants), confirmed: confirmedArgv(command, request) };
+    return {
+      command,
+      lines,
+      expected: expectedAnswer(command, grants),
+      nonInteractiveCommand: confirmedArgv(command, request),
+    };
   };
 }
 

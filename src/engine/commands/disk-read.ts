@@ -28,9 +28,9 @@ export async function listDisks(ports: EnginePorts): Promise<Result<DiskListRepo
   const { document, note } = state.value;
   const nodes = sortedNodeRecords(document).filter(({ life }) => life !== 'destroyed');
   const recorded = [...nodes.flatMap(attachedDisks), ...(document?.retained ?? []).map(retainedDisk)];
-  const written = await ports.nodeFiles.lastWritten(recorded.map(({ file }) => ports.layout.absolute(file)));
+  const modificationTimes = await ports.nodeFiles.lastWritten(recorded.map(({ file }) => ports.layout.absolute(file)));
   const limit = pLimit(maxConcurrentProbes);
-  const disks = await Promise.all(recorded.map((disk) => limit(() => inspectDisk(ports, disk, written))));
+  const disks = await Promise.all(recorded.map((disk) => limit(() => inspectDisk(ports, disk, modificationTimes))));
   return ok({ note, disks });
 }
 
@@ -61,16 +61,17 @@ function virtualSize({ outputs }: Resource, specBytes: number): number {
 }
 
 function retainedDisk({ node, path, fs, virtualSizeBytes, file }: RetainedDisk): RecordedDisk {
+  // The report calls a retained disk `kept`.
   return { node, state: 'kept', path, fs, persistent: true, sizeBytes: virtualSizeBytes, file, restoring: null };
 }
 
 async function inspectDisk(
   { hypervisor, layout }: EnginePorts,
   disk: RecordedDisk,
-  written: ReadonlyMap<string, string>,
+  modificationTimes: ReadonlyMap<string, string>,
 ): Promise<ListedDisk> {
   const file = layout.absolute(disk.file);
-  const lastWritten = written.get(file) ?? null;
+  const lastWritten = modificationTimes.get(file) ?? null;
   const image = await hypervisor.inspectImage(file);
   if (!image.ok) {
     const problem = image.failures.map((error) => describeFailure(error).message).join('; ');
@@ -178,7 +179,7 @@ export async function requireNotAboveLab(
   directories: readonly string[],
 ): Promise<Result<void>> {
   for (const path of directories) {
-    if (await home.isBelow(path)) return fail(failure('path_above_home', { path, home: layout.home }));
+    if (await home.isInside(path)) return fail(failure('path_above_home', { path, home: layout.home }));
   }
   return ok(undefined);
 }

@@ -120,7 +120,7 @@ async function runDiskChange(ports: EnginePorts, change: DiskChange): Promise<Re
             command,
             lines: await describe(),
             expected: node,
-            confirmed: [...argv, '--yes'],
+            nonInteractiveCommand: [...argv, '--yes'],
           }),
           fingerprint: (reviewed) =>
             fingerprintChange(ports, [{ node: reviewed.node, details: reviewed.details }], argv),
@@ -205,7 +205,7 @@ async function execute(
           ports,
           session,
           name,
-          life: null,
+          instanceUuid: null,
           host: null,
           lab: null,
           forwards: [],
@@ -258,13 +258,13 @@ async function reviewDeletion(
 
 async function describeDeletion(ports: EnginePorts, disk: RetainedDisk): Promise<readonly string[]> {
   const { node, path, virtualSizeBytes, file, retainedAt } = disk;
-  const written = await readModificationTimes(ports, [file]);
-  const image = written.has(file) ? await ports.hypervisor.inspectImage(ports.layout.absolute(file)) : null;
+  const modificationTimes = await readModificationTimes(ports, [file]);
+  const image = modificationTimes.has(file) ? await ports.hypervisor.inspectImage(ports.layout.absolute(file)) : null;
   const count = image?.ok === true ? image.value.snapshots.length : 0;
   const snapshots = count === 0 ? '' : `, and ${count === 1 ? 'the snapshot' : `${String(count)} snapshots`} on it`;
   return [
     `disk ${path} of ${node}, ${displaySize(virtualSizeBytes)}, retained ${formatTime(retainedAt)}`,
-    `  deletes  ${file}, ${formatLastWritten(file, written)}${snapshots}`,
+    `  deletes  ${file}, ${formatLastWritten(file, modificationTimes)}${snapshots}`,
     '  keeps    every node and every other disk',
   ];
 }
@@ -287,11 +287,11 @@ function snapshotChange(ports: EnginePorts, command: DiskCommand, request: DiskR
     review: async (document) => {
       const reviewed = await reviewSnapshotChange(ports, document, { command, request, at });
       if (!reviewed.ok) return reviewed;
-      const { disk, before } = reviewed.value;
+      const { disk, backupName } = reviewed.value;
       const lines = describeSnapshotChange(command, reviewed.value);
       return ok({
         node: disk.record.name,
-        actions: [diskAction(disk, { snapshot: reviewed.value.snapshot.name, before })],
+        actions: [diskAction(disk, { snapshot: reviewed.value.snapshot.name, before: backupName })],
         details: { diskUuid: disk.diskUuid, snapshot: reviewed.value.snapshot, lines },
         describe: () => Promise.resolve(lines),
       });
@@ -314,7 +314,7 @@ interface ReviewedSnapshot {
   readonly disk: AuthorizedDisk;
   readonly snapshot: ImageSnapshot;
   /** The name of the backup snapshot that a restore takes first. */
-  readonly before: string;
+  readonly backupName: string;
 }
 
 async function reviewSnapshotChange(
@@ -351,16 +351,20 @@ async function reviewSnapshotChange(
   }
   const names = snapshots.value.map(({ name }) => name);
   // A resumed restore reuses the backup name, because that snapshot may already exist.
-  const before = typeof restoringBefore === 'string' ? restoringBefore : snapshotName('restore', { at, taken: names });
-  const kept = countDiskSnapshots(snapshots.value);
-  if (command === 'disk restore' && !names.includes(before) && kept >= maxSnapshots) {
+  const backupName =
+    typeof restoringBefore === 'string' ? restoringBefore : snapshotName('restore', { at, taken: names });
+  const snapshotCount = countDiskSnapshots(snapshots.value);
+  if (command === 'disk restore' && !names.includes(backupName) && snapshotCount >= maxSnapshots) {
     const { name: snapshot } = found.value;
-    return fail(failure('snapshot_limit', { node: record.name, path: spec.path, kept, snapshot }));
+    return fail(failure('snapshot_limit', { node: record.name, path: spec.path, snapshotCount, snapshot }));
   }
-  return ok({ disk, snapshot: found.value, before });
+  return ok({ disk, snapshot: found.value, backupName });
 }
 
-function describeSnapshotChange(command: DiskCommand, { disk, snapshot, before }: ReviewedSnapshot): readonly string[] {
+function describeSnapshotChange(
+  command: DiskCommand,
+  { disk, snapshot, backupName }: ReviewedSnapshot,
+): readonly string[] {
   const { record, spec, part } = disk;
   const size = part.outputs.virtualSizeBytes;
   const label = `${snapshot.name}, taken ${formatTime(snapshot.takenAt)}`;
@@ -369,7 +373,7 @@ function describeSnapshotChange(command: DiskCommand, { disk, snapshot, before }
     ...(command === 'disk restore'
       ? [
           `  replaces its contents with the snapshot ${label}`,
-          `  keeps    its current contents, as the snapshot ${before}`,
+          `  keeps    its current contents, as the snapshot ${backupName}`,
         ]
       : [`  deletes  the snapshot ${label}, and the data unique to it`, '  keeps    its current contents']),
   ];

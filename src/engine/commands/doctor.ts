@@ -32,6 +32,7 @@ export async function doctor(ports: DoctorPorts, guestArch: Arch = ports.resourc
   const findings = await Promise.all(
     hostChecks.map(async ({ name, needs, required, run }): Promise<HostFinding> => {
       const result = await run(ports, guestArch);
+      // In the report, `needs` is the requirement and `saw` describes what the check found.
       if (result.ok && result.warning !== undefined)
         return { name, needs, state: 'limited', saw: result.value, failures: [result.warning] };
       if (result.ok) return { name, needs, state: 'ok', saw: result.value, failures: [] };
@@ -80,7 +81,7 @@ async function checkAccelerator({ hypervisor }: DoctorPorts, arch: Arch): Promis
   if (!features.ok) return ok('not checked because QEMU is unavailable');
   const probed = await hypervisor.probeAccelerator({
     arch,
-    asked: 'auto',
+    requested: 'auto',
     features: features.value,
     retryFailed: true,
   });
@@ -149,7 +150,7 @@ async function checkImages({ images, layout, packages, resources }: DoctorPorts)
 
 /** Builds the check that the host programs for one purpose are installed. */
 function toolCheck(name: string, purpose: ToolPurpose): HostCheck {
-  const { words: description, required } = toolPurposes[purpose];
+  const { description, required } = toolPurposes[purpose];
   return {
     name,
     needs: `the programs for ${description}`,
@@ -164,7 +165,7 @@ function checkTools({ packages, guest }: DoctorPorts, purpose: ToolPurpose, gues
   );
   const missing = packages.missing(needed);
   // The package check also searches system directories, but the SSH tools must be on PATH.
-  const sshTools = purpose === 'machines' ? guest.tools() : ok(undefined);
+  const sshTools = purpose === 'machines' ? guest.requireTools() : ok(undefined);
   const sshFailures = (sshTools.ok ? [] : sshTools.failures).filter(
     (problem) => problem.reason !== 'tool_missing' || missing.every(({ tool }) => tool !== problem.tool),
   );
@@ -219,12 +220,12 @@ function confirmInstall(
   missing: readonly NeededTool[],
   command: string,
 ): Promise<Result<void>> {
-  const lines = missing.map(({ tool, purpose }) => `missing: ${tool}, for ${toolPurposes[purpose].words}`);
+  const lines = missing.map(({ tool, purpose }) => `missing: ${tool}, for ${toolPurposes[purpose].description}`);
   return requireConfirmation(ports, {
     lines: [...lines, `will run: ${command}`],
     expected: 'yes',
     command: 'setup',
-    confirmed: [
+    nonInteractiveCommand: [
       'setup',
       ...(request.everything ? ['--all'] : []),
       ...(request.arch === undefined ? [] : ['--arch', request.arch]),

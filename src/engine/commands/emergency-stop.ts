@@ -65,7 +65,7 @@ export async function tryEmergencyStop(
   const trackedScope = scope?.filter((name) => name in nodes || !orphans.some((vm) => vm.name === name)) ?? null;
   const reason = known.note ?? `the state does not list the VM of ${names}`;
   ports.events.emit({ kind: 'warning', node: null, text: `${reason}; the state will not be updated` });
-  return stopUnrecorded(ports, request, { document: known.document, scope: trackedScope, orphans });
+  return stopWithoutCommit(ports, request, { document: known.document, scope: trackedScope, orphans });
 }
 
 /** Outdated state must not be written until the user has chosen what to keep, which may require stopping VMs first. */
@@ -75,7 +75,7 @@ async function isStateOutdated(ports: EnginePorts, document: StateDocument | nul
 }
 
 /** Archives the operation before it acts, in place of the usual state commit. `status` observes the result later. */
-async function stopUnrecorded(
+async function stopWithoutCommit(
   ports: EnginePorts,
   request: StateRequest,
   targets: StopTargets,
@@ -121,7 +121,10 @@ async function stopVm(
   if (!safe.ok) return safe;
   const guest = document === null || record === null ? null : { document, record, signal };
   const options = guest === null ? {} : { shutDown: () => shutDownGuest(ports.guest, guest) };
-  const stopped = await ports.hypervisor.stop(permitArchivedStop(action), target, { ...options, late: 'left alone' });
+  const stopped = await ports.hypervisor.stop(permitArchivedStop(action), target, {
+    ...options,
+    onTimeout: 'keep_running',
+  });
   return stopped.ok ? ok(stopped.value.how === 'already_gone' ? 'none' : 'stopped') : stopped;
 }
 

@@ -13,7 +13,8 @@ type HistoryPorts = { readonly store: StateStore };
 
 interface OperationList {
   readonly note: string | null;
-  readonly filed: readonly ArchivedOperation[];
+  /** Newest first, including the open operation. */
+  readonly operations: readonly ArchivedOperation[];
   readonly damaged: HistoryReport['damaged'];
 }
 
@@ -21,15 +22,15 @@ interface OperationList {
 export async function history(ports: HistoryPorts): Promise<Result<HistoryReport>> {
   const found = await findOperations(ports);
   if (!found.ok) return found;
-  const { note, filed, damaged } = found.value;
-  return ok({ note, operations: filed.map(({ operation }) => pastOperation(operation)), damaged });
+  const { note, operations, damaged } = found.value;
+  return ok({ note, operations: operations.map(({ operation }) => pastOperation(operation)), damaged });
 }
 
 /** Returns the details of one operation, given its UUID or a unique prefix of it. */
 export async function operationDetails(ports: HistoryPorts, id: string): Promise<Result<OperationHistory>> {
   const found = await findOperations(ports);
   if (!found.ok) return found;
-  const matching = found.value.filed.filter(({ operation }) => operation.id.startsWith(id.toLowerCase()));
+  const matching = found.value.operations.filter(({ operation }) => operation.id.startsWith(id.toLowerCase()));
   const [match] = matching;
   if (match !== undefined && matching.length === 1) return ok(operationHistory(match));
   return fail(failure('operation_unknown', { id, matching: matching.map(({ operation }) => operation.id) }));
@@ -42,12 +43,12 @@ export async function findOperations({ store }: HistoryPorts): Promise<Result<Op
   const { operations: closed, damaged } = archive.value;
   const state = await readStateOrLastValid({ store });
   // The archive is still useful when the state is unreadable.
-  if (!state.ok) return ok({ note: null, filed: closed, damaged });
+  if (!state.ok) return ok({ note: null, operations: closed, damaged });
   const open = state.value.document?.operation ?? null;
   // An operation is archived just before it is closed in the state. If it is in both, the archived copy is newer.
   const isUnarchived = open !== null && !closed.some(({ operation }) => operation.id === open.id);
   const current = isUnarchived ? [{ operation: open, inputs: await store.savedManifestPath(open) }] : [];
-  return ok({ note: state.value.note, filed: [...current, ...closed], damaged });
+  return ok({ note: state.value.note, operations: [...current, ...closed], damaged });
 }
 
 interface EventQuery {

@@ -36,13 +36,14 @@ interface GrantedNode {
 }
 
 /** The work that one node needs, given the observed state of its VM. */
-export interface StateNeed extends GrantedNode {
+export interface LifecycleNeed extends GrantedNode {
   /** `set_up` means that the VM is running but its guest is not known to be ready. */
   readonly need: 'start' | 'set_up' | 'stop' | 'restart' | 'suspend' | 'destroy' | 'nothing';
   readonly vm: Evidence['kind'];
-  /** The result of the guest probe, which only `start` makes and only for a running VM. */
+  /** The result of the SSH probe. Only `start` probes a guest, and only if its VM is running. */
   readonly guest: 'ready' | 'silent' | 'not_asked';
   readonly monitorWarning: string | null;
+  /** The instance that has a QEMU process: the current one (`own`), one left by a recreate (`other`), or `none`. */
   readonly launched: LaunchedInstance;
 }
 
@@ -54,7 +55,7 @@ export async function assessLifecycleNeeds(
   ports: EnginePorts,
   grants: readonly Authorized<Grant>[],
   document: StateDocument,
-): Promise<Result<readonly StateNeed[]>> {
+): Promise<Result<readonly LifecycleNeed[]>> {
   const nodes = grants.filter(isNodeGrant).flatMap((grant): readonly GrantedNode[] => {
     const record = document.nodes[grant.node];
     return record === undefined ? [] : [{ grant, record, others: findOtherInstances(document, grant.node) }];
@@ -96,7 +97,7 @@ async function assessNode(
   node: GrantedNode,
   evidence: ReadonlyMap<Uuid, Evidence>,
   probe: GuestProbe | undefined,
-): Promise<StateNeed> {
+): Promise<LifecycleNeed> {
   const { grant, record, others } = node;
   const observed = evidence.get(record.uuid);
   const isStart = grant.kind === 'start';
@@ -111,15 +112,15 @@ async function assessNode(
 }
 
 /** A guest that is not recorded as running has no probe. It counts as silent, so the command waits for it. */
-async function awaitProbe(probe: GuestProbe | undefined): Promise<StateNeed['guest']> {
+async function awaitProbe(probe: GuestProbe | undefined): Promise<LifecycleNeed['guest']> {
   return probe !== undefined && (await probe).ok ? 'ready' : 'silent';
 }
 
 function decideNeed(
   node: GrantedNode,
   evidence: ReadonlyMap<Uuid, Evidence>,
-  guest: StateNeed['guest'],
-): StateNeed['need'] {
+  guest: LifecycleNeed['guest'],
+): LifecycleNeed['need'] {
   const { grant, record } = node;
   if (grant.kind === 'destroy' || grant.kind === 'restart') return grant.kind;
   if (grant.kind === 'start') {
@@ -142,19 +143,19 @@ function needsStop(node: GrantedNode, evidence: ReadonlyMap<Uuid, Evidence>): bo
 }
 
 /** Unlike `start`, `resume` boots no guest. */
-export function withoutColdBoot(node: StateNeed): StateNeed {
+export function withoutColdBoot(node: LifecycleNeed): LifecycleNeed {
   return node.launched !== 'own' && node.record.suspended === undefined ? { ...node, need: 'nothing' } : node;
 }
 
 /** Checks that the memory of every node that will be suspended can be saved. */
-export function preflightSuspends(ports: EnginePorts, needs: readonly StateNeed[]): Promise<Result<void>> {
+export function preflightSuspends(ports: EnginePorts, needs: readonly LifecycleNeed[]): Promise<Result<void>> {
   const saving = needs.flatMap(({ need, record }) =>
     need === 'suspend' && record.suspended === undefined ? record : [],
   );
   return checkMemorySavable(ports, saving, 'suspend');
 }
 
-type PowerNeed = Pick<StateNeed, 'need' | 'launched' | 'record'>;
+type PowerNeed = Pick<LifecycleNeed, 'need' | 'launched' | 'record'>;
 
 /** Lists the forwards that each changed node will open. A running VM already holds its ports. */
 export function appliedForwards({ deployment }: StateDocument, needs: readonly PowerNeed[]): readonly ForwardRequest[] {
@@ -190,13 +191,13 @@ export async function preflightStarts(
     runtime,
     creates: [],
     replaces: [],
-    kept: [],
+    disksToReattach: [],
     starts,
     restarts,
     resizes: [],
     portConflicts,
     userData: new Map(),
-    sharing,
+    sharesByNode: sharing,
   });
 }
 
@@ -235,7 +236,7 @@ export async function checkLabContents(
 
 /** True if the failure reports only copies of tracked nodes' directories. */
 function isOnlyCopies(error: Failure, document: StateDocument | null): boolean {
-  if (error.reason !== 'unregistered_nodes' || error.recordOf !== null || document === null) return false;
+  if (error.reason !== 'unregistered_nodes' || error.stateLabId !== null || document === null) return false;
   const recorded = new Set<string>(allInstances(document).map(({ uuid }) => uuid));
   return error.found.every(
     ({ made: identity, misplaced }) => misplaced !== null && identity !== null && recorded.has(identity.uuid),

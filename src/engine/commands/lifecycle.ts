@@ -12,7 +12,7 @@ import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
 import { updateNode, markDestroying } from '../../core/state/nodes.ts';
 import { newOperation, createSteps } from '../../core/state/operations.ts';
 import type { Confirmation } from '../../ports/host.ts';
-import { orUnregistered } from '../inspect/orphans.ts';
+import { preferOrphanFailure } from '../inspect/orphans.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
 import { findPortConflicts, type PortConflicts } from '../preflight/forwards.ts';
 import { requireUnchanged } from '../runtime/confirmation.ts';
@@ -22,7 +22,7 @@ import type { StateSession } from '../runtime/lock.ts';
 import { type Mutation, runMutation, verifyState } from '../runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../runtime/ports.ts';
 import { nodeReport, operationReport, stopWarnings } from '../runtime/report.ts';
-import { storeBaseImages, protectBaseImages } from '../steps/base-images.ts';
+import { storeBaseImages, storeMissingBaseImages } from '../steps/base-images.ts';
 import { tryEmergencyStop } from './emergency-stop.ts';
 import {
   appliedForwards,
@@ -30,33 +30,36 @@ import {
   checkLabContents,
   preflightStarts,
   preflightSuspends,
-  type StateNeed,
+  type LifecycleNeed,
   withoutColdBoot,
 } from './lifecycle-assess.ts';
 import { withSwitchRepair } from './network.ts';
 
-interface StateChange {
+interface LifecycleChange {
   readonly command: StateCommand;
   readonly request: StateRequest;
   /** Builds the confirmation prompt. Null if the command never prompts. */
-  readonly confirm: ((reviewed: ReviewedState) => Promise<Confirmation | null>) | null;
+  readonly confirm: ((reviewed: ReviewedLifecycleChange) => Promise<Confirmation | null>) | null;
 }
 
-export interface ReviewedState {
+export interface ReviewedLifecycleChange {
   readonly document: StateDocument;
   readonly grants: readonly Authorized<Grant>[];
   /** The hash that the user approved, at the prompt or with `--expect-plan`. */
   readonly planHash: string | null;
 }
 
-interface PreparedState extends ReviewedState {
-  readonly needs: readonly StateNeed[];
+interface PreparedLifecycleChange extends ReviewedLifecycleChange {
+  readonly needs: readonly LifecycleNeed[];
   readonly findings: PreflightResult | null;
   readonly portConflicts: PortConflicts['byNode'];
 }
 
 /** Authorizes and checks a command, prompts if necessary, and runs it under the lock. */
-export async function runLifecycleCommand(ports: EnginePorts, change: StateChange): Promise<Result<OperationReport>> {
+export async function runLifecycleCommand(
+  ports: EnginePorts,
+  change: LifecycleChange,
+): Promise<Result<OperationReport>> {
   const { command, request, confirm } = change;
   const stored = await ports.store.read();
   const emergencyStop = command === 'stop' ? await tryEmergencyStop(ports, request, stored) : null;
@@ -65,7 +68,7 @@ export async function runLifecycleCommand(ports: EnginePorts, change: StateChang
   if (!state.ok) return state;
   if (state.value === null) return runWithoutState(ports, change);
   const initial = state.value;
-  const mutation: Mutation<ReviewedState, PreparedState> = {
+  const mutation: Mutation<ReviewedLifecycleChange, PreparedLifecycleChange> = {
     command,
     lock: { command, signal: request.signal, whenFull: worksOnFullDisk[command] ? 'delete_old_versions' : 'fail' },
     review: (document, confirmedHash) => {
@@ -75,8 +78,8 @@ export async function runLifecycleCommand(ports: EnginePorts, change: StateChang
     prepare: (reviewed) => prepare(ports, change, reviewed),
     finishIfNoop: async (prepared, document) => {
       if (!isNoop(prepared)) return null;
-      if (keepsNodes(change)) await protectBaseImages(ports, document);
-      return stateReport(prepared, document, null);
+      if (keepsNodes(change)) await storeMissingBaseImages(ports, document);
+      return lifecycleReport(prepared, document, null);
     },
     prompt:
       confirm === null || request.yes
@@ -131,14 +134,14 @@ const worksOnFullDisk = {
   readonly [C in StateCommand]: boolean;
 };
 
-function keepsNodes({ command }: StateChange): boolean {
+function keepsNodes({ command }: LifecycleChange): boolean {
   return command !== 'destroy' && command !== 'purge';
 }
 
 /** Destroying a lab that does not exist succeeds, which suits cleanup scripts. The other commands fail. */
-async function runWithoutState(ports: EnginePorts, change: StateChange): Promise<Result<OperationReport>> {
+async function runWithoutState(ports: EnginePorts, change: LifecycleChange): Promise<Result<OperationReport>> {
   const grants = reviewLifecycleCommand(ports, change, null);
-  if (!grants.ok) return orUnregistered(ports, null, grants);
+  if (!grants.ok) return preferOrphanFailure(ports, null, grants);
   const checked = await checkLabContents(ports, change, { document: null, grants: grants.value });
   if (!checked.ok) return markNothingChanged(checked);
   if (keepsNodes(change)) {
@@ -150,7 +153,7 @@ async function runWithoutState(ports: EnginePorts, change: StateChange): Promise
 /** Authorizes the command and checks `--expect-plan`. Read-only. */
 export function reviewLifecycleCommand(
   ports: Pick<EnginePorts, 'identifiers'>,
-  { command, request }: Pick<StateChange, 'command' | 'request'>,
+  { command, request }: Pick<LifecycleChange, 'command' | 'request'>,
   document: StateDocument | null,
 ): Result<readonly Authorized<Grant>[]> {
   const { scope, force, deletePersistent, expectPlan } = request;
@@ -163,7 +166,7 @@ export function reviewLifecycleCommand(
 
 function destructionFingerprint(
   { identifiers }: Pick<EnginePorts, 'identifiers'>,
-  { command, request }: Pick<StateChange, 'command' | 'request'>,
+  { command, request }: Pick<LifecycleChange, 'command' | 'request'>,
   destruction: Destruction,
 ): CurrentPlan {
   const options = request.deletePersistent && command === 'destroy' ? ['--delete-persistent'] : [];
@@ -184,9 +187,9 @@ function describeDestruction(disks: Destruction['nodes'][number]['disks']): stri
 /** Runs all read-only checks of the lab directory, the VMs and the host. */
 async function prepare(
   ports: EnginePorts,
-  change: StateChange,
-  reviewed: ReviewedState,
-): Promise<Result<PreparedState>> {
+  change: LifecycleChange,
+  reviewed: ReviewedLifecycleChange,
+): Promise<Result<PreparedLifecycleChange>> {
   const { document, grants } = reviewed;
   const checked = await checkLabContents(ports, change, reviewed);
   if (!checked.ok) return checked;
@@ -195,7 +198,7 @@ async function prepare(
   const needs = change.command === 'resume' ? assessed.value.map(withoutColdBoot) : assessed.value;
   const savable = await preflightSuspends(ports, needs);
   if (!savable.ok) return savable;
-  const tools = needs.some((node) => node.need === 'set_up') ? ports.guest.tools() : ok(undefined);
+  const tools = needs.some((node) => node.need === 'set_up') ? ports.guest.requireTools() : ok(undefined);
   if (!tools.ok) return tools;
   const { fatal, byNode: portConflicts } = await findPortConflicts(ports, appliedForwards(document, needs));
   const findings = await preflightStarts(ports, document, needs, fatal);
@@ -203,15 +206,15 @@ async function prepare(
 }
 
 /** A grant without a node, such as purging the lab directory, always has work to do. */
-function isNoop({ grants, needs }: PreparedState): boolean {
+function isNoop({ grants, needs }: PreparedLifecycleChange): boolean {
   return grants.every((grant) => grant.node !== null) && needs.every((node) => node.need === 'nothing');
 }
 
 async function execute(
   ports: EnginePorts,
   session: StateSession,
-  change: StateChange,
-  prepared: PreparedState,
+  change: LifecycleChange,
+  prepared: PreparedLifecycleChange,
 ): Promise<Result<OperationReport>> {
   for (const { need, record, monitorWarning } of prepared.needs) {
     if (need !== 'nothing' && monitorWarning !== null)
@@ -219,7 +222,7 @@ async function execute(
   }
   const pinned = await storeBaseImages(ports, prepared.findings);
   if (!pinned.ok) return markNothingChanged(pinned);
-  if (keepsNodes(change)) await protectBaseImages(ports, session.document);
+  if (keepsNodes(change)) await storeMissingBaseImages(ports, session.document);
   const result = await runOperation(ports, session, change, prepared);
   if (!result.ok) return result;
   if (change.command === 'purge' && result.value.operation.status === 'complete') {
@@ -227,20 +230,20 @@ async function execute(
     if (!discarded.ok) return discarded;
     await reportUnrelatedFiles(ports);
   }
-  return ok(stateReport(prepared, session.document, result.value));
+  return ok(lifecycleReport(prepared, session.document, result.value));
 }
 
 /** Records and runs the steps of each node, followed by the lab-wide steps. The caller must hold the lock. */
 function runOperation(
   ports: EnginePorts,
   session: StateSession,
-  { command, request }: StateChange,
-  { needs, grants, findings, planHash, portConflicts }: PreparedState,
+  { command, request }: LifecycleChange,
+  { needs, grants, findings, planHash, portConflicts }: PreparedLifecycleChange,
 ): Promise<Result<OperationOutcome>> {
   const { deployment, retained } = session.document;
   const { signal } = request;
   const uuid = deployment?.id ?? ports.identifiers.uuid();
-  const shared = { ports, session, life: null, host: findings?.host ?? null, lab: null, signal };
+  const shared = { ports, session, instanceUuid: null, host: findings?.host ?? null, lab: null, signal };
   const nodeWork = (name: NodeName, steps: NodeWork['steps']): NodeWork => ({
     context: {
       ...shared,
@@ -309,7 +312,7 @@ function removedNothing(run: NodeRun | undefined): boolean {
 const maxListedFiles = 10;
 
 async function reportUnrelatedFiles({ home, layout, events }: EnginePorts): Promise<void> {
-  const names = await home.foreign();
+  const names = await home.listUnknownFiles();
   if (names.length === 0) return;
   const more = names.length > maxListedFiles ? ` and ${String(names.length - maxListedFiles)} more` : '';
   const text = `kept files in ${layout.home} that do not belong to the lab: ${names.slice(0, maxListedFiles).join(', ')}${more}`;
@@ -325,11 +328,11 @@ const intendedActions = {
   destroy: 'destroyed',
   nothing: 'none',
 } as const satisfies {
-  readonly [N in StateNeed['need']]: NodeReport['action'];
+  readonly [N in LifecycleNeed['need']]: NodeReport['action'];
 };
 
-function stateReport(
-  prepared: PreparedState,
+function lifecycleReport(
+  prepared: PreparedLifecycleChange,
   document: StateDocument,
   result: OperationOutcome | null,
 ): OperationReport {
@@ -358,7 +361,7 @@ function stateReport(
 }
 
 /** Explains why `stop` or `resume` left a node as it was. */
-function skipWarnings({ grant, need }: StateNeed, { state }: NodeReport): readonly string[] {
+function skipWarnings({ grant, need }: LifecycleNeed, { state }: NodeReport): readonly string[] {
   if (grant.kind === 'stop' && state === 'suspended')
     return ['still suspended. Resume it first for a clean shutdown, or discard its memory with stop --force'];
   return grant.kind === 'start' && need === 'nothing' && state === 'stopped'
@@ -367,7 +370,7 @@ function skipWarnings({ grant, need }: StateNeed, { state }: NodeReport): readon
 }
 
 /** True if the command stopped the VM without `--force`. Only then does an unclean shutdown deserve a warning. */
-function attemptedShutdown({ grant, need, launched }: StateNeed, run: NodeRun | null): boolean {
+function attemptedShutdown({ grant, need, launched }: LifecycleNeed, run: NodeRun | null): boolean {
   return (
     need !== 'nothing' &&
     launched !== 'other' &&

@@ -99,7 +99,7 @@ async function previewRecovery(
   const judged = evaluateSteps(ports, document, { interrupted, evidence, accepts: acceptFilter(request) });
   const command: MutatingCommand = interrupted.operation.command;
   const staysOpen = isOwnerAlive || blockingSteps(judged, { by: 'recover', interrupted: command }).length > 0;
-  const after = recoverOperation(document, { judged, at: ports.clock.now(), by: 'recover', filed: null }).document;
+  const after = recoverOperation(document, { judged, at: ports.clock.now(), by: 'recover', archived: null }).document;
   return [
     recoveredOperation(interrupted.operation, judged, { status: staysOpen ? 'open' : 'closed', document: after }),
   ];
@@ -190,7 +190,7 @@ function confirm(
       '  once recorded as stopped, it can be started again. If it still runs elsewhere, two VMs would share its disks',
     ],
     expected: 'accept',
-    confirmed: ['recover', '--accept', '--yes', ...(nodes ?? [])],
+    nonInteractiveCommand: ['recover', '--accept', '--yes', ...(nodes ?? [])],
   });
 }
 

@@ -38,7 +38,7 @@ interface PreparedSave extends Omit<AuthorizedSave, 'replaced'> {
   readonly nodes: readonly SavedNode[];
   /** The selected nodes that have a VM process. */
   readonly running: readonly SnapshotGrant[];
-  /** Includes leftovers. */
+  /** The paused nodes, including unselected nodes that an interrupted save of this snapshot left paused. */
   readonly paused: readonly SnapshotGrant[];
 }
 
@@ -131,10 +131,10 @@ async function execute(
   const toFlush = running.filter((grant) => !paused.includes(grant));
   await Promise.all(toFlush.map(({ record }) => flushGuest(ports, record, signal)));
   const scope = nodes.map((node) => node.name);
-  // Leftover nodes stay in the record until the end, so that a crash cannot lose track of their data.
+  // Unselected nodes from an interrupted save stay listed until the end, so that a crash cannot orphan their data.
   const earlier = findLabSnapshot(session.document, name)?.nodes.filter((node) => !scope.includes(node.name)) ?? [];
-  const begun = { name, createdAt: ports.clock.now(), complete: false, nodes: [...nodes, ...earlier] };
-  const complete = (snapshot: LabSnapshot): LabSnapshot => ({
+  const incompleteSnapshot = { name, createdAt: ports.clock.now(), complete: false, nodes: [...nodes, ...earlier] };
+  const markComplete = (snapshot: LabSnapshot): LabSnapshot => ({
     ...snapshot,
     complete: true,
     nodes: snapshot.nodes.filter((node) => scope.includes(node.name)),
@@ -154,10 +154,10 @@ async function execute(
     always: continueAll,
     // On a full disk, a guest can stall again until the partial data is deleted.
     rollback: [snapshotActions('delete_saved_vm', [...grants, ...leftovers]), continueAll],
-    onOpen: (document) => setSnapshot(document, name, begun),
+    onOpen: (document) => setSnapshot(document, name, incompleteSnapshot),
     onClose: (document, outcome) => {
       if (outcome === 'unfinished') return document;
-      return outcome === 'complete' ? updateSnapshot(document, name, complete) : setSnapshot(document, name, null);
+      return outcome === 'complete' ? updateSnapshot(document, name, markComplete) : setSnapshot(document, name, null);
     },
     reportedAction: 'saved',
     signal,

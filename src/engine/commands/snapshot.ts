@@ -97,7 +97,12 @@ export function snapshotPrompt<Reviewed extends AuthorizedSnapshot<SnapshotGrant
   const argv = [...command.split(' '), name, ...(scope ?? [])];
   return {
     question: (reviewed) =>
-      Promise.resolve({ command, lines: describe(reviewed), expected: name, confirmed: [...argv, '--yes'] }),
+      Promise.resolve({
+        command,
+        lines: describe(reviewed),
+        expected: name,
+        nonInteractiveCommand: [...argv, '--yes'],
+      }),
     fingerprint: (reviewed) => {
       const { createdAt, nodes } = reviewed.snapshot;
       const details = { createdAt, lines: describe(reviewed) };

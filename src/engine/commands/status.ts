@@ -36,7 +36,7 @@ import type { EnginePorts } from '../runtime/ports.ts';
 export interface StatusQuery {
   readonly scope: readonly string[] | null;
   /** If set, running guests are also checked over SSH. */
-  readonly ask?: GuestProbeOptions;
+  readonly guestProbe?: GuestProbeOptions;
 }
 
 /**
@@ -64,7 +64,8 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   const instances = records.flatMap((record) => instancesToProbe(document, record));
   const evidence = await observeNodes(ports, instances);
   const running = records.filter(({ uuid }) => evidence.get(uuid)?.kind === 'running');
-  const guests = query.ask === undefined ? null : await probeGuests(ports, { document, running, ...query.ask });
+  const guests =
+    query.guestProbe === undefined ? null : await probeGuests(ports, { document, running, ...query.guestProbe });
   const nodes = await Promise.all(
     records.map((record) =>
       nodeStatus(ports, document, selectInstance(document, record, evidence), guests?.get(record.uuid) ?? null),
@@ -177,7 +178,7 @@ async function nodeStatus(
   const exitCause = exitedUnexpectedly(record, evidence) ? readExitCause(ports, record) : null;
   const diskWarnings = await diskFileWarnings(ports, record, evidence.kind);
   const stopRequested = isBeingStopped(document, record) || resourceOutputs(record, 'vm').leaving === true;
-  const details = { live, ending: exitCause, lacksDisks: diskWarnings.length > 0, wasAsked: stopRequested };
+  const details = { live, exit: exitCause, lacksDisks: diskWarnings.length > 0, shutdownRequested: stopRequested };
   const hasSsh = sshPort !== null && (document?.deployment ?? null) !== null;
   return {
     name: record.name,
@@ -238,12 +239,12 @@ async function nodeWarnings(
   { record, instance, evidence }: ObservedNode,
 ): Promise<readonly string[]> {
   const { sha256 } = ports.identifiers;
-  const pendingNames = document === null ? null : staleHostsWarning(record, { document, sha256 });
+  const hostsWarning = document === null ? null : staleHostsWarning(record, { document, sha256 });
   const addressConflict = sharedAddressWarning(document?.nodes ?? {}, record);
   return [
     ...(addressConflict === null ? [] : [addressConflict]),
     ...guestWarnings(record, document ?? { deployment: null, nodes: {} }),
-    ...(pendingNames === null ? [] : [pendingNames]),
+    ...(hostsWarning === null ? [] : [hostsWarning]),
     ...(document === null || isCommandRunning(ports, document)
       ? []
       : [...destructionWarnings(record), ...recreateWarnings(document, record.name)]),

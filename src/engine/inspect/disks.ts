@@ -63,9 +63,9 @@ export async function findLostFiles(
   const checked = await ports.nodeFiles.missing(expected.map(({ file }) => file));
   const missingPaths = new Set(checked.ok ? checked.value : []);
   const missing = expected.filter(({ file }) => missingPaths.has(file));
-  const cutOff = await findTruncatedDisks(ports, record);
-  const remedy = chooseRemedy(record, missing, cutOff);
-  return { checkFailures: checked.ok ? [] : checked.failures, missing, truncated: cutOff, remedy };
+  const truncated = await findTruncatedDisks(ports, record);
+  const remedy = chooseRemedy(record, missing, truncated);
+  return { checkFailures: checked.ok ? [] : checked.failures, missing, truncated, remedy };
 }
 
 export function isOpenedByVm({ kind }: Resource): boolean {

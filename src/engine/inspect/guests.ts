@@ -9,7 +9,7 @@ import {
   appliedLab,
   desiredSetup,
   isSetupComplete,
-  isTampered,
+  hasEditedFiles,
   missingMounts,
   type LabView,
 } from '../../core/guest/setup.ts';
@@ -60,8 +60,9 @@ async function probeGuest(
   const observed = await guest.check(target.value);
   if (!observed.ok) return unreachable(observed.failures);
   const { clockAheadSeconds } = observed.value;
-  const undone = describeDrift(ports, record, document, observed.value);
-  const answer = { answers: true, problem: null, clockAheadSeconds, clockMoved: false, undone };
+  const drift = describeDrift(ports, record, document, observed.value);
+  // In the report, `answers` means reachable, `clockMoved` means corrected, and `undone` lists the drift since setup.
+  const answer = { answers: true, problem: null, clockAheadSeconds, clockMoved: false, undone: drift };
   if (!isClockOff(observed.value)) return answer;
   const stepped = await guest.runScript(target.value, {
     script: 'step-clock',
@@ -86,7 +87,7 @@ function describeDrift(
   const unmounted = missingMounts([...disks.lines, ...shares.lines], observed).filter((path) => !isExplained(path));
   return [
     ...unmounted.map((path) => `${path} is not mounted. To mount it or see the cause, run paddock up ${record.name}`),
-    ...(isTampered(desired, observed)
+    ...(hasEditedFiles(desired, observed)
       ? [`its host name, mount or SSH configuration was modified. To repair it, run paddock up ${record.name}`]
       : []),
   ];
@@ -105,21 +106,21 @@ function unreachable(failures: readonly Failure[]): GuestAnswer {
 export async function checkGuest(
   ports: EnginePorts,
   record: NodeRecord,
-  wanted: { readonly document: StateDocument; readonly lab: LabView; readonly probe: GuestProbe | undefined },
+  query: { readonly document: StateDocument; readonly lab: LabView; readonly probe: GuestProbe | undefined },
 ): Promise<Result<'nothing' | 'set_up'>> {
-  const { deployment } = wanted.document;
+  const { deployment } = query.document;
   if (deployment === null) return ok('set_up');
   const target = guestTarget(record);
-  const observed = target.ok ? await (wanted.probe ?? ports.guest.check(target.value)) : target;
+  const observed = target.ok ? await (query.probe ?? ports.guest.check(target.value)) : target;
   if (!observed.ok) return ok('set_up');
-  const desired = desiredSetup(record, { ...wanted, sha256: ports.identifiers.sha256 });
+  const desired = desiredSetup(record, { ...query, sha256: ports.identifiers.sha256 });
   const { marker } = observed.value;
   const knownHashes = [desired.specHash, record.guest?.guestSpecHash];
   if (marker?.uuid === record.uuid && !knownHashes.some((hash) => hash === marker.specHash)) {
     const { name: node } = record;
     return fail(failure('guest_spec_unexplained', { node, guest: marker.specHash, wanted: desired.specHash }));
   }
-  const isStateCurrent = record.guest !== null && pendingGuestUpdates(record, wanted.document).length === 0;
+  const isStateCurrent = record.guest !== null && pendingGuestUpdates(record, query.document).length === 0;
   return ok(isStateCurrent && isSetupComplete(desired, observed.value) ? 'nothing' : 'set_up');
 }
 

@@ -46,20 +46,20 @@ export async function requireRegistered(
 ): Promise<Result<void>> {
   const scan = await scanNodeDirectories(ports, document);
   if (!scan.ok) return scan;
-  const { unknown, isForeign, document: current } = scan.value;
+  const { unlisted, isForeign, document: current } = scan.value;
   // A node with an unreadable node.json is identified by its directory name.
-  const fallbackNames = new Map(unknown.map((folder) => [`nodes/${folder.name}`, folder.fallbackName]));
+  const fallbackNames = new Map(unlisted.map((folder) => [`nodes/${folder.name}`, folder.fallbackName]));
   const orphans = await describeOrphans(ports, scan.value);
   const found = orphans.filter(({ made, folder }) => {
     const name = made?.name ?? fallbackNames.get(folder ?? '') ?? null;
     return name !== null && (scope === 'all' || isForeign || scope.includes(name));
   });
-  const recordOf = isForeign ? (current?.deployment?.id ?? null) : null;
-  return found.length === 0 ? ok(undefined) : fail(failure('unregistered_nodes', { found, recordOf }));
+  const foreignLabId = isForeign ? (current?.deployment?.id ?? null) : null;
+  return found.length === 0 ? ok(undefined) : fail(failure('unregistered_nodes', { found, stateLabId: foreignLabId }));
 }
 
 /** Replaces a failure about a nonexistent node with `unregistered_nodes` if that node exists as an orphan. */
-export async function orUnregistered(
+export async function preferOrphanFailure(
   ports: OrphanScanPorts,
   document: StateDocument | null,
   refused: Failed,
@@ -85,11 +85,11 @@ export async function requireCurrentState(
 
 async function describeOrphans(
   ports: OrphanScanPorts,
-  { folders, unknown, document, isForeign }: DirectoryScan,
+  { folders, unlisted, document, isForeign }: DirectoryScan,
 ): Promise<readonly OrphanedNode[]> {
   const vms = listLabVms(ports);
   const misplaced = findMisplacedDirectories(folders, isForeign ? null : document);
-  const described = unknown.map(async ({ name, made }): Promise<OrphanedNode> => {
+  const described = unlisted.map(async ({ name, identity: made }): Promise<OrphanedNode> => {
     const folder = `nodes/${name}`;
     // `made` is the content of node.json. If that is unreadable, QEMU's arguments can identify the node.
     const vm = vms.find((each) => labPaths.nodeFolder(each.name, each.uuid) === folder);
@@ -100,13 +100,19 @@ async function describeOrphans(
     const pids = vms.filter(({ uuid }) => uuid === identity?.uuid).map(({ pid }) => pid);
     // The disk may be locked by a process that is not visible from here.
     const mayBeHidden = made !== null && misplacement === null && pids.length === 0;
-    const untold = mayBeHidden ? (await probeUntrackedVm(ports, folder, made)).probeProblem : null;
-    return { folder, made: identity, pids: misplacement?.kind === 'copy' ? [] : pids, misplaced: misplacement, untold };
+    const probeProblem = mayBeHidden ? (await probeUntrackedVm(ports, folder, made)).probeProblem : null;
+    return {
+      folder,
+      made: identity,
+      pids: misplacement?.kind === 'copy' ? [] : pids,
+      misplaced: misplacement,
+      untold: probeProblem,
+    };
   });
   const withDirectory = await Promise.all(described);
   const knownUuids = new Set([
     ...existingUuids(document),
-    ...folders.flatMap(({ made }) => made?.uuid ?? []),
+    ...folders.flatMap(({ identity }) => identity?.uuid ?? []),
     ...withDirectory.flatMap(({ made }) => made?.uuid ?? []),
   ]);
   const withoutDirectory = vms
@@ -126,7 +132,7 @@ interface DirectoryScan {
   /** Every directory under `nodes/`. */
   readonly folders: readonly NodeDirectory[];
   /** The directories that the state does not list. */
-  readonly unknown: readonly NodeDirectory[];
+  readonly unlisted: readonly NodeDirectory[];
   /** The state used for the comparison. It may be newer than the state that was passed in. */
   readonly document: StateDocument | null;
   /** True if the state belongs to another lab. */
@@ -156,7 +162,7 @@ export async function scanNodeDirectories(
     unlistedDirectories(folders, document).length === 0 &&
     !isForeignState(document, folders)
   )
-    return ok({ folders, unknown: [], document, isForeign: false, isOutdated: false });
+    return ok({ folders, unlisted: [], document, isForeign: false, isOutdated: false });
   // A concurrent command may have created a node since the state was read.
   const newest = await readStateOrLastValid(ports);
   const read = newest.ok ? newest.value.document : document;
@@ -164,7 +170,7 @@ export async function scanNodeDirectories(
   const foreign = isForeignState(current, folders);
   return ok({
     folders,
-    unknown: foreign ? folders : unlistedDirectories(folders, current),
+    unlisted: foreign ? folders : unlistedDirectories(folders, current),
     document: current,
     isForeign: foreign,
     isOutdated: current !== read,
@@ -173,7 +179,7 @@ export async function scanNodeDirectories(
 
 /** Reduces an outdated state to the retained disks that no node has attached since. */
 function withoutNodes(document: StateDocument, folders: readonly NodeDirectory[]): StateDocument {
-  const attached = new Set<string>(folders.flatMap(({ made }) => made?.disks ?? []));
+  const attached = new Set<string>(folders.flatMap(({ identity }) => identity?.disks ?? []));
   return {
     ...withoutLab(document),
     retained: document.retained.filter(({ diskUuid }) => !attached.has(diskUuid)),
@@ -231,7 +237,7 @@ export async function findOrphanedDisks(
   if (!directories.ok) return directories;
   const disks = await findUntrackedDisks(ports, {
     document,
-    named: directories.value.flatMap(({ made }) => made?.disks ?? []),
+    referenced: directories.value.flatMap(({ identity }) => identity?.disks ?? []),
   });
   if (!disks.ok) return disks;
   const { known, unidentified } = disks.value;
@@ -242,20 +248,20 @@ export async function findOrphanedDisks(
 }
 
 /**
- * Fails with `unregistered_disks` if a retained disk is orphaned. `before` names the nodes to be created, which would
+ * Fails with `unregistered_disks` if a retained disk is orphaned. `target` names the nodes to be created, which would
  * get an empty disk instead, or is `purge`, which deletes only the disks that the state lists.
  */
 export async function requireDisksRegistered(
   ports: DiskScanPorts,
   document: StateDocument | null,
-  before: 'purge' | readonly NodeName[],
+  target: 'purge' | readonly NodeName[],
 ): Promise<Result<void>> {
-  if (before.length === 0) return ok(undefined);
+  if (target.length === 0) return ok(undefined);
   const disks = await findOrphanedDisks(ports, document);
   if (!disks.ok) return disks;
-  const found = disks.value.filter(({ of }) => of !== null && (before === 'purge' || before.includes(of.node)));
-  const stops = before === 'purge' ? 'purge' : 'creation';
-  return found.length === 0 ? ok(undefined) : fail(failure('unregistered_disks', { found, stops }));
+  const found = disks.value.filter(({ of }) => of !== null && (target === 'purge' || target.includes(of.node)));
+  const blockedAction = target === 'purge' ? 'purge' : 'creation';
+  return found.length === 0 ? ok(undefined) : fail(failure('unregistered_disks', { found, blockedAction }));
 }
 
 /** A running VM that uses files in this lab directory. */

@@ -17,9 +17,9 @@ import { shareSockets } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 type SelectedTransport =
-  | { readonly way: 'virtiofs'; readonly server: ShareServer }
-  /** `instead` holds the reasons why virtiofs is unavailable. */
-  | { readonly way: '9p'; readonly instead: readonly Failure[] };
+  | { readonly kind: 'virtiofs'; readonly server: ShareServer }
+  /** The failures explain why virtiofs is unavailable. */
+  | { readonly kind: '9p'; readonly virtiofsFailures: readonly Failure[] };
 
 /** Prefers virtiofs and falls back to 9p. If neither is available, returns the virtiofs failure. */
 export function selectShareTransport(
@@ -28,8 +28,8 @@ export function selectShareTransport(
   record: NodeRecord | null,
 ): Result<SelectedTransport> {
   const server = found.ok ? requireSandbox(found.value, record) : found;
-  if (server.ok) return ok({ way: 'virtiofs', server: server.value });
-  return features?.nineP === true ? ok({ way: '9p', instead: server.failures }) : server;
+  if (server.ok) return ok({ kind: 'virtiofs', server: server.value });
+  return features?.nineP === true ? ok({ kind: '9p', virtiofsFailures: server.failures }) : server;
 }
 
 /** Without a user namespace, an ordinary user's server has no sandbox. Only nodes that already rely on it may use it. */

@@ -32,7 +32,7 @@ export async function readBestEffortState(ports: BestEffortPorts): Promise<Resul
   const base = read.ok ? read.value.document : null;
   const scan = await scanNodeDirectories(ports, base);
   if (!scan.ok) return unmodified;
-  if (!scan.value.unknown.some(({ made }) => made !== null)) {
+  if (!scan.value.unlisted.some(({ identity }) => identity !== null)) {
     if (!scan.value.isOutdated || !unmodified.ok) return unmodified;
     const note = 'the state is an outdated copy. To update it, run recover --adopt';
     return ok({ ...unmodified.value, document: scan.value.document, note });
@@ -75,15 +75,15 @@ function isDamaged(read: Result<StateWithNote>): boolean {
   return !read.ok || read.value.note !== null;
 }
 
-function recoveryHint(registration: RegistrationStatus, { fromDirectories, unseen }: RebuiltState): string {
+function recoveryHint(registration: RegistrationStatus, { fromDirectories, unverifiable }: RebuiltState): string {
   return registration === 'newer'
     ? 'this version of Paddock can only inspect, log in to and stop nodes. Other commands need a newer version'
-    : adoptionNote(fromDirectories, unseen);
+    : adoptionNote(fromDirectories, unverifiable);
 }
 
 interface RebuiltState extends Pick<BestEffortState, 'document' | 'fromDirectories'> {
   /** The nodes in `fromDirectories` whose power state cannot be determined. */
-  readonly unseen: readonly NodeName[];
+  readonly unverifiable: readonly NodeName[];
 }
 
 async function rebuildFromDirectories(
@@ -113,7 +113,7 @@ async function rebuildFromDirectories(
   return {
     document: rebuilt.value,
     fromDirectories: namesOf(unlisted),
-    unseen: namesOf(unlisted.filter(({ probeProblem }) => probeProblem !== null)),
+    unverifiable: namesOf(unlisted.filter(({ probeProblem }) => probeProblem !== null)),
   };
 }
 

@@ -22,7 +22,7 @@ export interface PreflightRequest {
   /** The instances that entries of `creates` will replace. */
   readonly replaces: readonly PlannedReplacement[];
   /** Retained disks that the new instances will attach. */
-  readonly kept: readonly DiskToReattach[];
+  readonly disksToReattach: readonly DiskToReattach[];
   /** Existing or partly created nodes that need a QEMU process. */
   readonly starts: readonly NodeRecord[];
   /** Running nodes that will be stopped first. They hold their ports and memory until then. */
@@ -32,7 +32,7 @@ export interface PreflightRequest {
   /** Port conflicts that refuse the command. They are reported together with the other failures. */
   readonly portConflicts: readonly Failure[];
   /** The shares to check for overlaps: those of the resulting lab, or those of the nodes to start. */
-  readonly sharing: readonly NodeShares[];
+  readonly sharesByNode: readonly NodeShares[];
   /** The contents of the available user-data files, by SHA-256. */
   readonly userData: ReadonlyMap<string, Uint8Array>;
 }

@@ -40,11 +40,12 @@ export async function findPortConflicts(
     blocked.some(({ isDisruptive }) => isDisruptive) ||
     all.some(({ reason }) => reason === 'port_unusable');
   if (isFatal) return { fatal: all, byNode: new Map() };
-  const markStarted = (each: Failure): Failure => ({ ...each, left: 'known' });
-  return { fatal: [], byNode: new Map(blocked.map(({ node, failures }) => [node, failures.map(markStarted)])) };
+  // The other nodes proceed, so these failures must not report that nothing was changed.
+  const markChangesMade = (each: Failure): Failure => ({ ...each, left: 'known' });
+  return { fatal: [], byNode: new Map(blocked.map(({ node, failures }) => [node, failures.map(markChangesMade)])) };
 }
 
-/** Finding a holder scans every process, and a busy range can have thousands of ports. */
+/** Finding the process that holds a port scans every process, and a busy range can have thousands of ports. */
 const maxConflictsPerNode = 10;
 
 async function checkForwards(ports: ForwardPorts, { node, forwards }: ForwardRequest): Promise<readonly Failure[]> {

@@ -54,7 +54,7 @@ async function probeHost(ports: EnginePorts, needs: PreflightRequest): Promise<R
     : [failure('tool_missing', { tool: 'QEMU user networking', packages: 'qemu-system with slirp' })];
   const accelerator = await ports.hypervisor.probeAccelerator({
     arch: needs.arch,
-    asked: needs.runtime.accel,
+    requested: needs.runtime.accel,
     features: features.value,
   });
   if (!accelerator.ok) return fail(...network, ...accelerator.failures);
@@ -116,7 +116,7 @@ const checkMemory: Check = {
   },
 };
 
-/** SSH ports need no check, because a busy SSH port moves when its node starts. */
+/** SSH ports need no check, because a node whose SSH port is busy gets another port when it starts. */
 const checkPorts: Check = {
   name: 'ports',
   needs: 'the host ports of forwards',
@@ -166,7 +166,7 @@ const checkFirmware: Check = {
     );
     return [
       ...(required.has('uefi') && firmwares.length === 0 ? [firmwareMissing(features.value)] : []),
-      // The store of an unfinished node may not exist yet, so only a mismatch counts here.
+      // The UEFI variable store of an unfinished node may not exist yet, so only a mismatch counts here.
       ...selected
         .flatMap((each) => (each.ok ? [] : each.failures))
         .filter(({ reason }) => reason === 'firmware_mismatch'),
@@ -193,7 +193,7 @@ const checkTools: Check = {
   name: 'programs',
   needs: 'ssh and ssh-keygen',
   run: (ports) => {
-    const tools = ports.guest.tools();
+    const tools = ports.guest.requireTools();
     return Promise.resolve(tools.ok ? [] : tools.failures);
   },
 };
@@ -231,7 +231,11 @@ const checkShares: Check = {
     });
     for (const text of warnings) ports.events.emit({ kind: 'warning', node: null, text });
     const stopped = [...needs.restarts, ...needs.replaces].map(({ spec }) => spec);
-    return [...failures, ...checkShareOverlaps(ports, needs.sharing), ...(await checkShareSources(ports, stopped))];
+    return [
+      ...failures,
+      ...checkShareOverlaps(ports, needs.sharesByNode),
+      ...(await checkShareSources(ports, stopped)),
+    ];
   },
 };
 

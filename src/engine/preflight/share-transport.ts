@@ -41,11 +41,13 @@ export async function checkShareTransport(
   for (const { spec, record } of nodes) {
     const transport = selectShareTransport(server, request.features, record);
     if (!transport.ok) return { failures: transport.failures, warnings: [] };
-    if (transport.value.way === 'virtiofs') continue;
-    const texts = transport.value.instead.map(describeFailure);
+    if (transport.value.kind === 'virtiofs') continue;
+    const texts = transport.value.virtiofsFailures.map(describeFailure);
     const problem = texts.map(({ message }) => message).join('; ');
     const image = await ports.images.resolve(spec.image, request.arch);
-    const supported = image.ok ? image.value.shareWays : findCatalogImage(spec.image)?.family.publisher.shareWays;
+    const supported = image.ok
+      ? image.value.shareTransports
+      : findCatalogImage(spec.image)?.family.publisher.shareTransports;
     if (supported?.includes('9p') === false) {
       const next = texts.flatMap((text) => text.next);
       failures.push(failure('share_no_way', { node: spec.name, image: spec.image, problem, next }));

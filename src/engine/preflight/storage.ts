@@ -96,7 +96,7 @@ export const checkRetainedDisks: Check = {
   name: 'retained disks',
   needs: 'retained disks that are intact and match the manifest',
   run: async (ports, needs) =>
-    (await Promise.all(needs.kept.map((retained) => checkRetainedDisk(ports, needs, retained)))).flat(),
+    (await Promise.all(needs.disksToReattach.map((retained) => checkRetainedDisk(ports, needs, retained)))).flat(),
 };
 
 async function checkRetainedDisk(

@@ -82,7 +82,7 @@ export async function resolveInterrupted(
     if (interrupted === null) return ok(null);
     const evidence = await gatherEvidence(ports, basis, interrupted);
     const judged = evaluateSteps(ports, basis, { interrupted, evidence, accepts: options.accepts });
-    const resolved = await commitVerdicts(ports, session, { ...options, filed: archived, basis, interrupted, judged });
+    const resolved = await commitVerdicts(ports, session, { ...options, archived, basis, interrupted, judged });
     if (!resolved.ok || resolved.value !== 'stale') return resolved as Result<Resolution>;
   }
   return fail(failure('state_stale', { version: session.document.version }));
@@ -96,7 +96,8 @@ async function findArchived(store: Pick<StateStore, 'operations'>, open: Operati
 }
 
 interface Verdicts extends ResolveOptions {
-  readonly filed: Operation | null;
+  /** The archived copy of the operation, if the crash came after it was archived. */
+  readonly archived: Operation | null;
   /** The state for which the evidence was gathered. */
   readonly basis: StateDocument;
   readonly interrupted: InterruptedOperation;
@@ -106,19 +107,19 @@ interface Verdicts extends ResolveOptions {
 async function commitVerdicts(
   { store, clock }: ResolvePorts,
   session: StateSession,
-  { basis, interrupted, judged, by, filed }: Verdicts,
+  { basis, interrupted, judged, by, archived }: Verdicts,
 ): Promise<Result<Resolution | 'stale'>> {
-  const outcome = { judged, at: clock.now(), by, filed };
+  const outcome = { judged, at: clock.now(), by, archived };
   const { closed } = recoverOperation(basis, outcome);
   // Archive first, so that a crash before the commit leaves the operation open instead of losing it.
   if (closed !== null) await store.archive(closed, { whenFull: 'delete_old_versions', owner: session.token });
-  const evidence = { isStale: false };
+  const check = { isStale: false };
   const committed = await session.commit((document) => {
-    evidence.isStale = evidenceFingerprint(document, interrupted) !== evidenceFingerprint(basis, interrupted);
-    return evidence.isStale ? document : recoverOperation(document, outcome).document;
+    check.isStale = evidenceFingerprint(document, interrupted) !== evidenceFingerprint(basis, interrupted);
+    return check.isStale ? document : recoverOperation(document, outcome).document;
   });
   if (!committed.ok) return committed;
-  return ok(evidence.isStale ? 'stale' : { operation: interrupted.operation, judged, isClosed: closed !== null });
+  return ok(check.isStale ? 'stale' : { operation: interrupted.operation, judged, isClosed: closed !== null });
 }
 
 /** Serializes the parts of the state that the evidence depends on. */
@@ -144,20 +145,20 @@ export function evaluateSteps(
     const observed = evidence.get(step.id) ?? noEvidence;
     const intent = intentOf(document, operation, step);
     const verdict = classifyStep({ kind: step.action.kind, state: step.state }, { evidence: observed, intent });
-    const judged = attachProcess(ports, { step, evidence: observed, verdict, found: null, accepted: false });
-    if (judged.verdict !== 'manual' || !accepts(step.action.node)) return judged;
-    return { ...judged, verdict: 'lost', accepted: true };
+    const classified = attachProcess(ports, { step, evidence: observed, verdict, found: null, accepted: false });
+    if (classified.verdict !== 'manual' || !accepts(step.action.node)) return classified;
+    return { ...classified, verdict: 'lost', accepted: true };
   });
 }
 
 /** A VM can be adopted only if its process identity is readable. */
-function attachProcess({ processes }: Pick<VerdictPorts, 'processes'>, judged: ClassifiedStep): ClassifiedStep {
-  const { verdict, evidence } = judged;
-  if (verdict !== 'adopt' || evidence.about !== 'vm' || evidence.seen.kind !== 'running') return judged;
+function attachProcess({ processes }: Pick<VerdictPorts, 'processes'>, classified: ClassifiedStep): ClassifiedStep {
+  const { verdict, evidence } = classified;
+  if (verdict !== 'adopt' || evidence.about !== 'vm' || evidence.seen.kind !== 'running') return classified;
   const { pid, paused } = evidence.seen;
   const process = pid === null ? null : processes.inspect(pid);
-  if (process?.kind !== 'present') return { ...judged, verdict: 'manual' };
-  return { ...judged, found: { identity: process.identity, paused } };
+  if (process?.kind !== 'present') return { ...classified, verdict: 'manual' };
+  return { ...classified, found: { identity: process.identity, paused } };
 }
 
 /** True if the user must decide the outcome of the step. */
@@ -389,7 +390,7 @@ export async function probeUntrackedVm(
   return { vm: { identity, paused: evidence.paused, accelerator }, probeProblem: null };
 }
 
-/** Disables log truncation, for commands that must change nothing but the state. */
+/** Acquiring the lock truncates oversized logs. This disables it for commands that must change only the state. */
 export function withoutLogTruncation<P extends Pick<EnginePorts, 'home'>>(ports: P): P {
   return { ...ports, home: { ...ports.home, truncateLogs: () => Promise.resolve(ok(undefined)) } };
 }

@@ -120,11 +120,11 @@ const ownerStepKinds = ['retain_data_disk', 'create_data_disk'] as const;
 /** Finds the data disks that are in neither the state nor `named`, and looks up their nodes in the history. */
 export async function findUntrackedDisks(
   ports: DiskScanPorts,
-  { document, named }: { readonly document: StateDocument | null; readonly named: readonly Uuid[] },
+  { document, referenced }: { readonly document: StateDocument | null; readonly referenced: readonly Uuid[] },
 ): Promise<Result<UntrackedDisks>> {
   const files = await ports.home.diskFiles();
   if (!files.ok) return files;
-  const tracked = trackedFiles(document, named);
+  const tracked = trackedFiles(document, referenced);
   const unidentified = new Set(files.value.filter((file) => !tracked.has(file)));
   if (unidentified.size === 0) return ok({ known: [], unidentified: [] });
   const archive = await ports.store.operations();
@@ -187,7 +187,7 @@ export async function readAppliedSettings(
   const manifests: OperationWithManifest[] = [];
   for (const { operation, inputs } of archive.value.operations) {
     const text = inputs === null ? null : await store.readSavedManifest(operation);
-    if (text !== null) manifests.push({ operation, inputs: text });
+    if (text !== null) manifests.push({ operation, manifestText: text });
   }
   const keys = await home.controlKeys();
   if (!keys.ok) return keys;

@@ -12,7 +12,7 @@ export async function requireConfirmation(
   question: Confirmation,
 ): Promise<Result<void>> {
   const answer = await approver.confirm(question);
-  const { command, confirmed: next } = question;
+  const { command, nonInteractiveCommand: next } = question;
   if (answer.kind === 'approved') return ok(undefined);
   if (answer.kind === 'no_terminal') return fail(failure('confirmation_required', { command, next }));
   return fail(failure('declined', { command, typed: answer.typed, expected: question.expected }));

@@ -23,7 +23,7 @@ export interface NodeContext {
   readonly session: StateSession;
   readonly name: NodeName;
   /** The UUID of the instance that the current step acts on. Null between steps, which selects the current instance. */
-  readonly life: Uuid | null;
+  readonly instanceUuid: Uuid | null;
   /** Preflight results. Null for commands that start no VM. */
   readonly host: HostPreflight | null;
   /** The lab description for guest setup. Null selects the last applied description. */
@@ -45,7 +45,10 @@ export interface HostPreflight {
   readonly shareSources: ReadonlyMap<string, string>;
 }
 
-/** Implements one kind of step. The `Running` argument proves that the start of the step has been committed. */
+/**
+ * Implements one kind of step. `running` is the step's action with its requested values, not the running VM. Its type
+ * proves that the start of the step has been committed. `record` commits intermediate results.
+ */
 export type Effect<K extends ActionKind> = (
   context: NodeContext,
   running: Running<ActionOf<K>>,
@@ -53,8 +56,8 @@ export type Effect<K extends ActionKind> = (
 ) => Promise<Result<StepUpdate>>;
 
 /** Returns the last committed state of the context's instance. Precondition: the operation is open. */
-export function getNodeRecord(context: Pick<NodeContext, 'session' | 'name' | 'life'>): NodeRecord {
-  const { name: node, life: uuid } = context;
+export function getNodeRecord(context: Pick<NodeContext, 'session' | 'name' | 'instanceUuid'>): NodeRecord {
+  const { name: node, instanceUuid: uuid } = context;
   const { document } = context.session;
   const record = uuid === null ? document.nodes[node] : findInstance(document, { node, uuid });
   if (record === undefined) throw new Error(`node ${node} is not in the state`);
@@ -112,13 +115,13 @@ export function requestedOptions(request: PlannedRequest | StateRequest): Comman
 }
 
 /** Wraps the guest port so that each call with side effects first checks that this command still holds the lock. */
-export function guardGuestWithLock(guest: Guest, running: LockCheck): Guest {
+export function guardGuestWithLock(guest: Guest, lockCheck: LockCheck): Guest {
   // A guest can take minutes to boot, so check the lock again just before sending the script.
   const awaitReady: Guest['awaitReady'] = async (target, wait, work) => {
     if (work === undefined) return guest.awaitReady(target, wait);
     const lock: { lost: Result<never> | null } = { lost: null };
     const input: OnReadyScript['input'] = async (observed) => {
-      const owned = await running.stillOwned();
+      const owned = await lockCheck.stillOwned();
       if (owned.ok) return work.input(observed);
       lock.lost = owned;
       return null;
@@ -128,10 +131,10 @@ export function guardGuestWithLock(guest: Guest, running: LockCheck): Guest {
   };
   return {
     ...guest,
-    awaitReady: (target, wait, work) => runIfLockHeld(running, () => awaitReady(target, wait, work)),
-    runScript: (target, run) => runIfLockHeld(running, () => guest.runScript(target, run)),
-    pinHostKeys: (entries) => runIfLockHeld(running, () => guest.pinHostKeys(entries)),
-    loginKey: () => runIfLockHeld(running, () => guest.loginKey()),
-    controlKey: (name) => runIfLockHeld(running, () => guest.controlKey(name)),
+    awaitReady: (target, wait, work) => runIfLockHeld(lockCheck, () => awaitReady(target, wait, work)),
+    runScript: (target, run) => runIfLockHeld(lockCheck, () => guest.runScript(target, run)),
+    pinHostKeys: (entries) => runIfLockHeld(lockCheck, () => guest.pinHostKeys(entries)),
+    loginKey: () => runIfLockHeld(lockCheck, () => guest.loginKey()),
+    controlKey: (name) => runIfLockHeld(lockCheck, () => guest.controlKey(name)),
   };
 }

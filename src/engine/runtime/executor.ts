@@ -48,7 +48,8 @@ interface OperationWork {
   readonly operation: Operation;
   readonly deployment: Deployment | null;
   readonly created: readonly NodeRecord[];
-  readonly coming?: readonly ReplacementInstance[];
+  /** The new instances that a recreate builds to replace existing nodes. */
+  readonly replacements?: readonly ReplacementInstance[];
   /** An extra state change to include in the commit that opens the operation. */
   readonly onOpen?: (document: StateDocument) => StateDocument;
   /** The resolved manifest, saved so that the operation can be repeated. Null without a manifest. */
@@ -222,7 +223,7 @@ async function executeStep(context: NodeContext, step: NodeStep): Promise<readon
   const result = await runStep(context.session, step, (running, record) => {
     const stepContext = {
       ...context,
-      life: step.action.uuid,
+      instanceUuid: step.action.uuid,
       ports: { ...ports, guest: guardGuestWithLock(ports.guest, running) },
     };
     // The table has the matching effect for every kind, but TypeScript cannot correlate the key with the argument.
@@ -246,7 +247,7 @@ async function reformatDamagedDisks(context: NodeContext, run: NodeRun, steps: r
   const actions = reformatActions(setup, {
     record,
     at: ports.clock.now(),
-    taken: await listDamagedDiskSnapshots(context, record),
+    existingSnapshots: await listDamagedDiskSnapshots(context, record),
   });
   if (actions.length === 0) return run;
   const added = createSteps(actions, { part: 'reset' });

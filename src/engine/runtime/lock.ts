@@ -138,7 +138,7 @@ async function commitOwnership(
   if (upgrade !== null) ports.events.emit({ kind: 'note', text: upgrade.text });
   await truncateLogs(ports, committed.value);
   const { token } = owner;
-  return ok(createStateSession({ ...ports, document: committed.value, token, place: waiter.takeTicket(), whenFull }));
+  return ok(createStateSession({ ...ports, document: committed.value, token, ticket: waiter.takeTicket(), whenFull }));
 }
 
 /** Returns the event to record if `base` was stored in an older format, otherwise null. */
@@ -238,7 +238,7 @@ interface SessionOptions {
   /** The state as of the commit that acquired the lock. */
   readonly document: StateDocument;
   readonly token: string;
-  readonly place: QueueTicket | null;
+  readonly ticket: QueueTicket | null;
   /** How `commit` handles a full file system. Defaults to `fail`. */
   readonly whenFull?: DiskFullPolicy;
 }
@@ -264,14 +264,14 @@ export function createStateSession(options: SessionOptions): StateSession {
     if ('bug' in outcome) throw outcome.bug;
     return outcome.result;
   };
-  const conclude = (transition: Transition) => submit({ transition, whenFull: 'delete_old_versions' });
+  const commitOutcome = (transition: Transition) => submit({ transition, whenFull: 'delete_old_versions' });
   let isReleased = false;
   return {
     get document() {
       return committer.document;
     },
     commit: (transition) => submit({ transition, whenFull }),
-    commitOutcome: conclude,
+    commitOutcome,
     stillOwned: () => committer.stillOwned(),
     token: options.token,
     get isReleased() {
@@ -279,9 +279,9 @@ export function createStateSession(options: SessionOptions): StateSession {
     },
     async release() {
       isReleased = true;
-      const released = await conclude(withoutOwner);
+      const released = await commitOutcome(withoutOwner);
       committer.close();
-      await options.place?.leave();
+      await options.ticket?.leave();
       return released.ok ? ok(undefined) : released;
     },
     clock: options.clock,
@@ -341,7 +341,7 @@ class FencedCommitter {
 
   /** The queue is only advisory, so a compromised ticket just causes one extra check of the lock. */
   async #checkTicket(): Promise<void> {
-    if (this.#ticketChecked || this.#options.place?.compromised() !== true) return;
+    if (this.#ticketChecked || this.#options.ticket?.compromised() !== true) return;
     this.#ticketChecked = true;
     await this.#reload();
   }

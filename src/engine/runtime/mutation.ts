@@ -9,7 +9,12 @@ import type { OperationReport } from '../../core/report/reports.ts';
 import type { StateDocument } from '../../core/state/model.ts';
 import type { Confirmation, Processes } from '../../ports/host.ts';
 import type { StateStore } from '../../ports/state.ts';
-import { type OrphanScanPorts, orUnregistered, requireCurrentState, requireRegistered } from '../inspect/orphans.ts';
+import {
+  type OrphanScanPorts,
+  preferOrphanFailure,
+  requireCurrentState,
+  requireRegistered,
+} from '../inspect/orphans.ts';
 import { isUndecided, describeVerdict, resolveInterrupted, type ResolvePorts } from '../recovery/resolve.ts';
 import { requireConfirmation, requireUnchanged } from './confirmation.ts';
 import { type LockRequest, type StateSession, withLock } from './lock.ts';
@@ -63,7 +68,7 @@ export async function runMutation<Reviewed, Prepared, State extends StateDocumen
   // A refusal caused by a concurrent command is retried under the lock, unless that would skip the prompt.
   const reviewed = await mutation.review(document, null);
   if (!reviewed.ok) {
-    const refused = await orUnregistered(ports, document, reviewed);
+    const refused = await preferOrphanFailure(ports, document, reviewed);
     return prompt === null && (await shouldRetryUnderLock(ports, document, refused))
       ? lockAndRun(null, null)
       : markNothingChanged(refused);

@@ -17,6 +17,7 @@ type PhasedOutcome = 'complete' | 'rolled_back' | 'unfinished';
 
 interface PhasedWork {
   readonly command: MutatingCommand;
+  /** The command's arguments, stored with the operation so that the command can be repeated. */
   readonly asked: CommandArguments;
   readonly scope: readonly NodeName[];
   /** A failure or an interrupt skips the later phases on every node. */
@@ -135,7 +136,17 @@ class PhaseRunner {
     const session = this.#session;
     const forwards = session.document.deployment?.applied[name]?.ports ?? [];
     const host = this.#work.host ?? null;
-    return { ports: this.#ports, session, name, life: null, host, lab: null, forwards, userData: new Map(), signal };
+    return {
+      ports: this.#ports,
+      session,
+      name,
+      instanceUuid: null,
+      host,
+      lab: null,
+      forwards,
+      userData: new Map(),
+      signal,
+    };
   }
 
   #addRun(name: NodeName, run: NodeRun): void {

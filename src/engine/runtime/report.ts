@@ -16,13 +16,13 @@ import type { EnginePorts } from './ports.ts';
 /** Builds a command's report. `end` is null if no operation was needed. */
 export function operationReport(
   document: StateDocument,
-  end: OperationOutcome | null,
+  outcome: OperationOutcome | null,
   nodes: readonly NodeReport[],
 ): OperationReport {
   const summary =
-    end === null
+    outcome === null
       ? ({ operationId: null, status: 'complete', steps: [], failures: [] } as const)
-      : summarizeOperation(end.operation, end.runs);
+      : summarizeOperation(outcome.operation, outcome.runs);
   return { ...summary, nodes, retained: document.retained };
 }
 
@@ -134,13 +134,13 @@ function isReady(record: NodeRecord, run: NodeRun | null): boolean {
 }
 
 /**
- * Warns about guest updates that the command made necessary on nodes outside its scope (`about`), for example by
+ * Warns about guest updates that the command made necessary on nodes outside its scope, for example by
  * moving the control role. Updates that were already pending are left to `status`, and peer host keys have their own
  * warning.
  */
 export function warnAboutAffectedNodes(
   { events, identifiers: { sha256 } }: Pick<EnginePorts, 'events' | 'identifiers'>,
-  change: { readonly before: StateDocument; readonly after: StateDocument; readonly about: readonly NodeName[] },
+  change: { readonly before: StateDocument; readonly after: StateDocument; readonly scope: readonly NodeName[] },
 ): void {
   const pendingUpdates = (document: StateDocument, name: NodeName): readonly string[] => {
     const record = document.nodes[name];
@@ -148,11 +148,11 @@ export function warnAboutAffectedNodes(
     const revoke = pendingGuestUpdates(record, document).includes('control_revoke')
       ? [pendingUpdateWarnings.control_revoke]
       : [];
-    const names = staleHostsWarning(record, { document, sha256 });
-    return names === null ? revoke : [...revoke, names];
+    const hostsWarning = staleHostsWarning(record, { document, sha256 });
+    return hostsWarning === null ? revoke : [...revoke, hostsWarning];
   };
   for (const { name } of Object.values(change.after.nodes)) {
-    if (change.about.includes(name)) continue;
+    if (change.scope.includes(name)) continue;
     const alreadyPending = pendingUpdates(change.before, name);
     for (const text of pendingUpdates(change.after, name)) {
       if (!alreadyPending.includes(text)) events.emit({ kind: 'warning', node: name, text });

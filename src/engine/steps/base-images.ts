@@ -30,7 +30,7 @@ export async function storeBaseImages(ports: EnginePorts, findings: PreflightRes
 }
 
 /** Stores the base images of nodes that depend on the cache alone, running nodes included. A failure only warns. */
-export async function protectBaseImages(ports: EnginePorts, document: StateDocument): Promise<void> {
+export async function storeMissingBaseImages(ports: EnginePorts, document: StateDocument): Promise<void> {
   for (const image of usedImages(allInstances(document))) {
     if ((await ports.nodeFiles.probe(baseImagePath(ports, image.digest))).kind !== 'absent') continue;
     const found = await findBaseImage(ports, image);
@@ -75,7 +75,7 @@ export async function attachBaseImage(
   return info.value.backingFile === base ? ok(undefined) : ports.hypervisor.setBackingFile(running, { file, base });
 }
 
-/** Deletes the base images that have no user once this instance of a node is gone. */
+/** Deletes the base images that no other node instance uses. */
 export async function releaseBaseImages(
   { ports, session }: NodeContext,
   running: Running<ActionOf<'remove_node_record' | 'remove_other_life'>>,

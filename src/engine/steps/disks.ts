@@ -1,5 +1,7 @@
 // Steps that reformat and restore data disks and delete their snapshots, and the disk checks that other steps share.
-// Stored keys and step kinds call a reformat a `reset`.
+// Stored keys and step kinds call a reformat a `reset`. In a disk's outputs, `damage` is the guest's evidence of
+// corruption, `reset` is the status of an unfinished reformat, `resetWhy` is the reason that it failed, and `notReset`
+// is the reason that a reformat was skipped.
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import {

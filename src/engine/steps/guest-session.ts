@@ -37,7 +37,7 @@ export async function runInGuest(
   const { exitStatus, stdout, stderr } = result.value;
   if (exitStatus === 0) return ok(stdout);
   const detail = `it exited with status ${String(exitStatus)}: ${sanitizeGuestMessage(stderr)}`;
-  return fail(failure('guest_script_cut_off', { node: context.name, script, detail, wasLost: false }));
+  return fail(failure('guest_script_cut_off', { node: context.name, script, detail, connectionLost: false }));
 }
 
 /** Waits for the guest and runs `work` in it. The watchdog stops as soon as the guest responds. */
@@ -132,5 +132,5 @@ async function findKernelPanic(context: NodeContext, { sockets }: VmTarget): Pro
   const reason = lastLine.ok ? haltedPanicLine.exec(lastLine.value ?? '')?.[1] : undefined;
   if (reason === undefined) return null;
   const panic = sanitizeGuestMessage(reason);
-  return failure('guest_not_ready', { node: context.name, waitedMs: null, last: 'kernel panic', panic });
+  return failure('guest_not_ready', { node: context.name, waitedMs: null, lastError: 'kernel panic', panic });
 }

@@ -14,7 +14,7 @@ import {
   appliedLab,
   desiredSetup,
   type DesiredSetup,
-  isTampered,
+  hasEditedFiles,
   renderSetupInput,
   setupOutputs,
   unfinishedStages,
@@ -80,7 +80,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context) => {
   const result = await job.finish(ready.value);
   if (!result.ok) return result;
   const { desired, outcome } = result.value;
-  const { instanceId, possibleCpus, login } = ready.value.seen;
+  const { instanceId, possibleCpus, login } = ready.value.info;
   return ok({
     outputs: {
       instanceId,
@@ -106,7 +106,8 @@ async function waitAndRunSetup(
   const first = await wait('ssh in the guest');
   if (!first.ok)
     return { ...first, failures: first.failures.map((each) => addUserDataHint(getNodeRecord(context), each)) };
-  const disconnected = first.value.ran?.ok === false && first.value.ran.failures.some(isLostConnection);
+  const disconnected =
+    first.value.scriptResult?.ok === false && first.value.scriptResult.failures.some(isLostConnection);
   return disconnected ? wait('the guest, which disconnected during setup') : first;
 }
 
@@ -115,12 +116,12 @@ function addUserDataHint({ guest, spec }: NodeRecord, problem: Failure): Failure
   if (problem.reason !== 'guest_not_ready' || guest !== null || spec.userDataSha256 === null) return problem;
   return {
     ...problem,
-    last: `${problem.last}; its user data may have prevented cloud-init from creating the login user`,
+    lastError: `${problem.lastError}; its user data may have prevented cloud-init from creating the login user`,
   };
 }
 
 function isLostConnection(problem: Failure): boolean {
-  return problem.reason === 'guest_not_ready' || (problem.reason === 'guest_script_cut_off' && problem.wasLost);
+  return problem.reason === 'guest_not_ready' || (problem.reason === 'guest_script_cut_off' && problem.connectionLost);
 }
 
 interface SetupJob {
@@ -141,19 +142,19 @@ function createSetupJob(context: NodeContext, user: string): SetupJob {
     work: {
       script: 'set-up',
       timeoutMs: scriptTimeoutMs(context),
-      async input(seen) {
+      async input(guestInfo) {
         const readyAt = clock.now();
         const { document } = context.session;
         const lab = context.lab ?? appliedLab(document);
         const desired = desiredSetup(record, { document, lab, sha256: identifiers.sha256 });
-        prepared = { readyAt, desired, ...(await prepareSetup(context, user, { desired, seen }, guestStages)) };
+        prepared = { readyAt, desired, ...(await prepareSetup(context, user, { desired, guestInfo }, guestStages)) };
         return prepared.input;
       },
     },
-    async finish({ ran }) {
+    async finish({ scriptResult }) {
       if (prepared === null) throw new Error(`the guest of ${context.name} is ready but its setup was not prepared`);
       const { readyAt, desired, baseline } = prepared;
-      const outcome = ran === null ? ok(baseline) : await parseOutcome(context, ran, baseline);
+      const outcome = scriptResult === null ? ok(baseline) : await parseOutcome(context, scriptResult, baseline);
       return outcome.ok ? ok({ readyAt, desired, outcome: outcome.value }) : outcome;
     },
   };
@@ -166,19 +167,20 @@ interface PreparedSetup {
   readonly baseline: SetupOutcome;
 }
 
-/** Builds the script input for the requested stages that are unfinished. `seen` is the guest's observed status. */
+/** Builds the script input for the requested stages that are unfinished according to the guest's status. */
 async function prepareSetup(
   context: NodeContext,
   user: string,
-  { desired, seen }: { readonly desired: DesiredSetup; readonly seen: GuestInfo },
+  { desired, guestInfo }: { readonly desired: DesiredSetup; readonly guestInfo: GuestInfo },
   requested: readonly GuestStage[],
 ): Promise<PreparedSetup> {
-  const unfinished = unfinishedStages(desired, seen);
+  const unfinished = unfinishedStages(desired, guestInfo);
   const done = guestStages.filter((stage) => !unfinished.includes(stage));
   const completedStages: SetupOutcome['stages'] = Object.fromEntries(done.map((stage) => [stage, 'ok'] as const));
   const unchanged = { stages: completedStages, markerWritten: true, warnings: [], repairs: [], disks: null };
   const pending = unfinished.filter((stage) => requested.includes(stage));
-  if (pending.length === 0 && seen.marker?.specHash === desired.specHash) return { input: null, baseline: unchanged };
+  if (pending.length === 0 && guestInfo.marker?.specHash === desired.specHash)
+    return { input: null, baseline: unchanged };
   const key = await loadControlKey(context, desired);
   // Accessing a share whose server has exited blocks forever, so skip that stage until the VM is restarted.
   const sharesAvailable = shareServerWarnings(context.ports, getNodeRecord(context)).length === 0;
@@ -192,14 +194,14 @@ async function prepareSetup(
     { run, keep: done },
     {
       user,
-      clockAheadSeconds: seen.clockAheadSeconds,
+      clockAheadSeconds: guestInfo.clockAheadSeconds,
       controlKey: key.kind === 'loaded' ? encodeKey(key.key) : null,
       blankDisks: run.includes('disks') ? await findBlankDisks(context) : [],
     },
   );
   const timeoutMs = scriptTimeoutMs(context);
   context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'guest setup', timeoutMs });
-  return { input, baseline: { ...unchanged, repairs: isTampered(desired, seen) ? [rewrittenFilesNote] : [] } };
+  return { input, baseline: { ...unchanged, repairs: hasEditedFiles(desired, guestInfo) ? [rewrittenFilesNote] : [] } };
 }
 
 function scriptTimeoutMs(context: NodeContext): number {
@@ -215,9 +217,9 @@ type ControlKey =
 /** Loads the key with which the control node logs in to its peers. The key is `pending` until `up` assigns one. */
 async function loadControlKey(context: NodeContext, desired: DesiredSetup): Promise<ControlKey> {
   if (desired.stages.control.lines.length === 0) return { kind: 'not_needed' };
-  const name = getDeployment(context).controlKey;
-  if (name === null) return { kind: 'pending' };
-  const key = await context.ports.guest.controlKey(name);
+  const keyId = getDeployment(context).controlKey;
+  if (keyId === null) return { kind: 'pending' };
+  const key = await context.ports.guest.controlKey(keyId);
   return key.ok ? { kind: 'loaded', key: key.value } : { kind: 'failed', failures: key.failures };
 }
 
@@ -336,7 +338,7 @@ async function updateControlNode(context: NodeContext, record: NodeRecord): Prom
   });
   const ready = await guest.awaitReady(target.value, { timeoutMs: controlLoginTimeoutMs, signal: context.signal });
   if (!ready.ok) return ready;
-  const { seen: observed } = ready.value;
+  const { info: observed } = ready.value;
   const { document } = context.session;
   const wanted = desiredSetup(record, { document, lab: appliedLab(document), sha256: identifiers.sha256 });
   const specHash = observed.marker?.uuid === record.uuid ? observed.marker.specHash : null;
@@ -355,9 +357,9 @@ async function runPeerStages(
   context: NodeContext,
   target: GuestTarget,
   desired: DesiredSetup,
-  seen: GuestInfo,
+  guestInfo: GuestInfo,
 ): Promise<Result<SetupOutcome>> {
-  const { input: stdin, baseline } = await prepareSetup(context, target.user, { desired, seen }, peerStages);
+  const { input: stdin, baseline } = await prepareSetup(context, target.user, { desired, guestInfo }, peerStages);
   if (stdin === null) return ok(baseline);
   const { ports, signal } = context;
   const run = { script: 'set-up', arguments: [], stdin, timeoutMs: scriptTimeoutMs(context), signal } as const;

@@ -1,4 +1,6 @@
 // Steps that start and stop a VM and its share servers, and that update its port forwards.
+// Stored outputs: `leaving` marks a guest that was asked to shut down but has not exited, `startDue` marks a restart
+// that a resize left pending, and `way` is the share transport.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
@@ -32,7 +34,7 @@ import { attachBaseImage } from './base-images.ts';
 import { inspectDisks } from './disks.ts';
 import { withVmWatchdog } from './guest-session.ts';
 import { moveBusySshPort, replaceRemovedMachineType, setShares } from './reconfigure.ts';
-import { discardUnloadedVm, endSavedVm, endSuspension, requireLoadableMemory } from './saved-vm.ts';
+import { discardUnloadedVm, terminateSuspendedVm, endSuspension, requireLoadableMemory } from './saved-vm.ts';
 import { buildVmConfig } from './vm-config.ts';
 
 /** The time allowed to log in, flush the guest's buffers and begin the shutdown. */
@@ -240,10 +242,10 @@ const startShares: Effect<'start_shares'> = async (context, running, record) => 
     getNodeRecord(context),
   );
   if (!transport.ok) return transport;
-  if (transport.value.way === '9p') return check9pSources(context, transport.value.way);
+  if (transport.value.kind === '9p') return check9pSources(context, transport.value.kind);
   const started = await startShareServers(context, running, record, transport.value.server);
   if (!started.ok) await hypervisor.stopShares(running, sockets);
-  return started.ok ? ok({ outputs: { way: transport.value.way } }) : started;
+  return started.ok ? ok({ outputs: { way: transport.value.kind } }) : started;
 };
 
 /** QEMU serves 9p shares itself, so their sources are only checked and recorded. */
@@ -319,7 +321,7 @@ const stopVm: Effect<'stop_vm'> = async (context, running, record) => {
     running.force ? 'none' : disksPreservedBy(document.operation),
   );
   if (!safeToStop.ok) return safeToStop;
-  const ended = await endSavedVm(context, running);
+  const ended = await terminateSuspendedVm(context, running);
   if (!ended.ok) return ended;
   const target = vmTarget(context.ports.layout, instance);
   const shutDown = () => shutDownGuest(context.ports.guest, { document, record: instance, signal: context.signal });
@@ -331,10 +333,10 @@ const stopVm: Effect<'stop_vm'> = async (context, running, record) => {
     document.operation === null || shareServerWarnings(context.ports, instance).length > 0
       ? 'ended'
       : shutdownTimeoutPolicy(document.operation, instance);
-  const stopped = await context.ports.hypervisor.stop(running, target, { shutDown, onWait, late: onTimeout });
+  const stopped = await context.ports.hypervisor.stop(running, target, { shutDown, onWait, onTimeout });
   if (!stopped.ok) {
     const isShuttingDown = stopped.failures.some(
-      (each) => each.reason === 'guest_still_up' || (each.reason === 'guest_unwritten' && each.asked),
+      (each) => each.reason === 'guest_still_up' || (each.reason === 'guest_unwritten' && each.shutdownRequested),
     );
     // `leaving` makes the next start wait for the shutdown to finish.
     const recorded = isShuttingDown ? await record({ outputs: { leaving: true } }) : ok(undefined);

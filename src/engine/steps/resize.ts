@@ -1,4 +1,5 @@
 // Steps that change a node's CPUs, memory and disk sizes. Each change is made in QEMU and then confirmed in the guest.
+// Stored outputs: `growthDue` marks a disk whose file system must still grow, and `notGrown` says why it has not.
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, type Failed, failure, type Failure, ok, type Reason, type Result } from '../../core/errors/result.ts';
 import { type DiskGrowth, parseNamedNumber, parseDiskGrowth } from '../../core/guest/results.ts';
@@ -76,7 +77,7 @@ const setMemory: Effect<'set_memory'> = async (context, running, record) => {
     seen: 'unknown',
     restart: 'helps',
   };
-  const reserved = await prepareGuest(context, target, record);
+  const reserved = await prepareMemoryHotplug(context, target, record);
   if (!reserved.ok) return failResize(context, attempt, reserved.failures);
   const changed = await hypervisor.setMemory(running, target);
   const memoryBytes = changed.ok ? changed.value.memoryBytes : await readVmSize(context, target, 'memoryBytes');
@@ -104,7 +105,11 @@ const setMemory: Effect<'set_memory'> = async (context, running, record) => {
  * Makes the guest bring new memory online as it arrives, and returns the bytes that its kernel reserves and never counts.
  * That size is recorded once per start: measured after an incomplete change, it would hide the missing memory.
  */
-async function prepareGuest(context: NodeContext, target: VmTarget, record: RecordUpdate): Promise<Result<number>> {
+async function prepareMemoryHotplug(
+  context: NodeContext,
+  target: VmTarget,
+  record: RecordUpdate,
+): Promise<Result<number>> {
   const info = await context.ports.hypervisor.inspectVm(target);
   if (!info.ok) return info;
   const counted = await onlineMemory(context, 0, info.value.memoryBytes);
@@ -183,7 +188,7 @@ async function growImage(
   const target = vmTarget(layout, getNodeRecord(context));
   const grown = await orDiskFull(context, file, await hypervisor.growDisk(running, { file, target }));
   const requested = formatSize(running.sizeBytes);
-  const attempt = { variable: disk.variable, asked: requested, seen: 'unknown', restart: 'does not help' } as const;
+  const attempt = { variable: disk.variable, asked: requested, seen: 'unknown', restart: 'does_not_help' } as const;
   if (!grown.ok) return failResize(context, attempt, grown.failures);
   const { virtualSizeBytes } = grown.value;
   if (virtualSizeBytes === running.sizeBytes) return ok({ outputs: { virtualSizeBytes, growthDue: true } });
@@ -191,7 +196,7 @@ async function growImage(
   if (virtualSizeBytes < running.sizeBytes)
     return failResize(context, { ...attempt, seen: actual }, 'the disk did not grow');
   const detail = `the disk is already larger and cannot shrink. Set its size to ${actual} in the manifest and resize again`;
-  return failResize(context, { ...attempt, seen: actual, restart: 'another size first' }, detail);
+  return failResize(context, { ...attempt, seen: actual, restart: 'needs_larger_size' }, detail);
 }
 
 /**
@@ -210,7 +215,7 @@ const growGuestDisks: Effect<'grow_guest_disks'> = async (context, _running, rec
   const isResize = context.session.document.operation?.command === 'resize';
   if (!output.ok) {
     const attempt = { variable: first.variable, asked: formatSize(first.sizeBytes), seen: 'unknown' } as const;
-    const failed = failResize(context, { ...attempt, restart: 'does not help' }, output.failures);
+    const failed = failResize(context, { ...attempt, restart: 'does_not_help' }, output.failures);
     if (isResize) return failed;
     for (const each of failed.failures) {
       warn(context, first.variable, each.reason === 'resize_unfinished' ? each.detail : each.reason);
@@ -233,7 +238,7 @@ const growGuestDisks: Effect<'grow_guest_disks'> = async (context, _running, rec
     variable,
     asked: formatSize(sizeBytes),
     seen: 'less in the guest',
-    restart: 'does not help',
+    restart: 'does_not_help',
   } as const;
   return failResize(context, attempt, failed.detail);
 };
@@ -295,9 +300,12 @@ function warn({ name: node, ports }: NodeContext, variable: string, text: string
 interface ResizeAttempt {
   /** The manifest variable, such as `vm_mem`. */
   readonly variable: string;
+  /** The requested size, formatted for the message. */
   readonly asked: string;
+  /** The observed size, formatted for the message. */
   readonly seen: string;
-  readonly restart: 'helps' | 'does not help' | 'another size first';
+  /** Selects the advice: resize with a restart, only retry, or first correct the size in the manifest. */
+  readonly restart: 'helps' | 'does_not_help' | 'needs_larger_size';
 }
 
 /** Builds a `resize_unfinished` failure with the requested size, the observed size and the cause. */
@@ -308,7 +316,7 @@ function failResize(context: NodeContext, attempt: ResizeAttempt, cause: string 
   if (passedThrough.length > 0) return fail(...passedThrough);
   // An unresponsive QEMU cannot restart cleanly. It either recovers or must be stopped by force.
   const isHung = cause.some(({ reason }) => reason === 'vm_unreachable' || reason === 'vm_hangs');
-  const restart = isHung ? 'cannot be asked for' : attempt.restart;
+  const restart = isHung ? 'vm_unresponsive' : attempt.restart;
   const detail = cause.map((each) => describeFailure(each).message).join('; ');
   return fail(failure('resize_unfinished', { node: context.name, ...attempt, restart, detail }));
 }

@@ -18,7 +18,7 @@ import type { RecordUpdate } from '../runtime/step-runner.ts';
 const progressIntervalMs = 2_000;
 const syncTimeoutMs = 30_000;
 
-type Starting = Running<ActionOf<'start_vm'>>;
+type StartPermit = Running<ActionOf<'start_vm'>>;
 
 /** Saves the context's node and reports progress. A running VM is left paused. */
 export async function saveNode(
@@ -47,7 +47,7 @@ function isOutOfSpace(problem: Failure): boolean {
   return problem.reason === 'vm_refused' && problem.detail.includes('No space left on device');
 }
 
-/** Without memory, the disks lack the writes that the guest still caches. An unreachable guest is saved anyway. */
+/** Runs `sync` in the guest, so that the saved disks include its cached writes. A failure only warns. */
 export async function flushGuest(
   { guest, events }: EnginePorts,
   record: NodeRecord,
@@ -78,7 +78,7 @@ export function savedFiles(layout: Layout, { folder, machine, parts }: NodeRecor
 }
 
 /** Terminates the paused QEMU of a suspended node. A shutdown would run the guest and outdate its saved memory. */
-export async function endSavedVm(context: NodeContext, running: Running<Action>): Promise<Result<unknown>> {
+export async function terminateSuspendedVm(context: NodeContext, running: Running<Action>): Promise<Result<unknown>> {
   const { hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
   return (await isMemoryCurrent(context)) ? hypervisor.terminate(running, vmTarget(layout, record)) : ok(undefined);
@@ -92,10 +92,10 @@ export async function isMemoryCurrent(context: NodeContext): Promise<boolean> {
   return vm.kind === 'running' ? vm.paused : vm.kind === 'not_running';
 }
 
-/** Terminates a QEMU that an interrupted start left waiting for its memory. Returns the evidence that then holds. */
+/** Terminates a QEMU that an interrupted start left waiting for its memory. Returns the VM's status afterwards. */
 export async function discardUnloadedVm(
   context: NodeContext,
-  running: Starting,
+  running: StartPermit,
   evidence: Evidence,
 ): Promise<Result<Evidence>> {
   const { hypervisor, layout } = context.ports;
@@ -133,7 +133,7 @@ export async function requireLoadableMemory(context: NodeContext): Promise<Resul
  */
 export async function endSuspension(
   context: NodeContext,
-  running: Starting,
+  running: StartPermit,
   recordUpdate: RecordUpdate,
   origin: 'launched' | 'adopted',
 ): Promise<Result<unknown>> {

@@ -94,8 +94,8 @@ function buildShares({ ports: { layout } }: NodeContext, record: NodeRecord): Vm
   const firstTag = record.firstShareTag ?? 0;
   return record.spec.shares.map(({ host: source, readonly }, index) =>
     recordedShareTransport(record) === '9p'
-      ? { way: '9p', tag: shareTag(firstTag + index), source, readonly }
-      : { way: 'virtiofs', tag: shareTag(firstTag + index), socket: sockets[index] ?? '' },
+      ? { transport: '9p', tag: shareTag(firstTag + index), source, readonly }
+      : { transport: 'virtiofs', tag: shareTag(firstTag + index), socket: sockets[index] ?? '' },
   );
 }
 

@@ -19,7 +19,7 @@ import {
 interface AtomicWriteOptions {
   readonly existing: 'replace' | 'refuse';
   /** Lock ownership, checked again just before the finished file is moved into place. */
-  readonly running?: LockCheck;
+  readonly lockCheck?: LockCheck;
 }
 
 /**
@@ -40,7 +40,7 @@ export async function writeFileAtomic(
       return fail(failure('foreign_file', { path, kind }));
     }
     await createPrivateFile(temporary, bytes);
-    const owned = await options.running?.stillOwned();
+    const owned = await options.lockCheck?.stillOwned();
     if (owned?.ok === false) {
       await unlink(temporary);
       return owned;

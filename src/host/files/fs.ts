@@ -141,7 +141,8 @@ export type FileNameFilter = (name: string) => boolean;
 
 /**
  * Lists a directory that may contain only known regular files, and otherwise fails with `unknown_file` or
- * `foreign_file`. An absent directory counts as empty. `stays` tells the user what was not deleted as a result.
+ * `foreign_file`. An absent directory counts as empty. `stays` selects what the error reports as not deleted:
+ * this directory (`folder`), the lab directory (`home`) or the whole lab (`everything`).
  */
 export async function listKnownFiles(
   directory: string,

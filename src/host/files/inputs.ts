@@ -47,7 +47,7 @@ async function readManifest(file: string | null, cwd: string | null, stdin: Read
   if (file !== null) return readInventoryFile(file, resolve(cwd, file));
   const found = await findDefaultManifest(cwd);
   return found === null
-    ? fail(failure('manifest_not_found', { looked: manifestNames, named: false }))
+    ? fail(failure('manifest_not_found', { searchedPaths: manifestNames, isExplicit: false }))
     : readInventoryFile(found, join(cwd, found));
 }
 
@@ -84,7 +84,7 @@ function toManifestFailure(read: FailedRead, path: string): Failure {
       return failure('manifest_not_regular', { path, kind: read.what === 'symlink' ? 'broken symlink' : read.what });
     case 'unreadable':
       if (read.code === 'ENOENT' || read.code === 'ENOTDIR') {
-        return failure('manifest_not_found', { looked: [path], named: true });
+        return failure('manifest_not_found', { searchedPaths: [path], isExplicit: true });
       }
       return failure('manifest_unreadable', { path, code: read.code });
   }

@@ -43,14 +43,14 @@ export async function buildImage(
     const result = await runRecipe(cache, recipe, { ...request, args: [incoming, buildCache, arch] });
     if (!result.ok) return result;
     return registerImage(cache, {
-      incoming,
+      stagedFile: incoming,
       alias,
       arch,
       // Only amd64 has a BIOS, and only an amd64 host can install its boot loader.
       boot: arch === 'amd64' && cache.hostArch === 'amd64' ? recipe.boot : 'uefi',
       origin: `built from the recipe ${recipe.name}`,
       recipe: { name: recipe.name, digest: recipe.digest },
-      taken: 'replace',
+      onConflict: 'replace',
     });
   });
 }

@@ -12,7 +12,7 @@ import { listPartialFiles } from './download.ts';
 
 interface ImageFile extends CacheFile {
   readonly digest: string;
-  /** Null when no lab can depend on this file. */
+  /** Why the file must be kept. Null when no lab can depend on it. */
   readonly protection: KeptFile['reason'] | null;
 }
 
@@ -36,10 +36,12 @@ export function removeImages(
     const read = await readImageRecords(cache.folder);
     if (!read.ok) return read;
     const removed = read.value.records.filter((each) => each.arch === arch && aliases.has(each.alias));
-    const stillNamed = read.value.records.filter((each) => !removed.includes(each)).map((each) => each.digest);
+    const referencedDigests = read.value.records.filter((each) => !removed.includes(each)).map((each) => each.digest);
     const candidates = files
       .filter(({ digest }) => removed.some((each) => each.digest === digest))
-      .map((each): ImageFile => (stillNamed.includes(each.digest) ? { ...each, protection: 'other_name' } : each));
+      .map(
+        (each): ImageFile => (referencedDigests.includes(each.digest) ? { ...each, protection: 'other_name' } : each),
+      );
     const cleanup = planCleanup(
       [...aliases].map((alias) => ({ alias, arch })),
       candidates,
@@ -60,10 +62,10 @@ export function pruneImages(cache: ImageCache, { all, dryRun, force }: PruneRequ
     const { records, damaged } = read.value;
     // An unreadable record could name any of the files.
     if (damaged.length > 0) return fail(...damaged.map((file) => failure('image_record_damaged', { file })));
-    const expendable = all ? records.filter(({ alias }) => !alias.startsWith('local-')) : [];
-    const stillNamed = records.filter((each) => !expendable.includes(each)).map((each) => each.digest);
-    const candidates = files.filter(({ digest }) => !stillNamed.includes(digest));
-    const names = expendable
+    const prunableRecords = all ? records.filter(({ alias }) => !alias.startsWith('local-')) : [];
+    const referencedDigests = records.filter((each) => !prunableRecords.includes(each)).map((each) => each.digest);
+    const candidates = files.filter(({ digest }) => !referencedDigests.includes(digest));
+    const names = prunableRecords
       .filter(({ digest }) => candidates.some((each) => each.digest === digest && each.protection === null))
       .map(({ alias, arch }) => ({ alias, arch }));
     const partial = listPartialFiles(cache)
@@ -100,7 +102,7 @@ function planCleanup(removed: CacheCleanup['removed'], candidates: readonly Imag
   };
 }
 
-/** Records go first, so that an interruption leaves no name without its file. */
+/** Deletes records before files, so that an interruption leaves no record that points to a missing file. */
 async function applyCleanup(cache: ImageCache, { removed, deleted }: CacheCleanup): Promise<void> {
   const remove = (path: string): Promise<void> => rm(join(cache.folder, path), { force: true });
   for (const { alias, arch } of removed) await remove(cachePaths.record(alias, arch));

@@ -164,7 +164,7 @@ const namePattern = new RegExp(String.raw`^(\w+)\.(\w+)\.(?:${noOwner}|${process
 /** After this long without growth, the other owner is assumed to be suspended. */
 const maxIdleWaitMs = 180_000;
 
-/** Runs `work` on a private file that holds the bytes of earlier attempts. After a failure the file is kept for resuming. */
+/** Runs `work` on a private file with the data of earlier attempts. After a failure the file is kept for resuming. */
 export async function withPartialFile<T>(
   cache: ImageCache,
   download: { readonly url: string; readonly checksum: string; readonly http: HttpContext },
@@ -174,9 +174,9 @@ export async function withPartialFile<T>(
   const created = await ensureDirectory(folder);
   if (!created.ok) return created;
   const keys = { urlKey: shortHash(download.url), checksumKey: shortHash(download.checksum) };
-  const ownedBy = (owner: string): string =>
+  const pathForOwner = (owner: string): string =>
     join(cache.folder, cachePaths.partial(`${keys.urlKey}.${keys.checksumKey}.${owner}`));
-  const file = ownedBy(`${encodeProcessIdentity(cache.processes.self())}-${randomBytes(4).toString('hex')}`);
+  const file = pathForOwner(`${encodeProcessIdentity(cache.processes.self())}-${randomBytes(4).toString('hex')}`);
   try {
     let result: Result<T> = fail(failure('interrupted', { command: 'the download' }));
     try {
@@ -187,7 +187,7 @@ export async function withPartialFile<T>(
       return result;
     } finally {
       const hasData = (lstatSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0;
-      await (!result.ok && hasData ? rename(file, ownedBy(noOwner)) : rm(file, { force: true }));
+      await (!result.ok && hasData ? rename(file, pathForOwner(noOwner)) : rm(file, { force: true }));
     }
   } catch (error) {
     return fail(fileFailure(error, { path: folder, doing: 'store the download' }));
@@ -213,22 +213,22 @@ type OwnFile = Pick<PartialFile, 'file' | 'urlKey' | 'checksumKey'>;
 
 /** Creates the file once no other process downloads the same bytes. Returns false when interrupted. */
 async function acquireDownload(cache: ImageCache, own: OwnFile, http: HttpContext): Promise<boolean> {
-  const findRival = (): PartialFile | undefined =>
+  const findOtherDownload = (): PartialFile | undefined =>
     listPartialFiles(cache).find(
       (each) => each.checksumKey === own.checksumKey && each.owner === 'alive' && each.file !== own.file,
     );
-  let seen: { readonly bytes: number; readonly atMs: number } | undefined;
+  let lastProgress: { readonly bytes: number; readonly atMs: number } | undefined;
   while (!http.signal.aborted) {
-    const rival = findRival();
+    const otherDownload = findOtherDownload();
     const nowMs = cache.clock.monotonicMs();
-    if (rival !== undefined && rival.bytes !== seen?.bytes) {
-      if (seen === undefined) http.notify('waiting for another process that is downloading this image');
-      seen = { bytes: rival.bytes, atMs: nowMs };
+    if (otherDownload !== undefined && otherDownload.bytes !== lastProgress?.bytes) {
+      if (lastProgress === undefined) http.notify('waiting for another process that is downloading this image');
+      lastProgress = { bytes: otherDownload.bytes, atMs: nowMs };
     }
-    const timedOut = seen !== undefined && nowMs - seen.atMs > maxIdleWaitMs;
-    if (rival === undefined || timedOut) {
+    const timedOut = lastProgress !== undefined && nowMs - lastProgress.atMs > maxIdleWaitMs;
+    if (otherDownload === undefined || timedOut) {
       await writeFile(own.file, '', { flag: 'wx', mode: 0o600 });
-      if (timedOut || findRival() === undefined) return true;
+      if (timedOut || findOtherDownload() === undefined) return true;
       // Two processes started together. The random delay decides between them.
       await rm(own.file);
     }
@@ -237,7 +237,7 @@ async function acquireDownload(cache: ImageCache, own: OwnFile, http: HttpContex
   return false;
 }
 
-/** Takes the longest abandoned download of these bytes, and deletes those of builds that the URL no longer serves. */
+/** Adopts the longest abandoned download with this checksum. Deletes those with the same URL but another checksum. */
 async function takeOverAbandoned(cache: ImageCache, own: OwnFile): Promise<void> {
   const abandoned = listPartialFiles(cache)
     .filter((each) => each.owner === 'gone' && (each.checksumKey === own.checksumKey || each.urlKey === own.urlKey))

@@ -31,13 +31,13 @@ export async function importImage(cache: ImageCache, request: ImportRequest): Pr
     const image = await validateAndConvert(cache, { file, copy: copied.value, folder });
     if (!image.ok) return image;
     return registerImage(cache, {
-      incoming: image.value,
+      stagedFile: image.value,
       alias: `local-${name}`,
       arch: request.arch,
       boot: request.boot,
       origin: `imported from ${basename(file)}`,
       recipe: null,
-      taken: 'refuse',
+      onConflict: 'refuse',
     });
   });
 }
@@ -61,7 +61,7 @@ export async function importDownload(
       recipe: null,
       source,
     };
-    return registerImage(cache, { ...description, incoming: image.value, taken: 'refuse' });
+    return registerImage(cache, { ...description, stagedFile: image.value, onConflict: 'refuse' });
   });
 }
 
@@ -70,7 +70,11 @@ export function checkImageName(name: string): Result<void> {
 }
 
 /** Detects truncation and corruption. The image must have passed `checkImport`, or qemu-img would open other files. */
-export async function checkQcow2Tables(cache: ImageCache, file: string, shownAs: string = file): Promise<Result<void>> {
+export async function checkQcow2Tables(
+  cache: ImageCache,
+  file: string,
+  displayPath: string = file,
+): Promise<Result<void>> {
   const result = await cache.programs.run({
     executable: 'qemu-img',
     arguments: ['check', '-q', '-f', 'qcow2', file],
@@ -83,7 +87,7 @@ export async function checkQcow2Tables(cache: ImageCache, file: string, shownAs:
   const onlyLeakedClusters = first.command.exitStatus === 3;
   return onlyLeakedClusters
     ? ok(undefined)
-    : fail(failure('image_refused', { file: shownAs, problem: 'its qcow2 structure is damaged' }));
+    : fail(failure('image_refused', { file: displayPath, problem: 'its qcow2 structure is damaged' }));
 }
 
 async function checkSource(file: string): Promise<Result<void>> {
@@ -93,9 +97,9 @@ async function checkSource(file: string): Promise<Result<void>> {
     const handle = await open(file);
     try {
       const { buffer } = await handle.read(Buffer.alloc(128), 0, 128, 0);
-      const foreign = detectUnsupportedFormat(buffer);
-      if (foreign === null) return ok(undefined);
-      return fail(failure('image_refused', { file, problem: `it is ${foreign}, not qcow2 or raw` }));
+      const unsupportedFormat = detectUnsupportedFormat(buffer);
+      if (unsupportedFormat === null) return ok(undefined);
+      return fail(failure('image_refused', { file, problem: `it is ${unsupportedFormat}, not qcow2 or raw` }));
     } finally {
       await handle.close();
     }
@@ -161,11 +165,11 @@ async function findRawDiskProblem(copy: string): Promise<Result<string | null>> 
 
 /** An image to register. `incoming` is the path of the finished qcow2 file. */
 export interface NewImage extends Omit<ImageRecord, 'schema' | 'digest' | 'virtualSizeBytes' | 'addedAt'> {
-  readonly incoming: string;
+  readonly stagedFile: string;
   /** The file's digest, if the caller has just verified it. */
   readonly digest?: string;
-  /** If the name has another image: fail, return that image, or move the name. The old file always stays. */
-  readonly taken: 'refuse' | 'keep' | 'replace';
+  /** If the alias already names another image: fail, return that image, or reassign the alias. No file is deleted. */
+  readonly onConflict: 'refuse' | 'keep' | 'replace';
 }
 
 /**
@@ -173,14 +177,14 @@ export interface NewImage extends Omit<ImageRecord, 'schema' | 'digest' | 'virtu
  * between leaves only an unreferenced file. Registering the same image again succeeds.
  */
 export async function registerImage(cache: ImageCache, image: NewImage): Promise<Result<ImageRecord>> {
-  const info = await cache.inspect(image.incoming);
+  const info = await cache.inspect(image.stagedFile);
   if (!info.ok) return info;
   try {
-    await syncFile(image.incoming);
-    const digest = image.digest ?? (await digestFile(image.incoming));
+    await syncFile(image.stagedFile);
+    const digest = image.digest ?? (await digestFile(image.stagedFile));
     const file = join(cache.folder, cachePaths.image(digest));
     if (!existsSync(file)) await markManaged(cache, digest);
-    await storeFile(image.incoming, file, digest);
+    await storeFile(image.stagedFile, file, digest);
     const { alias, arch, boot, origin, recipe, source } = image;
     const virtualSizeBytes = info.value.virtualSizeBytes;
     const record = {
@@ -195,13 +199,16 @@ export async function registerImage(cache: ImageCache, image: NewImage): Promise
       recipe,
       source,
     } as const;
-    return await writeImageRecord(cache, record, image.taken);
+    return await writeImageRecord(cache, record, image.onConflict);
   } catch (error) {
     return fail(fileFailure(error, { path: join(cache.folder, cachePaths.images), doing: 'register the image' }));
   }
 }
 
-/** A file that only replaces a lost one is not marked: overlays may still point to its path. */
+/**
+ * Marks an image as safe to delete whenever no lab has a hard link to it. A file that restores a missing image is not
+ * marked, because existing root disks may use its cache path as their backing file.
+ */
 async function markManaged(cache: ImageCache, digest: string): Promise<void> {
   const read = await readImageRecords(cache.folder);
   if (!read.ok || read.value.records.some((record) => record.digest === digest)) return;
@@ -224,15 +231,15 @@ async function storeFile(incoming: string, file: string, digest: string): Promis
   }
 }
 
-/** Names a file that is already in the cache. Throws the system's error. */
+/** Writes the record that gives an alias to a file already in the cache. Throws system errors. */
 export async function writeImageRecord(
   cache: ImageCache,
   record: ImageRecord,
-  taken: NewImage['taken'],
+  onConflict: NewImage['onConflict'],
 ): Promise<Result<ImageRecord>> {
   const path = join(cache.folder, cachePaths.record(record.alias, record.arch));
   const text = serializeImageRecord(record);
-  if (taken === 'replace') {
+  if (onConflict === 'replace') {
     await replacePrivateFile(path, text);
     return ok(record);
   }
@@ -244,7 +251,7 @@ export async function writeImageRecord(
     return ok(record);
   } catch (error) {
     if (errorCode(error) !== 'EEXIST') throw error;
-    return await resolveNameConflict(path, record, taken);
+    return await resolveNameConflict(path, record, onConflict);
   } finally {
     await rm(tempFile, { force: true });
   }
@@ -253,12 +260,12 @@ export async function writeImageRecord(
 async function resolveNameConflict(
   path: string,
   record: ImageRecord,
-  taken: NewImage['taken'],
+  onConflict: NewImage['onConflict'],
 ): Promise<Result<ImageRecord>> {
   const existing = await readRecordFile(path);
   if (!existing.ok) return existing;
   const { alias, digest } = record;
-  if (existing.value !== null && (taken === 'keep' || existing.value.digest === digest)) return ok(existing.value);
+  if (existing.value !== null && (onConflict === 'keep' || existing.value.digest === digest)) return ok(existing.value);
   return fail(failure('image_exists', { alias, digest: existing.value?.digest ?? 'none', other: digest }));
 }
 

@@ -17,7 +17,7 @@ export function isBaseImageName(name: string): boolean {
   return /^sha256-[0-9a-f]{64}\.qcow2(\.[0-9a-f-]{36})?$/u.test(name);
 }
 
-/** See `Home.storeBase`. */
+/** See `LabDirectory.storeBase`. */
 export async function storeBase(layout: LabLayout, digest: string, source: string): Promise<Result<void>> {
   const file = layout.absolute(labPaths.baseImage(digest));
   const created = await ensureDirectory(dirname(file), { within: layout.absolute('.') });

@@ -83,12 +83,24 @@ export function aliasOf(selector: string): string | null {
   return /^local-[a-z0-9][a-z0-9._-]*$/.test(selector) ? selector : (findCatalogImage(selector)?.alias ?? null);
 }
 
+/** The share transports that each recipe's image supports. */
 const recipeTransports = z.record(z.string(), z.array(z.enum(['virtiofs', '9p']))).parse(transportsJson);
 
 export function toStoredImage(cache: CacheLocation, record: ImageRecord): StoredImage {
   const { alias, arch, digest, virtualSizeBytes, boot, origin, addedAt, recipe, source } = record;
   const file = join(cache.folder, cachePaths.image(digest));
   const transports =
-    recipe === null ? findCatalogImage(alias)?.family.publisher.shareWays : recipeTransports[recipe.name];
-  return { alias, arch, file, digest, virtualSizeBytes, boot, origin, addedAt, source, shareWays: transports ?? null };
+    recipe === null ? findCatalogImage(alias)?.family.publisher.shareTransports : recipeTransports[recipe.name];
+  return {
+    alias,
+    arch,
+    file,
+    digest,
+    virtualSizeBytes,
+    boot,
+    origin,
+    addedAt,
+    source,
+    shareTransports: transports ?? null,
+  };
 }

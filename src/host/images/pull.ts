@@ -32,7 +32,7 @@ interface Transfer {
 
 interface Pull extends Transfer {
   readonly wanted: WantedImage;
-  readonly taken: NewImage['taken'];
+  readonly onConflict: NewImage['onConflict'];
 }
 
 const defaultStallTimeoutMs = 30_000;
@@ -45,7 +45,7 @@ export async function ensureImage(cache: ImageCache, request: PullRequest): Prom
   if (listed === null) return ensureLocalImage(cache, request);
   const pinned = await findRecord(cache, selector, arch);
   if (!pinned.ok) return pinned;
-  const pull: Pull = { ...openTransfer(cache, listed.alias, request), wanted: { ...listed, arch }, taken: 'keep' };
+  const pull: Pull = { ...openTransfer(cache, listed.alias, request), wanted: { ...listed, arch }, onConflict: 'keep' };
   if (pinned.value === null) return pullNewest(cache, pull);
   const verified = await verifyImage(cache, toStoredImage(cache, pinned.value));
   if (verified.ok) return ok(pinned.value);
@@ -68,7 +68,7 @@ export async function updateImage(cache: ImageCache, request: PullRequest): Prom
   const pulled = await pullNewest(cache, {
     ...openTransfer(cache, listed.alias, request),
     wanted: { ...listed, arch },
-    taken: 'replace',
+    onConflict: 'replace',
   });
   if (!pulled.ok) return pulled;
   return ok({
@@ -87,7 +87,8 @@ export async function importUrl(cache: ImageCache, request: UrlImportRequest): P
   return withPartialFile(cache, { url, checksum, http }, async (file) => {
     const existing = await findRecord(cache, alias, arch);
     if (!existing.ok) return existing;
-    if (existing.value !== null && (await holdsContent(cache, existing.value, checksum))) return ok(existing.value);
+    if (existing.value !== null && (await isIntactWithChecksum(cache, existing.value, checksum)))
+      return ok(existing.value);
     http.notify(`downloading ${effectiveUrl(http, url)}`);
     const downloaded = await downloadFile(http, { url, checksum, file, onProgress });
     if (!downloaded.ok) return downloaded;
@@ -121,7 +122,7 @@ async function pullNewest(cache: ImageCache, pull: Pull): Promise<Result<ImageRe
   let source = await findBuild(pull.http, pull.wanted);
   for (let builds = 1; source.ok; builds += 1) {
     const pulled = await pullBuild(cache, pull, source.value);
-    if (pulled.ok || !mayBeReplaced(pulled) || builds === maxBuildsPerPull) return pulled;
+    if (pulled.ok || !suggestsReplacedBuild(pulled) || builds === maxBuildsPerPull) return pulled;
     const { checksum } = source.value;
     source = await findBuild(pull.http, pull.wanted);
     if (!source.ok || source.value.checksum === checksum) return pulled;
@@ -143,7 +144,7 @@ async function restorePinned(cache: ImageCache, pull: Pull, pinned: ImageSource)
 
 function pullBuild(
   cache: ImageCache,
-  { http, onProgress, wanted, taken }: Pull,
+  { http, onProgress, wanted, onConflict }: Pull,
   source: ImageSource,
 ): Promise<Result<ImageRecord>> {
   const { alias, arch } = wanted;
@@ -160,10 +161,10 @@ function pullBuild(
     const cached = await readImageRecords(cache.folder);
     if (!cached.ok) return cached;
     for (const record of cached.value.records) {
-      if (record.alias.startsWith('local-') || !(await holdsContent(cache, record, source.checksum))) continue;
+      if (record.alias.startsWith('local-') || !(await isIntactWithChecksum(cache, record, source.checksum))) continue;
       return record.alias === alias && record.arch === arch
         ? ok(record)
-        : writeImageRecord(cache, { ...record, ...description }, taken);
+        : writeImageRecord(cache, { ...record, ...description }, onConflict);
     }
     http.notify(`downloading ${url}`);
     const downloaded = await downloadFile(http, { ...source, file, onProgress });
@@ -171,11 +172,11 @@ function pullBuild(
     const checked = await checkQcow2(cache, file);
     if (!checked.ok) return discardIfRefused(checked, { file, url });
     const known = source.checksum.startsWith('sha256:') ? { digest: source.checksum } : {};
-    return registerImage(cache, { ...description, ...known, incoming: file, taken });
+    return registerImage(cache, { ...description, ...known, stagedFile: file, onConflict });
   });
 }
 
-async function holdsContent(cache: ImageCache, record: ImageRecord, checksum: string): Promise<boolean> {
+async function isIntactWithChecksum(cache: ImageCache, record: ImageRecord, checksum: string): Promise<boolean> {
   return (
     [record.digest, record.source?.checksum].includes(checksum) &&
     (await verifyImage(cache, toStoredImage(cache, record))).ok
@@ -204,7 +205,7 @@ async function discardIfRefused(
   return fail(failure('image_refused', { file: url, problem }));
 }
 
-function mayBeReplaced(failed: Failed): boolean {
+function suggestsReplacedBuild(failed: Failed): boolean {
   return isAbsent(failed) || failed.failures[0]?.reason === 'checksum_mismatch';
 }
 

@@ -62,7 +62,7 @@ export function createSshConfigFiles(layout: Pick<Layout, 'absolute' | 'name'>):
       const changed = await addInclude(config, fragment, layout.name === undefined ? 'first' : 'last');
       return changed.ok ? ok(changed.value ? 'included' : 'was_there') : changed;
     },
-    async follow(config) {
+    async updateIncludeAfterMove(config) {
       const previous = findPreviousPath(await current(), fragment);
       if (previous === null) return ok(undefined);
       const changed = await moveInclude(config, previous, fragment);
@@ -108,7 +108,7 @@ function addInclude(config: string, fragment: string, position: 'first' | 'last'
 
 function moveInclude(config: string, previous: string, fragment: string): Promise<Result<boolean>> {
   return editConfig(config, fragment, 'add', (text) => {
-    const moved = withMovedInclude(text, { was: toLatin1(previous), now: toLatin1(fragment) });
+    const moved = withMovedInclude(text, { oldPath: toLatin1(previous), newPath: toLatin1(fragment) });
     return moved === null ? null : { text: moved };
   });
 }
@@ -129,14 +129,14 @@ function toLatin1(path: string): string {
 async function editConfig(
   path: string,
   fragment: string,
-  todo: 'add' | 'remove',
+  action: 'add' | 'remove',
   edit: Edit,
 ): Promise<Result<boolean>> {
   const line = includeLine(fragment);
   // A symlinked config is never edited, but a user who already made the change by hand should not be asked again.
   if (edit(await readFollowingSymlinks(path), 'nothing') === null) return ok(false);
   const toFailure = ({ problem }: Refused) =>
-    fail(failure('ssh_config_left_alone', { path, why: problem, line, todo }));
+    fail(failure('ssh_config_left_alone', { path, why: problem, line, todo: action }));
   const file = await readUserFile(path);
   if (file.kind === 'refused') return toFailure(file);
   const edited = file.kind === 'file' ? edit(file.text, 'nothing') : edit('', file.missing);

@@ -29,7 +29,7 @@ import {
   deleteFile,
   isUsablePrefix,
   listFiles,
-  mayLogIn,
+  hasLoginSlot,
   newSocketPath,
   type PooledConnection,
   putIdle,
@@ -132,12 +132,12 @@ async function runOnSocket(
   socket: string,
   command: PooledCommand,
 ): Promise<Result<number>> {
-  const running = closeOnAbort(deps, socket, command.signal, () =>
+  const commandResult = closeOnAbort(deps, socket, command.signal, () =>
     command.run({ ...target, control: { socket, mode: 'reuse' } }),
   );
   const [exit] = await Promise.all([
-    running,
-    command.streams === 'inherited' ? closeIfKilled(deps, socket, running) : null,
+    commandResult,
+    command.streams === 'inherited' ? closeIfKilled(deps, socket, commandResult) : null,
   ]);
   if (exit.ok && exit.value === sshErrorStatus && !(await sendControl(deps, socket, 'check')))
     await command.onError(`The connection to ${target.name} was lost.\n`);
@@ -193,7 +193,8 @@ async function acquire(deps: GuestDependencies, probe: Probe): Promise<ProbeResu
     while (!signal.aborted) {
       const reused = await reuseIdle(deps, probe);
       if (reused !== null) return reused;
-      if (mayLogIn(prefix, ticket)) return await runProbe(deps, probe, { socket: newSocketPath(prefix), mode: 'open' });
+      if (hasLoginSlot(prefix, ticket))
+        return await runProbe(deps, probe, { socket: newSocketPath(prefix), mode: 'open' });
       await deps.clock.sleep(queuePollMs, signal);
     }
     return { result: fail(failure('interrupted', { command: 'ssh' })), connection: null };
@@ -217,12 +218,13 @@ async function runProbe(
   control: NonNullable<SshConnection['control']>,
 ): Promise<ProbeResult> {
   const { socket } = control;
-  const ran = await runProbeSession(deps, probe, control);
-  const parts = ran.ok && ran.value.exitStatus !== sshErrorStatus ? splitLoginFiles(ran.value.stdout) : null;
+  const session = await runProbeSession(deps, probe, control);
+  const parts =
+    session.ok && session.value.exitStatus !== sshErrorStatus ? splitLoginFiles(session.value.stdout) : null;
   // No guest has every login file, so the exit status of the listing is ignored.
-  const result = parts === null ? ran : ok({ exitStatus: 0, stdout: parts.output, stderr: '' });
+  const result = parts === null ? session : ok({ exitStatus: 0, stdout: parts.output, stderr: '' });
   if (parts !== null && parts.listing !== '' && existsSync(socket))
-    return { result, connection: { socket, stamp: loginStamp(deps, probe.target, parts.listing) } };
+    return { result, connection: { socket, stamp: loginFingerprint(deps, probe.target, parts.listing) } };
   await close(deps, socket);
   return { result, connection: null };
 }
@@ -249,8 +251,11 @@ async function runProbeSession(
   return timeout.signal.aborted ? notReady(target, probe.timeoutMs, 'ssh did not finish in time') : result;
 }
 
-/** Covers the host's keys as well, so that an open connection does not hide a damaged key file from `up`. */
-function loginStamp(deps: GuestDependencies, { uuid, user, port }: GuestTarget, listing: string): string {
+/**
+ * Hashes everything that a login depends on. A pooled connection is reused only while this hash is unchanged. It covers
+ * the host's keys as well, so that an open connection does not hide a damaged key file from `up`.
+ */
+function loginFingerprint(deps: GuestDependencies, { uuid, user, port }: GuestTarget, listing: string): string {
   const keys = [sshFiles.loginKey, sshFiles.knownHosts].map((name) => {
     const path = join(deps.keysDirectory, name);
     try {

@@ -75,10 +75,10 @@ async function uploadDirectory(
 ): Promise<Result<void>> {
   const unpacker = await readGuestScript(deps, 'unpack-folder');
   const session = { command: unpackCommand(unpacker, copy), terminal: false, connectTimeoutSeconds: 15 };
-  const reader = { words: ['ssh', ...sshArgv(target, sshFiles, session)], folder: deps.keysDirectory };
+  const reader = { argv: ['ssh', ...sshArgv(target, sshFiles, session)], cwd: deps.keysDirectory };
   const version = await deps.programs.run({ executable: 'tar', arguments: ['--version'], timeoutMs: checkTimeoutMs });
   if (version.ok && version.value.stdout.startsWith('bsdtar')) {
-    const pipeline = { executable: 'sh', arguments: bsdtarSendArgv(copy.source, reader.words), cwd: reader.folder };
+    const pipeline = { executable: 'sh', arguments: bsdtarSendArgv(copy.source, reader.argv), cwd: reader.cwd };
     return runCopyProgram(deps, target, { ...pipeline, signal: copy.signal, isSuccess: (status) => status === 0 });
   }
   const tar = { executable: 'tar', packages: 'tar', arguments: tarSendArgv(copy, reader), signal: copy.signal };

@@ -217,7 +217,12 @@ export function toScriptResult(
       return fail(failure('guest_script_late', { node, script, timeoutMs: run.timeoutMs }));
     case 'cut_off':
       return fail(
-        failure('guest_script_cut_off', { node, script, detail: lastLine || 'the connection ended', wasLost: true }),
+        failure('guest_script_cut_off', {
+          node,
+          script,
+          detail: lastLine || 'the connection ended',
+          connectionLost: true,
+        }),
       );
     case 'refused':
       return fail(
@@ -235,7 +240,7 @@ function toScriptFailure(node: string, script: GuestScript, problem: Failure): F
     node,
     script,
     detail: timedOut ? 'ssh did not finish in time' : sanitizeGuestMessage(stderr),
-    wasLost: false,
+    connectionLost: false,
   });
 }
 
@@ -270,8 +275,8 @@ export function verifyCheckOutput(
   const { instanceId, guestSeconds, ...observed } = parseGuestCheck(stdout);
   const verified = verifyGuestIdentity(target, instanceId);
   if (!verified.ok) return verified;
-  const answeredMs = Date.parse(deps.clock.now());
-  const clockAheadSeconds = clockOffsetSeconds(guestSeconds, { askedMs: startedMs, answeredMs });
+  const receivedMs = Date.parse(deps.clock.now());
+  const clockAheadSeconds = clockOffsetSeconds(guestSeconds, { sentMs: startedMs, receivedMs: receivedMs });
   return ok({ ...verified.value, ...observed, clockAheadSeconds });
 }
 
@@ -295,11 +300,11 @@ export function toLoginFailure({ name: node }: GuestTarget, { stderr }: Pick<Pro
   const { kind, detail } = classifySshFailure(stderr);
   return kind === 'identity'
     ? failure('guest_identity', { node, detail, differs: 'host key' })
-    : failure('guest_not_ready', { node, waitedMs: null, last: detail });
+    : failure('guest_not_ready', { node, waitedMs: null, lastError: detail });
 }
 
 export function notReady(target: GuestTarget, waitedMs: number | null, lastError: string): Result<never> {
-  return fail(failure('guest_not_ready', { node: target.name, waitedMs, last: lastError }));
+  return fail(failure('guest_not_ready', { node: target.name, waitedMs, lastError }));
 }
 
 /** The common fields of a non-interactive ssh invocation. The caller interprets the exit status. */

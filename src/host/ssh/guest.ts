@@ -43,7 +43,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
     proxy: (target, request) => proxyThroughGuest(deps, target, request),
     copy: (target, options) => copyFiles(deps, target, options),
     pinHostKeys: (entries) => pinHostKeys(deps.keysDirectory, entries),
-    tools: () => checkGuestTools(searchPath(process.env['PATH'])),
+    requireTools: () => checkGuestTools(searchPath(process.env['PATH'])),
     loginKey: () => ensureLoginKey(deps),
     controlKey: (name) => ensureControlKey(deps, name),
   };

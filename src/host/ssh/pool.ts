@@ -1,6 +1,6 @@
 // The files through which Paddock's processes share a VM's SSH connections. All names start with the VM's prefix:
 //   PREFIX.ID.ssh             the control socket of a connection in use
-//   PREFIX.ID.STAMP.idle      the same socket while it is free; STAMP identifies the conditions of its login
+//   PREFIX.ID.STAMP.idle      the same socket while it is free; STAMP is a hash of the settings used to log in
 //   PREFIX.TIME.PID.ID.login  a ticket in the queue for new logins
 // A rename takes a connection atomically, so there is no lock that a killed process could leave behind.
 import { randomBytes } from 'node:crypto';
@@ -16,6 +16,7 @@ const ticketLifetimeMs = 120_000;
 
 export interface PooledConnection {
   readonly socket: string;
+  /** A hash of the user, port, keys and guest login files at login time; see connections.ts. */
   readonly stamp: string;
 }
 
@@ -52,7 +53,7 @@ export function createTicket(prefix: string): string {
   return ticket;
 }
 
-export function mayLogIn(prefix: string, ticket: string): boolean {
+export function hasLoginSlot(prefix: string, ticket: string): boolean {
   const ahead = listFiles(prefix, '.login').filter((other) => {
     const [createdMs = 0, pid = 0] = fieldsOf(prefix, other).map(Number);
     return other < ticket && Date.now() - createdMs < ticketLifetimeMs && succeeds(() => process.kill(pid, 0));

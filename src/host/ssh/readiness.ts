@@ -74,7 +74,7 @@ export async function waitForGuest(
     const checked = await logIn(deps, target, { timeoutMs, signal: options.signal, work: options.work });
     const retry = checked.ok ? undefined : checked.failures.find((each) => each.reason === 'guest_not_ready');
     if (retry === undefined) return checked;
-    lastError = retry.last;
+    lastError = retry.lastError;
     // Only a login that timed out reports how long it waited.
     if (retry.waitedMs !== null) loginTimeoutMs = Math.min(maxLoginMs, 2 * loginTimeoutMs);
     let delayMs = retryDelayMs(clock.monotonicMs() - start);
@@ -89,7 +89,7 @@ export async function waitForGuest(
     failure('guest_not_ready', {
       node: target.name,
       waitedMs: Math.round(clock.monotonicMs() - start),
-      last: lastError,
+      lastError,
     }),
   );
 }
@@ -105,7 +105,7 @@ async function logIn(
 ): Promise<Result<ReadyGuest>> {
   if (work !== undefined) return checkAndRunScript(deps, target, { ...limits, work });
   const checked = await checkGuest(deps, target, limits);
-  return checked.ok ? ok({ seen: checked.value, ran: null }) : checked;
+  return checked.ok ? ok({ info: checked.value, scriptResult: null }) : checked;
 }
 
 interface SessionOptions extends WaitOptions {
@@ -135,9 +135,9 @@ export async function checkAndRunScript(
     return info;
   }
   const input = await prepareInput(work, info.value, session);
-  if (input === null) return ok({ seen: info.value, ran: null });
+  if (input === null) return ok({ info: info.value, scriptResult: null });
   session.send(await buildScriptPayload(deps, { ...work, stdin: input }));
-  return ok({ seen: info.value, ran: toScriptResult(target, work, extractScriptOutput(await session.ended)) });
+  return ok({ info: info.value, scriptResult: toScriptResult(target, work, extractScriptOutput(await session.ended)) });
 }
 
 /** Closes the session if there is no script to run, or if computing its input throws. */

@@ -317,7 +317,7 @@ interface ReclaimOptions {
   readonly whenFull: DiskFullPolicy;
   /** This version and all later ones must be retained. */
   readonly keepFrom: number;
-  /** The directory being written to. Nothing is freed if it is on another file system. */
+  /** The directory that the retried write goes to. Nothing is freed if it is on another file system. */
   readonly folder: string;
 }
 

@@ -40,13 +40,13 @@ export function createLabDirectory(layout: Pick<Layout, 'absolute' | 'cache' | '
       const labDirectory = layout.absolute('.');
       return (await isInside(path, labDirectory)) || isInside(dirname(path), labDirectory);
     },
-    isBelow: (directory) => isInside(layout.absolute('.'), directory),
+    isInside: (directory) => isInside(layout.absolute('.'), directory),
     storeBase: (digest, source) => storeBase(layout, digest, source),
     pruneBases: (running, usedDigests) => runIfLockHeld(running, () => pruneBases(layout, usedDigests)),
     refuseSymlinks: (paths) => refuseSymlinks(layout.absolute('.'), paths),
     checkErasable: (recorded) => checkErasable(layout, recorded),
     erase: (running) => runIfLockHeld(running, () => eraseLabDirectory(layout, socketDirectory(layout))),
-    foreign: () => listForeign(layout.absolute('.')),
+    listUnknownFiles: () => listUnknownFiles(layout.absolute('.')),
     truncateLogs: (directories) => truncateLogs(layout, directories),
   };
 }
@@ -56,7 +56,7 @@ export function socketDirectory(layout: Pick<Layout, 'sockets'>): string {
   return dirname(layout.sockets('00000000-0000-0000-0000-000000000000' as Uuid).monitor);
 }
 
-/** Lists the entries of `nodes/` in name order, each with the node that it belongs to. Symlinked entries are not followed. */
+/** Lists the entries of `nodes/` in name order, each with the node that it belongs to. Symlinks are not followed. */
 export async function listNodeDirectories(directory: string): Promise<Result<readonly NodeDirectory[]>> {
   const names = await listDirectory(directory);
   if (!names.ok) return names;
@@ -69,7 +69,7 @@ export async function listNodeDirectories(directory: string): Promise<Result<rea
 
 async function inspectNodeDirectory(directory: string): Promise<NodeDirectory> {
   const name = basename(directory);
-  if ((await fileKind(directory)) !== 'folder') return { name, made: null, fallbackName: null, hasRun: false };
+  if ((await fileKind(directory)) !== 'folder') return { name, identity: null, fallbackName: null, hasRun: false };
   const read = await readBounded(labPaths.nodeRecord(directory), maxNodeJsonBytes);
   const metadata = read.kind === 'read' ? decodeDirectoryOwner(Buffer.from(read.bytes).toString('utf8')) : null;
   const isEmpty = metadata === null && (await readdir(directory)).length === 0;
@@ -77,7 +77,7 @@ async function inspectNodeDirectory(directory: string): Promise<NodeDirectory> {
   const hasRun = log?.isFile() === true && log.size > 0;
   return {
     name,
-    made: metadata,
+    identity: metadata,
     fallbackName: metadata !== null || isEmpty ? null : parseNodeDirectoryName(name),
     hasRun,
   };
@@ -242,7 +242,7 @@ function isKeyFile(name: string): boolean {
 }
 
 /** A purge leaves unknown files in these directories. Anywhere else, an unknown file blocks the purge. */
-const tolerantDirectories: readonly ErasableDirectory[] = [
+const directoriesAllowingUnknownFiles: readonly ErasableDirectory[] = [
   { directory: '', isKnown: (name) => name === ignoreFileName || Object.values<string>(labDirectories).includes(name) },
   { directory: labDirectories.state, isKnown: (name) => isVersionFile(name) || isAuxiliaryStateFile(name) },
   { directory: labDirectories.bases, isKnown: isBaseImageName },
@@ -250,9 +250,9 @@ const tolerantDirectories: readonly ErasableDirectory[] = [
 ];
 
 /** Lists the unknown files that a purge leaves behind. Skips unreadable directories. */
-async function listForeign(labDirectory: string): Promise<readonly string[]> {
+async function listUnknownFiles(labDirectory: string): Promise<readonly string[]> {
   const found = await Promise.all(
-    tolerantDirectories.map(async ({ directory, isKnown }) => {
+    directoriesAllowingUnknownFiles.map(async ({ directory, isKnown }) => {
       const names = await readdir(join(labDirectory, directory)).catch(() => []);
       return names.filter((name) => !isKnown(name)).map((name) => join(directory, name));
     }),

@@ -142,16 +142,16 @@ function checkDirectory(path: string, requiredOwner: number | null): LabDirector
   } catch (error) {
     return classifyStatError(path, errorCode(error));
   }
-  if (!stats.isDirectory()) return { kind: 'not_a_folder' };
-  if (virtualFileSystems.has(statfsSync(path).type)) return { kind: 'system_folder' };
+  if (!stats.isDirectory()) return { kind: 'not_a_directory' };
+  if (virtualFileSystems.has(statfsSync(path).type)) return { kind: 'virtual_file_system' };
   // The owner can plant any file in the directory, so even root refuses another user's lab.
-  if (requiredOwner !== null && stats.uid !== requiredOwner) return { kind: 'another_users', uid: stats.uid };
+  if (requiredOwner !== null && stats.uid !== requiredOwner) return { kind: 'wrong_owner', uid: stats.uid };
   const mode = requiredOwner === null ? constants.X_OK : constants.R_OK | constants.X_OK;
   return hasAccess(path, mode) ? null : { kind: 'no_access' };
 }
 
 function classifyStatError(path: string, code: string): LabDirectoryProblem | 'check_parent' {
-  if (code === 'ELOOP') return { kind: 'link_circle' };
+  if (code === 'ELOOP') return { kind: 'symlink_loop' };
   if (code === 'ENOENT' && lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true)
     return { kind: 'dangling_link' };
   return dirname(path) === path ? { kind: 'no_access' } : 'check_parent';

@@ -69,7 +69,7 @@ interface OperationFile {
   readonly operation: Operation;
   readonly name: (typeof operationFileNames)[number];
   readonly text: string;
-  readonly running: LockCheck;
+  readonly lockCheck: LockCheck;
   /** Set to recreate a missing lab directory. By default the write fails instead. */
   readonly home?: 'made';
 }
@@ -78,9 +78,9 @@ interface OperationFile {
 export async function writeOperationFile(archive: string, file: OperationFile): Promise<Result<void>> {
   const directory = join(archive, file.operation.id);
   const within = file.home === 'made' ? undefined : dirname(archive);
-  const created = await runIfLockHeld(file.running, () => ensureDirectory(directory, { within }));
+  const created = await runIfLockHeld(file.lockCheck, () => ensureDirectory(directory, { within }));
   return created.ok
-    ? writeFileAtomic(join(directory, file.name), file.text, { existing: 'replace', running: file.running })
+    ? writeFileAtomic(join(directory, file.name), file.text, { existing: 'replace', lockCheck: file.lockCheck })
     : created;
 }
 
@@ -129,13 +129,13 @@ async function removeOperation(directory: string): Promise<void> {
  */
 export async function appendToOrderFile(
   archive: string,
-  { id, isOwned }: { readonly id: string; readonly isOwned: boolean },
+  { id, heldLock }: { readonly id: string; readonly heldLock: boolean },
 ): Promise<Result<void>> {
   const existing = new Set(await readdir(archive).catch(() => []));
   const lines = (await readOrderLines(archive)).filter((line) => existing.has(parseId(line)));
   const next = lines.some((line) => parseId(line) === id)
     ? lines
-    : [...lines, `${id}${isOwned ? '' : unrecordedSuffix}`];
+    : [...lines, `${id}${heldLock ? '' : unrecordedSuffix}`];
   return writeFileAtomic(join(archive, orderFileName), next.map((line) => `${line}\n`).join(''), {
     existing: 'replace',
   });

@@ -52,7 +52,7 @@ async function requireValid(
   if (decoded.kind === 'newer') return fail(failure('state_newer_schema', { file, writtenBy: decoded.writtenBy }));
   const lastGood = await findLastGood(directory, versions, sha256);
   const details = { file, problem: decoded.problem, lastGood: lastGood?.file ?? null };
-  return fail(failure('state_damaged', newest > maxPlausibleVersion ? { ...details, isLast: true } : details));
+  return fail(failure('state_damaged', newest > maxPlausibleVersion ? { ...details, isMaxVersion: true } : details));
 }
 
 async function findLastGood(

@@ -53,7 +53,8 @@ export function createStateStore(options: StateStoreOptions): StateStore {
   const keep = options.keep ?? { versions: 50, operations: 200 };
   const store = { ...options, folder: directory, keep: keep.versions };
   const { sha256 } = options.identifiers;
-  const ownedBy = (token: string | null): LockCheck => ({
+  // A null token stands for an operation that runs without the lock, so its check always passes.
+  const lockCheckFor = (token: string | null): LockCheck => ({
     stillOwned: async () => (token === null ? ok(undefined) : requireOwner(await readNewest(directory, sha256), token)),
   });
   let ignoreFileAdded: Promise<void> | undefined;
@@ -82,10 +83,10 @@ export function createStateStore(options: StateStoreOptions): StateStore {
       };
       const written = await retryOnDiskFull(reclaim, async () => {
         // A VM can outlive its lab directory. Stopping it takes no lock, but the operation is still archived.
-        const file = { operation, name: 'operation.json', text, running: ownedBy(owner) } as const;
+        const file = { operation, name: 'operation.json', text, lockCheck: lockCheckFor(owner) } as const;
         const archived = await writeOperationFile(archiveDirectory, owner === null ? { ...file, home: 'made' } : file);
         return archived.ok
-          ? appendToOrderFile(archiveDirectory, { id: operation.id, isOwned: owner !== null })
+          ? appendToOrderFile(archiveDirectory, { id: operation.id, heldLock: owner !== null })
           : archived;
       });
       if (written.ok) await pruneOperations(archiveDirectory, keep.operations);
@@ -96,7 +97,7 @@ export function createStateStore(options: StateStoreOptions): StateStore {
     readSavedManifest: (operation) => readSavedManifest(archiveDirectory, operation.id),
     savedManifestPath: (operation) => findSavedManifest(archiveDirectory, operation.id),
     saveManifest: (operation, { manifestText: text, owner }) =>
-      writeOperationFile(archiveDirectory, { operation, name: 'manifest.yml', text, running: ownedBy(owner) }),
+      writeOperationFile(archiveDirectory, { operation, name: 'manifest.yml', text, lockCheck: lockCheckFor(owner) }),
   };
 }
 

@@ -1,5 +1,5 @@
 // Reduces contention for the state lock: waiting commands compete for one ticket per lock epoch.
-// A ticket is only an optimization. The fence in the state decides which command holds the lock.
+// A ticket is only an optimization. The fence (the lock record in the state) decides which command holds the lock.
 import { readdir, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { labDirectories } from '../../core/state/paths.ts';
@@ -14,6 +14,7 @@ export function createWaitQueue(layout: Pick<Layout, 'absolute'>): LockQueue {
   const directory = layout.absolute(labDirectories.waiting);
   return {
     async tryEnter(epoch) {
+      // A command that asks for the lock changes the lab and may run for a long time, so cap its memory from here on.
       limitHeapGrowth();
       try {
         if (!(await ensureDirectory(directory)).ok) return null;
@@ -51,7 +52,10 @@ async function acquireTicket(directory: string, epoch: number): Promise<QueueTic
   };
 }
 
-/** Tickets for past epochs were left by dead commands. If an owner is still alive, it just checks the fence again. */
+/**
+ * Deletes the tickets that dead commands left. The previous epoch's ticket is kept, because the command that took the
+ * lock with it may still be running. A live command that loses its ticket just checks the fence again.
+ */
 async function removeExpiredTickets(directory: string, epoch: number): Promise<void> {
   const expired = (await readdir(directory)).filter(
     (name) => isTicketName(name) && Number.parseInt(name, 10) < epoch - 1,

@@ -57,7 +57,7 @@ export function LiveRows({ model, nowMs, height }: LiveRowsProps): ReactElement 
   const hidden = model.rows.length - rows.length;
   return (
     <Box flexDirection="column">
-      <Static items={[...model.remarks]}>
+      <Static items={[...model.messages]}>
         {(text, index) => (
           <Text key={index} dimColor>
             {escapeForTerminal(text)}

@@ -17,8 +17,8 @@ async function prepare() {
   return { fake, bench, features };
 }
 
-function request(features: HostFeatures, asked: 'auto' | 'kvm' | 'hvf' | 'tcg') {
-  return { arch: 'amd64', asked, features } as const;
+function request(features: HostFeatures, requested: 'auto' | 'kvm' | 'hvf' | 'tcg') {
+  return { arch: 'amd64', requested, features } as const;
 }
 
 test('explicit software emulation needs no probe', async () => {
@@ -42,7 +42,7 @@ test('guests of another architecture are emulated, without a probe', async () =>
   const { bench, features } = await prepare();
   const foreign = { ...request(features, 'auto'), arch: 'arm64' } as const;
   expect(must(await bench.hypervisor.probeAccelerator(foreign))).toMatchObject({ accelerator: 'tcg' });
-  const kvm = { ...foreign, asked: 'kvm' } as const;
+  const kvm = { ...foreign, requested: 'kvm' } as const;
   expect(await bench.hypervisor.probeAccelerator(kvm)).toMatchObject({
     failures: [{ reason: 'accelerator_unavailable' }],
   });

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { VmExitKind } from '../../../src/core/spec/vm.ts';
-import { launchMarker, type ExitTraces, readDiskStall, parseExitCause } from '../../../src/backends/qemu/replies.ts';
+import { launchMarker, type ExitEvidence, readDiskStall, parseExitCause } from '../../../src/backends/qemu/replies.ts';
 
 const request = (reason: number): string => `qemu_system_shutdown_request reason=${String(reason)}\n`;
 
-test.each<[VmExitKind, string | null, ExitTraces['sockets']]>([
+test.each<[VmExitKind, string | null, ExitEvidence['sockets']]>([
   ['by_guest', request(6), 'gone'],
   ['by_guest', `1234@1700000000.000001:${request(6)}`, 'gone'],
   ['by_monitor', request(2), 'gone'],

@@ -25,7 +25,7 @@ const linux = { platform: 'linux', arch: 'amd64' } as const;
 test('searches PATH for a tool, then the fallback locations', () => {
   const [one, two] = [folder(), folder()];
   const elsewhere = program(join(two, 'qemu-img'));
-  const where = { ...linux, searchPath: `relative:${one}`, otherFolders: [two] };
+  const where = { ...linux, searchPath: `relative:${one}`, fallbackDirectories: [two] };
   expect(findTool('qemu-img', where)).toEqual({ ok: true, value: elsewhere });
   const onPath = program(join(one, 'qemu-img'));
   expect(findTool('qemu-img', where)).toEqual({ ok: true, value: onPath });
@@ -34,7 +34,7 @@ test('searches PATH for a tool, then the fallback locations', () => {
 test('uses the emulator of enterprise distributions only for the host architecture', () => {
   const other = folder();
   const kvm = program(join(other, 'qemu-kvm'));
-  const where = { ...linux, searchPath: '', otherFolders: [other] };
+  const where = { ...linux, searchPath: '', fallbackDirectories: [other] };
   expect(findTool('qemu-system-x86_64', where)).toEqual({ ok: true, value: kvm });
   expect(findTool('qemu-system-aarch64', where)).toMatchObject({ failures: [{ reason: 'tool_missing' }] });
 });
@@ -43,13 +43,13 @@ test('ignores directories and non-executable files, and names the package for ea
   const at = folder();
   mkdirSync(join(at, 'qemu-system-x86_64'));
   writeFileSync(join(at, 'qemu-img'), '', { mode: 0o644 });
-  const where = { ...linux, searchPath: at, otherFolders: [] };
+  const where = { ...linux, searchPath: at, fallbackDirectories: [] };
   expect(findTool('qemu-system-x86_64', where)).toMatchObject({ failures: [{ packages: 'qemu-system-x86' }] });
   expect(findTool('qemu-img', { ...where, platform: 'darwin' })).toMatchObject({ failures: [{ packages: 'qemu' }] });
 });
 
 test('reports all missing QEMU programs together', async () => {
-  const { hypervisor } = createBackendFixture({ searchPath: '/nonexistent', otherFolders: [] });
+  const { hypervisor } = createBackendFixture({ searchPath: '/nonexistent', fallbackDirectories: [] });
   expect(await hypervisor.features('amd64')).toMatchObject({
     failures: [{ tool: 'qemu-system-x86_64' }, { tool: 'qemu-img' }],
   });

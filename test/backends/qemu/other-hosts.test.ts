@@ -59,7 +59,7 @@ test('the first usable descriptor selects the firmware', () => {
 test('qemu-kvm is only the native emulator', () => {
   const bin = temporaryDirectory('bin-');
   for (const name of ['dnf', 'qemu-kvm']) writeFileSync(join(bin, name), '', { mode: 0o755 });
-  const host = { searchPath: '', otherFolders: [bin], platform: 'linux', arch: 'amd64' };
+  const host = { searchPath: '', fallbackDirectories: [bin], platform: 'linux', arch: 'amd64' };
   expect(findTool('qemu-system-x86_64', host).value).toBe(join(bin, 'qemu-kvm'));
   expect(findTool('qemu-system-aarch64', host).failures).toMatchObject([
     { packages: 'qemu-system-aarch64-core', foreignArch: 'arm64' },
@@ -73,7 +73,7 @@ test('a slow probe is repeated after a minute, or on request', { timeout: 20_000
   const host = { cache, platform: 'darwin', arch: 'amd64', processes: { self: () => ({ bootId: 'boot' }) } };
   const features = { emulator, build: 'build', accelerators: ['hvf'], machines: ['pc-q35-7.2'] };
   const probe = async (more) =>
-    (await probeAccelerator({ arch: 'amd64', asked: 'auto', features, ...more }, host)).value.accelerator;
+    (await probeAccelerator({ arch: 'amd64', requested: 'auto', features, ...more }, host)).value.accelerator;
   writeFileSync(emulator, '#!/bin/sh\nexec sleep 30', { mode: 0o755 });
   expect(await probe()).toBe('tcg');
   writeFileSync(emulator, '#!/bin/sh\nexit 85');

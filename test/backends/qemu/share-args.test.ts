@@ -4,7 +4,7 @@ import { vmArgv } from '../../../src/backends/qemu/args.ts';
 import { shareSocket, shareTag } from '../../../src/core/spec/shares.ts';
 import { sampleVm } from './sample-vm.ts';
 
-const shares = [{ way: 'virtiofs', tag: shareTag(0), socket: '/run/p/a,b.fs0' }] as const;
+const shares = [{ transport: 'virtiofs', tag: shareTag(0), socket: '/run/p/a,b.fs0' }] as const;
 
 it('adds a device per share and shares all guest memory with virtiofsd, including hotplugged memory', () => {
   const words = vmArgv({ ...sampleVm, shares, hotplugMemoryBytes: 2 ** 30 }, machineProfiles.amd64);
@@ -22,8 +22,8 @@ it('adds a device per share and shares all guest memory with virtiofsd, includin
 
 it('serves 9p shares from QEMU without shared memory', () => {
   const served = [
-    { way: '9p', tag: shareTag(0), source: '/srv/a,b', readonly: true },
-    { way: '9p', tag: shareTag(1), source: '/srv/c', readonly: false },
+    { transport: '9p', tag: shareTag(0), source: '/srv/a,b', readonly: true },
+    { transport: '9p', tag: shareTag(1), source: '/srv/c', readonly: false },
   ] as const;
   const words = vmArgv({ ...sampleVm, shares: served, hotplugMemoryBytes: 2 ** 30 }, machineProfiles.amd64);
   const common = 'security_model=none,multidevs=remap';

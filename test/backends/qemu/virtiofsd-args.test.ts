@@ -24,8 +24,8 @@ function share(changes: Partial<ShareProcess>): ShareProcess {
 }
 
 it('detects both virtiofsd implementations and their capabilities', () => {
-  expect(inC).toMatchObject({ kind: 'c', refusesWrites: false });
-  expect(inRust).toMatchObject({ kind: 'rust', refusesWrites: true });
+  expect(inC).toMatchObject({ kind: 'c', supportsReadonly: false });
+  expect(inRust).toMatchObject({ kind: 'rust', supportsReadonly: true });
 });
 
 it('keeps a comma and a backslash in a path', () => {

@@ -56,7 +56,7 @@ test('exec --all returns the highest status and reports every node', async () =>
 test('exec --all continues after an unreachable node', async () => {
   const cli = await running({
     capture: ({ name }) => Promise.resolve(ok(name === 'meta' ? 255 : 0)),
-    check: () => Promise.resolve(fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, last: 'refused' }))),
+    check: () => Promise.resolve(fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'refused' }))),
   });
   expect(await cli.run('exec --all --parallel 1 true')).toMatchObject({
     exit: 255,

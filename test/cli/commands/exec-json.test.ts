@@ -32,7 +32,7 @@ test.each([3, 255])('exec returns and reports exit status %i', async (exitStatus
 
 test('exec reports an unreachable guest as a failure, not as a guest exit status', async () => {
   const { ports } = await running();
-  const lost = fail({ reason: 'guest_not_ready', node: 'meta', waitedMs: 0, last: 'connection refused' } as const);
+  const lost = fail({ reason: 'guest_not_ready', node: 'meta', waitedMs: 0, lastError: 'connection refused' } as const);
   const guest = { ...ports.guest, check: () => Promise.resolve(lost) };
   const target = { name: 'meta' as NodeName, uuid: uuidOf('meta'), user: 'dba', port: 1 };
   const run = (status: string) =>

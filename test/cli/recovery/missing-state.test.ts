@@ -248,7 +248,7 @@ test.each(['up', 'recover --adopt --yes'])(
   async (line) => {
     const cli = await stoppedLab();
     const about = { file: '/h/state/9999999999.json', problem: 'is empty', lastGood: '/h/state/0000000009.json' };
-    cli.store.read = () => Promise.resolve(fail(failure('state_damaged', { ...about, isLast: true })));
+    cli.store.read = () => Promise.resolve(fail(failure('state_damaged', { ...about, isMaxVersion: true })));
     const { exit, answer } = await cli.run(line);
     expect([exit, answer.reason, answer.next]).toEqual([7, 'state_damaged', ['paddock status']]);
     expect(answer.message).toMatch(/9999999999\.json: .*\. Move the file elsewhere$/u);

@@ -56,11 +56,11 @@ test('leaves a slow guest running on request, and a later stop finds it gone', a
   const target = await running();
   fake.tell({ ignore: ['system_powerdown'] });
   const plain = runningStep({ kind: 'stop_vm', force: false });
-  const late = await bench.hypervisor.stop(plain, target, { late: 'left alone' });
+  const late = await bench.hypervisor.stop(plain, target, { onTimeout: 'keep_running' });
   expect(late).toMatchObject({ failures: [{ reason: 'guest_still_up', waitedMs: 1_500 }] });
   expect(await bench.hypervisor.observe(target)).toMatchObject({ kind: 'running', paused: false });
   fake.tell({});
-  expect(must(await bench.hypervisor.stop(plain, target, { late: 'left alone' }))).toEqual({ how: 'powerdown' });
+  expect(must(await bench.hypervisor.stop(plain, target, { onTimeout: 'keep_running' }))).toEqual({ how: 'powerdown' });
 });
 
 test('stops waiting for a guest that pauses during shutdown', async () => {

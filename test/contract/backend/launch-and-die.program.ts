@@ -6,8 +6,8 @@ import { launchVm } from '../../../src/backends/qemu/launch.ts';
 // Launches a VM from the given process spec, prints its identity and waits to be killed.
 const spec = JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8')) as ProcessSpec;
 const launched = await launchVm(spec, {
-  running: { stillOwned: () => Promise.resolve({ ok: true, value: undefined }) },
-  mayEnd: () => Promise.resolve(true),
+  lock: { stillOwned: () => Promise.resolve({ ok: true, value: undefined }) },
+  canKill: () => Promise.resolve(true),
   processes: createProcesses(),
 });
 process.stdout.write(`${JSON.stringify(launched)}\n`);

@@ -205,7 +205,7 @@ describe('state files', () => {
     const home = await homeWith(2);
     writeFileSync(file(home, 9_999_999_999), '');
     const store = openFileStore(home);
-    expect(await store.read()).toMatchObject({ failures: [{ reason: 'state_damaged', isLast: true }] });
+    expect(await store.read()).toMatchObject({ failures: [{ reason: 'state_damaged', isMaxVersion: true }] });
     unlinkSync(file(home, 9_999_999_999));
     expect(await store.read()).toMatchObject({ ok: true, value: { version: 2 } });
   });

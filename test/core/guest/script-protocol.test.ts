@@ -21,10 +21,10 @@ describe('readVisit', () => {
   it.each([
     ['', null],
     ['id\nmounts\n1\n', null],
-    ['id\n1\npaddock: seen\n', { seen: 'id\n1\n', output: '' }],
+    ['id\n1\npaddock: seen\n', { checkOutput: 'id\n1\n', output: '' }],
     [
       'id\n1\npaddock: seen\npaddock: begin\npaddock: seen\n',
-      { seen: 'id\n1\n', output: 'paddock: begin\npaddock: seen\n' },
+      { checkOutput: 'id\n1\n', output: 'paddock: begin\npaddock: seen\n' },
     ],
     ['id\npaddock: seen it\n', null],
   ])('%j', (stdout, expected) => {

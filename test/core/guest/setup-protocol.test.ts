@@ -3,7 +3,7 @@ import { clockOffsetSeconds, parseMarker, parseSetupResult } from '../../../src/
 import {
   type DesiredSetup,
   isSetupComplete,
-  isTampered,
+  hasEditedFiles,
   renderSetupInput,
   unfinishedStages,
 } from '../../../src/core/guest/setup.ts';
@@ -77,7 +77,7 @@ describe('guest setup marker', () => {
     for (const files of ['11 23', '']) {
       const written = ['hostname', 'names', 'control', 'disks', 'shares'];
       expect(unfinishedStages(desired, { ...seen, files }).toSorted()).toEqual(written.toSorted());
-      expect(isTampered(desired, { ...seen, files })).toBe(true);
+      expect(hasEditedFiles(desired, { ...seen, files })).toBe(true);
     }
     expect(unfinishedStages(desired, { ...seen, clockAheadSeconds: -4 })).toEqual(['time']);
     expect(unfinishedStages(desired, { ...seen, clockAheadSeconds: 3 })).toEqual([]);
@@ -87,7 +87,7 @@ describe('guest setup marker', () => {
     ['has no checksum', whole.filter((line) => !line.startsWith('files '))],
     ['belongs to an earlier lab', whole.map((line) => line.replace('d-names', 'd-other'))],
   ])('does not report modified files when it %s', (_what, marker) => {
-    expect(isTampered(desired, { ...seen, files: '33 44', marker: parseMarker(marker) })).toBe(false);
+    expect(hasEditedFiles(desired, { ...seen, files: '33 44', marker: parseMarker(marker) })).toBe(false);
   });
 
   it('only needs rewriting if just its hash is outdated', () => {
@@ -166,7 +166,7 @@ describe('guest probe output', () => {
 });
 
 describe('a clock that was read between 100 and 104', () => {
-  const between = { askedMs: 100_000, answeredMs: 104_000 };
+  const between = { sentMs: 100_000, receivedMs: 104_000 };
   it.each([
     [99, 0],
     [105, 0],

@@ -18,9 +18,9 @@ const image: StoredImage = {
   boot: 'both',
   origin: 'built from the recipe mini',
   addedAt: '2026-01-02T03:04:05.000Z',
-  shareWays: ['virtiofs'],
+  shareTransports: ['virtiofs'],
 };
-const { shareWays: _ways, ...shown } = image;
+const { shareTransports: _ways, ...shown } = image;
 const { file: _file, ...kept } = shown;
 const record = { ...kept, recipe: { name: 'mini', digest } };
 const facts = {

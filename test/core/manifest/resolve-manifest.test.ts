@@ -33,7 +33,7 @@ test('a host without variables resolves to a complete node', () => {
           userDataSha256: null,
         },
         protect: false,
-        liftsProtection: false,
+        removesProtection: false,
         ports: [],
         userDataFile: null,
         ownImage: false,

@@ -25,7 +25,7 @@ test.each([
   ['vm_cpu: "4"', 'cpus', 4],
   ['vm_scale: 3', 'cpus', 6],
   ...['yes', 'On', 'Y', '"true"'].map((word) => [`vm_protect: ${word}`, 'protect', true]),
-  ...['NO', 'off', '"False"'].map((word) => [`vm_protect: ${word}`, 'liftsProtection', true]),
+  ...['NO', 'off', '"False"'].map((word) => [`vm_protect: ${word}`, 'removesProtection', true]),
   ['vm_version: 24.10', 'image', 'u24:stable~24.10'],
   ['vm_accel: TCG', 'accel', 'tcg'],
   ['vm_arch: x86_64', 'arch', 'amd64'],

@@ -173,7 +173,7 @@ describe('refusals', () => {
 
   test('a protected node is recreated only if the manifest explicitly removes protection', () => {
     const guarded = buildLab([meta, buildNode('node-1', 11, { protect: true })]);
-    const lifted = buildLab([meta, buildNode('node-1', 11, { liftsProtection: true })]);
+    const lifted = buildLab([meta, buildNode('node-1', 11, { removesProtection: true })]);
     // The second manifest omits the variable.
     for (const desired of [guarded, lab]) {
       const refused = authorize({ command: 'recreate', plan: planOf(desired, converged(guarded)) });

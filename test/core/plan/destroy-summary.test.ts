@@ -45,7 +45,7 @@ test('lists deleted and retained resources with disk sizes and modification time
     `  deletes root disk, 64GiB, ${written}`,
     `  deletes disk /data, 128GiB, ${written}`,
     `  keeps   disk /pg, 128GiB, ${written}`,
-    'the rest',
+    'elsewhere in the lab',
     '  keeps   keys, history and the image cache',
   ]);
 });
@@ -60,7 +60,7 @@ test('shows the actual size of a disk grown by an interrupted resize', () => {
 
 test('lists unselected nodes and previously retained disks as kept', () => {
   expect(lines('destroy', { ...peers, retained: [retained] }, { scope: ['node-1'] }).slice(-4)).toEqual([
-    'the rest',
+    'elsewhere in the lab',
     '  keeps   nodes meta, node-2',
     `  keeps   retained disk /pg of old, 1GiB, ${written}`,
     '  keeps   keys, history and the image cache',
@@ -97,7 +97,7 @@ test('omits deleted resources and shows no time for a missing file', () => {
     'node node-1 (10.10.10.11)',
     '  deletes disk /data, 128GiB, not there',
     '  keeps   disk /pg, 128GiB, not there',
-    'the rest',
+    'elsewhere in the lab',
     '  keeps   keys, history and the image cache',
   ]);
 });

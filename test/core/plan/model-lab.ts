@@ -43,7 +43,7 @@ export function buildNode(
       ...spec,
     },
     protect: false,
-    liftsProtection: false,
+    removesProtection: false,
     ports: [],
     userDataFile: null,
     ownImage: false,

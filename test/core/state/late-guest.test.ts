@@ -17,11 +17,11 @@ const asked = (command: Operation['command'], ...options: NonNullable<Operation[
 });
 
 test.each([
-  [asked('stop'), 'left alone', 'left alone'],
-  [asked('restart'), 'left alone', 'left alone'],
-  [asked('resize'), 'left alone', 'left alone'],
-  [asked('recreate'), 'left alone', 'ended'],
-  [asked('destroy'), 'left alone', 'ended'],
+  [asked('stop'), 'keep_running', 'keep_running'],
+  [asked('restart'), 'keep_running', 'keep_running'],
+  [asked('resize'), 'keep_running', 'keep_running'],
+  [asked('recreate'), 'keep_running', 'ended'],
+  [asked('destroy'), 'keep_running', 'ended'],
   [asked('destroy', '--delete-persistent'), 'ended', 'ended'],
   [asked('purge'), 'ended', 'ended'],
 ])('%j: %s with a persistent disk, %s without', (operation, kept, other) => {

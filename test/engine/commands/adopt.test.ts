@@ -194,7 +194,7 @@ test('state from another lab with the same node names is rejected and can be rep
     await restoreDisk(fixture.ports, { node: 'meta', path: '/data', snapshot: 'x', yes: true, signal }),
   ];
   expect(refused).toMatchObject(
-    refused.map(() => ({ failures: [{ reason: 'unregistered_nodes', recordOf: id, found: [{}, {}] }] })),
+    refused.map(() => ({ failures: [{ reason: 'unregistered_nodes', stateLabId: id, found: [{}, {}] }] })),
   );
   const shown = valueOf(await status(fixture.ports, { scope: null }));
   expect(shown).toMatchObject({ deployment: { id: own, createdAt: null }, unregistered: [{}, {}] });

@@ -53,7 +53,7 @@ test('optional requirements are reported as limits and mandatory ones as missing
 
 test('a missing ssh is reported once, and an ssh outside PATH is also reported', async () => {
   const gone = fail(failure('tool_missing', { tool: 'ssh', packages: 'openssh-client' }));
-  const without = (ports: EnginePorts) => ({ guest: { ...ports.guest, tools: () => gone } });
+  const without = (ports: EnginePorts) => ({ guest: { ...ports.guest, requireTools: () => gone } });
   for (const lacks of [['ssh'], []]) {
     const report = await look(lacks, without);
     expect(report.findings.flatMap(({ failures }) => failures)).toEqual(gone.failures);

@@ -158,7 +158,7 @@ test.each([
 ])('purge lists the files that it leaves in the lab directory: %j', async (names, words) => {
   const fixture = lab();
   await bringUp(fixture, oneNode);
-  const home = { ...fixture.ports.home, foreign: () => Promise.resolve(names) };
+  const home = { ...fixture.ports.home, listUnknownFiles: () => Promise.resolve(names) };
   expect(valueOf(await purge({ ...fixture.ports, home }, stateRequest())).status).toBe('complete');
   const notes = fixture.ports.seen.flatMap((event) => (event.kind === 'note' ? [event.text] : []));
   expect(notes).toEqual([expect.stringMatching(words)]);

@@ -75,9 +75,9 @@ describe('nodes that exchange addresses', () => {
     await bringUp(fixture, before);
     failNext(fixture, 'launch node-2');
     const { hypervisor } = fixture.ports;
-    const launch: typeof hypervisor.launch = async (running, spec, mayEnd) => {
+    const launch: typeof hypervisor.launch = async (running, spec, canKill) => {
       if (spec.name === 'node-1') await setTimeout(50);
-      return hypervisor.launch(running, spec, mayEnd);
+      return hypervisor.launch(running, spec, canKill);
     };
     const ports = { ...fixture.ports, hypervisor: { ...hypervisor, launch } };
     const report = valueOf(await converge(ports, upRequest(swapped, { command: 'recreate' })));

@@ -142,7 +142,7 @@ describe('a recreate whose new guest is not ready', () => {
   test('keeps the old root disk until up finds the guest ready', async () => {
     const fixture = await runningLab();
     fixture.host.failing.set('ready node-1', [
-      { reason: 'guest_not_ready', node: fixture.old.name, waitedMs: 1, last: 'no' },
+      { reason: 'guest_not_ready', node: fixture.old.name, waitedMs: 1, lastError: 'no' },
     ]);
     expect(valueOf(await recreate(fixture, after)).status).toBe('error');
     expect(nodeOf(fixture).uuid).not.toBe(fixture.old.uuid);

@@ -28,7 +28,7 @@ function ports(changes: Partial<SshConfigPorts['sshConfig']> = {}): SshConfigPor
         return Promise.resolve(ok(undefined));
       },
       include: () => Promise.resolve(ok('included')),
-      follow: (config) => {
+      updateIncludeAfterMove: (config) => {
         followed.push(config);
         return Promise.resolve(ok(undefined));
       },

@@ -59,7 +59,7 @@ test('guest memory use is not queried when the node grows or restarts', async ()
 test('memory is not reduced if the guest is unreachable', async () => {
   valueOf(await resize(larger));
   const before = fixture.store.history.at(-1);
-  const late = { reason: 'guest_not_ready', node: 'meta', waitedMs: 0, last: 'connection refused' } as const;
+  const late = { reason: 'guest_not_ready', node: 'meta', waitedMs: 0, lastError: 'connection refused' } as const;
   fixture.host.failing.set('script report meta', [late]).set('ready meta', [late]);
   expect(reasonsOf(await resize(sized('vm_cpu: 3, vm_mem: 512MiB, vm_disk: 2GiB')))).toEqual(['guest_not_ready']);
   expect(fixture.store.history.at(-1)).toEqual(before);
@@ -67,7 +67,7 @@ test('memory is not reduced if the guest is unreachable', async () => {
 
 test('resize waits for a rebooting guest, both before and after changing the VM', async () => {
   valueOf(await resize(larger));
-  const booting = { reason: 'guest_not_ready', node: 'meta', waitedMs: null, last: 'connection reset' } as const;
+  const booting = { reason: 'guest_not_ready', node: 'meta', waitedMs: null, lastError: 'connection reset' } as const;
   const scripts = ['report', 'online-cpus', 'online-memory'].map((name) => `script ${name} meta`);
   for (const script of scripts) fixture.host.failing.set(script, [booting]);
   fixture.host.effects.length = 0;

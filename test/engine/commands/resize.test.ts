@@ -90,7 +90,7 @@ describe('a running node', () => {
   ])('whose kernel allows two CPUs gets %i by %s', async (cpus, kind) => {
     const awaitReady: typeof fixture.ports.guest.awaitReady = async (...args) => {
       const ready = valueOf(await fixture.ports.guest.awaitReady(...args));
-      return ok({ ...ready, seen: { ...ready.seen, possibleCpus: 2 } });
+      return ok({ ...ready, info: { ...ready.info, possibleCpus: 2 } });
     };
     valueOf(await stop(fixture.ports, stateRequest()));
     valueOf(await start({ ...fixture.ports, guest: { ...fixture.ports.guest, awaitReady } }, stateRequest()));

@@ -143,7 +143,7 @@ test('a guest that boots after its timeout is marked ready by the next run, with
   await bringUp(fixture, oneNode);
   valueOf(await stop(fixture.ports, stateRequest()));
   fixture.host.failing.set('ready meta', [
-    { reason: 'guest_not_ready', node: 'meta', waitedMs: 1000, last: 'refused' },
+    { reason: 'guest_not_ready', node: 'meta', waitedMs: 1000, lastError: 'refused' },
   ]);
   const started = valueOf(await start(fixture.ports, stateRequest()));
   expect(started.failures.map((each) => each.stage)).toEqual(['set_up_guest']);

@@ -16,13 +16,20 @@ async function recorded(): Promise<NodeRecord> {
 
 test('the advice for a VM that exited during a resize is not to run up', async () => {
   const record = await recorded();
-  const seen = { live: null, ending: { kind: 'by_guest', output: null }, lacksDisks: false, wasAsked: false } as const;
+  const seen = {
+    live: null,
+    exit: { kind: 'by_guest', output: null },
+    lacksDisks: false,
+    shutdownRequested: false,
+  } as const;
   // The shutdown may have come from a stop that could not be recorded.
   expect(describeDiscrepancy(record, gone, seen)).toMatch(
     /^stopped by its guest, with no recorded stop request\. To start it again, run up$/u,
   );
   expect(describeDiscrepancy(record, gone, { ...seen, lacksDisks: true })).not.toContain('start it');
-  expect(describeDiscrepancy(record, gone, { ...seen, wasAsked: true })).toMatch(/^its guest shut down as requested/u);
+  expect(describeDiscrepancy(record, gone, { ...seen, shutdownRequested: true })).toMatch(
+    /^its guest shut down as requested/u,
+  );
   const sizes = { cpus: 2, memoryBytes: 2 ** 28, rootDiskBytes: 2 ** 30, disks: {} };
   const open = beginResize(record, sizes, { startDue: true });
   expect(describeDiscrepancy(open, gone, seen)).toMatch(/\. To start it again, run resize$/u);
@@ -35,6 +42,6 @@ test.each([
   const record = await recorded();
   const paused: Evidence = { kind: 'running', paused: true, qmp: 'ours', process: 'ours', pid: 1 };
   const live = { status: 'prelaunch', stall: null };
-  const seen = { live, ending: null, lacksDisks: false, wasAsked: false };
+  const seen = { live, exit: null, lacksDisks: false, shutdownRequested: false };
   expect(describeDiscrepancy({ ...record, life }, paused, seen)).toContain(`. To continue, run ${command}`);
 });

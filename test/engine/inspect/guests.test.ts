@@ -29,7 +29,7 @@ async function ask(clockAheadSeconds: number, changes: Partial<Guest> = {}) {
     } satisfies Guest,
   };
   const versions = fixture.store.history.length;
-  const report = valueOf(await status(ports, { scope: null, ask: { signal } }));
+  const report = valueOf(await status(ports, { scope: null, guestProbe: { signal } }));
   // The query does not change the state.
   expect(fixture.store.history).toHaveLength(versions);
   return { fixture, ports, scripts, guests: report.nodes.map((node) => node.guest) };
@@ -52,11 +52,11 @@ test('the original offset is reported if the guest clock cannot be set', async (
 });
 
 test('an unreachable guest is reported with a reason, and a stopped guest is skipped', async () => {
-  const late = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, last: 'connection refused' }));
+  const late = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'connection refused' }));
   const { guests, fixture } = await ask(0, { check: () => Promise.resolve(late) });
   expect(guests[0]).toMatchObject({ answers: false, problem: expect.stringContaining('connection refused') as string });
   valueOf(await stop(fixture.ports, stateRequest({ scope: ['node-1'] })));
-  const report = valueOf(await status(fixture.ports, { scope: null, ask: { signal } }));
+  const report = valueOf(await status(fixture.ports, { scope: null, guestProbe: { signal } }));
   expect(report.nodes.map(({ guest }) => guest?.answers ?? null)).toEqual([true, null]);
   valueOf(await start(fixture.ports, stateRequest({ scope: ['node-1'] })));
   expect(valueOf(await status(fixture.ports, { scope: null })).nodes.map(({ guest }) => guest)).toEqual([null, null]);
@@ -70,7 +70,7 @@ test('guest configuration lost since setup is reported but not repaired', async 
     return seen.ok ? ok({ ...seen.value, mounts: {}, marker, files: 'now' }) : seen;
   };
   const report = valueOf(
-    await status({ ...ports, guest: { ...ports.guest, check } }, { scope: ['meta'], ask: { signal } }),
+    await status({ ...ports, guest: { ...ports.guest, check } }, { scope: ['meta'], guestProbe: { signal } }),
   );
   expect(report.nodes[0]?.guest?.undone).toEqual([
     expect.stringContaining('/data is not mounted. To mount it'),
@@ -93,6 +93,6 @@ test.each([
     return seen.ok ? ok({ ...seen.value, mounts: {} }) : seen;
   };
   const asking = { ...ports, guest: { ...ports.guest, check } };
-  const report = valueOf(await status(asking, { scope: ['meta'], ask: { signal } }));
+  const report = valueOf(await status(asking, { scope: ['meta'], guestProbe: { signal } }));
   expect(report.nodes[0]?.guest?.undone).toHaveLength(count);
 });

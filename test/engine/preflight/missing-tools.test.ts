@@ -7,7 +7,7 @@ import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, va
 function withoutSsh(fixture: Lab): Lab['ports'] {
   const tools = () => fail(failure('tool_missing', { tool: 'ssh', packages: 'openssh-client' }));
   const check = () => Promise.resolve(tools());
-  return { ...fixture.ports, guest: { ...fixture.ports.guest, tools, check } };
+  return { ...fixture.ports, guest: { ...fixture.ports.guest, requireTools: tools, check } };
 }
 
 test('no node is created on a host without ssh', async () => {

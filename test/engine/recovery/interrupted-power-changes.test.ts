@@ -58,7 +58,7 @@ test('start fails on a QEMU that could not be stopped and explains how to kill i
 test('a previously ready guest is not reported as ready after a start without waiting', async () => {
   const fixture = lab();
   await bringUp(fixture, oneNode);
-  const silent = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, last: 'no answer' }));
+  const silent = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'no answer' }));
   const ports = { ...fixture.ports, guest: { ...fixture.ports.guest, check: () => Promise.resolve(silent) } };
   const unheard = [{ action: 'none', state: 'running', ready: false }];
   expect(valueOf(await converge(ports, upRequest(oneNode, { wait: 'running' }))).nodes).toMatchObject(unheard);
@@ -95,7 +95,7 @@ test('a guest paused by a full host disk during shutdown resumes, exits and star
   const fixture = lab();
   await bringUp(fixture, oneNode);
   const [vm] = fixture.host.vms.values();
-  const unwritten = failure('guest_unwritten', { node: 'meta', file: null, noSpace: true, asked: true });
+  const unwritten = failure('guest_unwritten', { node: 'meta', file: null, noSpace: true, shutdownRequested: true });
   fixture.host.failing.set('stop meta', [unwritten]);
   expect(valueOf(await stop(fixture.ports, stateRequest())).failures).toMatchObject([{ failure: unwritten }]);
   if (vm !== undefined) vm.state = 'paused';
@@ -113,7 +113,7 @@ test('a guest paused by a full host disk during shutdown resumes, exits and star
 test('a resize whose VM paused during shutdown resumes its restart once there is free space', async () => {
   const fixture = await paused();
   const [before] = fixture.host.vms.values();
-  const unwritten = failure('guest_unwritten', { node: 'meta', file: null, noSpace: true, asked: false });
+  const unwritten = failure('guest_unwritten', { node: 'meta', file: null, noSpace: true, shutdownRequested: false });
   fixture.host.failing.set('stop meta', [unwritten]);
   const resize = () => converge(fixture.ports, upRequest(oneNode.replace('256MiB', '384MiB'), { command: 'resize' }));
   expect(valueOf(await resize()).failures).toMatchObject([{ failure: unwritten }]);

@@ -64,7 +64,9 @@ it('a restart whose stop fails on a full disk is recorded and does not block lat
   );
   const stopVm: EnginePorts['hypervisor']['stop'] = () => {
     disk.full = true;
-    return Promise.resolve(fail(failure('guest_unwritten', { node: 'meta', file: null, noSpace: true, asked: false })));
+    return Promise.resolve(
+      fail(failure('guest_unwritten', { node: 'meta', file: null, noSpace: true, shutdownRequested: false })),
+    );
   };
   const ports = { ...roomy, hypervisor: { ...roomy.hypervisor, stop: stopVm } };
   expect(await restart(ports, stateRequest())).toMatchObject({ ok: true, value: { status: 'error' } });

@@ -18,10 +18,10 @@ function homeWithLogs(cut: Result<void>): LabDirectory {
     isUnused: () => Promise.resolve(true),
     controlKeys: () => Promise.resolve(ok([])),
     contains: () => Promise.resolve(false),
-    isBelow: () => Promise.resolve(false),
+    isInside: () => Promise.resolve(false),
     checkErasable: () => Promise.resolve(ok(undefined)),
     erase: () => Promise.resolve(ok(undefined)),
-    foreign: () => Promise.resolve([]),
+    listUnknownFiles: () => Promise.resolve([]),
     truncateLogs: () => Promise.resolve(cut),
   };
 }

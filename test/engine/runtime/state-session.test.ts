@@ -33,7 +33,7 @@ async function openSession() {
     events: { emit: () => undefined },
     document: first.value,
     token: 'ours',
-    place,
+    ticket: place,
   });
   return { store, session, room };
 }

@@ -21,7 +21,7 @@ async function open(first: StateDocument = modelDocument()) {
     events: { emit: (event) => events.push(event) },
     document: committed.value,
     token: 'ours',
-    place: null,
+    ticket: null,
   });
   return { store, session, events };
 }

@@ -172,7 +172,7 @@ test.each([
 });
 
 const lost = [
-  { reason: 'guest_script_cut_off', node: 'meta', script: 'reset-disk', detail: 'gone', wasLost: true } as const,
+  { reason: 'guest_script_cut_off', node: 'meta', script: 'reset-disk', detail: 'gone', connectionLost: true } as const,
 ];
 
 test('a reformat with an unknown outcome keeps its snapshot and reports it', async () => {

@@ -95,7 +95,7 @@ test('an unreachable peer reports a pending key revocation until the revocation 
   const fixture = lab();
   await bringUp(fixture, controlledBy('10.10.10.10'));
   fixture.host.failing.set('script set-up node-2', [
-    { reason: 'guest_script_cut_off', node: 'node-2', script: 'set-up', detail: 'gone', wasLost: false },
+    { reason: 'guest_script_cut_off', node: 'node-2', script: 'set-up', detail: 'gone', connectionLost: false },
   ]);
   const report = await bringUp(fixture, controlledBy('10.10.10.11'));
   const pending = report.nodes.map(({ name, warnings }) => [name, warnings]);
@@ -103,15 +103,15 @@ test('an unreachable peer reports a pending key revocation until the revocation 
   expect(pending).toEqual([
     ['meta', []],
     ['node-1', []],
-    ['node-2', [expect.stringContaining('setup: node node-2'), expect.stringContaining('control_revoke is pending')]],
+    ['node-2', [expect.stringContaining('setup: node node-2'), expect.stringContaining('key removal pending')]],
   ]);
   expect(valueOf(await status(fixture.ports, { scope: null })).nodes[2]?.warnings).toHaveLength(2);
   expect((await bringUp(fixture, controlledBy('10.10.10.11'))).nodes.flatMap(({ warnings }) => warnings)).toEqual([]);
 });
 
 test.each([
-  { reason: 'guest_script_cut_off', node: 'node-1', script: 'set-up', detail: 'reset', wasLost: true },
-  { reason: 'guest_not_ready', node: 'node-1', waitedMs: null, last: 'reset' },
+  { reason: 'guest_script_cut_off', node: 'node-1', script: 'set-up', detail: 'reset', connectionLost: true },
+  { reason: 'guest_not_ready', node: 'node-1', waitedMs: null, lastError: 'reset' },
 ] as const)('setup resumes after the guest reboots: $reason', async (lost) => {
   const fixture = lab();
   fixture.host.failing.set('script set-up node-1', [lost]);
@@ -135,7 +135,7 @@ test('setup gives up on a guest that keeps disconnecting', async () => {
     node: 'meta',
     script: 'set-up',
     detail: 'reset',
-    wasLost: true,
+    connectionLost: true,
   } as const;
   let asked = 0;
   const guest: Lab['ports']['guest'] = {
@@ -143,7 +143,7 @@ test('setup gives up on a guest that keeps disconnecting', async () => {
     awaitReady: async (...wanted) => {
       asked += 1;
       const ready = await fixture.ports.guest.awaitReady(...wanted);
-      return ready.ok ? ok({ ...ready.value, ran: fail(lost) }) : ready;
+      return ready.ok ? ok({ ...ready.value, scriptResult: fail(lost) }) : ready;
     },
   };
   const report = valueOf(await converge({ ...fixture.ports, guest }, upRequest(twoNodes, { scope: ['meta'] })));
@@ -227,7 +227,7 @@ test('a recreated peer is detected even if the clock was set back', async () => 
   valueOf(await converge(back, upRequest(twoNodes, { command: 'recreate', scope: ['node-1'], wait: 'running' })));
   const warningsOf = async (name: string) =>
     valueOf(await status(back, { scope: null })).nodes.find((node) => node.name === name)?.warnings ?? [];
-  expect(await warningsOf('meta')).toEqual([expect.stringContaining('control is pending')]);
+  expect(await warningsOf('meta')).toEqual([expect.stringContaining('host key update pending')]);
   valueOf(await converge(back, upRequest(twoNodes)));
   expect([await warningsOf('meta'), await warningsOf('node-1')]).toEqual([[], []]);
 });
@@ -239,7 +239,7 @@ test('a setup failure in the guest produces a one-line warning with the cause', 
     ...fixture.ports.guest,
     awaitReady: async (...asked) => {
       const ready = await fixture.ports.guest.awaitReady(...asked);
-      return ready.ok ? ok({ ...ready.value, ran: ok({ exitStatus: 1, stdout: '', stderr }) }) : ready;
+      return ready.ok ? ok({ ...ready.value, scriptResult: ok({ exitStatus: 1, stdout: '', stderr }) }) : ready;
     },
   };
   const report = valueOf(await converge({ ...fixture.ports, guest }, upRequest(twoNodes, { scope: ['meta'] })));
@@ -252,7 +252,7 @@ test('a later command can make the first connection to a guest', async () => {
   const fixture = lab();
   const { signal } = new AbortController();
   const answers = async () => {
-    const { nodes } = valueOf(await status(fixture.ports, { scope: null, ask: { signal } }));
+    const { nodes } = valueOf(await status(fixture.ports, { scope: null, guestProbe: { signal } }));
     return nodes.map(({ guest }) => guest?.answers);
   };
   valueOf(await converge(fixture.ports, upRequest(threeNodes, { wait: 'running' })));

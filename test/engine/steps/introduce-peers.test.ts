@@ -12,7 +12,7 @@ import { modelPorts } from '../../fakes/model-ports.ts';
 import { bringUp, type Lab, lab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }\n`;
-const unreachable = [failure('guest_not_ready', { node: 'meta', waitedMs: 1, last: 'refused' })];
+const unreachable = [failure('guest_not_ready', { node: 'meta', waitedMs: 1, lastError: 'refused' })];
 
 function run(fixture: Lab, changes: Partial<PlannedRequest>, text = twoNodes) {
   return converge(fixture.ports, upRequest(text, changes));
@@ -229,7 +229,7 @@ test('a control role or name change on one node is reported once as pending for 
     .replace('vars: {', 'vars: { admin_ip: 10.10.10.12,')
     .replace('nodename: node-2,', 'nodename: node-2, vm_alias: [db],');
   valueOf(await run(fixture, { scope: ['node-2'] }, moved));
-  const pending = ['control_revoke', 'names'].map((what) => `${what} is pending`);
+  const pending = ['key removal pending', 'hosts file update pending'];
   const said = warnings.map((text) => text.split(': ').slice(0, 2).join(': '));
   expect(said).toEqual(['meta', 'node-1'].flatMap((name) => pending.map((text) => `${name}: ${text}`)));
   warnings.length = 0;

@@ -13,7 +13,7 @@ const sharing = withVariable(oneNode, 'vm_shares: [{ host: /srv, guest: /src, re
 const mapping: ShareServer = {
   executable: 'virtiofsd',
   kind: 'rust',
-  refusesWrites: true,
+  supportsReadonly: true,
   asRoot: true,
   mapping: { kind: 'translate' },
 };
@@ -82,6 +82,6 @@ it("root's unmapped shares stay unmapped", async () => {
 it('only a node with unmapped shares may use a server without a sandbox', async () => {
   const records = [null, (await startLab(sharing)).record, (await startLab(sharing, unmapped)).record];
   const server = ok({ ...unmapped, asRoot: false });
-  const ways = records.map((record) => valueOf(selectShareTransport(server, { nineP: true }, record)).way);
+  const ways = records.map((record) => valueOf(selectShareTransport(server, { nineP: true }, record)).kind);
   expect(ways).toEqual(['9p', '9p', 'virtiofs']);
 });

@@ -179,7 +179,7 @@ describe('without virtiofsd', () => {
         ...images,
         resolve: async (selector: string, arch: 'amd64' | 'arm64') => {
           const found = await images.resolve(selector, arch);
-          return found.ok ? ok({ ...found.value, shareWays: ways }) : found;
+          return found.ok ? ok({ ...found.value, shareTransports: ways }) : found;
         },
       },
     };

@@ -132,7 +132,7 @@ test('guest access warns about an unresponsive monitor first', async () => {
 });
 
 function hangingGuest({ ports: { guest } }: Lab): Lab['ports']['guest'] {
-  const silent = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, last: 'no answer' }));
+  const silent = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'no answer' }));
   return { ...guest, check: () => Promise.resolve(silent), awaitReady: () => Promise.resolve(silent) };
 }
 

@@ -44,9 +44,11 @@ it('resuming a creation without the manifest requires its user data before any c
 
 it('a login failure mentions the user data of the guest', async () => {
   const fixture = lab();
-  fixture.host.failing.set('ready meta', [{ reason: 'guest_not_ready', node: 'meta', waitedMs: 1, last: 'refused' }]);
+  fixture.host.failing.set('ready meta', [
+    { reason: 'guest_not_ready', node: 'meta', waitedMs: 1, lastError: 'refused' },
+  ]);
   const { failures } = valueOf(await converge(fixture.ports, request()));
   expect(failures).toMatchObject([
-    { failure: { last: 'refused; its user data may have prevented cloud-init from creating the login user' } },
+    { failure: { lastError: 'refused; its user data may have prevented cloud-init from creating the login user' } },
   ]);
 });

@@ -52,7 +52,7 @@ describe('discovery', () => {
   test('reports the names that it searched for', async () => {
     expect(await read(null)).toEqual({
       ok: false,
-      failures: [{ reason: 'manifest_not_found', looked: manifestNames, named: false }],
+      failures: [{ reason: 'manifest_not_found', searchedPaths: manifestNames, isExplicit: false }],
     });
   });
 
@@ -80,7 +80,7 @@ describe('a named file', () => {
   test('must exist', async () => {
     expect(await read('lab.yml')).toEqual({
       ok: false,
-      failures: [{ reason: 'manifest_not_found', looked: ['lab.yml'], named: true }],
+      failures: [{ reason: 'manifest_not_found', searchedPaths: ['lab.yml'], isExplicit: true }],
     });
   });
 

@@ -21,7 +21,7 @@ it('reports a separate result for each concurrent check', async () => {
   const guest = guestWith(() => Promise.resolve(replies.shift()));
   expect(await Promise.all(targets.slice(0, 3).map((target) => guest.check(target)))).toMatchObject([
     { ok: true, value: { instanceId: targets[0].uuid } },
-    { ok: false, failures: [{ reason: 'guest_not_ready', node: 'n1', last: 'ssh did not finish in time' }] },
+    { ok: false, failures: [{ reason: 'guest_not_ready', node: 'n1', lastError: 'ssh did not finish in time' }] },
     { ok: false, failures: [{ reason: 'guest_identity', node: 'n2' }] },
   ]);
 });

@@ -123,7 +123,7 @@ describe('the Include line of a moved lab', () => {
 
   it('is updated and can be removed', async () => {
     renameSync(join(directory, 'lab'), join(directory, 'moved é'));
-    expect(await moved().follow(config)).toEqual({ ok: true, value: undefined });
+    expect(await moved().updateIncludeAfterMove(config)).toEqual({ ok: true, value: undefined });
     expect(readFileSync(config, 'utf8').replaceAll(directory, '')).toMatch(
       /^# .*\nInclude "\/moved é\/keys\/ssh_config"\nHost a\n$/,
     );
@@ -141,7 +141,7 @@ describe('the Include line of a moved lab', () => {
   it('stays with the original if the lab was copied', async () => {
     cpSync(join(directory, 'lab'), join(directory, 'moved é'), { recursive: true });
     const before = readFileSync(config, 'utf8');
-    await moved().follow(config);
+    await moved().updateIncludeAfterMove(config);
     expect(await moved().exclude(config)).toEqual({ ok: true, value: 'was_not_there' });
     expect(readFileSync(config, 'utf8')).toBe(before);
   });

@@ -67,14 +67,14 @@ describe('awaitReady', () => {
     );
     expect(await createTestGuest(programs).awaitReady(target(), { timeoutMs: 20_000, signal })).toEqual(
       ok({
-        seen: {
+        info: {
           instanceId: uuid,
           marker: null,
           mounts: {},
           files: null,
           clockAheadSeconds: 0,
         },
-        ran: null,
+        scriptResult: null,
       }),
     );
     expect(asked).toHaveLength(4);
@@ -95,7 +95,7 @@ describe('awaitReady', () => {
     const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 800, signal });
     expect(ready).toMatchObject({
       ok: false,
-      failures: [{ reason: 'guest_not_ready', last: 'dba@127.0.0.1: Permission denied (publickey).' }],
+      failures: [{ reason: 'guest_not_ready', lastError: 'dba@127.0.0.1: Permission denied (publickey).' }],
     });
   });
 
@@ -111,7 +111,7 @@ describe('awaitReady', () => {
     });
     expect(ready.ok ? null : ready.failures[0]).toMatchObject({
       reason: 'guest_not_ready',
-      last: expect.stringContaining('denied') as string,
+      lastError: expect.stringContaining('denied') as string,
     });
     expect(clock.monotonicMs()).toBeLessThan(130_000);
   });
@@ -154,7 +154,7 @@ describe('awaitReady', () => {
       timeoutMs: 600_000,
       signal,
     });
-    expect(ready).toMatchObject({ failures: [{ last: 'Permission denied (publickey).' }] });
+    expect(ready).toMatchObject({ failures: [{ lastError: 'Permission denied (publickey).' }] });
     expect(clock.monotonicMs()).toBeLessThan(140_000);
   });
 
@@ -164,7 +164,7 @@ describe('awaitReady', () => {
     const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 60_000, signal });
     expect(ready).toMatchObject({
       ok: false,
-      failures: [{ reason: 'guest_not_ready', last: 'nothing is listening on its ssh port, so QEMU has exited' }],
+      failures: [{ reason: 'guest_not_ready', lastError: 'nothing is listening on its ssh port, so QEMU has exited' }],
     });
   });
 

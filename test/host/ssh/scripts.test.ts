@@ -98,7 +98,7 @@ describe.skipIf(!linux)('a script in a guest', () => {
   it('has an unknown outcome when the connection breaks', async () => {
     program('ssh', 'for last in "$@"; do :; done\nsh -c "$last" | head -n 1; exit 255');
     expect(await run('sleep 0.2; echo done\n')).toMatchObject({
-      failures: [{ reason: 'guest_script_cut_off', wasLost: true }],
+      failures: [{ reason: 'guest_script_cut_off', connectionLost: true }],
     });
   });
 
@@ -128,7 +128,7 @@ describe.skipIf(!linux)('a script in a guest', () => {
 
   it('is stopped when it exceeds the output limit', async () => {
     expect(await run('head -c 2000000 /dev/zero\n')).toMatchObject({
-      failures: [{ reason: 'guest_script_cut_off', detail: 'too much output', wasLost: false }],
+      failures: [{ reason: 'guest_script_cut_off', detail: 'too much output', connectionLost: false }],
     });
   });
 });

@@ -49,16 +49,16 @@ describe.skipIf(!linux)('a guest session', () => {
     expect(visited).toMatchObject({
       ok: true,
       value: {
-        seen: { instanceId: fixtureTarget.uuid, marker: null, clockAheadSeconds: 0 },
-        ran: { ok: true, value: { exitStatus: 3, stdout: '<clock 0>', stderr: 'fault' } },
+        info: { instanceId: fixtureTarget.uuid, marker: null, clockAheadSeconds: 0 },
+        scriptResult: { ok: true, value: { exitStatus: 3, stdout: '<clock 0>', stderr: 'fault' } },
       },
     });
-    expect(visited.ok ? visited.value.seen.mounts : {}).toHaveProperty(['/']);
+    expect(visited.ok ? visited.value.info.mounts : {}).toHaveProperty(['/']);
   });
 
   it('runs nothing and leaves no files if there is no work', async () => {
     const visited = await visit(`touch ${bench.folder}/ran\n`, { input: () => Promise.resolve(null) });
-    expect(visited).toMatchObject({ ok: true, value: { ran: null } });
+    expect(visited).toMatchObject({ ok: true, value: { scriptResult: null } });
     expect(readdirSync(bench.folder)).not.toContain('ran');
     expect(readdirSync(join(bench.folder, 'run'))).toEqual([]);
   });
@@ -91,18 +91,20 @@ describe.skipIf(!linux)('a guest session', () => {
     bench.program('sudo', 'echo "sudo: a password is required" >&2; exit 1');
     expect(await visit('exit 0\n')).toMatchObject({
       ok: true,
-      value: { ran: { failures: [{ reason: 'guest_script_refused', detail: 'sudo: a password is required' }] } },
+      value: {
+        scriptResult: { failures: [{ reason: 'guest_script_refused', detail: 'sudo: a password is required' }] },
+      },
     });
   });
 
   it('uses the script timeout even if the inspection timeout is shorter', async () => {
     expect(await visit('sleep 60\n', { timeoutMs: 10_000, scriptTimeoutMs: 1000 })).toMatchObject({
       ok: true,
-      value: { ran: { failures: [{ reason: 'guest_script_late' }] } },
+      value: { scriptResult: { failures: [{ reason: 'guest_script_late' }] } },
     });
     expect(await visit('sleep 1.5; echo done\n', { timeoutMs: 1000 })).toMatchObject({
       ok: true,
-      value: { ran: { ok: true, value: { stdout: 'done\n' } } },
+      value: { scriptResult: { ok: true, value: { stdout: 'done\n' } } },
     });
   });
 
@@ -114,7 +116,7 @@ describe.skipIf(!linux)('a guest session', () => {
     );
     expect(await visit('sleep 0.1\n')).toMatchObject({
       ok: true,
-      value: { ran: { failures: [{ reason: 'guest_script_cut_off' }] } },
+      value: { scriptResult: { failures: [{ reason: 'guest_script_cut_off' }] } },
     });
   });
 
@@ -129,7 +131,7 @@ describe.skipIf(!linux)('a guest session', () => {
     };
     expect(await visit('exit 0\n', { signal: stop.signal, input })).toMatchObject({
       ok: true,
-      value: { ran: { failures: [{ reason: 'interrupted' }] } },
+      value: { scriptResult: { failures: [{ reason: 'interrupted' }] } },
     });
     expect(await visit('exit 0\n', { signal: AbortSignal.abort() })).toMatchObject({
       failures: [{ reason: 'interrupted' }],

@@ -35,8 +35,8 @@ describe('the lab directory', () => {
   it('must not be a file or lie under a file', () => {
     const file = join(directory(), 'file');
     writeFileSync(file, '');
-    expect(fault(file)).toEqual(['not_a_folder', file]);
-    expect(fault(join(file, 'a', 'b'))).toEqual(['not_a_folder', file]);
+    expect(fault(file)).toEqual(['not_a_directory', file]);
+    expect(fault(join(file, 'a', 'b'))).toEqual(['not_a_directory', file]);
   });
 
   it('must not be or lie under a dangling or circular symlink', () => {
@@ -45,12 +45,12 @@ describe('the lab directory', () => {
     symlinkSync('circle', circle);
     expect(fault(dangling)).toEqual(['dangling_link', dangling]);
     expect(fault(join(dangling, 'a'))).toEqual(['dangling_link', dangling]);
-    expect(fault(circle)?.[0]).toBe('link_circle');
+    expect(fault(circle)?.[0]).toBe('symlink_loop');
   });
 
   it('must not belong to another user, even when running as root', () => {
     const home = directory();
-    expect(fault(home, uid + 1)).toEqual(['another_users', home]);
+    expect(fault(home, uid + 1)).toEqual(['wrong_owner', home]);
     expect(fault(join(home, 'new'), uid + 1)).toBeNull();
   });
 
@@ -62,9 +62,9 @@ describe('the lab directory', () => {
   });
 
   it.runIf(process.platform === 'linux')('must not be on a kernel pseudo file system', () => {
-    expect(fault('/proc/paddock')).toEqual(['system_folder', '/proc']);
-    expect(fault('/sys/paddock/home')).toEqual(['system_folder', '/sys']);
-    expect(fault('/proc/self', statSync('/proc/self').uid)).toEqual(['system_folder', '/proc/self']);
+    expect(fault('/proc/paddock')).toEqual(['virtual_file_system', '/proc']);
+    expect(fault('/sys/paddock/home')).toEqual(['virtual_file_system', '/sys']);
+    expect(fault('/proc/self', statSync('/proc/self').uid)).toEqual(['virtual_file_system', '/proc/self']);
   });
 
   it('must have a path that all tools accept, and an invalid path is not echoed', () => {

@@ -75,14 +75,14 @@ describe('listNodeDirectories', () => {
     expect(await home(path).listNodeDirectories()).toEqual({
       ok: true,
       value: [
-        { name: 'a', made: null, fallbackName: null, hasRun: false },
+        { name: 'a', identity: null, fallbackName: null, hasRun: false },
         {
           name: 'b',
-          made: { name: 'meta', uuid: testUuid(7), deploymentId: testUuid(9), disks: [testUuid(8)] },
+          identity: { name: 'meta', uuid: testUuid(7), deploymentId: testUuid(9), disks: [testUuid(8)] },
           fallbackName: null,
           hasRun: false,
         },
-        { name: 'c', made: null, fallbackName: null, hasRun: false },
+        { name: 'c', identity: null, fallbackName: null, hasRun: false },
       ],
     });
   });
@@ -96,10 +96,10 @@ describe('listNodeDirectories', () => {
     expect(await home(path).listNodeDirectories()).toEqual({
       ok: true,
       value: [
-        { name: 'a-b-0000000a', made: null, fallbackName: 'a-b', hasRun: false },
-        { name: 'c-0000000b', made: null, fallbackName: 'c', hasRun: false },
-        { name: 'd-0000000c', made: null, fallbackName: null, hasRun: false },
-        { name: 'other', made: null, fallbackName: null, hasRun: false },
+        { name: 'a-b-0000000a', identity: null, fallbackName: 'a-b', hasRun: false },
+        { name: 'c-0000000b', identity: null, fallbackName: 'c', hasRun: false },
+        { name: 'd-0000000c', identity: null, fallbackName: null, hasRun: false },
+        { name: 'other', identity: null, fallbackName: null, hasRun: false },
       ],
     });
   });
@@ -157,16 +157,16 @@ describe('erase', () => {
   });
 });
 
-describe('foreign', () => {
+describe('listUnknownFiles', () => {
   it('lists only the foreign entries of an erased lab directory', async () => {
     const path = destroyedLab();
     for (const name of ['0000000007.schema-1.json', '.reserve-1']) write(join(path, 'state', name));
-    expect(await home(path).foreign()).toEqual([]);
+    expect(await home(path).listUnknownFiles()).toEqual([]);
     for (const file of ['waiting/mine', 'notes.txt', 'state/copy.json']) write(join(path, file));
     expect((await home(path).checkErasable([])).ok).toBe(true);
     expect((await erase(path)).ok).toBe(true);
-    expect(await home(path).foreign()).toEqual(['notes.txt', 'state/copy.json', 'waiting/mine']);
-    expect(await home(join(path, 'absent')).foreign()).toEqual([]);
+    expect(await home(path).listUnknownFiles()).toEqual(['notes.txt', 'state/copy.json', 'waiting/mine']);
+    expect(await home(join(path, 'absent')).listUnknownFiles()).toEqual([]);
   });
 });
 

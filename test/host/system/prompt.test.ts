@@ -6,7 +6,7 @@ const question = {
   lines: ['deletes node-3'],
   expected: 'destroy',
   command: 'destroy',
-  confirmed: ['destroy', '--yes'],
+  nonInteractiveCommand: ['destroy', '--yes'],
 };
 
 function terminal(over: { readonly inputIsTty?: boolean; readonly outputIsTty?: boolean } = {}) {

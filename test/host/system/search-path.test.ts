@@ -28,7 +28,7 @@ test('finds and runs programs in standard directories that PATH omits', async ()
     });
     const missing = packages.missing([{ tool: 'ssh-keygen', packages: ['x'], purpose: 'machines' }]).length;
     // The two checks are independent and must agree.
-    const reached = createGuest({ programs } as unknown as GuestDependencies).tools();
+    const reached = createGuest({ programs } as unknown as GuestDependencies).requireTools();
     const lacks = reached.ok ? [] : reached.failures.flatMap((each) => ('tool' in each ? [each.tool] : []));
     expect(lacks.includes('ssh-keygen')).toBe(missing > 0);
   } finally {

@@ -71,8 +71,8 @@ withRealQemu(() => {
       const bench = createBackendFixture();
       const features = must(await bench.hypervisor.features('amd64'));
       const before = performance.now();
-      const auto = must(await bench.hypervisor.probeAccelerator({ arch: 'amd64', asked: 'auto', features }));
-      const asked = await bench.hypervisor.probeAccelerator({ arch: 'amd64', asked: 'kvm', features });
+      const auto = must(await bench.hypervisor.probeAccelerator({ arch: 'amd64', requested: 'auto', features }));
+      const asked = await bench.hypervisor.probeAccelerator({ arch: 'amd64', requested: 'kvm', features });
       expect(performance.now() - before).toBeLessThan(10_000);
       expect(asked.ok).toBe(auto.accelerator === 'kvm');
       expect(await bench.hypervisor.cachedAccelerator('amd64')).toEqual({
