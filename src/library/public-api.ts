@@ -144,7 +144,7 @@ export interface Status {
     readonly address: string;
     readonly observed: 'running' | 'paused' | 'stopped' | 'suspended' | 'unknown';
     readonly ssh: { readonly host: string; readonly port: number; readonly user: string } | null;
-    /** Forwarded ports, as `ADDRESS:HOSTPORT:GUESTPORT`. */
+    /** Forwarded ports, as `ADDRESS:HOSTPORT:[GUESTADDRESS:]GUESTPORT`, followed by `/udp` for a UDP forward. */
     readonly ports: readonly string[];
     readonly warnings: readonly string[];
   }[];

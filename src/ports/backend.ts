@@ -91,19 +91,19 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   /** Resumes a VM. Idempotent. Fails with `vm_disk_stalled` if a disk error pauses it again immediately. */
   cont(running: Running<Action>, target: VmTarget): Promise<Result<void>>;
   /**
-   * Adds CPUs one at a time until the VM has `running.cpus`, and returns the final count. Idempotent, and never removes
-   * a CPU. After a failure, `inspectVm` shows how many the VM has.
+   * Adds CPUs one at a time until the VM has the step's `cpus`, and returns the final count. Idempotent, and never
+   * removes a CPU. After a failure, `inspectVm` shows how many the VM has.
    */
   plugCpus(running: Running<ActionOf<'plug_cpus'>>, target: VmTarget): Promise<Result<{ readonly cpus: number }>>;
   /**
-   * Resizes memory to `running.memoryBytes` and waits while the guest makes progress. Returns the size reached. If the
-   * guest cannot release enough memory, the rest of the request is withdrawn.
+   * Resizes memory to the step's `memoryBytes` and waits while the guest makes progress. Returns the size reached. If
+   * the guest cannot release enough memory, the rest of the request is withdrawn.
    */
   setMemory(
     running: Running<ActionOf<'set_memory'>>,
     target: VmTarget,
   ): Promise<Result<{ readonly memoryBytes: number }>>;
-  /** Grows an image to `running.sizeBytes`, online or offline, and returns its actual size. Never shrinks it. */
+  /** Grows an image to the step's `sizeBytes`, online or offline, and returns its actual size. Never shrinks it. */
   growDisk(
     running: Running<ActionOf<'grow_root_disk' | 'grow_data_disk'>>,
     disk: { readonly file: string; readonly target: VmTarget },
@@ -115,7 +115,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   ): Promise<Result<void>>;
   /**
    * Reverts an image that no VM has open. Reverting also restores the old size, so the image is then grown to
-   * `running.sizeBytes`. Idempotent.
+   * the step's `sizeBytes`. Idempotent.
    */
   restoreSnapshot(running: Running<ActionOf<'restore_data_disk'>>, file: string): Promise<Result<RestoredDisk>>;
   /** Deletes a snapshot, online or offline. Idempotent. A reformat may delete only the snapshot that it took. */
@@ -130,8 +130,9 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    */
   exportImage(request: ExportRequest): Promise<Result<void>>;
   /**
-   * Escalates from guest shutdown to `quit` to signals, as far as `stopPermission` allows. Succeeds only when the
-   * process is proven gone. Acts only on the process found at the start, and checks the lock before each action.
+   * Escalates from guest shutdown to `quit` to signals, as far as the evidence allows (`stopPermission` in
+   * core/recovery/evidence.ts). Succeeds only when the process is proven gone. Acts only on the process found at the
+   * start, and checks the lock before each action.
    */
   stop(
     running: Running<ActionOf<'stop_vm'>>,
@@ -192,7 +193,7 @@ export type PrivateTransport =
   | { readonly transport: 'bridge'; readonly tap: string }
   | { readonly transport: 'multicast'; readonly multicast: string; readonly port: number };
 
-/** A shared host directory. `way` is the transport: virtiofs needs a separate server, while QEMU serves 9p itself. */
+/** A shared host directory. virtiofs needs a separate server, while QEMU serves 9p itself. */
 export type VmShare =
   | { readonly transport: 'virtiofs'; readonly tag: string; readonly socket: string }
   | { readonly transport: '9p'; readonly tag: string; readonly source: string; readonly readonly: boolean };

@@ -22,6 +22,7 @@ export interface LabRegistry {
   ) => Promise<Result<void>>;
   readonly remove: (env: Env, name: string) => Promise<Result<void>>;
   readonly directoryOf: (env: Env, name: string) => string;
+  /** `data`: the directory has nodes or disks. `state`: it has a state but neither of those. */
   readonly contents: (home: string) => Promise<'data' | 'state' | 'nothing'>;
   readonly diskUsageBytes: (home: string) => Promise<number>;
 }

@@ -205,7 +205,7 @@ function notJsonError(path: readonly string[], what: string): TypeError {
   return new TypeError(`not JSON at ${path.length === 0 ? 'the top' : path.join('.')}: ${what}`);
 }
 
-/** Inventories that use `dba` expect uid 88. For other users, the guest chooses. */
+/** Pigsty inventories, whose login user is `dba`, expect uid 88. For other users, the guest chooses. */
 export function loginUid({ user, uid }: Envelope, hostUid: number | null): number | null {
   // The login user must not become a second root.
   if (uid === 'host' && hostUid !== null && hostUid !== 0) return hostUid;

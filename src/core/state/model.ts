@@ -22,7 +22,7 @@ import { networkFaultSchema } from './network-faults.ts';
 import { type DiskMarks, diskMarksSchema, resourceOutputsSchema } from './outputs.ts';
 import { labSnapshotSchema, snapshotNameSchema, suspensionSchema } from './saved-vm.ts';
 
-/** Version of the state format. Newer state is read-only, and older state is upgraded by migrations.ts. */
+/** Version of the state format. Newer state is read-only, and older state is upgraded by serialize.ts. */
 export const stateSchemaVersion = 2;
 
 /** Number of most recent events that the state keeps. */

@@ -117,7 +117,7 @@ export type DiskScanPorts = Pick<EnginePorts, 'home' | 'store' | 'layout'> & {
 /** Steps that identify a disk's node, in order of preference. A disk detached by a recreate has only a create step. */
 const ownerStepKinds = ['retain_data_disk', 'create_data_disk'] as const;
 
-/** Finds the data disks that are in neither the state nor `named`, and looks up their nodes in the history. */
+/** Finds the data disks that are in neither the state nor `referenced`, and looks up their nodes in the history. */
 export async function findUntrackedDisks(
   ports: DiskScanPorts,
   { document, referenced }: { readonly document: StateDocument | null; readonly referenced: readonly Uuid[] },

@@ -13,7 +13,7 @@ import { activeForwards, resourceOutputs } from '../../core/state/queries.ts';
 import type { NodeRun, OperationOutcome } from './executor.ts';
 import type { EnginePorts } from './ports.ts';
 
-/** Builds a command's report. `end` is null if no operation was needed. */
+/** Builds a command's report. `outcome` is null if no operation was needed. */
 export function operationReport(
   document: StateDocument,
   outcome: OperationOutcome | null,

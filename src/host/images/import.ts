@@ -163,7 +163,7 @@ async function findRawDiskProblem(copy: string): Promise<Result<string | null>> 
   }
 }
 
-/** An image to register. `incoming` is the path of the finished qcow2 file. */
+/** An image to register. `stagedFile` is the path of the finished qcow2 file. */
 export interface NewImage extends Omit<ImageRecord, 'schema' | 'digest' | 'virtualSizeBytes' | 'addedAt'> {
   readonly stagedFile: string;
   /** The file's digest, if the caller has just verified it. */

@@ -96,7 +96,7 @@ async function createStateDirectory(directory: string): Promise<Result<void>> {
 }
 
 /**
- * Produces the same file as `encodeDocument`, plus its head up to the end of the checksum. Converts the text to bytes
+ * Produces the same file as `encodeStateFile`, plus its head up to the end of the checksum. Converts the text to bytes
  * only once, because that conversion is the main cost of a commit after its two syncs.
  */
 function encodeState(
