@@ -219,7 +219,7 @@ export const qemuTexts = {
   console_busy: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) => `node ${f.node}: another session is attached to the console`,
+    message: (f) => `node ${f.node}: another session is attached to the console. Detach that session first`,
   },
   image_unreadable: {
     class: 'integrity',

@@ -62,7 +62,8 @@ export const cliTexts = {
   manifest_exists: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) => `${f.path}: already exists, and init does not overwrite files`,
+    message: (f) =>
+      `${f.path}: already exists, and init does not overwrite files. Edit that manifest, or move it away first`,
   },
   working_directory_gone: {
     class: 'usage',

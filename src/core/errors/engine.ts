@@ -146,13 +146,13 @@ export const engineTexts = {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
-      `file system at ${f.mountPoint}: ${displaySize(f.freeBytes)} free, at least ${displaySize(f.neededBytes)} needed`,
+      `file system at ${f.mountPoint}: ${displaySize(f.freeBytes)} free, at least ${displaySize(f.neededBytes)} needed. Free some space, then run the command again`,
   },
   memory_short: {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: vm_mem = ${displaySize(f.memoryBytes)} is more than the ${displaySize(f.totalBytes)} that this host has`,
+      `node ${f.node}: vm_mem = ${displaySize(f.memoryBytes)} is more than the ${displaySize(f.totalBytes)} that this host has. Lower vm_mem`,
   },
   vm_not_running: {
     class: 'conflict',

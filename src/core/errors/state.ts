@@ -109,7 +109,7 @@ export const stateTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `${f.command} (pid ${String(f.pid)}) has held the lab lock since ${f.since}; waited ${formatSeconds(f.waitedMs)}`,
+      `${f.command} (pid ${String(f.pid)}) has held the lab lock since ${f.since}; waited ${formatSeconds(f.waitedMs)}. Try again when that command has finished`,
   },
   owner_unverifiable: {
     class: 'integrity',

@@ -108,7 +108,7 @@ all:
     admin_ip: ${network}.10       # the control node; by default the first host
     ${machineVars(settings)}
     # node_admin_username: dba  # login user of all nodes
-    # vm_version: "24.04"       # newest image version with this prefix
+    # vm_version: "9.6"         # newest build with this prefix, for an image such as el9
     # vm_arch: amd64            # native, amd64, arm64
     # vm_accel: tcg             # auto, kvm, hvf, tcg
     # vm_network: user          # user, bridge

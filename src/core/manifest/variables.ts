@@ -182,6 +182,7 @@ export const variables = {
     example: '[{ host: /srv/src, guest: /src }]',
     default: [],
     change: 'recreate',
+    changeHelp: 'reload --shares restarts the node and keeps its disks; recreate NODE erases the root disk',
     field: 'shares',
   }),
   vm_user_data: variable(filePath, {
@@ -210,7 +211,7 @@ export const variables = {
     changeHelp: 'plan lists the change and up applies it, live where QEMU can',
   }),
   vm_protect: variable(boolean, {
-    help: 'Protect the node from recreate, destroy and purge.',
+    help: 'Protect the node from recreate, destroy, purge, snapshot restore and disk delete.',
     example: 'true',
     default: false,
     change: 'record',

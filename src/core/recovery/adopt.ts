@@ -221,6 +221,9 @@ export function adoptionNote(names: readonly NodeName[], unverified: readonly No
   const subject = adoptable.length > 1 && unverified.length === 0 ? 'them' : adoptable.join(', ');
   return [
     ...(adoptable.length === 0 ? [] : [`recover --adopt adds ${subject} back to the state`]),
-    ...unverified.map((name) => `cannot determine whether the VM of ${name} is running, so it is not adopted`),
+    ...unverified.map(
+      (name) =>
+        `cannot determine whether the VM of ${name} is running, so it is not adopted. If it runs on another host or in a container, stop it there`,
+    ),
   ].join('; ');
 }

@@ -274,7 +274,7 @@ async function parseOutcome(
 }
 
 function formatWarning(problem: Failure): string {
-  return `setup: ${describeFailure(problem).message}`;
+  return `setup: ${describeFailure(problem).message}. To retry the setup, run up`;
 }
 
 function recordSetup(context: NodeContext, { readyAt, desired, outcome }: SetupResult) {

@@ -177,7 +177,7 @@ test('without state, a VM that may run elsewhere is reported without circular su
   const cli = await withUnobservableNode();
   const whole = await cli.run('status');
   expect(whole.answer).toMatchObject({
-    note: 'the state does not list meta, node-1; recover --adopt adds meta back to the state; cannot determine whether the VM of node-1 is running, so it is not adopted',
+    note: 'the state does not list meta, node-1; recover --adopt adds meta back to the state; cannot determine whether the VM of node-1 is running, so it is not adopted. If it runs on another host or in a container, stop it there',
   });
   expect((await cli.run('status node-1')).answer).toMatchObject({
     nodes: [],

@@ -3,6 +3,10 @@ import { explain, listTopics, nearestTopic } from '../../../src/core/report/expl
 import { variables } from '../../../src/core/manifest/variables.ts';
 
 describe('explain', () => {
+  it('offers the command that keeps the disks first when shares change', () => {
+    expect(explain('vm_shares')).toMatchObject({ change: expect.stringMatching(/^reload --shares /) });
+  });
+
   it('knows every variable', () => {
     expect(listTopics().variables.toSorted()).toEqual([...Object.keys(variables), 'ansible_host'].toSorted());
     expect(explain('vm_mem')).toMatchObject({

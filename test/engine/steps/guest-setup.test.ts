@@ -149,7 +149,7 @@ test('setup gives up on a guest that keeps disconnecting', async () => {
   const report = valueOf(await converge({ ...fixture.ports, guest }, upRequest(twoNodes, { scope: ['meta'] })));
   expect([asked, report.nodes[0]?.warnings]).toEqual([
     2,
-    ['setup: node meta: the result of set-up in the guest is unknown (reset)'],
+    ['setup: node meta: the result of set-up in the guest is unknown (reset). To retry the setup, run up'],
   ]);
 });
 
