@@ -54,7 +54,7 @@ export async function launchVm(spec: ProcessSpec, options: LaunchOptions): Promi
 }
 
 /** An unidentified QEMU would keep its disks locked without being recorded in the state. */
-async function killUnidentified(child: DetachedProcess, { canKill: canKill, processes }: LaunchOptions): Promise<void> {
+async function killUnidentified(child: DetachedProcess, { canKill, processes }: LaunchOptions): Promise<void> {
   const observed = processes.inspect(child.pid);
   if (child.exit() !== null || (observed.kind === 'present' && !(await canKill(observed.identity)))) return;
   child.kill();

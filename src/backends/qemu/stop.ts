@@ -75,7 +75,7 @@ async function stopGracefully(target: VmTarget, options: StopOptions, host: Qemu
   if (!pressed.ok) return pressed;
   const answer = pressed.value;
   if (answer.qmp !== 'ours') return shutDownOverSsh(target, answer, options, host);
-  // `late` is the caller's policy for a guest that does not shut down in time: keep it running, or terminate QEMU.
+  // `onTimeout` is the caller's policy for a guest that does not shut down in time: keep it running, or terminate QEMU.
   const protectWrites = !options.force && options.onTimeout === 'keep_running';
   // A paused guest cannot react to the power button.
   const waitMs = options.force || answer.paused ? 0 : (host.powerdownTimeoutMs ?? shutdownTimeoutMs);

@@ -40,15 +40,7 @@ function hostLine(key: string, address: string, vars: object): string {
 
 type Vars = Partial<Record<VariableName, unknown>>;
 
-function nodeVars({
-  spec,
-  ports,
-  extraHosts,
-  protect,
-  removesProtection: removesProtection,
-  userDataFile,
-  ownImage,
-}: ResolvedNode): Vars {
+function nodeVars({ spec, ports, extraHosts, protect, removesProtection, userDataFile, ownImage }: ResolvedNode): Vars {
   // hostLine writes the address, and admin_ip selects the control node.
   const derived: Record<Exclude<DerivedField, 'address' | 'control'>, Vars> = {
     name: { nodename: spec.name },

@@ -63,7 +63,7 @@ export const actionSchema = z.lazy(() =>
     action('remove_firmware_vars', onNode),
     action('remove_host_key', onNode),
     action('remove_node_record', onNode),
-    // Deletes the directory of a non-current instance ("other life") that was replaced or never ran.
+    // Deletes the directory of an instance that was replaced or never ran.
     action('remove_other_life', onNode),
     // `node` is the former owner of the disk.
     action('remove_retained_disk', onDisk),

@@ -368,7 +368,7 @@ export function describeMonitorProblem(evidence: Evidence): string | null {
 
 function describeStopped(
   why: Extract<Evidence, { kind: 'not_running' }>['why'],
-  { exit, shutdownRequested: shutdownRequested }: Pick<VmDetails, 'exit' | 'shutdownRequested'>,
+  { exit, shutdownRequested }: Pick<VmDetails, 'exit' | 'shutdownRequested'>,
 ): string {
   switch (why) {
     case 'other_boot':

@@ -276,7 +276,7 @@ export function verifyCheckOutput(
   const verified = verifyGuestIdentity(target, instanceId);
   if (!verified.ok) return verified;
   const receivedMs = Date.parse(deps.clock.now());
-  const clockAheadSeconds = clockOffsetSeconds(guestSeconds, { sentMs: startedMs, receivedMs: receivedMs });
+  const clockAheadSeconds = clockOffsetSeconds(guestSeconds, { sentMs: startedMs, receivedMs });
   return ok({ ...verified.value, ...observed, clockAheadSeconds });
 }
 
