@@ -1,6 +1,4 @@
 import { exitCodes } from '../../src/core/errors/classes.ts';
-import { explanations } from '../../src/core/errors/explanations.ts';
-import type { Reason } from '../../src/core/errors/result.ts';
 import { failureTexts } from '../../src/core/errors/catalog.ts';
 import { publishedSchemas } from '../../src/core/report/schemas.ts';
 import { commandReference } from './command-reference.ts';
@@ -23,7 +21,7 @@ function reasons(): string {
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(
       ([reason, text]) =>
-        `| \`${reason}\` | ${text.class} | ${String(exitCodes[text.class])} | ${text.left} | ${explanations[reason as Reason][0]} |`,
+        `| \`${reason}\` | ${text.class} | ${String(exitCodes[text.class])} | ${text.left} | ${text.explanation} |`,
     );
   return [
     '# Reasons',

@@ -1,9 +1,8 @@
-// Errors from QEMU, qemu-img and virtiofsd: the fields and the message of each reason code.
-import type { NodeName } from '../base/primitives.ts';
+// Errors from QEMU and qemu-img: the fields and the message of each reason code.
 import { stallCause, describeStall } from '../spec/vm.ts';
 import type { UnfinishedChange } from '../plan/model.ts';
 import type { FailedCommand, RegistrationStatus } from '../state/model.ts';
-import type { FailureTexts, NextCommand } from './classes.ts';
+import type { FailureTexts } from './classes.ts';
 import {
   applicableSuggestions,
   unfinishedOperationClause,
@@ -53,26 +52,8 @@ export interface QemuFailures {
     readonly registration: RegistrationStatus;
   };
   vm_outcome_unknown: { readonly node: string; readonly command: string; readonly detail: string };
-  /** `problem` says why virtiofsd cannot run in a user namespace. */
-  share_needs_root: { readonly server: string; readonly problem: string };
-  /** Neither share transport is available. `next` installs virtiofsd. */
-  share_no_way: {
-    readonly node: NodeName;
-    readonly image: string;
-    readonly problem: string;
-    readonly next: readonly NextCommand[];
-  };
   switch_left: { readonly pid: number };
   faults_need_switch: { readonly transport: 'multicast' | 'bridge' };
-  share_server_left: { readonly sockets: readonly string[] };
-  share_source: { readonly node: NodeName; readonly source: string; readonly problem: string };
-  /** `other` is one of Paddock's own directories or another share. */
-  share_overlap: {
-    readonly node: NodeName;
-    readonly source: string;
-    readonly other: string;
-    readonly isOurs: boolean;
-  };
   console_busy: { readonly node: string };
   image_unreadable: { readonly file: string; readonly problem: string };
   disk_in_the_way: { readonly file: string; readonly problem: string };
@@ -85,38 +66,46 @@ export const qemuTexts = {
     left: 'nothing',
     message: (f) =>
       `${f.problem}, so QEMU cannot boot BIOS guests. Reinstall the firmware, on Debian with: apt-get install --reinstall seabios`,
+    explanation: "QEMU's BIOS firmware is missing. Reinstall the seabios package.",
   },
   accelerator_unavailable: {
     class: 'capability',
     left: 'nothing',
     message: (f) =>
       `vm_accel = ${f.accelerator}: does not work on this host (${f.detail}). Set vm_accel: auto to select a working accelerator`,
+    explanation: 'The requested accelerator does not work on this host. Set vm_accel: auto.',
   },
   qemu_exited: {
     class: 'runtime',
     left: 'known',
     message: (f) => `node ${f.node}: QEMU exited before the guest started`,
+    explanation: 'QEMU exited before the guest started. Check its output in the error.',
   },
   command_failed: {
     class: 'runtime',
     left: 'known',
     message: (f) => `${f.command.name} failed`,
+    explanation: 'An external program failed. Check its output in the error.',
   },
   stop_unconfirmed: {
     class: 'integrity',
     left: 'unknown',
     message: (f) => `node ${f.node}: cannot confirm that QEMU has exited (${f.detail})`,
     next: (f) => (f.remedy === null ? [] : [['stop', '--force', f.node]]),
+    explanation: 'Paddock cannot confirm that QEMU has exited, so its disks may still be in use.',
+    commands: ['status <node>'],
   },
   identity_mismatch: {
     class: 'integrity',
     left: 'nothing',
     message: (f) => `node ${f.node}: cannot verify the identity of the VM: ${f.detail}`,
+    explanation: "Paddock cannot verify that a process or socket belongs to the node's VM, so it did not act on it.",
   },
   vm_unreachable: {
     class: 'runtime',
     left: 'nothing',
     message: (f) => `node ${f.node}: cannot connect to QEMU (${f.detail})`,
+    explanation: "Paddock could not connect to QEMU's monitor, so the request was not sent.",
   },
   disk_deleted: {
     class: 'conflict',
@@ -124,18 +113,24 @@ export const qemuTexts = {
     message: (f) =>
       `node ${f.node}: the file of its ${f.disk} was deleted, moved or replaced while the VM was running (${f.file}). Data written since then will be missing at the next start. Copy out the data you need, then ${f.remedy === 'force' ? 'use stop --force' : 'shut down from inside the guest'}`,
     next: (f) => [f.remedy === 'force' ? ['stop', '--force', f.node] : ['ssh', f.node, '--', 'sudo', 'poweroff']],
+    explanation:
+      'A disk file was deleted, moved or replaced under a running VM. Copy out the data you need before stopping the VM.',
   },
   guest_still_up: {
     class: 'runtime',
     left: 'known',
     message: (f) =>
       `node ${f.node}: the guest did not shut down within ${formatSeconds(f.waitedMs)} and was left running, because it may still be writing. Run stop again to keep waiting, or use stop --force, which loses unwritten data`,
+    explanation:
+      'The guest did not shut down in time. Run stop again to keep waiting; stop --force loses unwritten data.',
   },
   guest_unwritten: {
     class: 'resource',
     left: 'known',
     message: (f) =>
       `node ${f.node}: its VM ${stallCause(f)}. Fix that and run stop again, or use stop --force, which loses unwritten data`,
+    explanation:
+      "A disk error paused the VM, so it cannot shut down. Fix the host's storage and stop again; stop --force loses unwritten data.",
   },
   vm_hangs: {
     class: 'runtime',
@@ -143,17 +138,22 @@ export const qemuTexts = {
     message: (f) =>
       `node ${f.node}: QEMU${f.pid === null ? '' : ` (pid ${String(f.pid)})`} is not responding. Neither its monitors nor SSH answered for ${formatSeconds(f.silentMs)}`,
     next: (f) => [['stop', '--force', f.node]],
+    explanation: 'Neither QEMU nor the guest responds. A forced stop ends the VM but loses unwritten data.',
+    commands: ['stop --force <node>'],
   },
   vm_refused: {
     class: 'runtime',
     left: 'nothing',
     message: (f) => `node ${f.node}: QEMU refused ${f.command} (${f.detail})`,
+    explanation: 'QEMU rejected a monitor command. The error quotes its reply.',
   },
   vm_disk_stalled: {
     class: 'resource',
     left: 'known',
     message: (f) => `node ${f.node}: its VM ${describeStall(f, 'start')}`,
     next: (f) => [['start', f.node]],
+    explanation: 'A disk error, such as a full host file system, paused the VM. Fix the cause, then resume it.',
+    commands: ['start <node>'],
   },
   vm_paused: {
     class: 'conflict',
@@ -164,29 +164,21 @@ export const qemuTexts = {
       ['status', f.node],
       ...applicableSuggestions(f.registration, [[commandToResume(f.unfinished), f.node]]),
     ],
+    explanation: 'The command needs a running guest, but the VM is paused.',
+    commands: ['status <node>', 'start <node>'],
   },
   vm_outcome_unknown: {
     class: 'integrity',
     left: 'unknown',
     message: (f) => `node ${f.node}: QEMU did not answer ${f.command}, so the result is unknown (${f.detail})`,
-  },
-  share_needs_root: {
-    class: 'capability',
-    left: 'nothing',
-    message: (f) => `vm_shares: ${f.server} needs a user namespace to map IDs, but none is available: ${f.problem}`,
-  },
-  share_no_way: {
-    class: 'capability',
-    left: 'nothing',
-    message: (f) =>
-      `node ${f.node}: vm_shares: the kernel of ${f.image} has no 9p, and virtiofs cannot be used (${f.problem})`,
-    next: (f) => f.next,
+    explanation: 'QEMU did not answer a request, which may have taken effect. Check the node before retrying.',
   },
   switch_left: {
     class: 'runtime',
     left: 'known',
     message: (f) =>
       `the network switch (pid ${String(f.pid)}) did not exit. Terminate it, then run the same command again`,
+    explanation: "The lab's network switch did not exit. The error names its process.",
   },
   faults_need_switch: {
     class: 'conflict',
@@ -196,50 +188,37 @@ export const qemuTexts = {
         ? "network faults need the lab's switch, but this lab has vm_network: bridge. Use tc on its tap devices, or recreate the lab with vm_network: user"
         : `network faults need the lab's switch, but the running nodes use ${f.transport}. Stop all nodes, then start them again`,
     next: (f) => [f.transport === 'bridge' ? ['network', 'status'] : ['stop']],
-  },
-  share_server_left: {
-    class: 'runtime',
-    left: 'known',
-    message: (f) => `virtiofsd did not exit for these sockets: ${f.sockets.join(', ')}`,
-  },
-  share_source: {
-    class: 'resource',
-    left: 'known',
-    message: (f) =>
-      `node ${f.node}: share ${f.source} ${f.problem}, so the node cannot start. Fix the directory, or apply another path in vm_shares with reload --shares`,
-  },
-  share_overlap: {
-    class: 'conflict',
-    left: 'nothing',
-    message: (f) =>
-      f.isOurs
-        ? `node ${f.node}: share ${f.source} overlaps with ${f.other}. Paddock's own directories cannot be shared, even read-only. Share a directory beside it, or set PADDOCK_HOME and PADDOCK_CACHE outside the share`
-        : `node ${f.node}: share ${f.source} overlaps with ${f.other}. Shares can overlap only if both are read-only`,
+    explanation: "Only the lab's switch can inject network faults, and this lab uses another transport.",
   },
   console_busy: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `node ${f.node}: another session is attached to the console. Detach that session first`,
+    explanation: 'Another session is attached to the console. Detach it first.',
   },
   image_unreadable: {
     class: 'integrity',
     left: 'nothing',
     message: (f) => `${f.file}: not a usable disk image (${f.problem})`,
+    explanation: 'A file cannot be read as a disk image. Check that it is complete.',
   },
   disk_in_the_way: {
     class: 'integrity',
     left: 'nothing',
     message: (f) => `${f.file}: cannot create the disk because a different file already exists (${f.problem})`,
+    explanation: 'A different file is at the path of a new disk. Move it and retry.',
   },
   firmware_mismatch: {
     class: 'capability',
     left: 'nothing',
     message: (f) =>
       `node ${f.node}: no installed UEFI firmware matches its variable store of ${String(f.varsBytes)} bytes (${f.file}). Reinstall the firmware that the node was created with, or recreate the node, which erases its root disk`,
+    explanation: "A node's UEFI variable store needs a firmware build of another flash size. Reinstall that build.",
   },
   qemu_too_old: {
     class: 'capability',
     left: 'nothing',
     message: (f) => `${f.emulator}: lacks ${f.lacks}. Install QEMU 7.2 or newer`,
+    explanation: 'QEMU lacks a required feature. Install QEMU 7.2 or newer.',
   },
 } satisfies FailureTexts<QemuFailures>;

@@ -20,12 +20,14 @@ export const bridgeTexts = {
     class: 'capability',
     left: 'nothing',
     message: () => 'vm_network: bridge needs a Linux host. Use vm_network: user',
+    explanation: 'Bridged networking needs a Linux host. Set vm_network: user.',
   },
   bridge_not_requested: {
     class: 'usage',
     left: 'nothing',
     message: () =>
       "this lab uses vm_network: user, which needs no setup. To put the host on the lab's network, set vm_network: bridge",
+    explanation: 'Only a lab with vm_network: bridge needs network devices on the host.',
   },
   bridge_not_installed: {
     class: 'capability',
@@ -34,6 +36,8 @@ export const bridgeTexts = {
       `the bridge is not set up for ${f.addresses.join(', ')}. Run network install for new nodes and after a host reboot`,
     // In a root shell that sudo started, the command would otherwise select the lab of the user who ran sudo.
     next: (f) => [['network', 'install', ...(f.uid === 0 ? ['--user', 'root'] : [])]],
+    explanation: 'The bridge or the tap device of a node is missing. A host reboot removes both.',
+    commands: ['network install'],
   },
   bridge_taken: {
     class: 'conflict',
@@ -42,6 +46,7 @@ export const bridgeTexts = {
       f.lab === null
         ? `subnet ${f.subnet} needs the device name ${f.device}, which this lab did not create. Choose another subnet`
         : `subnet ${f.subnet} is in use on ${f.device} by the lab in ${f.lab}. Choose another subnet, or run network uninstall for that lab`,
+    explanation: "Another lab or program owns the subnet's device. Each bridged lab needs its own subnet.",
   },
   bridge_in_use: {
     class: 'conflict',
@@ -51,33 +56,40 @@ export const bridgeTexts = {
         ? `running nodes use ${f.open.join(', ')}. Stop them first`
         : `the bridge has ports that Paddock did not create: ${f.foreign.join(', ')}. Detach them first`,
     next: (f) => (f.open.length > 0 ? [['stop']] : []),
+    explanation: 'A running node or a foreign device is attached to the bridge.',
+    commands: ['stop'],
   },
   subnet_collides: {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
       `subnet ${f.subnet} collides with the host route ${f.route}${f.device === null ? '' : ` on ${f.device}`}. Choose another subnet, or use vm_network: user`,
+    explanation: "The host already routes part of the lab's subnet. Give the nodes addresses in another subnet.",
   },
   tun_unusable: {
     class: 'capability',
     left: 'nothing',
     message: () =>
       'this user cannot open /dev/net/tun. Load the tun module and give the device its usual mode, 0666, or use vm_network: user',
+    explanation: 'QEMU needs read and write access to /dev/net/tun to use a tap device.',
   },
   root_required: {
     class: 'capability',
     left: 'nothing',
     message: (f) => `this change needs root (${f.problem}). Run the same command as root with --user ${String(f.uid)}`,
+    explanation: 'The change needs root, and sudo is missing or refused. Run the command as root with --user.',
   },
   host_change_failed: {
     class: 'runtime',
     left: 'unknown',
     message: (f) => `cannot change the host: ${f.problem}. Fix the cause, then run the command again`,
+    explanation: 'A command that ran as root failed. Running it again completes the remaining changes.',
   },
   hosts_block_damaged: {
     class: 'integrity',
     left: 'nothing',
     message: (f) =>
       `${f.path}:${String(f.line)}: expected one BEGIN marker and then one END marker for this lab. Repair or delete the block`,
+    explanation: "A marker of the lab's block in /etc/hosts is missing, repeated or out of order.",
   },
 } satisfies FailureTexts<BridgeFailures>;

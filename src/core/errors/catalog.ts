@@ -13,6 +13,7 @@ import { labTexts } from './lab.ts';
 import { manifestTexts } from './manifest.ts';
 import { planTexts } from './plan.ts';
 import type { Failure, FailureFields, Result } from './result.ts';
+import { shareTexts } from './share.ts';
 import { savedVmTexts, snapshotTexts } from './snapshot.ts';
 import { stateTexts } from './state.ts';
 
@@ -22,6 +23,7 @@ export const failureTexts = {
   ...stateTexts,
   ...hostTexts,
   ...qemuTexts,
+  ...shareTexts,
   ...imageTexts,
   ...guestTexts,
   ...engineTexts,

@@ -29,6 +29,10 @@ export interface FailureText<Fields> {
   readonly message: (fields: Fields) => string;
   /** Suggested commands. They must work in the state that the failure leaves. */
   readonly next?: (fields: Fields) => readonly NextCommand[];
+  /** One or two sentences for `paddock explain` and schemas/reasons.md. */
+  readonly explanation: string;
+  /** The commands that usually help, without the leading `paddock`. `paddock explain` shows them. */
+  readonly commands?: readonly string[];
 }
 
 /** A table with exactly one entry for each reason code. */

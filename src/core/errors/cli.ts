@@ -29,12 +29,15 @@ export const cliTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) => f.problem,
+    explanation: 'An argument or option is missing or invalid. Run the command with --help.',
   },
   unknown_command: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `unknown command ${JSON.stringify(f.name)}${f.suggested.length === 0 ? '. To list the commands, run paddock help' : didYouMean(f.suggested.join(' or '))}`,
+    explanation: 'Paddock has no command with that name.',
+    commands: ['help'],
   },
   confirmation_required: {
     class: 'usage',
@@ -42,48 +45,57 @@ export const cliTexts = {
     message: (f) =>
       `${f.command} needs confirmation, but there is no terminal; nothing was changed. Use --yes to confirm`,
     next: (f) => [f.next],
+    explanation: 'The command needs confirmation but has no terminal. Review its effects, then repeat it with --yes.',
   },
   declined: {
     class: 'cancelled',
     left: 'nothing',
     message: (f) =>
       `${f.command} was not confirmed${f.typed === null ? '' : `: expected ${f.expected}, got ${JSON.stringify(f.typed)}`}; nothing was changed`,
+    explanation: 'The confirmation prompt was canceled or did not get the expected answer.',
   },
   command_not_available: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${f.command} is not available`,
+    explanation: 'Reserved for a command that cannot be used. No command causes this error.',
   },
   interrupted: {
     class: 'cancelled',
     left: 'known',
     message: (f) => `${f.command} was interrupted${f.leaves === undefined ? '' : `. ${interruptionEffects[f.leaves]}`}`,
+    explanation: 'A signal, such as Ctrl-C, stopped the command. Completed changes remain in effect.',
   },
   manifest_exists: {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
       `${f.path}: already exists, and init does not overwrite files. Edit that manifest, or move it away first`,
+    explanation: 'The file already exists, and init does not overwrite files. Choose another path with -f.',
   },
   working_directory_gone: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `${f.wanted}: the working directory no longer exists. Change to another directory, or use an absolute path`,
+    explanation: 'The working directory no longer exists. Change directory, or use absolute paths.',
   },
   log_absent: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `node ${f.node} has no ${f.source} log`,
+    explanation: 'The node has not written the requested log.',
   },
   output_failed: {
     class: 'runtime',
     left: 'known',
     message: (f) => `cannot write to stdout (${f.code}). The output is incomplete, but any changes remain in effect`,
+    explanation: 'Paddock could not write to stdout. The output is incomplete, but any changes remain in effect.',
   },
   internal_error: {
     class: 'runtime',
     left: 'unknown',
     message: (f) => `this is a bug in paddock: ${f.problem}. Run the command again with -v and report the output`,
+    explanation: 'This is a bug in Paddock. Run the command again with -v and report the output.',
   },
 } satisfies FailureTexts<CliFailures>;

@@ -66,6 +66,8 @@ export const diskTexts = {
     message: (f) =>
       `node ${f.node} has no data disk ${f.path}${f.known.length === 0 ? '' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['disk', 'list']],
+    explanation: 'The node has no data disk at that path.',
+    commands: ['disk list'],
   },
   unknown_snapshot: {
     class: 'usage',
@@ -73,18 +75,23 @@ export const diskTexts = {
     message: (f) =>
       `node ${f.node}: disk ${f.path} has no snapshot ${f.snapshot}${f.known.length === 0 ? '; it has no snapshots' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['disk', 'list']],
+    explanation: 'The disk has no snapshot with that name.',
+    commands: ['disk list'],
   },
   disk_in_use: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `node ${f.node}: disk ${f.path} is in use by the running VM. Stop the node to ${f.doing}`,
     next: (f) => [['stop', f.node]],
+    explanation: 'The disk operation needs a stopped VM.',
+    commands: ['stop <node>'],
   },
   data_disk_broken: {
     class: 'integrity',
     left: 'known',
     message: (f) =>
       `node ${f.node}: disk ${f.path}: ${f.file} ${f.problem}. Restore the original file, or recreate the node, which replaces the disk unless it is persistent`,
+    explanation: 'A data disk file is damaged or has been replaced. Restore the original file.',
   },
   disk_attached: {
     class: 'conflict',
@@ -92,6 +99,8 @@ export const diskTexts = {
     message: (f) =>
       `node ${f.node}: disk ${f.path} is still attached, and disk delete applies only to retained disks. ${f.persistent ? `Destroy ${f.node} first, then delete the disk` : 'This disk is deleted when the node is destroyed'}`,
     next: () => [['disk', 'list']],
+    explanation: 'The disk belongs to an existing node. Only retained disks can be deleted separately.',
+    commands: ['disk list'],
   },
   disk_retained: {
     class: 'conflict',
@@ -99,6 +108,8 @@ export const diskTexts = {
     message: (f) =>
       `node ${f.node}: the node was destroyed and disk ${f.path} is retained. Create the node again first, or copy the disk with disk export`,
     next: (f) => [['up', f.node]],
+    explanation: "The disk's node was destroyed. Create the node again, or export the disk.",
+    commands: ['up <node>'],
   },
   snapshot_limit: {
     class: 'resource',
@@ -107,11 +118,15 @@ export const diskTexts = {
       `node ${f.node}: disk ${f.path} already has ${String(f.snapshotCount)} snapshots, so its current contents cannot be saved before the restore. Delete a snapshot other than ${f.snapshot} with disk delete-snapshot`,
     // Only the user can decide which snapshot to delete.
     next: () => [['disk', 'list']],
+    explanation:
+      'A restore first takes a snapshot, but the disk is at its limit. Delete a snapshot that you do not need.',
+    commands: ['disk list'],
   },
   snapshot_exists: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `${f.file}: snapshot ${f.snapshot} already exists`,
+    explanation: 'The disk already has a snapshot with that name.',
   },
   restore_unfinished: {
     class: 'conflict',
@@ -119,11 +134,14 @@ export const diskTexts = {
     message: (f) =>
       `node ${f.node}: the restore of disk ${f.path} was interrupted, so its contents are inconsistent. Finish the restore first`,
     next: (f) => [['disk', 'restore', f.node, f.path, f.snapshot]],
+    explanation: 'An interrupted restore left the disk inconsistent. Run the restore again.',
+    commands: ['disk restore <node> <path> <snapshot>'],
   },
   export_exists: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `${f.path}: already exists. Choose another file name for the export`,
+    explanation: 'The export destination already exists. Choose another file name.',
   },
 } satisfies FailureTexts<DiskFailures>;
 
@@ -137,6 +155,9 @@ export const resizeTexts = {
       ...(f.restart === 'helps' ? [['resize', '--restart', f.node]] : []),
       ...(f.restart === 'vm_unresponsive' ? [['stop', '--force', f.node]] : []),
     ],
+    explanation:
+      'The node did not reach the requested size. Another resize resumes the change, and some changes need --restart.',
+    commands: ['resize <node>'],
   },
   resize_needs_restart: {
     class: 'conflict',
@@ -144,6 +165,8 @@ export const resizeTexts = {
     message: (f) =>
       `node ${f.node}: the VM is running, although the state lists it as stopped. To apply the new size, resize with --restart`,
     next: (f) => [['resize', '--restart', f.node]],
+    explanation: 'The new size cannot be applied while the VM runs.',
+    commands: ['resize --restart <node>'],
   },
   memory_in_use: {
     class: 'resource',
@@ -151,5 +174,8 @@ export const resizeTexts = {
     message: (f) =>
       `node ${f.node}: vm_mem = ${displaySize(f.memoryBytes)} would remove ${displaySize(f.takenBytes)}, but the guest uses ${displaySize(f.usedBytes)} and has ${displaySize(f.availableBytes)} available, of which ${displaySize(f.reserveBytes)} is reserved. Free memory in the guest, or resize with --restart`,
     next: (f) => [['resize', '--restart', f.node]],
+    explanation:
+      'The guest is using the memory that the resize would remove. Free memory in the guest, or resize with a restart.',
+    commands: ['resize --restart <node>'],
   },
 } satisfies FailureTexts<ResizeFailures>;

@@ -92,11 +92,15 @@ export const engineTexts = {
       `node ${f.node}: cannot determine whether the VM is running (${f.why}: ${f.detail})${f.remedy === 'accept' ? '. If you are sure that it has stopped, confirm with recover --accept' : ''}`,
     next: (f) =>
       f.remedy === null ? [] : [f.remedy === 'status' ? ['status', f.node] : ['recover', '--accept', f.node]],
+    explanation:
+      'Paddock cannot determine whether the VM is running. Use recover --accept only if you are sure that it has stopped, because two VMs on one disk can corrupt it.',
+    commands: ['status <node>'],
   },
   vm_of_other_home: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `node ${f.node}: ${f.detail}. Use the VM from that lab directory, or stop it there first`,
+    explanation: 'The VM runs from another copy of the lab directory. Use it from there, or stop it there first.',
   },
   image_chain_broken: {
     class: 'integrity',
@@ -107,6 +111,8 @@ export const engineTexts = {
       if (f.remedy?.kind === 'pull') return [['image', 'pull', f.remedy.alias, ...archOption(f)]];
       return f.remedy?.kind === 'recreate' ? [['recreate', f.node]] : [];
     },
+    explanation:
+      'A root disk or its base image is damaged or has changed. Restore the original; a recreate erases the root disk and non-persistent data disks.',
   },
   node_file_missing: {
     class: 'integrity',
@@ -114,6 +120,8 @@ export const engineTexts = {
     message: (f) =>
       `node ${f.node}: ${f.file} ${fileProblems.missing}, so the node cannot start. Restore the file, or ${f.remedy === 'recreate' ? rebuildAdvice.recreate : rebuildAdvice.destroy}`,
     next: (f) => (f.remedy === null ? [] : [[f.remedy, f.node]]),
+    explanation:
+      'A file that the node needs is missing or empty. Restore it; rebuilding the node erases the root disk and non-persistent data disks.',
   },
   disk_cut_off: {
     class: 'integrity',
@@ -124,11 +132,16 @@ export const engineTexts = {
       if (f.path !== null) return [exportCommand(f.node, f.path)];
       return f.remedy === null ? [] : [[f.remedy, f.node]];
     },
+    explanation:
+      'A disk file is truncated. Restore the complete file, or export the readable part of a data disk before rebuilding the node.',
+    commands: ['disk export <node> <path> <file>'],
   },
   retained_incompatible: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `node ${f.node}: the retained disk for ${f.path} ${f.problem}; ${f.remedy}. ${deletionAdvice(f)}`,
+    explanation:
+      'A retained disk does not match the manifest. Adjust the manifest to keep its data, or delete the disk.',
   },
   kept_disk_lost: {
     class: 'integrity',
@@ -141,18 +154,23 @@ export const engineTexts = {
       const deletion = ['disk', 'delete', f.node, f.path];
       return f.problem === 'cut_off' ? [exportCommand(f.node, f.path), deletion] : [deletion];
     },
+    explanation:
+      'The file of a retained disk is missing or truncated. Restore it, or delete the disk to start with an empty one.',
+    commands: ['disk list'],
   },
   disk_space_short: {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
       `file system at ${f.mountPoint}: ${displaySize(f.freeBytes)} free, at least ${displaySize(f.neededBytes)} needed. Free some space, then run the command again`,
+    explanation: 'The host has too little free disk space for the operation. Free some space and retry.',
   },
   memory_short: {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
       `node ${f.node}: vm_mem = ${displaySize(f.memoryBytes)} is more than the ${displaySize(f.totalBytes)} that this host has. Lower vm_mem`,
+    explanation: 'A node requests more memory than the host has in total. Lower vm_mem.',
   },
   vm_not_running: {
     class: 'conflict',
@@ -160,6 +178,8 @@ export const engineTexts = {
     message: (f) =>
       `node ${f.node}: its VM is not running${unfinishedOperationClause(f.unfinished)}${registrationClause(f.registration)}`,
     next: (f) => applicableSuggestions(f.registration, [[commandToResume(f.unfinished), f.node]]),
+    explanation: 'The command needs a running VM.',
+    commands: ['start <node>'],
   },
   no_deployment: {
     class: 'conflict',
@@ -167,24 +187,31 @@ export const engineTexts = {
     message: (f) => `${f.command}: there is no lab yet`,
     // A user who runs stop does not want a new lab, and may have meant another lab directory.
     next: (f) => [[f.command === 'stop' ? 'status' : 'up']],
+    explanation: 'The lab directory has no lab. Check the working directory, --lab and --home, or create the lab.',
+    commands: ['up'],
   },
   nothing_desired: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${f.command}: no manifest found, and none has been applied before`,
     next: () => [['init']],
+    explanation: 'No manifest was found, and none has been applied before. Select one with -f, or create one.',
+    commands: ['init'],
   },
   image_too_large: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `node ${f.node}: vm_disk = ${displaySize(f.diskBytes)} is smaller than image ${f.image}. Set it to at least ${displaySize(f.imageBytes)}`,
+    explanation: 'The root disk is smaller than its image. Increase vm_disk.',
   },
   user_data_absent: {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
       `${f.nodes.join(', ')}: the original vm_user_data file is unavailable or has changed. Run the command with a manifest that points to the original file`,
+    explanation:
+      'The original vm_user_data file is unavailable or has changed. Use a manifest that points to the original.',
   },
 } satisfies FailureTexts<EngineFailures>;
 

@@ -59,21 +59,27 @@ export const guestTexts = {
         ? `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})`
         : `node ${f.node}: the guest halted with a kernel panic (${f.panic})`,
     next: (f) => [['logs', f.node], ...(f.panic === undefined ? [] : [['stop', '--force', f.node]])],
+    explanation: 'The guest did not accept an SSH login. Check its boot log.',
+    commands: ['logs <node>'],
   },
   guest_script_refused: {
     class: 'runtime',
     left: 'nothing',
     message: (f) => `node ${f.node}: the guest did not run ${f.script} (${f.detail})`,
+    explanation: "The guest did not run one of Paddock's scripts. Check that SSH and sudo work in the guest.",
   },
   guest_script_late: {
     class: 'runtime',
     left: 'known',
     message: (f) => `node ${f.node}: ${f.script} timed out in the guest after ${formatSeconds(f.timeoutMs)}`,
+    explanation: "One of Paddock's scripts timed out in the guest. Check the load and retry.",
   },
   guest_script_cut_off: {
     class: 'runtime',
     left: 'unknown',
     message: (f) => `node ${f.node}: the result of ${f.script} in the guest is unknown (${f.detail})`,
+    explanation:
+      "One of Paddock's scripts ended without a result, for example during a reboot. Check the guest and retry.",
   },
   guest_spec_unexplained: {
     class: 'integrity',
@@ -81,72 +87,88 @@ export const guestTexts = {
     message: (f) =>
       `node ${f.node}: its guest was set up for another configuration (spec ${f.guest.slice(0, 12)}, expected ${f.wanted.slice(0, 12)}). Restore the matching disk, or recreate the node, which erases the root disk and non-persistent data disks`,
     next: (f) => [['recreate', f.node]],
+    explanation:
+      'The guest was set up for a different configuration. Restore the matching disk, or recreate the node, which erases the root disk and non-persistent data disks.',
+    commands: ['recreate <node>'],
   },
   guest_identity: {
     class: 'integrity',
     left: 'nothing',
     message: (f) => `node ${f.node}: ${f.detail}${f.differs === 'host key' ? hostKeyAdvice : instanceIdAdvice}`,
+    explanation:
+      "The guest's SSH host key or instance ID does not match the node. Either it changed in the guest, or another machine answered.",
   },
   command_too_long: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `node ${f.node}: the quoted command is ${String(f.bytes)} bytes, but the limit is ${String(f.limit)}. Send long input on stdin, or copy it to the guest as a file`,
+    explanation: 'The guest command exceeds the SSH length limit. Send long input on stdin, or copy it as a file.',
   },
   path_unusable: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `host path ${f.path}: ${f.problem}`,
+    explanation: 'A host path on the command line cannot be used. Check its location, type and permissions.',
   },
   path_in_home: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `${f.path}: is inside the lab directory ${f.home}, which is reserved for Paddock's files. Choose a path outside it`,
+    explanation: 'The path is inside the lab directory, which is reserved for Paddock. Choose a path outside it.',
   },
   path_above_home: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `${f.path}: contains the lab directory ${f.home}, so the copy could overwrite the state or a disk. Choose a new directory`,
+    explanation: 'The destination contains the lab directory, so the copy could overwrite it. Choose a new directory.',
   },
   copy_failed: {
     class: 'runtime',
     left: 'known',
     message: (f) =>
       `node ${f.node}: the copy failed with exit status ${String(f.exitStatus)}: ${f.output}${/not a regular file|Download of file/.test(f.output) ? `. To copy directory symlinks or dangling symlinks, use: paddock exec ${f.node} -- tar -c -C SOURCE . | tar -x -C DESTINATION` : ''}`,
+    explanation: 'A copy to or from the guest failed. Some files may have been copied.',
   },
   script_unreadable: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `cannot run script ${f.path}: ${f.problem}`,
+    explanation: 'The provision script cannot be read. Check its path and permissions.',
   },
   exec_failed: {
     class: 'runtime',
     left: 'known',
     message: (f) => `node ${f.node}: the command failed with exit status ${String(f.exitStatus)}`,
+    explanation: 'The command of exec --all returned a nonzero status on a node. The other nodes still ran it.',
   },
   script_failed: {
     class: 'runtime',
     left: 'known',
     message: (f) =>
       `node ${f.node}: the script failed with exit status ${String(f.exitStatus)}${f.exitStatus === 255 ? ', or ssh did not reach the guest' : ''}`,
+    explanation: 'The provision script returned a nonzero status. Status 255 can also mean that SSH failed.',
   },
   script_timed_out: {
     class: 'runtime',
     left: 'known',
     message: (f) => `node ${f.node}: the script timed out after ${String(f.seconds)} s and was terminated`,
+    explanation: 'The provision script exceeded its timeout and was terminated. Its changes remain in the guest.',
   },
   ssh_config_left_alone: {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
       `${f.path}: ${f.why}, so it was not edited. ${f.todo === 'add' ? 'Add this line at the top' : 'Remove this line'}: ${f.line}`,
+    explanation: 'Paddock cannot safely edit your SSH configuration. Make the edit that the error shows.',
   },
   ssh_config_path: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `${f.path}: an OpenSSH configuration cannot contain a path with ${JSON.stringify(f.character)}. Connect with paddock ssh`,
+    explanation: 'A path has a character that an OpenSSH configuration cannot contain. Connect with paddock ssh.',
   },
 } satisfies FailureTexts<GuestFailures>;

@@ -58,29 +58,34 @@ export const hostTexts = {
     left: 'known',
     message: (f) =>
       `${f.path}: no space left on the file system at ${f.mountPoint}. Free some space, then run the same command again`,
+    explanation: 'A host file system is full. Free some space and retry.',
   },
   read_only: {
     class: 'resource',
     left: 'known',
     message: (f) =>
       `${f.path}: the file system at ${f.mountPoint} is read-only. Make it writable, then run the same command again`,
+    explanation: 'A host file system is read-only. Make it writable and retry.',
   },
   file_error: {
     class: 'runtime',
     left: 'known',
     message: (f) => `${f.path}: cannot ${f.doing} (${f.code})`,
+    explanation: 'A file operation failed on the host. The error gives the path and the system error code.',
   },
   home_unusable: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `${abbreviatePath(f.part)}: ${describeDirectoryProblem(f.problem)}, so ${f.part === f.home ? 'it' : abbreviatePath(f.home)} cannot be the lab directory. Choose a directory that you own with --home or PADDOCK_HOME`,
+    explanation: 'The path cannot be the lab directory. Choose a directory that you own with --home or PADDOCK_HOME.',
   },
   foreign_file: {
     class: 'integrity',
     left: 'nothing',
     message: (f) =>
       `${f.path}: is a ${f.kind} that paddock did not create. Move it elsewhere, then run the same command again`,
+    explanation: 'A file that Paddock did not create is at a path that it needs. Move the file and retry.',
   },
   unknown_file: {
     class: 'integrity',
@@ -88,18 +93,21 @@ export const hostTexts = {
     message: (f) =>
       `${f.folder}: contains files that paddock does not track (${f.names.join(', ')}), so ${unknownFileEffects[f.stays]}. Move them elsewhere, then run the same command again`,
     next: (f) => (f.stays === 'everything' ? [['status']] : []),
+    explanation: 'A directory contains files that Paddock does not track and will not delete. Move them and retry.',
   },
   path_too_long: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `${f.path}: the socket path is ${String(f.bytes)} bytes, but the limit is ${String(f.limit)}. Set XDG_RUNTIME_DIR to a shorter path`,
+    explanation: 'A socket path exceeds the system limit. Set XDG_RUNTIME_DIR to a shorter path.',
   },
   network_port_taken: {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
       `UDP port ${String(f.port)} carries the private network of this lab and is in use by another program. Free the port, then run the same command again`,
+    explanation: "Another program uses the UDP port of the lab's private network. Free the port and retry.",
   },
   port_taken: {
     class: 'resource',
@@ -110,6 +118,7 @@ export const hostTexts = {
           ? `${describeProgram(f.program ?? null)}. Free the port and retry${f.node === undefined ? '' : ', or change vm_ports and run up'}`
           : `the VM of node ${f.holder}. Choose another port, or remove it from ${f.holder} first`
       }`,
+    explanation: 'Another program or node uses a required host port. Free it, or choose another port.',
   },
   port_unusable: {
     class: 'capability',
@@ -118,17 +127,22 @@ export const hostTexts = {
       f.problem === 'no such address'
         ? `port ${f.address}:${String(f.port)}: this host has no address ${f.address}. In vm_ports, use an address of this host, use 0.0.0.0 for all addresses, or omit the address for 127.0.0.1`
         : `port ${f.address}:${String(f.port)}: only root may listen on this port. Choose a higher port in vm_ports, such as ${String(8000 + (f.port % 1000))}, or allow it as root with: sysctl net.ipv4.ip_unprivileged_port_start=${String(f.port)}`,
+    explanation:
+      'A forward uses a privileged port or an address that this host does not have. Choose a higher port or a local address in vm_ports.',
   },
   proxy_port_unavailable: {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
       `port 127.0.0.1:${String(f.port)} is in use${f.port < 1024 ? ' or needs root' : ''}. Choose another port with --port, or a free port with --port 0`,
+    explanation: 'The proxy cannot listen on its port. Choose another port with --port.',
   },
   kvm_unusable: {
     class: 'capability',
     left: 'nothing',
     message: (f) => describeKvmProblem(f.problem, f.detail),
+    explanation: 'KVM is absent, inaccessible or not working, so guests use slow software emulation.',
+    commands: ['doctor'],
   },
   tool_missing: {
     class: 'capability',
@@ -138,23 +152,29 @@ export const hostTexts = {
         ? `${f.tool} is available only on Linux`
         : `${f.tool} is not installed or not on PATH (package ${f.packages})`,
     next: (f) => (f.linuxOnly === true ? [] : setupCommands(f)),
+    explanation: 'A required program is not installed or not on PATH.',
+    commands: ['doctor'],
   },
   packages_unmanaged: {
     class: 'capability',
     left: 'nothing',
     message: (f) =>
       `this host has no apt, dnf, pacman or Homebrew. Install the equivalents of these packages: ${f.packages.join(', ')}`,
+    explanation:
+      "Setup needs apt, dnf, pacman or Homebrew. Install the equivalent packages with this host's package manager.",
   },
   packages_need_root: {
     class: 'capability',
     left: 'nothing',
     message: (f) =>
       `installing packages needs root, and sudo is missing or needs a password. Run as root: ${f.install}`,
+    explanation: 'Setup cannot become root to install packages. Run the command in the error as root.',
   },
   packages_incomplete: {
     class: 'capability',
     left: 'known',
     message: (f) => `the packages were installed, but these tools are still missing: ${f.tools.join(', ')}. Check PATH`,
+    explanation: 'Some tools are still missing after their packages were installed. Check PATH.',
   },
 } satisfies FailureTexts<HostFailures>;
 

@@ -46,6 +46,8 @@ export const imageTexts = {
     message: (f) =>
       `${f.selector.replace(/:stable$/, '').replace(':stable~', '@')}: no such image${didYouMean(f.nearest)}`,
     next: () => [['image', 'list']],
+    explanation: 'No catalog or local image matches the name.',
+    commands: ['image list'],
   },
   image_absent: {
     class: 'capability',
@@ -53,18 +55,23 @@ export const imageTexts = {
     message: (f) =>
       `vm_image = ${f.selector}: not in the image cache yet. ${f.recipe === null ? 'Add it with image import' : 'Build it first'}`,
     next: (f) => (f.recipe === null ? [] : [['image', 'build', f.recipe, ...archOption(f)]]),
+    explanation: 'The image is not in the cache. Build or import it first.',
+    commands: ['image build <recipe>'],
   },
   image_not_local: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `image ${f.selector} has not been downloaded`,
     next: (f) => [['image', 'pull', f.selector, ...archOption(f)]],
+    explanation: 'The catalog image has not been downloaded.',
+    commands: ['image pull <image>'],
   },
   image_not_published: {
     class: 'runtime',
     left: 'nothing',
     message: (f) =>
       `image ${f.alias} (${f.arch}): found no matching build or checksum in ${f.url}; check the version and that the URL serves the publisher's list`,
+    explanation: 'The publisher lists no matching build or checksum. Check the version, architecture and mirror.',
   },
   image_pin_unavailable: {
     class: 'integrity',
@@ -72,18 +79,23 @@ export const imageTexts = {
     message: (f) =>
       `image ${f.alias}: the cached file is missing or damaged, and the pinned build is no longer published`,
     next: (f) => [['image', 'update', f.alias, '--arch', f.arch]],
+    explanation:
+      'The pinned build is neither intact in the cache nor still published. Restore the file, or update to a current build.',
+    commands: ['image update <image>'],
   },
   download_failed: {
     class: 'runtime',
     left: 'nothing',
     message: (f) =>
       `cannot download ${f.url}: ${f.problem}${f.attempts > 1 ? ` (${String(f.attempts)} attempts); run the command again to resume, or set PADDOCK_MIRROR to another server` : ''}`,
+    explanation: 'A download failed. Retry to resume it, or set PADDOCK_MIRROR to another server.',
   },
   checksum_mismatch: {
     class: 'integrity',
     left: 'nothing',
     message: (f) =>
       `${f.url}: checksum mismatch: expected ${f.expected}, got ${f.actual}; the file was not added to the cache`,
+    explanation: 'The file does not match its expected checksum and was not cached. Check the source and retry.',
   },
   image_exists: {
     class: 'conflict',
@@ -91,6 +103,8 @@ export const imageTexts = {
     message: (f) =>
       `image ${f.alias}: a different image already has this name (existing ${f.digest}, new ${f.other}). Import it under another name`,
     next: () => [['image', 'list']],
+    explanation: 'A different image already has that name. Import under another name.',
+    commands: ['image list'],
   },
   image_damaged: {
     class: 'integrity',
@@ -98,38 +112,47 @@ export const imageTexts = {
     message: (f) =>
       `image ${f.alias}: ${f.file} ${f.problem}. ${f.recipe === null ? 'Pull or import' : 'Build'} the image again`,
     next: (f) => (f.recipe === null ? [] : [['image', 'build', f.recipe, ...archOption(f), '--force']]),
+    explanation: 'A cached image is missing or has changed. Pull, build or import it again.',
+    commands: ['image build <recipe> --force'],
   },
   image_record_damaged: {
     class: 'integrity',
     left: 'nothing',
     message: (f) =>
       `${f.file}: the image metadata is damaged or has an unsupported format. Move the file elsewhere, then pull, build or import the image again`,
+    explanation:
+      "An image's metadata file is unreadable. Move it elsewhere, then pull, build or import the image again.",
   },
   image_refused: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${f.file}: cannot be a base image: ${f.problem}`,
+    explanation: 'The file cannot be a base image. The error names the requirement that it fails.',
   },
   image_name_wrong: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `image name ${JSON.stringify(f.name)}: must start with a letter or digit and contain only a-z, 0-9, dot, dash and underscore, for example debian-12`,
+    explanation: 'An image name must start with a letter or digit and contain only a-z, 0-9, dot, dash and underscore.',
   },
   recipe_unknown: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `unknown recipe ${JSON.stringify(f.name)}. Available recipes: ${f.known.join(', ')}`,
+    explanation: 'No build recipe has that name. The error lists the recipes.',
   },
   recipe_needs: {
     class: 'capability',
     left: 'nothing',
     message: (f) => `image build ${f.recipe}: ${f.detail}`,
+    explanation: 'The host lacks a dependency of the image recipe. Install it and build again.',
   },
   recipe_failed: {
     class: 'runtime',
     left: 'nothing',
     message: (f) => `image build ${f.recipe}: the recipe failed`,
+    explanation: "The image build failed. Check the recipe's output in the error.",
   },
 } satisfies FailureTexts<ImageFailures>;
 

@@ -16,6 +16,8 @@ export const labTexts = {
     left: 'nothing',
     message: (f) => `no lab is named ${f.name}${didYouMean(f.nearest)}`,
     next: () => [['list']],
+    explanation: 'No lab has the name in --lab or PADDOCK_LAB. Only up and init create a lab.',
+    commands: ['list'],
   },
   lab_name_taken: {
     class: 'conflict',
@@ -23,21 +25,28 @@ export const labTexts = {
     message: (f) =>
       `lab ${f.name} belongs to ${f.owner}. Choose another name, or attach the lab here if the project has moved`,
     next: (f) => [['list'], ['attach', f.name]],
+    explanation: 'The lab belongs to another project. Choose another name, or attach the lab to this project.',
+    commands: ['list'],
   },
   lab_not_empty: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `lab ${f.name} is not empty. Only a purged lab can be forgotten`,
+    explanation: 'The lab still has nodes, disks or state. Purge it before you forget it.',
+    commands: ['list'],
   },
   lab_record_damaged: {
     class: 'integrity',
     left: 'nothing',
     message: (f) => `${f.path}: damaged. Delete the file, then run paddock attach ${f.name} in the project directory`,
+    explanation: 'The file that names the project of a lab is invalid. Delete it and attach the lab again.',
   },
   project_moved: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `the project of lab ${f.name} has moved to ${f.directory}. Attach the lab to the new directory`,
     next: (f) => [['attach', f.name, f.directory]],
+    explanation: 'The project directory was renamed or moved. Attach its lab to the new directory.',
+    commands: ['list'],
   },
 } satisfies FailureTexts<LabFailures>;

@@ -193,166 +193,363 @@ const manifestFileTexts = {
         : `no manifest found: looked for ${f.searchedPaths.join(', ')}`,
     // `init` would not create the file that the user specified.
     next: (f) => (f.isExplicit ? [] : [['init']]),
+    explanation:
+      'There is no manifest at the given path or in the default locations. Select one with -f, or create one.',
+    commands: ['init'],
   },
   manifest_not_regular: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${f.path}: is a ${f.kind}, but a manifest must be a regular file`,
+    explanation: 'The manifest path is a directory or a special file. Pass a regular file to -f.',
   },
   manifest_too_large: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `${f.path}: the file${f.bytes === null ? '' : ` (${String(f.bytes)} bytes)`} exceeds the limit of ${String(f.limit)} bytes`,
+    explanation: 'The manifest exceeds the size limit. Check that -f names the right file.',
   },
   manifest_unreadable: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${f.path}: cannot be read (${f.code})`,
+    explanation: 'The manifest cannot be read. Check its permissions and those of its directory.',
   },
   manifest_not_utf8: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${f.path}: is ${f.encoding === null ? 'not UTF-8 text' : `${f.encoding} text`}. Save it as UTF-8`,
+    explanation: 'The manifest is not UTF-8 text. Save it as UTF-8.',
   },
   user_data_unreadable: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${formatPosition(f.at)}: ${f.node} vm_user_data = ${f.path}: ${f.problem}`,
+    explanation: 'The vm_user_data file cannot be read. Check its path and permissions.',
   },
   user_data_refused: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${formatPosition(f.at)}: ${f.node} vm_user_data = ${f.path}: ${f.problem}`,
+    explanation: 'The vm_user_data file is not cloud-init user data that Paddock accepts.',
   },
 } satisfies FailureTexts<ManifestFileFailures>;
 
 const manifestYamlTexts = {
-  yaml_syntax: positionedError((f) => f.problem),
-  control_character: positionedError(
-    (f) => `control character U+${f.code.toString(16).toUpperCase().padStart(4, '0')} is not allowed. Remove it`,
-  ),
-  tab_character: positionedError(() => 'tabs are not allowed in indentation. Use spaces'),
-  merge_conflict_marker: positionedError(
-    () =>
-      'merge conflict marker. Resolve the conflict, then delete the lines that begin with <<<<<<<, ======= and >>>>>>>',
-  ),
-  several_documents: positionedError(() => 'a second YAML document starts here. Move it to a separate file'),
-  duplicate_key: positionedError(
-    (f) => `duplicate key ${f.key}, first defined on line ${String(f.firstLine)}. Remove one of them`,
-  ),
-  unknown_alias: positionedError((f) => `alias *${f.name} is undefined. Add the anchor &${f.name} to an earlier value`),
-  alias_cycle: positionedError((f) => `alias *${f.name} is inside its own anchor &${f.name}, which creates a cycle`),
-  key_not_text: positionedError(() => 'this key must be plain text, not a list, a mapping or a tagged value'),
-  bad_merge_key: positionedError(
-    () => 'a merge key (<<) takes a mapping or a list of mappings, for example <<: *defaults',
-  ),
-  merge_conflict: positionedError(
-    (f) =>
-      `this merge key (<<) and the one on line ${String(f.firstLine)} set different values for ${f.key}. Set ${f.key} explicitly, or use a single <<: [*a, *b], where the first wins`,
-  ),
-  complaints_cut_short: positionedError(
-    (f) => `validation stopped here after ${String(f.count)} errors. Fix them first`,
-  ),
-  expansion_too_large: positionedError((f) => `more than ${String(f.limit)} YAML nodes after expanding aliases`),
-  too_much_syntax: positionedError((f) => `the file has more than ${String(f.limit)} YAML tokens`),
-  nesting_too_deep: positionedError((f) => `more than ${String(f.limit)} levels of nesting`),
+  yaml_syntax: {
+    ...positionedError((f) => f.problem),
+    explanation: 'The file is not valid YAML. Check the indentation and quoting at the reported position.',
+  },
+  control_character: {
+    ...positionedError(
+      (f) => `control character U+${f.code.toString(16).toUpperCase().padStart(4, '0')} is not allowed. Remove it`,
+    ),
+    explanation: 'The file contains a control character that YAML forbids. Remove it.',
+  },
+  tab_character: {
+    ...positionedError(() => 'tabs are not allowed in indentation. Use spaces'),
+    explanation: 'A line is indented with a tab. Use spaces.',
+  },
+  merge_conflict_marker: {
+    ...positionedError(
+      () =>
+        'merge conflict marker. Resolve the conflict, then delete the lines that begin with <<<<<<<, ======= and >>>>>>>',
+    ),
+    explanation: 'The file contains an unresolved version control conflict. Resolve it and delete the markers.',
+  },
+  several_documents: {
+    ...positionedError(() => 'a second YAML document starts here. Move it to a separate file'),
+    explanation: 'The file contains several YAML documents. Keep one per file.',
+  },
+  duplicate_key: {
+    ...positionedError(
+      (f) => `duplicate key ${f.key}, first defined on line ${String(f.firstLine)}. Remove one of them`,
+    ),
+    explanation: 'A mapping has the same key twice. Remove one of them.',
+  },
+  unknown_alias: {
+    ...positionedError((f) => `alias *${f.name} is undefined. Add the anchor &${f.name} to an earlier value`),
+    explanation: 'A YAML alias has no matching anchor. Define the anchor before the alias.',
+  },
+  alias_cycle: {
+    ...positionedError((f) => `alias *${f.name} is inside its own anchor &${f.name}, which creates a cycle`),
+    explanation: 'A YAML alias is inside the value that it refers to. Move it out of that value.',
+  },
+  key_not_text: {
+    ...positionedError(() => 'this key must be plain text, not a list, a mapping or a tagged value'),
+    explanation: 'A key is a list, a mapping or a tagged value. Use plain text.',
+  },
+  bad_merge_key: {
+    ...positionedError(() => 'a merge key (<<) takes a mapping or a list of mappings, for example <<: *defaults'),
+    explanation: 'The value of a YAML merge key must be a mapping or a list of mappings.',
+  },
+  merge_conflict: {
+    ...positionedError(
+      (f) =>
+        `this merge key (<<) and the one on line ${String(f.firstLine)} set different values for ${f.key}. Set ${f.key} explicitly, or use a single <<: [*a, *b], where the first wins`,
+    ),
+    explanation: 'Two YAML merge keys give one key different values. Set that key explicitly.',
+  },
+  complaints_cut_short: {
+    ...positionedError((f) => `validation stopped here after ${String(f.count)} errors. Fix them first`),
+    explanation: 'Validation stopped at the error limit. Fix the reported errors and validate again.',
+  },
+  expansion_too_large: {
+    ...positionedError((f) => `more than ${String(f.limit)} YAML nodes after expanding aliases`),
+    explanation: 'The YAML aliases expand to too many values. Use group variables to share settings.',
+  },
+  too_much_syntax: {
+    ...positionedError((f) => `the file has more than ${String(f.limit)} YAML tokens`),
+    explanation: 'The file has too many YAML tokens. Move large values that Paddock does not need elsewhere.',
+  },
+  nesting_too_deep: {
+    ...positionedError((f) => `more than ${String(f.limit)} levels of nesting`),
+    explanation: 'The YAML exceeds the nesting limit. Flatten it.',
+  },
 } satisfies FailureTexts<ManifestYamlFailures>;
 
 const inventoryTexts = {
-  manifest_empty: positionedError(() => 'the manifest is empty. Add all: with at least one host'),
-  manifest_is_ini: positionedError(
-    (f) =>
-      `this is an INI inventory, and Paddock reads YAML. Convert it with: ansible-inventory -i ${f.at.file === '<stdin>' ? 'FILE' : shellQuote([f.at.file])} --list -y --export > converted.yml`,
-  ),
-  duplicate_address: positionedError(
-    (f) =>
-      `host ${f.host}: ${f.holder} also has the address ${f.address}; change one address, or set vm_skip: true on one host`,
-  ),
-  not_a_mapping: positionedError((f) => `${f.what} = ${f.shown}: expected a mapping, for example ${f.example}`),
-  unknown_group_key: positionedError((f) => `group ${f.group}: unknown key ${f.key}; ${f.hint}`),
-  group_cycle: positionedError((f) => `groups contain each other: ${f.groups.join(' > ')}`),
-  host_range: positionedError(
-    (f) => `host ${f.host}: the range is malformed, empty or too large; valid examples: ${f.examples.join(', ')}`,
-  ),
-  host_not_address: positionedError((f) => `host ${f.host}: not an IPv4 address; ${f.hint}`),
-  address_reserved: positionedError((f) => `host ${f.address}: ${f.why}. Use an address from .2 to .254`),
-  address_not_private: positionedError(
-    (f) =>
-      `host ${f.address}: not a private address. Use 10.x.x.x, 172.16–31.x.x or 192.168.x.x, for example 10.10.10.10`,
-  ),
-  subnet_taken_by_qemu: positionedError(
-    (f) => `host ${f.address}: 10.0.2.0/24 belongs to QEMU's user network. Use another /24, for example 10.10.10.0/24`,
-  ),
-  subnet_mixed: positionedError(
-    (f) =>
-      `host ${f.address}: outside ${f.subnet}, the subnet of the first host (line ${String(f.firstLine)}). All nodes must be in one /24`,
-  ),
-  no_managed_hosts: positionedError((f) =>
-    f.skipped === 0
-      ? 'no hosts: add one, for example hosts: { 10.10.10.10: }'
-      : `no managed hosts: vm_skip is true for ${f.skipped === 1 ? 'the only host' : `all ${String(f.skipped)} hosts`}`,
-  ),
-  too_many_hosts: positionedError((f) => `${String(f.count)} managed hosts, but the limit is ${String(f.limit)}`),
-  duplicate_node_name: positionedError(
-    (f) =>
-      `host ${f.address}: the name ${f.name} is already used by ${f.holder} on line ${String(f.firstLine)}. Choose a unique name`,
-  ),
-  group_conflict: positionedError(
-    (f) =>
-      `${f.subject} ${f.variable}: ${f.sides.map((side) => `${side.where} sets ${side.shown} (line ${String(side.line)})`).join(', ')}, and neither takes precedence. Remove one, or set the variable on the host`,
-  ),
-  not_uniform: positionedError(
-    (f) =>
-      `${f.subject} ${f.variable} = ${f.shown}: must be the same for all nodes, but ${f.other} has ${f.otherShown}. Set it once in all.vars`,
-  ),
+  manifest_empty: {
+    ...positionedError(() => 'the manifest is empty. Add all: with at least one host'),
+    explanation: 'The manifest is empty. Add the group all with at least one host.',
+  },
+  manifest_is_ini: {
+    ...positionedError(
+      (f) =>
+        `this is an INI inventory, and Paddock reads YAML. Convert it with: ansible-inventory -i ${f.at.file === '<stdin>' ? 'FILE' : shellQuote([f.at.file])} --list -y --export > converted.yml`,
+    ),
+    explanation: 'The file is an INI inventory. Convert it to YAML with ansible-inventory.',
+  },
+  duplicate_address: {
+    ...positionedError(
+      (f) =>
+        `host ${f.host}: ${f.holder} also has the address ${f.address}; change one address, or set vm_skip: true on one host`,
+    ),
+    explanation: 'Two hosts have the same address. Change one, or set vm_skip: true on it.',
+  },
+  not_a_mapping: {
+    ...positionedError((f) => `${f.what} = ${f.shown}: expected a mapping, for example ${f.example}`),
+    explanation: 'A part of the inventory must be a mapping but has another type. Check its colons and indentation.',
+  },
+  unknown_group_key: {
+    ...positionedError((f) => `group ${f.group}: unknown key ${f.key}; ${f.hint}`),
+    explanation: 'A group has a key other than hosts, vars and children. Check its spelling and indentation.',
+  },
+  group_cycle: {
+    ...positionedError((f) => `groups contain each other: ${f.groups.join(' > ')}`),
+    explanation: 'A group contains itself through its children. Remove one of those entries.',
+  },
+  host_range: {
+    ...positionedError(
+      (f) => `host ${f.host}: the range is malformed, empty or too large; valid examples: ${f.examples.join(', ')}`,
+    ),
+    explanation: 'A host range is malformed, empty or too large. A valid example is 10.10.10.[11:13].',
+  },
+  host_not_address: {
+    ...positionedError((f) => `host ${f.host}: not an IPv4 address; ${f.hint}`),
+    explanation: 'A host has no IPv4 address. Use an address as its key or in ansible_host, or set vm_skip: true.',
+  },
+  address_reserved: {
+    ...positionedError((f) => `host ${f.address}: ${f.why}. Use an address from .2 to .254`),
+    explanation: 'A host has a reserved address. Use an address from .2 to .254.',
+  },
+  address_not_private: {
+    ...positionedError(
+      (f) =>
+        `host ${f.address}: not a private address. Use 10.x.x.x, 172.16–31.x.x or 192.168.x.x, for example 10.10.10.10`,
+    ),
+    explanation: 'A host address must be in 10.0.0.0/8, 172.16.0.0/12 or 192.168.0.0/16.',
+  },
+  subnet_taken_by_qemu: {
+    ...positionedError(
+      (f) =>
+        `host ${f.address}: 10.0.2.0/24 belongs to QEMU's user network. Use another /24, for example 10.10.10.0/24`,
+    ),
+    explanation: 'QEMU uses 10.0.2.0/24 for its own network. Choose another subnet.',
+  },
+  subnet_mixed: {
+    ...positionedError(
+      (f) =>
+        `host ${f.address}: outside ${f.subnet}, the subnet of the first host (line ${String(f.firstLine)}). All nodes must be in one /24`,
+    ),
+    explanation: 'The nodes are in different subnets. Put them all in one /24.',
+  },
+  no_managed_hosts: {
+    ...positionedError((f) =>
+      f.skipped === 0
+        ? 'no hosts: add one, for example hosts: { 10.10.10.10: }'
+        : `no managed hosts: vm_skip is true for ${f.skipped === 1 ? 'the only host' : `all ${String(f.skipped)} hosts`}`,
+    ),
+    explanation: 'The manifest has no hosts, or all are skipped. Add a host or remove vm_skip.',
+  },
+  too_many_hosts: {
+    ...positionedError((f) => `${String(f.count)} managed hosts, but the limit is ${String(f.limit)}`),
+    explanation: 'The manifest has more nodes than a lab supports. Skip some with vm_skip, or split the lab.',
+  },
+  duplicate_node_name: {
+    ...positionedError(
+      (f) =>
+        `host ${f.address}: the name ${f.name} is already used by ${f.holder} on line ${String(f.firstLine)}. Choose a unique name`,
+    ),
+    explanation: 'Two hosts have the same node name. Rename one.',
+  },
+  group_conflict: {
+    ...positionedError(
+      (f) =>
+        `${f.subject} ${f.variable}: ${f.sides.map((side) => `${side.where} sets ${side.shown} (line ${String(side.line)})`).join(', ')}, and neither takes precedence. Remove one, or set the variable on the host`,
+    ),
+    explanation:
+      'Two assignments of equal precedence give a host different values. Remove one, or set the variable on the host.',
+  },
+  not_uniform: {
+    ...positionedError(
+      (f) =>
+        `${f.subject} ${f.variable} = ${f.shown}: must be the same for all nodes, but ${f.other} has ${f.otherShown}. Set it once in all.vars`,
+    ),
+    explanation: 'A lab-wide variable differs between nodes. Set it once in all.vars.',
+  },
 } satisfies FailureTexts<InventoryFailures>;
 
 const manifestValueTexts = {
-  unknown_variable: positionedError((f) => `${f.subject} ${f.variable}: unknown variable${didYouMean(f.nearest)}`),
-  misplaced_variable: positionedError((f) => `${f.subject} ${f.variable}: belongs in ${f.place}`),
-  wrong_type: valueError((f) => `expected ${f.expected}`),
-  ambiguous_scalar: valueError((f) => `YAML 1.1 and 1.2 read this differently. Write ${f.suggestion}`),
-  jinja_value: valueError(() => 'templates are not evaluated here. Use a literal value'),
-  tagged_value: valueError((f) => `the tag ${f.tag} is not accepted here. Use an untagged value`),
-  out_of_range: valueError((f) => `${f.rule}, for example ${f.example}`),
-  bad_size: valueError((f) => `invalid size. Use ${f.suggestion}`),
-  size_granularity: valueError((f) => `must be a multiple of ${f.multiple}, for example ${f.suggestion}`),
-  bad_choice: valueError((f) => `expected one of ${f.choices.join(', ')}${didYouMean(f.nearest)}`),
-  bad_node_name: valueError((f) => f.rule),
-  bad_user_name: valueError((f) => f.rule),
-  bad_user_id: valueError((f) => f.rule),
-  bad_address: valueError((f) => f.rule),
-  bad_image: valueError((f) => f.rule),
-  bad_version: valueError((f) => f.rule),
-  version_conflict: valueError(
-    (f) => `vm_image = ${f.image} already selects a version. Remove vm_version or change vm_image`,
-  ),
-  bad_path: valueError((f) => f.rule),
-  forbidden_path: valueError(
-    (f) => `${f.folder} is reserved for the guest system. Use another directory, for example /data`,
-  ),
-  bad_disk_id: valueError(() => 'a disk path cannot end in a space; remove it'),
-  duplicate_disk: valueError(
-    (f) => `has the same disk ID (${f.id}) as ${f.other} on this node. Change one of the paths`,
-  ),
-  disk_too_small: valueError((f) => `too small for ${f.fs}, which needs at least ${f.suggestion}`),
-  duplicate_share: valueError((f) => `${f.other} is already mounted at this path`),
-  covering_share: valueError((f) => `the share would hide the data disk ${f.disk}. Mount it beside or inside the disk`),
-  too_many_disks: valueError((f) => `a node can have at most ${String(f.limit)} data disks`),
-  too_many_shares: valueError((f) => `a node can have at most ${String(f.limit)} shares`),
-  bad_alias: valueError((f) => f.rule),
-  duplicate_alias: valueError((f) => `already ${f.holder}. Names and aliases must be unique`),
-  bad_port_forward: valueError((f) => f.rule),
-  duplicate_port: valueError((f) => `the host port is already forwarded by ${f.holder}`),
-  unknown_field: positionedError(
-    (f) =>
-      `${f.subject} ${f.variable}: unknown field ${f.field}${didYouMean(f.nearest)}; fields are ${f.fields.join(', ')}`,
-  ),
-  missing_field: positionedError(
-    (f) => `${f.subject} ${f.variable}: field ${f.field} is missing, for example ${f.example}`,
-  ),
-  admin_not_managed: valueError((f) => f.rule),
+  unknown_variable: {
+    ...positionedError((f) => `${f.subject} ${f.variable}: unknown variable${didYouMean(f.nearest)}`),
+    explanation: 'A variable looks like a Paddock setting but is not one. Check its spelling.',
+  },
+  misplaced_variable: {
+    ...positionedError((f) => `${f.subject} ${f.variable}: belongs in ${f.place}`),
+    explanation:
+      'A variable is at the wrong level of the manifest. Check its indentation, and move it to the place that the error names.',
+  },
+  wrong_type: {
+    ...valueError((f) => `expected ${f.expected}`),
+    explanation: 'A value has the wrong type, such as a list instead of a number.',
+  },
+  ambiguous_scalar: {
+    ...valueError((f) => `YAML 1.1 and 1.2 read this differently. Write ${f.suggestion}`),
+    explanation:
+      'YAML 1.1 and 1.2 read the value differently, so Ansible and Paddock could disagree. Use the spelling that the error shows.',
+  },
+  jinja_value: {
+    ...valueError(() => 'templates are not evaluated here. Use a literal value'),
+    explanation: 'A variable that Paddock reads contains a Jinja template. Use a literal value.',
+  },
+  tagged_value: {
+    ...valueError((f) => `the tag ${f.tag} is not accepted here. Use an untagged value`),
+    explanation: 'A variable that Paddock reads has a YAML tag, such as !vault. Use an untagged value.',
+  },
+  out_of_range: {
+    ...valueError((f) => `${f.rule}, for example ${f.example}`),
+    explanation: 'A value is outside the range that its variable allows.',
+  },
+  bad_size: {
+    ...valueError((f) => `invalid size. Use ${f.suggestion}`),
+    explanation: 'A size cannot be parsed. Write a number and a unit, such as 4GiB.',
+  },
+  size_granularity: {
+    ...valueError((f) => `must be a multiple of ${f.multiple}, for example ${f.suggestion}`),
+    explanation: 'A size is not a multiple of the required unit. Round it as the error suggests.',
+  },
+  bad_choice: {
+    ...valueError((f) => `expected one of ${f.choices.join(', ')}${didYouMean(f.nearest)}`),
+    explanation: 'A value is not among the choices for its variable. The error lists them.',
+  },
+  bad_node_name: {
+    ...valueError((f) => f.rule),
+    explanation: 'A node name cannot be used as a host name. The error states the rule.',
+  },
+  bad_user_name: {
+    ...valueError((f) => f.rule),
+    explanation: 'The guest user name is malformed or reserved. Choose another name.',
+  },
+  bad_user_id: {
+    ...valueError((f) => f.rule),
+    explanation: 'The numeric ID cannot be used for the guest user. The error states the rule.',
+  },
+  bad_address: {
+    ...valueError((f) => f.rule),
+    explanation: 'A value is not a valid IPv4 address, such as 10.10.10.10.',
+  },
+  bad_image: {
+    ...valueError((f) => f.rule),
+    explanation: 'The value of vm_image is not a well-formed image selector.',
+  },
+  bad_version: {
+    ...valueError((f) => f.rule),
+    explanation: 'The value of vm_version is not a well-formed image version.',
+  },
+  version_conflict: {
+    ...valueError((f) => `vm_image = ${f.image} already selects a version. Remove vm_version or change vm_image`),
+    explanation: 'Both vm_image and vm_version select a version. Keep only one selection.',
+  },
+  bad_path: {
+    ...valueError((f) => f.rule),
+    explanation: 'A path in the manifest is malformed. The error states the rule.',
+  },
+  forbidden_path: {
+    ...valueError((f) => `${f.folder} is reserved for the guest system. Use another directory, for example /data`),
+    explanation: 'A mount point is reserved for the guest system. Use another directory, such as /data.',
+  },
+  bad_disk_id: {
+    ...valueError(() => 'a disk path cannot end in a space; remove it'),
+    explanation: 'A disk path ends in a space. Remove it.',
+  },
+  duplicate_disk: {
+    ...valueError((f) => `has the same disk ID (${f.id}) as ${f.other} on this node. Change one of the paths`),
+    explanation: 'Two disk paths on a node produce the same disk ID. Change one path.',
+  },
+  disk_too_small: {
+    ...valueError((f) => `too small for ${f.fs}, which needs at least ${f.suggestion}`),
+    explanation: 'A data disk is too small for its file system. Increase its size.',
+  },
+  duplicate_share: {
+    ...valueError((f) => `${f.other} is already mounted at this path`),
+    explanation: 'The mount point of a share is already in use on the node. Choose another.',
+  },
+  covering_share: {
+    ...valueError((f) => `the share would hide the data disk ${f.disk}. Mount it beside or inside the disk`),
+    explanation: 'A share would hide a data disk. Mount it beside or inside the disk.',
+  },
+  too_many_disks: {
+    ...valueError((f) => `a node can have at most ${String(f.limit)} data disks`),
+    explanation: 'A node has more data disks than Paddock supports. Combine some of them.',
+  },
+  too_many_shares: {
+    ...valueError((f) => `a node can have at most ${String(f.limit)} shares`),
+    explanation: 'A node has more shares than Paddock supports. Share a common parent directory.',
+  },
+  bad_alias: {
+    ...valueError((f) => f.rule),
+    explanation: 'A node alias cannot be used as a host name. The error states the rule.',
+  },
+  duplicate_alias: {
+    ...valueError((f) => `already ${f.holder}. Names and aliases must be unique`),
+    explanation: 'An alias is already a node name or another alias. Make it unique in the lab.',
+  },
+  bad_port_forward: {
+    ...valueError((f) => f.rule),
+    explanation: 'An entry in vm_ports is invalid. A valid example is "8080:80".',
+  },
+  duplicate_port: {
+    ...valueError((f) => `the host port is already forwarded by ${f.holder}`),
+    explanation: 'Two forwards use the same host port. Change one of them.',
+  },
+  unknown_field: {
+    ...positionedError(
+      (f) =>
+        `${f.subject} ${f.variable}: unknown field ${f.field}${didYouMean(f.nearest)}; fields are ${f.fields.join(', ')}`,
+    ),
+    explanation: 'An entry, such as a disk or share, has an unknown field. The error lists the valid fields.',
+  },
+  missing_field: {
+    ...positionedError((f) => `${f.subject} ${f.variable}: field ${f.field} is missing, for example ${f.example}`),
+    explanation: 'An entry, such as a disk or share, lacks a required field.',
+  },
+  admin_not_managed: {
+    ...valueError((f) => f.rule),
+    explanation:
+      'The host selected as the control node is not a managed node. Select a host that is listed and not skipped.',
+  },
 } satisfies FailureTexts<ManifestValueFailures>;
 
 export const manifestTexts = {
@@ -363,11 +560,13 @@ export const manifestTexts = {
 } satisfies FailureTexts<ManifestFailures>;
 
 /** A usage error with the prefix `FILE:LINE:COLUMN`. */
-function positionedError<F extends { readonly at: Position }>(problem: (fields: F) => string): FailureText<F> {
+function positionedError<F extends { readonly at: Position }>(problem: (fields: F) => string): UnexplainedText<F> {
   return { class: 'usage', left: 'nothing', message: (f) => `${formatPosition(f.at)}: ${problem(f)}` };
 }
 
 /** A positioned error that also shows the node, the variable and the value as written. */
-function valueError<F extends ValueLocation>(problem: (fields: F) => string): FailureText<F> {
+function valueError<F extends ValueLocation>(problem: (fields: F) => string): UnexplainedText<F> {
   return positionedError((f) => `${f.subject} ${f.variable} = ${f.shown}: ${problem(f)}`);
 }
+
+type UnexplainedText<F> = Omit<FailureText<F>, 'explanation'>;

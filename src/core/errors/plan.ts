@@ -75,12 +75,17 @@ export const planTexts = {
     left: 'nothing',
     message: (f) => `${f.nodes.join(', ')}: the CPU count, memory or disk size changed. This needs a resize`,
     next: (f) => [['resize', ...f.nodes]],
+    explanation: 'The CPU count, memory or disk size changed. A resize applies the change and keeps all data.',
+    commands: ['resize <node>'],
   },
   recreate_required: {
     class: 'conflict',
     left: 'nothing',
     message: describeRequiredRecreate,
     next: suggestReloadOrRecreate,
+    explanation:
+      'A change cannot be applied to the existing node. Revert it, or recreate the node, which erases the root disk and non-persistent data disks.',
+    commands: ['recreate <node>'],
   },
   nodes_removed: {
     class: 'conflict',
@@ -90,6 +95,9 @@ export const planTexts = {
         f.blocked.length === 0 ? '' : `. Destroy is blocked for ${f.blocked.join(', ')}`
       }`,
     next: (f) => suggestUnlessBlocked('destroy', f),
+    explanation:
+      'An existing node is missing or skipped in the manifest. Restore its entry, or destroy it, which deletes all but its persistent disks.',
+    commands: ['destroy <node>'],
   },
   envelope_changed: {
     class: 'conflict',
@@ -97,6 +105,9 @@ export const planTexts = {
     message: (f) =>
       `lab-wide settings changed (${f.paths.join(', ')}). They cannot be applied to ${f.nodes.join(', ')} until ${describeJointRecreate(f)}${jointRecreateWarning}${describeBlockedRecreate(f.blockedNodes)}`,
     next: suggestJointRecreate,
+    explanation:
+      'A lab-wide setting, such as the subnet, changed. Revert it, or recreate the nodes, which erases root disks and non-persistent data disks.',
+    commands: ['plan', 'recreate'],
   },
   whole_recreate_required: {
     class: 'conflict',
@@ -104,18 +115,25 @@ export const planTexts = {
     message: (f) =>
       `${f.nodes.join(', ')}: lab-wide settings changed, so ${f.outdatedNodes.length === 0 ? 'all nodes' : f.outdatedNodes.join(', ')} must be recreated together${jointRecreateWarning}${describeBlockedRecreate(f.blockedNodes)}`,
     next: suggestJointRecreate,
+    explanation:
+      'A lab-wide change cannot be applied to only some nodes. Revert it, or recreate them together, which erases root disks and non-persistent data disks.',
+    commands: ['plan', 'recreate'],
   },
   not_created: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `${f.nodes.join(', ')}: not created yet`,
     next: (f) => suggestUnlessBlocked('up', f),
+    explanation: 'The node is in the manifest but has not been created.',
+    commands: ['up <node>'],
   },
   address_taken: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `node ${f.node}: address ${f.address} ${describeAddressHolder(f)}`,
     next: (f) => (f.next === null ? [] : [f.next]),
+    explanation: 'Another node still has the address. Choose a different address, or move or destroy that node first.',
+    commands: ['plan'],
   },
   name_held: {
     class: 'conflict',
@@ -123,6 +141,9 @@ export const planTexts = {
     message: (f) =>
       `node ${f.node}: the name ${f.name} belongs to ${f.holder} until that node is ${f.freedBy === 'destroy' ? 'destroyed' : 'updated to release it'}. Choose another name in the manifest, or ${f.freedBy === 'destroy' ? `destroy ${f.holder} first` : `remove it from ${f.holder} and run up for that node first`}`,
     next: (f) => f.next,
+    explanation:
+      'Another node still has the name or alias. Choose a different one, or update or destroy that node first.',
+    commands: ['plan'],
   },
   creation_unfinished: {
     class: 'conflict',
@@ -130,50 +151,63 @@ export const planTexts = {
     message: (f) =>
       `${f.nodes.join(', ')}: creation did not finish, and the requested configuration has changed since it began`,
     next: (f) => [['destroy', ...f.nodes]],
+    explanation:
+      'The configuration changed after an unfinished creation began. Revert the change, or destroy the node and create it again.',
+    commands: ['destroy <node>'],
   },
   destruction_unfinished: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `${f.nodes.join(', ')}: an earlier destroy did not finish. Finish it first`,
     next: (f) => [['destroy', ...f.nodes]],
+    explanation: 'An earlier destroy did not finish. Finish it before using the node name again.',
+    commands: ['destroy <node>'],
   },
   node_protected: {
     class: 'conflict',
     left: 'nothing',
     // There is no command to suggest until the user edits the manifest.
     message: (f) => `${f.nodes.join(', ')}: vm_protect is set, so ${f.command} is not allowed. ${unprotectAdvice(f)}`,
+    explanation:
+      'The command would delete data of a protected node. To allow it, set vm_protect: false and run up first.',
   },
   whole_only: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `${f.command}${f.option === null ? '' : ` ${f.option}`} applies to the whole lab and takes no node names`,
+    explanation: 'The command or option applies to the whole lab and takes no node names.',
   },
   node_name_empty: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
       `a node name is empty. Specify a name such as ${f.known[0] ?? 'node-1'}, or omit the argument to select all nodes`,
+    explanation: 'A node argument is empty. Check for an unset shell variable.',
   },
   node_pattern: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${JSON.stringify(f.name)} is a pattern. Specify full node names, for example node-1 node-2`,
+    explanation: 'A node argument is a pattern. Use full node names.',
   },
   node_repeated: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `node ${f.name} is listed twice. List each node once`,
+    explanation: 'A node is listed twice on the command line. List it once.',
   },
   node_skipped: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `node ${f.name}: vm_skip is true, so Paddock does not manage it`,
+    explanation: 'The selected host is skipped, so Paddock does not manage it. Set vm_skip: false to make it a node.',
   },
   unknown_node: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `unknown node ${JSON.stringify(f.name)}${didYouMean(f.nearest)}`,
+    explanation: 'No node has the given name. Check its spelling and the selected lab.',
   },
   plan_changed: {
     class: 'conflict',
@@ -181,11 +215,15 @@ export const planTexts = {
     message: (f) =>
       `the plan has changed since it was reviewed: ${describePlanDifference(f)}; expected ${f.expected}, now ${f.actual}`,
     next: (f) => [f.next],
+    explanation:
+      'The plan no longer matches the hash given to --expect-plan. Review it again, with --dry-run for destroy and purge, and use the new hash.',
+    commands: ['plan'],
   },
   not_supported_yet: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${f.nodes.join(', ')}: ${f.variable} is not supported`,
+    explanation: 'Reserved for a valid setting that cannot be applied. No setting causes this error.',
   },
 } satisfies FailureTexts<PlanFailures>;
 

@@ -10,6 +10,7 @@ import type { ImageFailures } from './image.ts';
 import type { LabFailures } from './lab.ts';
 import type { ManifestFailures } from './manifest.ts';
 import type { PlanFailures } from './plan.ts';
+import type { ShareFailures } from './share.ts';
 import type { SavedVmFailures, SnapshotFailures } from './snapshot.ts';
 import type { StateFailures } from './state.ts';
 
@@ -52,6 +53,7 @@ export interface FailureFields
     StateFailures,
     HostFailures,
     QemuFailures,
+    ShareFailures,
     ImageFailures,
     GuestFailures,
     EngineFailures,

@@ -31,6 +31,8 @@ export const snapshotTexts = {
     message: (f) =>
       `the lab has no snapshot ${f.snapshot}${f.known.length === 0 ? '' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['snapshot', 'list']],
+    explanation: 'The lab has no complete snapshot with that name.',
+    commands: ['snapshot list'],
   },
   snapshot_name_taken: {
     class: 'conflict',
@@ -44,6 +46,8 @@ export const snapshotTexts = {
             ['disk', 'list'],
             ['disk', 'delete-snapshot', disk.node, disk.path, disk.tag],
           ],
+    explanation: 'A save never overwrites a snapshot. Choose another name, or delete the snapshot.',
+    commands: ['snapshot list'],
   },
   snapshot_unusable: {
     class: 'conflict',
@@ -51,6 +55,9 @@ export const snapshotTexts = {
     message: (f) =>
       `snapshot ${f.snapshot} cannot restore destroyed or recreated nodes: ${f.nodes.join(', ')}. ${f.intact.length === 0 ? 'Use disk restore to rewind a reattached persistent disk' : 'Name the other nodes to restore only them'}`,
     next: (f) => [f.intact.length === 0 ? ['disk', 'list'] : ['snapshot', 'restore', f.snapshot, ...f.intact]],
+    explanation:
+      'A node of the snapshot was destroyed or recreated, which deleted its saved memory and root disk. The other nodes can be restored by name.',
+    commands: ['snapshot restore <name> <node>'],
   },
   snapshot_damaged: {
     class: 'integrity',
@@ -58,6 +65,7 @@ export const snapshotTexts = {
     message: (f) =>
       `node ${f.node}: ${f.file} is missing or lacks the data of snapshot ${f.snapshot}. Restore the original file, or choose another snapshot`,
     next: () => [['snapshot', 'list']],
+    explanation: 'A file that holds part of the snapshot was deleted or replaced. Restore the original file.',
   },
   snapshot_restore_unfinished: {
     class: 'conflict',
@@ -65,6 +73,8 @@ export const snapshotTexts = {
     message: (f) =>
       `node ${f.node}: the restore of snapshot ${f.snapshot} did not finish, so the disks may be from different moments. Finish the restore first`,
     next: (f) => [['snapshot', 'restore', f.snapshot, f.node]],
+    explanation: 'A restore ended before all disks were rewound, so its nodes cannot start. Run it again.',
+    commands: ['snapshot restore <name> <node>'],
   },
   disk_snapshot_in_use: {
     class: 'conflict',
@@ -72,12 +82,16 @@ export const snapshotTexts = {
     message: (f) =>
       `node ${f.node}: this snapshot of disk ${f.path} is part of the lab snapshot ${f.snapshot}. Use snapshot delete to delete it from all disks`,
     next: () => [['snapshot', 'list']],
+    explanation: 'The disk snapshot is part of a lab snapshot, which can be deleted only as a whole.',
+    commands: ['snapshot delete <name>'],
   },
   change_unfinished: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `node ${f.node}: an earlier ${f.change} did not finish. Finish it first`,
     next: (f) => [f.next],
+    explanation: 'A snapshot command needs an interrupted start, resize or recreate to be finished first.',
+    commands: ['status'],
   },
 } satisfies FailureTexts<SnapshotFailures>;
 
@@ -98,6 +112,8 @@ export const savedVmTexts = {
     left: 'nothing',
     message: (f) => `node ${f.node}: its memory cannot be saved: ${f.problem}. ${alternatives[f.purpose]}`,
     next: (f) => (f.purpose === 'suspend' ? [['stop', f.node]] : []),
+    explanation:
+      'A shared directory or the accelerator prevents saving memory. Stop the node, or save a snapshot with --disk-only.',
   },
   saved_memory_unusable: {
     class: 'integrity',
@@ -108,11 +124,16 @@ export const savedVmTexts = {
       ['stop', '--force', f.node],
       ['start', f.node],
     ],
+    explanation:
+      'The saved memory is incomplete, a disk has changed, or this QEMU cannot load it. Use the QEMU and accelerator that saved it, or discard the memory and boot from the disks.',
+    commands: ['stop --force <node>', 'start <node>'],
   },
   node_suspended: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `node ${f.node} is suspended. Resume it first`,
     next: (f) => [['resume', f.node]],
+    explanation: 'The command cannot act on a node whose memory is saved. Resume the node first.',
+    commands: ['start <node>'],
   },
 } satisfies FailureTexts<SavedVmFailures>;

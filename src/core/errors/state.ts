@@ -70,11 +70,14 @@ export const stateTexts = {
     left: 'nothing',
     message: (f) =>
       `another command changed the state before this one could save state version ${String(f.version)}. Run the command again`,
+    explanation: 'Another command changed the state first. Run the command again.',
   },
   state_not_durable: {
     class: 'runtime',
     left: 'known',
     message: (f) => `${f.folder}: cannot sync the state to disk (${f.problem}), so no further steps were started`,
+    explanation:
+      "The state could not be synced to disk, so the command stopped. Check the host's storage before retrying.",
   },
   state_damaged: {
     class: 'integrity',
@@ -85,6 +88,8 @@ export const stateTexts = {
       // Without a readable version, status may fail in the same way.
       ...(f.lastGood === null ? [] : [['status']]),
     ],
+    explanation: "The latest state file is unreadable. Restore it, or rebuild the state from the lab's files.",
+    commands: ['recover --adopt', 'status'],
   },
   state_outdated: {
     class: 'integrity',
@@ -92,6 +97,9 @@ export const stateTexts = {
     message: () =>
       "the state is older than the lab's files or operation history, so nothing was changed. Restore the newer state directory, or update the state from the lab's files with recover --adopt",
     next: () => [['recover', '--adopt'], ['status']],
+    explanation:
+      "The state is older than the lab's files or history. Restore the newer state, or update it from those files.",
+    commands: ['recover --adopt', 'status'],
   },
   state_newer_schema: {
     class: 'integrity',
@@ -99,29 +107,37 @@ export const stateTexts = {
     message: (f) =>
       `${f.file}: written by paddock ${f.writtenBy} in a newer format. Use paddock ${f.writtenBy} or newer to change or recover the lab. This version can still run status, ssh and stop`,
     next: () => [['status']],
+    explanation: 'A newer Paddock wrote the state. Upgrade to change the lab; status, ssh and stop still work.',
+    commands: ['status'],
   },
   fenced: {
     class: 'conflict',
     left: 'known',
     message: (f) => `another command took over the lab lock (epoch ${String(f.epoch)}), so this command stopped`,
+    explanation: 'Another command took over the lab lock, so this command stopped.',
   },
   deployment_busy: {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
       `${f.command} (pid ${String(f.pid)}) has held the lab lock since ${f.since}; waited ${formatSeconds(f.waitedMs)}. Try again when that command has finished`,
+    explanation: 'Another command holds the lab lock. Retry when it has finished.',
   },
   owner_unverifiable: {
     class: 'integrity',
     left: 'nothing',
     message: (f) =>
       `${f.command} (pid ${String(f.pid)}) locked the lab at ${f.since} on another machine or in another pid namespace, and may still be running. If you are sure that it has exited, take over the lock with recover --accept`,
+    explanation:
+      'A command on another machine or in another pid namespace holds the lab lock. Use recover --accept only if you are sure that it has exited.',
   },
   operation_interrupted: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `operation ${f.operationId} (${f.command}) was interrupted: ${f.evidence.join('; ')}`,
     next: (f) => f.next,
+    explanation: 'An earlier operation was interrupted and must be resolved first.',
+    commands: ['recover --dry-run'],
   },
   recovery_undecided: {
     class: 'integrity',
@@ -129,12 +145,17 @@ export const stateTexts = {
     message: (f) =>
       `operation ${f.operationId} (${f.command}) was interrupted, and its outcome cannot be determined: ${f.evidence.join('; ')}${f.manual ? '. Check manually, then confirm with recover --accept' : ''}`,
     next: () => [['recover', '--dry-run']],
+    explanation:
+      'Recovery cannot determine the outcome of an interrupted step. Use recover --accept only after checking it yourself.',
+    commands: ['recover --dry-run'],
   },
   vm_runs: {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `node ${f.node}: its VM is running, so it cannot be recorded as stopped`,
     next: (f) => [['stop', f.node]],
+    explanation: 'A VM cannot be recorded as stopped, because it is running.',
+    commands: ['stop <node>'],
   },
   unregistered_nodes: {
     class: 'integrity',
@@ -142,11 +163,15 @@ export const stateTexts = {
     message: (f) =>
       `${f.stateLabId === null ? '' : `the state belongs to another lab (${f.stateLabId}); `}${f.found.map(describeOrphanedNode).join('; ')}: created by paddock but missing from the state, so nothing was changed${orphanAdvice(f.found)}`,
     next: (f) => (f.found.some(isAdoptable) ? [['recover', '--adopt'], ['status']] : [['status']]),
+    explanation: 'Paddock found nodes that the state does not list. Restore the state directory, or adopt them.',
+    commands: ['recover --adopt', 'status'],
   },
   not_adopted: {
     class: 'integrity',
     left: 'known',
     message: (f) => `not adopted: ${f.found.map(describeOrphanedNode).join('; ')}${orphanAdvice(f.found)}`,
+    explanation:
+      'Some orphaned nodes could not be adopted and still block changes. The error gives the remedy for each.',
   },
   unregistered_disks: {
     class: 'integrity',
@@ -156,12 +181,17 @@ export const stateTexts = {
       return `${f.found.map(describeOrphanedDisk).join('; ')}: retained from an earlier node but missing from the state, so ${f.blockedAction === 'purge' ? 'nothing was deleted' : 'the node was not created'}. Adopt ${them}, or move ${them} out of the lab directory`;
     },
     next: (f) => [['recover', '--adopt'], [f.blockedAction === 'purge' ? 'purge' : 'status']],
+    explanation:
+      'The lab directory has retained disks that the state does not list. Adopt them, or move them out of the directory.',
+    commands: ['recover --adopt'],
   },
   adoption_conflict: {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
       `nothing was adopted: ${f.problems.join('; ')}. Stop the unwanted node, move its directory out of the lab directory, then retry recover --adopt`,
+    explanation:
+      'The orphaned nodes cannot form one lab. Stop the unwanted node, move its directory out of the lab, and adopt again.',
   },
   operation_unknown: {
     class: 'usage',
@@ -171,11 +201,15 @@ export const stateTexts = {
         ? `operation ${f.id}: not found in the history`
         : `operation ${f.id}: matches several operations: ${f.matching.join(', ')}`,
     next: () => [['history']],
+    explanation: 'The ID matches no operation in the history, or more than one.',
+    commands: ['history'],
   },
   outcome_unrecorded: {
     class: 'runtime',
     left: 'unknown',
     message: (f) => `step ${f.step} completed, but the state still lists it as running`,
+    explanation: 'A step completed, but its result could not be saved in the state.',
+    commands: ['recover --dry-run'],
   },
 } satisfies FailureTexts<StateFailures>;
 

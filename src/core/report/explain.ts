@@ -1,8 +1,7 @@
 // Looks up reason codes and manifest variables for `paddock explain`.
 import { nearestName } from '../base/text.ts';
 import { failureTexts } from '../errors/catalog.ts';
-import { exitCodes, type FailureClass, type RemainingChanges } from '../errors/classes.ts';
-import { explanations } from '../errors/explanations.ts';
+import { exitCodes, type FailureClass, type FailureText, type RemainingChanges } from '../errors/classes.ts';
 import type { Reason } from '../errors/result.ts';
 import { documentedVariables, type VariableHelp, variableHelp } from '../manifest/variables.ts';
 
@@ -25,16 +24,15 @@ export function explain(name: string): Explanation | null {
   const descriptor = documentedVariables.get(name);
   if (descriptor !== undefined) return { kind: 'variable', name, ...variableHelp(descriptor) };
   if (!Object.hasOwn(failureTexts, name)) return null;
-  const text = failureTexts[name as Reason];
-  const [says, ...commands] = explanations[name as Reason];
+  const text: FailureText<never> = failureTexts[name as Reason];
   return {
     kind: 'reason',
     name,
     class: text.class,
     exit: exitCodes[text.class],
     left: text.left,
-    says,
-    next: commands.map((command) => command.split(' ')),
+    says: text.explanation,
+    next: (text.commands ?? []).map((command) => command.split(' ')),
   };
 }
 
