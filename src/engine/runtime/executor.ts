@@ -21,6 +21,7 @@ import { guestEffects } from '../steps/guest-setup.ts';
 import { powerEffects } from '../steps/power.ts';
 import { removeEffects } from '../steps/remove.ts';
 import { resizeEffects } from '../steps/resize.ts';
+import { shareEffects } from '../steps/shares.ts';
 import { snapshotEffects } from '../steps/snapshots.ts';
 import { suspendEffects } from '../steps/suspend.ts';
 import { type Effect, type NodeContext, guardGuestWithLock } from './context.ts';
@@ -37,6 +38,7 @@ const effects = {
   ...createEffects,
   ...diskEffects,
   ...powerEffects,
+  ...shareEffects,
   ...removeEffects,
   ...resizeEffects,
   ...suspendEffects,

@@ -1,17 +1,13 @@
-// Steps that start and stop a VM and its share servers, and that update its port forwards.
-// Stored outputs: `leaving` marks a guest that was asked to shut down but has not exited, `startDue` marks a restart
-// that a resize left pending, and `way` is the share transport.
+// Steps that start and stop a VM, and that update its port forwards.
+// Stored outputs: `leaving` marks a guest that was asked to shut down but has not exited, and `startDue` marks a
+// restart that a resize left pending.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
-import type { ShareTransport } from '../../core/spec/devices.ts';
-import { hasUnmappedShares, loginIds, serverOutput, type ShareServer, sourceOutput } from '../../core/spec/shares.ts';
-import type { ShareSpec } from '../../core/spec/spec.ts';
 import { shutdownTimeoutPolicy } from '../../core/state/disks.ts';
 import type { NodeRecord, ProcessIdentity, StateDocument } from '../../core/state/model.ts';
 import { updateInstance, updateNode, promoteReplacement } from '../../core/state/nodes.ts';
-import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { formatForwards, resourceOutputs } from '../../core/state/queries.ts';
 import type { VmConfig, VmTarget } from '../../ports/backend.ts';
@@ -19,7 +15,7 @@ import type { Guest } from '../../ports/guest.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { switchMembers } from '../inspect/network.ts';
-import { selectShareTransport, identifyShareSource, shareServerWarnings } from '../inspect/shares.ts';
+import { shareServerWarnings } from '../inspect/shares.ts';
 import { isRecordedProcess } from '../inspect/vms.ts';
 import {
   type Effect,
@@ -29,11 +25,11 @@ import {
   shareSockets,
   vmTarget,
 } from '../runtime/context.ts';
-import type { StepUpdate, RecordUpdate } from '../runtime/step-runner.ts';
+import type { RecordUpdate } from '../runtime/step-runner.ts';
 import { attachBaseImage } from './base-images.ts';
 import { inspectDisks } from './disks.ts';
 import { withVmWatchdog } from './guest-session.ts';
-import { moveBusySshPort, replaceRemovedMachineType, setShares } from './reconfigure.ts';
+import { moveBusySshPort, replaceRemovedMachineType } from './reconfigure.ts';
 import { discardUnloadedVm, terminateSuspendedVm, endSuspension, requireLoadableMemory } from './saved-vm.ts';
 import { buildVmConfig } from './vm-config.ts';
 
@@ -134,7 +130,7 @@ async function findOrLaunch(
  * Probes a VM that is about to start. If an earlier stop timed out, waits for that shutdown and resumes the VM if it
  * is paused. A VM that outlasts the wait is assumed to have missed the request, and counts as running.
  */
-async function observeBeforeStart(
+export async function observeBeforeStart(
   context: NodeContext,
   running: Running<ActionOf<'start_vm' | 'start_shares'>>,
 ): Promise<Result<Evidence>> {
@@ -218,97 +214,6 @@ function markCommitted(context: NodeContext): (record: NodeRecord) => NodeRecord
         ? record.machine
         : { ...record.machine, accelerator: accelerator.accelerator, acceleratorReason: accelerator.reason },
   });
-}
-
-/**
- * Prepares the shares of a stopped VM: starts one virtiofsd per share, or selects 9p. If a server fails to start, the
- * others are stopped. The servers of a running VM are left alone.
- */
-const startShares: Effect<'start_shares'> = async (context, running, record) => {
-  if (context.portConflicts !== undefined) return fail(...context.portConflicts);
-  const { hypervisor, layout } = context.ports;
-  const observed = await observeBeforeStart(context, running);
-  if (!observed.ok) return observed;
-  const evidence = observed.value;
-  if (evidence.kind === 'unknown') return fail(unknownVmFailure(context.name, evidence));
-  if (evidence.kind === 'running') return ok({});
-  const sockets = shareSockets(layout, getNodeRecord(context));
-  // Servers may be left over from an interrupted start or from a VM that has just exited.
-  const serversStopped = await hypervisor.stopShares(running, sockets);
-  if (!serversStopped.ok) return serversStopped;
-  const transport = selectShareTransport(
-    await hypervisor.shareServer(),
-    context.host?.features ?? null,
-    getNodeRecord(context),
-  );
-  if (!transport.ok) return transport;
-  if (transport.value.kind === '9p') return check9pSources(context, transport.value.kind);
-  const started = await startShareServers(context, running, record, transport.value.server);
-  if (!started.ok) await hypervisor.stopShares(running, sockets);
-  return started.ok ? ok({ outputs: { way: transport.value.kind } }) : started;
-};
-
-/** QEMU serves 9p shares itself, so their sources are only checked and recorded. */
-async function check9pSources(context: NodeContext, transport: ShareTransport): Promise<Result<StepUpdate>> {
-  const sources: Record<string, string> = {};
-  for (const [index, share] of getNodeRecord(context).spec.shares.entries()) {
-    const source = await requireSameSource(context, share, context.host?.shareSources.get(share.host));
-    if (!source.ok) return source;
-    sources[sourceOutput(index)] = source.value;
-  }
-  return ok({ outputs: { way: transport, ...sources } });
-}
-
-async function startShareServers(
-  context: NodeContext,
-  running: Running<ActionOf<'start_shares'>>,
-  record: RecordUpdate,
-  server: ShareServer,
-): Promise<Result<void>> {
-  const { hypervisor, layout } = context.ports;
-  const { spec, folder } = getNodeRecord(context);
-  const sockets = shareSockets(layout, getNodeRecord(context));
-  // Mapping would take away the files that the login user has created under its own IDs, which only root can store.
-  const keepsGuestIds = server.mapping.kind === 'none' || (server.asRoot && hasUnmappedShares(getNodeRecord(context)));
-  const login = keepsGuestIds ? null : loginIds(getNodeRecord(context));
-  const mapped = login === null ? {} : { loginUid: login.uid, loginGid: login.gid };
-  for (const [index, share] of spec.shares.entries()) {
-    const source = await requireSameSource(context, share, context.host?.shareSources.get(share.host));
-    if (!source.ok) return source;
-    const launched = await hypervisor.launchShare(running, {
-      server,
-      login,
-      source: share.host,
-      readonly: share.readonly,
-      socket: sockets[index] ?? '',
-      logFile: layout.absolute(labPaths.qemuLog(folder)),
-    });
-    if (!launched.ok) return launched;
-    // Check again, because the directory may have been replaced before the server opened it.
-    const served = await requireSameSource(context, share, source.value);
-    if (!served.ok) return served;
-    const recorded = await record({
-      outputs: {
-        ...mapped,
-        [serverOutput(index)]: JSON.stringify(launched.value),
-        [sourceOutput(index)]: served.value,
-      },
-    });
-    if (!recorded.ok) return recorded;
-  }
-  return ok(undefined);
-}
-
-/** Returns the identity of the share's source directory. Fails if it differs from `expected`. */
-async function requireSameSource(
-  context: NodeContext,
-  share: ShareSpec,
-  expected: string | undefined,
-): Promise<Result<string>> {
-  const current = await identifyShareSource(context.ports, context.name, share);
-  if (!current.ok || expected === undefined || current.value === expected) return current;
-  const problem = 'was replaced by another directory after it was checked';
-  return fail(failure('share_source', { node: context.name, source: share.host, problem }));
 }
 
 /** Stops the VM, and completes only once its process is proven gone. The process identity stays in the state. */
@@ -411,8 +316,6 @@ function withForwards(forwards: string): (record: NodeRecord) => NodeRecord {
 
 export const powerEffects = {
   start_vm: startVm,
-  start_shares: startShares,
-  set_shares: setShares,
   stop_vm: stopVm,
   forward_ports: forwardPorts,
 };

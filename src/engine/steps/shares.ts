@@ -1,0 +1,107 @@
+// The step that prepares the shares of a VM before it starts. The stored output `way` is the share transport.
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { ActionOf } from '../../core/plan/actions.ts';
+import { unknownVmFailure } from '../../core/recovery/evidence.ts';
+import type { ShareTransport } from '../../core/spec/devices.ts';
+import { hasUnmappedShares, loginIds, serverOutput, type ShareServer, sourceOutput } from '../../core/spec/shares.ts';
+import type { ShareSpec } from '../../core/spec/spec.ts';
+import { labPaths } from '../../core/state/paths.ts';
+import type { Running } from '../../core/state/permits.ts';
+import { identifyShareSource, selectShareTransport } from '../inspect/shares.ts';
+import { type Effect, getNodeRecord, type NodeContext, shareSockets } from '../runtime/context.ts';
+import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
+import { observeBeforeStart } from './power.ts';
+import { setShares } from './reconfigure.ts';
+
+/**
+ * Prepares the shares of a stopped VM: starts one virtiofsd per share, or selects 9p. If a server fails to start, the
+ * others are stopped. The servers of a running VM are left alone.
+ */
+const startShares: Effect<'start_shares'> = async (context, running, record) => {
+  if (context.portConflicts !== undefined) return fail(...context.portConflicts);
+  const { hypervisor, layout } = context.ports;
+  const observed = await observeBeforeStart(context, running);
+  if (!observed.ok) return observed;
+  const evidence = observed.value;
+  if (evidence.kind === 'unknown') return fail(unknownVmFailure(context.name, evidence));
+  if (evidence.kind === 'running') return ok({});
+  const sockets = shareSockets(layout, getNodeRecord(context));
+  // Servers may be left over from an interrupted start or from a VM that has just exited.
+  const serversStopped = await hypervisor.stopShares(running, sockets);
+  if (!serversStopped.ok) return serversStopped;
+  const transport = selectShareTransport(
+    await hypervisor.shareServer(),
+    context.host?.features ?? null,
+    getNodeRecord(context),
+  );
+  if (!transport.ok) return transport;
+  if (transport.value.kind === '9p') return check9pSources(context, transport.value.kind);
+  const started = await startShareServers(context, running, record, transport.value.server);
+  if (!started.ok) await hypervisor.stopShares(running, sockets);
+  return started.ok ? ok({ outputs: { way: transport.value.kind } }) : started;
+};
+
+/** QEMU serves 9p shares itself, so their sources are only checked and recorded. */
+async function check9pSources(context: NodeContext, transport: ShareTransport): Promise<Result<StepUpdate>> {
+  const sources: Record<string, string> = {};
+  for (const [index, share] of getNodeRecord(context).spec.shares.entries()) {
+    const source = await requireSameSource(context, share, context.host?.shareSources.get(share.host));
+    if (!source.ok) return source;
+    sources[sourceOutput(index)] = source.value;
+  }
+  return ok({ outputs: { way: transport, ...sources } });
+}
+
+async function startShareServers(
+  context: NodeContext,
+  running: Running<ActionOf<'start_shares'>>,
+  record: RecordUpdate,
+  server: ShareServer,
+): Promise<Result<void>> {
+  const { hypervisor, layout } = context.ports;
+  const { spec, folder } = getNodeRecord(context);
+  const sockets = shareSockets(layout, getNodeRecord(context));
+  // Mapping would take away the files that the login user has created under its own IDs, which only root can store.
+  const keepsGuestIds = server.mapping.kind === 'none' || (server.asRoot && hasUnmappedShares(getNodeRecord(context)));
+  const login = keepsGuestIds ? null : loginIds(getNodeRecord(context));
+  const mapped = login === null ? {} : { loginUid: login.uid, loginGid: login.gid };
+  for (const [index, share] of spec.shares.entries()) {
+    const source = await requireSameSource(context, share, context.host?.shareSources.get(share.host));
+    if (!source.ok) return source;
+    const launched = await hypervisor.launchShare(running, {
+      server,
+      login,
+      source: share.host,
+      readonly: share.readonly,
+      socket: sockets[index] ?? '',
+      logFile: layout.absolute(labPaths.qemuLog(folder)),
+    });
+    if (!launched.ok) return launched;
+    // Check again, because the directory may have been replaced before the server opened it.
+    const served = await requireSameSource(context, share, source.value);
+    if (!served.ok) return served;
+    const recorded = await record({
+      outputs: {
+        ...mapped,
+        [serverOutput(index)]: JSON.stringify(launched.value),
+        [sourceOutput(index)]: served.value,
+      },
+    });
+    if (!recorded.ok) return recorded;
+  }
+  return ok(undefined);
+}
+
+/** Returns the identity of the share's source directory. Fails if it differs from `expected`. */
+async function requireSameSource(
+  context: NodeContext,
+  share: ShareSpec,
+  expected: string | undefined,
+): Promise<Result<string>> {
+  const current = await identifyShareSource(context.ports, context.name, share);
+  if (!current.ok || expected === undefined || current.value === expected) return current;
+  const problem = 'was replaced by another directory after it was checked';
+  return fail(failure('share_source', { node: context.name, source: share.host, problem }));
+}
+
+export const shareEffects = { start_shares: startShares, set_shares: setShares };
