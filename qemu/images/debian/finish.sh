@@ -1,6 +1,6 @@
 #!/bin/sh
-# Runs inside the new system after package installation. Configures systemd units, creates the boot partition and
-# deletes machine-specific files. build.sh exports the sizes.
+# Runs inside the new system after package installation. Configures systemd units, creates the boot partition,
+# deletes machine-specific files and exports the extended attributes. build.sh exports the sizes.
 # shellcheck disable=SC2154
 set -eu
 trap '[ $? -eq 0 ] || echo "finish: stopped" >&2' EXIT
@@ -69,7 +69,29 @@ clean() {
   touch -r /usr /etc/.updated /var/.updated
 }
 
+# Only root can unpack file capabilities on the host, so lib/disk.sh sets all extended attributes with debugfs. This
+# writes its commands, and a file for each value. SELinux labels come from the build host's policy and are left out.
+export_attributes() {
+  mkdir /boot/attributes
+  find / -xdev -print0 | python3 -I -B -c '
+import os, sys
+count = 0
+with open("/boot/attributes/commands", "w") as commands:
+    for path in sys.stdin.read().split("\0")[:-1]:
+        if path != "/" and os.path.ismount(path):
+            continue
+        for name in os.listxattr(path, follow_symlinks=False):
+            if name == "security.selinux":
+                continue
+            count += 1
+            with open(f"/boot/attributes/{count}", "wb") as value:
+                value.write(os.getxattr(path, name, follow_symlinks=False))
+            print(f"ea_set -f attributes/{count} \"{path}\" \"{name}\"", file=commands)
+'
+}
+
 configure_units
 make_boot_partition
 make_partition_table
 clean
+export_attributes

@@ -87,6 +87,15 @@ withRealQemu(() => {
     expect(await inGuest('command -v setfacl; getent group 88 || echo free')).toBe('/usr/bin/setfacl\nfree\n');
   });
 
+  test('keeps file capabilities and ACLs, and lets the login user ping', async () => {
+    const pinged = await lab.run(['exec', 'meta', '--', 'ping', '-c', '1', '127.0.0.1'], { timeoutMs: 3 * minute });
+    expect(pinged.exit, pinged.stderr).toBe(0);
+    // Only the ping package of Debian 12 sets a capability.
+    const [release, capability] = (await inGuest('cat /etc/debian_version; getcap /usr/bin/ping')).split('\n');
+    expect(capability).toBe(release.startsWith('12.') ? '/usr/bin/ping cap_net_raw=ep' : '');
+    expect(await inGuest('getfacl -p /var/log/journal')).toContain('default:group:adm:r-x');
+  });
+
   test('formats and mounts blank disks as configured', async () => {
     const mounts = await inGuest('findmnt -rno TARGET,FSTYPE | grep -E "^/(data|ext|xfs) " | sort');
     expect(mounts).toBe('/data xfs\n/ext ext4\n/xfs xfs\n');

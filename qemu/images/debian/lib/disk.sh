@@ -10,6 +10,7 @@ unpack_root() {
     sed "s|^h\(.*\) link to .*|h\1|; s|^l\(.*\) -> .*|l\1|" >"$work/owned"
   mv "$root/boot/boot.fat" "$work/boot.fat"
   mv "$root/boot/first-mib" "$work/disk.raw"
+  mv "$root/boot/attributes" "$work/attributes"
   rm "$work/root.tar"
 }
 
@@ -27,9 +28,12 @@ make_root_filesystem() {
   truncate -s "$((disk_mib - 1 - boot_mib))M" "$work/root.ext4"
   # One inode per 32 KiB limits the lazily initialized inode tables of a 64 GiB disk to 512 MiB.
   mke2fs -q -F -t ext4 -b 4096 -L debian-root -U 64656269-616e-4000-8000-000000000001 -i 32768 -m 1 \
-    -E hash_seed=64656269-616e-4000-8000-000000000002,lazy_itable_init=1,root_owner=0:0 -d "$root" "$work/root.ext4" >"$work/log" 2>&1 ||
+    -E hash_seed=64656269-616e-4000-8000-000000000002,lazy_itable_init=1,root_owner=0:0,no_copy_xattrs \
+    -d "$root" "$work/root.ext4" >"$work/log" 2>&1 ||
     die "mke2fs failed: $(tail -n 1 "$work/log")"
   restore_ownership
+  # File capabilities and ACLs, as finish.sh exported them.
+  edit_root_filesystem attributes/commands
 }
 
 # mke2fs -d copies the build user's IDs. Assign every inode to root, then restore the other owners from the archive.
@@ -40,6 +44,12 @@ restore_ownership() {
     printf 'sif /lost+found uid 0\nsif /lost+found gid 0\n'
     sed -E 's|^[^ ]+ +([0-9]+)/([0-9]+) +[0-9]+ [^ ]+ [^ ]+ \.(/.*[^/])/?$|sif "\3" uid \1\nsif "\3" gid \2|' "$work/owned"
   } >"$work/ownership"
-  debugfs -w -f "$work/ownership" "$work/root.ext4" >"$work/log" 2>&1 || die "debugfs failed: $(tail -n 1 "$work/log")"
-  ! grep -q 'File not found' "$work/log" || die "debugfs missed a file: $(grep 'File not found' "$work/log" | head -n 1)"
+  edit_root_filesystem ownership
+}
+
+# edit_root_filesystem COMMAND_FILE: runs debugfs in $work. A command that fails is reported only on stderr.
+edit_root_filesystem() {
+  (cd "$work" && debugfs -w -f "$1" root.ext4) >/dev/null 2>"$work/log" || die "debugfs failed: $(tail -n 1 "$work/log")"
+  problem=$(grep -v '^debugfs [0-9]' "$work/log" | head -n 1)
+  [ -z "$problem" ] || die "debugfs failed: $problem"
 }
