@@ -89,8 +89,7 @@ mount_existing() {
   elif ! mount_disk "$type"; then
     warn "$path: its $type file system does not mount and was left unchanged ($(last_error))"
   elif [ "$fs" != auto ] && [ "$fs" != "$type" ]; then
-    # The host matches this wording to recognize that the disk is mounted.
-    warn "$path: its disk holds $type, not $fs, and is used as it is"
+    warn_about_usable_mount "its disk holds $type, not $fs, and is used as it is"
   fi
 }
 

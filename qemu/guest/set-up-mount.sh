@@ -98,9 +98,8 @@ mount_disk() {
 find_hidden_files() { covered=$(timeout 10 find "$path" -xdev -mindepth 1 ! -type d | head -n 1); }
 
 # warn_about_hidden_files disk|share
-# The host recognizes a warning about a successful mount by its leading "hides".
 warn_about_hidden_files() {
-  [ -z "$covered" ] || warn "$path: hides existing files in that directory until the $1 is unmounted"
+  [ -z "$covered" ] || warn_about_usable_mount "hides existing files in that directory until the $1 is unmounted"
 }
 
 # Prints `ROOT AT TYPE SOURCE FLAGS OPTIONS` for each mount below $path, in mount order.
@@ -116,7 +115,7 @@ restore_submount() {
     *) what='the disk' ;;
   esac
   mkdir -p "$at" && timeout 30 mount -t "$mount_type" -o "$flags" "$source" "$at" >"$work/output" 2>&1 && return 0
-  warn "$path: hides $what that is mounted at $at ($(last_error)); restart the node to restore it"
+  warn_about_usable_mount "hides $what that is mounted at $at ($(last_error)); restart the node to restore it"
 }
 
 # Prints the last line of $work/output, skipping the dmesg hint that mount(8) appends.

@@ -7,6 +7,12 @@ warn() {
   : >"$work/$stage.limited"
 }
 
+# Reports a problem with the disk or share at $path, which is mounted nevertheless.
+warn_about_usable_mount() {
+  warn "$path: $*"
+  printf 'usable %s\n' "$path"
+}
+
 # Reports a problem that the stage fixed.
 repair() { printf 'repair %s %s\n' "$stage" "$*"; }
 

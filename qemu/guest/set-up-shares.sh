@@ -72,7 +72,7 @@ apply_share_mode() {
   else
     mode=ro
     set_mode ro
-    warn "$path: $user cannot write to the host directory, so the share is read-only"
+    warn_about_usable_mount "$user cannot write to the host directory, so the share is read-only"
   fi
 }
 

@@ -9,6 +9,7 @@
 #   keep STAGE DIGEST    a completed stage, which is copied to the marker
 #   stage STAGE DIGEST   a stage to run; the lines up to the next `stage` are its input
 # Prints `warning STAGE TEXT` and `repair STAGE TEXT` during a stage, and `done STAGE ok|limited DIGEST` after it.
+# `usable MOUNT_POINT` follows a warning about a disk or share that is mounted nevertheless.
 set -u
 umask 022
 marker=/var/lib/paddock/ready

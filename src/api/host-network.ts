@@ -1,6 +1,5 @@
 // Plans changes to the host's bridge and hosts file for a lab, and reports the network's status. Changes nothing.
 import { shellQuote } from '../core/base/text.ts';
-import { describeFailure } from '../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import {
   checkBridge,
@@ -14,6 +13,7 @@ import {
 } from '../core/network/bridge.ts';
 import { editHostsBlock, type HostsEntry, hostsFile } from '../core/network/hosts-block.ts';
 import { allInstances } from '../core/state/queries.ts';
+import { type Warning, warning } from '../core/warnings/catalog.ts';
 import { labHosts } from '../engine/commands/access.ts';
 import { status } from '../engine/commands/status.ts';
 import { failWithoutLab } from '../engine/runtime/mutation.ts';
@@ -27,7 +27,7 @@ interface HostChange {
   readonly plan: readonly string[];
   /** The script to run as root. Null if there is nothing to do. */
   readonly script: string | null;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Warning[];
 }
 
 type BridgedNode = Pick<NodeLink, 'name' | 'address'>;
@@ -42,7 +42,7 @@ export async function planBridgeInstall(ports: LabPorts, location: ManifestLocat
     host.value,
     nodes.map(({ address }) => address),
   );
-  const warnings = host.value.canOpenTun ? [] : [describeFailure(failure('tun_unusable', {})).message];
+  const warnings = host.value.canOpenTun ? [] : [warning('tun_unusable', { causes: [failure('tun_unusable', {})] })];
   return commands.ok ? ok({ ...toChange(commands.value), warnings }) : commands;
 }
 
@@ -102,8 +102,7 @@ export async function planHostsInstall(ports: LabPorts, location: ManifestLocati
     hosts.map(({ name, address, aliases }) => ({ address, names: [name, ...aliases] })),
   );
   if (!change.ok || deployment.runtime.network === 'bridge') return change;
-  const warning = 'the host can reach these addresses directly only with vm_network: bridge';
-  return ok({ ...change.value, warnings: [...change.value.warnings, warning] });
+  return ok({ ...change.value, warnings: [...change.value.warnings, warning('addresses_not_bridged', {})] });
 }
 
 export function planHostsUninstall(ports: LabPorts): Promise<Result<HostChange>> {
@@ -119,9 +118,7 @@ async function planHostsBlock({ layout }: LabPorts, entries: readonly HostsEntry
   return ok({
     plan: [...removed.map((line) => `- ${line}`), ...added.map((line) => `+ ${line}`)],
     script: text === current.value ? null : rewriteScript(hostsFile, { from: current.value, to: text }),
-    warnings: conflicts.map(
-      ({ name, address }) => `skipping ${name}, because ${hostsFile} already maps it to ${address}`,
-    ),
+    warnings: conflicts.map(({ name, address }) => warning('host_name_taken', { name, address, file: hostsFile })),
   });
 }
 

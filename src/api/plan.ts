@@ -1,4 +1,5 @@
 // Computes the plan for a lab without changing it.
+import { plainCommand } from '../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { Notice } from '../core/manifest/diagnostics.ts';
 import { expandGroups } from '../core/manifest/groups.ts';
@@ -7,6 +8,7 @@ import type { Plan } from '../core/plan/model.ts';
 import { isOutdatedState } from '../core/recovery/adopt.ts';
 import { operationNote } from '../core/report/history.ts';
 import type { StateDocument } from '../core/state/model.ts';
+import { describeWarning } from '../core/warnings/catalog.ts';
 import { addFileBlockers } from '../engine/commands/apply-assess.ts';
 import { computePlan } from '../engine/commands/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
@@ -62,8 +64,17 @@ export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: Plan
   const blocked = [...checked.blocked, ...[...shares.failures, ...bridge].map(blockedBy)];
   const withImages = await checkPlanImages(await ports.inspection(), { ...checked, blocked });
   const at = deployment?.nodes.find(({ spec }) => spec.shares.some(({ readonly }) => !readonly))?.at;
-  const warnings = shares.warnings.flatMap((message): Notice[] =>
-    at === undefined ? [] : [{ level: 'warning', reason: 'share_needs_host_uid', at, message }],
+  const warnings = shares.warnings.flatMap((each): Notice[] =>
+    at === undefined
+      ? []
+      : [
+          {
+            level: 'warning',
+            reason: 'share_needs_host_uid',
+            at,
+            message: describeWarning(each, plainCommand).message,
+          },
+        ],
   );
   return ok({ ...withImages, note: operationNote(document), notices: [...(deployment?.notices ?? []), ...warnings] });
 }

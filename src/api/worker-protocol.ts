@@ -1,5 +1,5 @@
 // The messages between the library and the worker process that runs one of its calls.
-import type { Event } from '../core/events.ts';
+import type { DisplayEvent } from '../core/events.ts';
 
 export interface WorkerRequest {
   /** A name from the command table, or null to only select the lab. */
@@ -20,7 +20,7 @@ export type CallerMessage =
   | { readonly kind: 'abort' };
 
 export type WorkerMessage =
-  | { readonly kind: 'event'; readonly event: Event }
+  | { readonly kind: 'event'; readonly event: DisplayEvent }
   | { readonly kind: 'confirm'; readonly command: string; readonly lines: readonly string[] }
   | WorkerReply;
 

@@ -1,13 +1,13 @@
 // Shows engine events as progress while a command runs.
 import type { Streams } from '../api/environment.ts';
 import { oneLine } from '../core/base/text.ts';
-import type { Event } from '../core/events.ts';
+import type { DisplayEvent } from '../core/events.ts';
 import { eventLine } from '../ui/progress.ts';
 import type { Invocation } from './command.ts';
 
 /** Shows progress while a command runs. Call `close` before writing anything else. */
 export interface EventView {
-  emit(event: Event): void;
+  emit(event: DisplayEvent): void;
   close(): void;
 }
 

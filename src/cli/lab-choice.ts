@@ -9,17 +9,19 @@ import {
 } from '../api/projects.ts';
 import { type LabQuery, selectLab } from '../api/select-lab.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import type { Event } from '../core/events.ts';
+import { warning } from '../core/warnings/catalog.ts';
 import { formatCommand } from '../ui/errors.ts';
-import { escapeForTerminal } from '../ui/format.ts';
 import type { Command, CommandOutcome, GlobalOptions, Invocation } from './command.ts';
 import { fileOption, textOption } from './options.ts';
-import { writeAll } from './output.ts';
 import type { CommandInput } from './parse.ts';
 
 interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams'> {
   readonly command: Command;
   readonly input: CommandInput;
   readonly global: GlobalOptions;
+  /** Shows a warning or a note. */
+  readonly notify: (event: Event) => Promise<void>;
 }
 
 export interface LabChoice {
@@ -53,10 +55,11 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   if (!selected.ok) return selected;
   const lab = selected.value;
   if (lab.selectedBy === 'home' && query.lab !== null && query.lab !== lab.name)
-    await printNotice(
-      request,
-      `warning: ignoring --lab ${query.lab}, because --home or PADDOCK_HOME selects ${lab.home}`,
-    );
+    await request.notify({
+      kind: 'warning',
+      node: null,
+      warning: warning('lab_option_ignored', { lab: query.lab, home: lab.home }),
+    });
   if (command.changesLab === true) await preserveProject(lab, query);
   return command.name === 'up' ? chooseForUp(lab, query, request) : ok(await completeChoice(lab, query, request));
 }
@@ -79,7 +82,7 @@ async function chooseForUp(lab: SelectedLab, query: LabQuery, request: LabReques
   if (claimed.value !== null && lab.selectedBy === 'name') {
     const { project, selects } = claimed.value;
     const caveat = selects === lab.name ? '' : `; without --lab, commands there still use lab ${selects}`;
-    await printNotice(request, `created lab ${lab.name ?? ''} for ${project}${caveat}`);
+    await request.notify({ kind: 'note', text: `created lab ${lab.name ?? ''} for ${project}${caveat}` });
   }
   return ok(await completeChoice({ ...lab, project: claimed.value?.project ?? lab.project }, query, request));
 }
@@ -92,10 +95,12 @@ async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabReq
   if (conflict === null) return choice;
   await suggestAttach(conflict, request);
   const remedy = formatCommand(['up', '--lab', conflict.suggestedName], { file: query.file, home: null });
-  await printNotice(
-    request,
-    `warning: lab ${conflict.name} belongs to ${conflict.owner}. For a separate lab, run: ${remedy}`,
-  );
+  const { name, owner, suggestedName } = conflict;
+  await request.notify({
+    kind: 'warning',
+    node: null,
+    warning: warning('lab_of_other_project', { lab: name, owner, suggestedName }),
+  });
   return { ...choice, conflict: { ...conflict, remedy } };
 }
 
@@ -103,7 +108,10 @@ async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabReq
 async function suggestAttach({ name, owner, movedTo }: ProjectConflict, request: LabRequest): Promise<void> {
   if (movedTo === undefined) return;
   const attach = formatCommand(['attach', name, movedTo], { file: null, home: null });
-  await printNotice(request, `note: ${owner} no longer exists. If you moved that project here, run: ${attach}`);
+  await request.notify({
+    kind: 'note',
+    text: `note: ${owner} no longer exists. If you moved that project here, run: ${attach}`,
+  });
 }
 
 /** Commands such as `destroy` take no `-f`, so they need `--lab` if the manifest's location selected the lab. */
@@ -118,10 +126,6 @@ async function labOption(lab: SelectedLab, query: LabQuery): Promise<string | nu
 function isInteractive({ streams, global, input: { options } }: LabRequest): boolean {
   const isScripted = global.format !== 'text' || options['yes'] === true || options['expectPlan'] !== undefined;
   return streams.stdin.isTTY === true && streams.stderr.isTTY === true && !isScripted;
-}
-
-async function printNotice({ streams }: LabRequest, line: string): Promise<void> {
-  await writeAll(streams.stderr, `${escapeForTerminal(line)}\n`);
 }
 
 /** Rewrites `ssh NODE.LAB` as `--lab LAB ssh NODE` if that lab exists. Node names contain no dots. */

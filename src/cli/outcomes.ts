@@ -5,8 +5,9 @@ import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { failure, type Failure, type Reason, type Result } from '../core/errors/result.ts';
 import type { OperationReport } from '../core/report/reports.ts';
-import { type InvocationOptions, addHomeToWarnings, formatCommand, takesManifest } from '../ui/errors.ts';
+import { type InvocationOptions, formatCommand, takesManifest } from '../ui/errors.ts';
 import { operationJson, operationText } from '../ui/status.ts';
+import { suggestedByWarnings } from '../ui/warnings.ts';
 import { type Command, type CommandOutcome, type Invocation, success } from './command.ts';
 import { fileOption } from './options.ts';
 
@@ -44,11 +45,18 @@ export async function operationOutcome(
   context: OperationContext,
 ): Promise<CommandOutcome> {
   if (!result.ok) return { kind: 'failed', failures: result.failures, report: null };
-  const report = { ...result.value, nodes: addHomeToWarnings(result.value.nodes, context.commandOptions) };
+  const report = result.value;
   const failures = report.failures.map((entry) => entry.failure);
+  const suggestions = [
+    ...suggestedByFailures(failures),
+    ...suggestedByWarnings(report.nodes.flatMap(({ warnings }) => warnings)),
+  ];
   const commandOptions =
-    context.savedManifest === undefined ? await failureSuggestionOptions(failures, context) : context.commandOptions;
-  const output = { document: operationJson(report, commandOptions), text: operationText(command, report) };
+    context.savedManifest === undefined ? await suggestionOptions(suggestions, context) : context.commandOptions;
+  const output = {
+    document: operationJson(report, commandOptions),
+    text: operationText(command, report, commandOptions),
+  };
   const { status } = report;
   if (status === 'complete' && report.nodes.length === 0 && (command === 'start' || command === 'restart')) {
     const up = formatCommand(['up'], await suggestionOptions([['up']], context));
@@ -109,14 +117,11 @@ export async function suggestionOptionsAfter(
 ): Promise<InvocationOptions> {
   const hasManifest = invocation.commandOptions.file !== null || command.options.includes(fileOption);
   if (outcome.kind !== 'failed' || hasManifest) return invocation.commandOptions;
-  return failureSuggestionOptions(outcome.failures, invocation);
+  return suggestionOptions(suggestedByFailures(outcome.failures), invocation);
 }
 
-function failureSuggestionOptions(failures: readonly Failure[], invocation: Invocation): Promise<InvocationOptions> {
-  return suggestionOptions(
-    failures.flatMap((each) => describeFailure(each).next),
-    invocation,
-  );
+function suggestedByFailures(failures: readonly Failure[]): readonly NextCommand[] {
+  return failures.flatMap((each) => describeFailure(each).next);
 }
 
 function needsManualRepair(failure: Failure): boolean {

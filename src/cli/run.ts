@@ -2,9 +2,12 @@
 import { compose, composeNewFiles, composeReadOnly, composeSshConfig } from '../api/compose.ts';
 import type { Environment, Streams } from '../api/environment.ts';
 import { oneLine } from '../core/base/text.ts';
-import { describeFailure } from '../core/errors/catalog.ts';
 import { failure, type Result } from '../core/errors/result.ts';
+import type { DisplayEvent, Event } from '../core/events.ts';
+import { warning } from '../core/warnings/catalog.ts';
 import { escapeForTerminal } from '../ui/format.ts';
+import { eventLine } from '../ui/progress.ts';
+import { toDisplayEvent } from '../ui/warnings.ts';
 import { commands } from './command-table.ts';
 import {
   type Command,
@@ -32,8 +35,10 @@ import {
 interface CliHost {
   readonly process: Streams & { readonly env: Invocation['env']; cwd(): string };
   readonly signal: AbortSignal;
-  /** Replaces the progress view and the prompts. */
-  readonly overrides?: Pick<Environment, 'openEvents' | 'approver'>;
+  /** Replaces the progress view, and receives the warnings and notes that would be printed. */
+  readonly onEvent?: (event: DisplayEvent) => void;
+  /** Replaces the prompts. */
+  readonly approver?: Environment['approver'];
 }
 
 interface Execution extends Pick<Presentation, 'commandOptions'> {
@@ -86,15 +91,22 @@ async function execute(
   { host, presentation, views }: Omit<Context, 'choice'>,
 ): Promise<Execution> {
   const { global, streams } = presentation;
-  const request = await splitQualifiedNode({ ...processContext(host), command, input, global, streams });
+  const notify = (event: Event): Promise<void> => showNotice(host, toDisplayEvent(event, presentation.commandOptions));
+  const request = await splitQualifiedNode({ ...processContext(host), command, input, global, streams, notify });
   const choice = await chooseLab(request);
   const invocation = createInvocation(command, request.input, { host, presentation, views, choice });
   const outcome = await runCommand(command, invocation);
   closeViews(views);
-  if (command.changesLab === true) await updateSshConfig(command, invocation, host.process);
+  if (command.changesLab === true) await updateSshConfig(command, invocation, notify);
   const commandOptions = await suggestionOptionsAfter(outcome, { command, invocation });
   const detailed = choice.ok ? withLabDetails(outcome, choice.value, request) : outcome;
   return { outcome: detailed, commandOptions };
+}
+
+/** Shows a warning or a note while no progress view is open. */
+async function showNotice({ onEvent, process }: CliHost, event: DisplayEvent): Promise<void> {
+  if (onEvent !== undefined) onEvent(event);
+  else await writeAll(process.stderr, `${oneLine(eventLine(event, 'normal') ?? '')}\n`);
 }
 
 function closeViews(views: EventView[]): void {
@@ -146,19 +158,29 @@ function createInvocation(
   const { color, global, streams } = presentation;
   const commandOptions = { ...presentation.commandOptions, lab: choice.ok ? choice.value.labOption : null };
   const shared = processContext(host);
+  const openView = async (): Promise<EventView['emit']> => {
+    const mode = command.showsProgress === true && global.format === 'text' ? 'live' : 'lines';
+    const options = { stderr: streams.stderr, env: shared.env, verbose: global.verbose, mode } as const;
+    const view = withInterruptNotice(await openEventView(options), host.signal);
+    views.push(view);
+    return (event) => {
+      view.emit(event);
+    };
+  };
   const environment: Environment = {
     ...shared,
     streams,
     home: global.home,
     ...(choice.ok && { selected: choice.value.lab }),
     async openEvents() {
-      const mode = command.showsProgress === true && global.format === 'text' ? 'live' : 'lines';
-      const options = { stderr: streams.stderr, env: shared.env, verbose: global.verbose, mode } as const;
-      const view = withInterruptNotice(await openEventView(options), host.signal);
-      views.push(view);
-      return view;
+      const show = host.onEvent ?? (await openView());
+      return {
+        emit: (event) => {
+          show(toDisplayEvent(event, commandOptions));
+        },
+      };
     },
-    ...host.overrides,
+    ...(host.approver !== undefined && { approver: host.approver }),
   };
   return {
     ...input,
@@ -191,18 +213,14 @@ function workingDirectory(host: CliHost): string | null {
 async function updateSshConfig(
   command: Command,
   { env, sshConfigPorts }: Invocation,
-  { stderr }: Streams,
+  notify: (event: Event) => Promise<void>,
 ): Promise<void> {
   const ports = sshConfigPorts();
   if (!ports.ok) return;
   const { refreshSshConfig } = await import('../engine/commands/access.ts');
   const failures = await refreshSshConfig(ports.value, { command: command.name, config: userSshConfig(env).path });
-  for (const failure of failures) {
-    await writeAll(
-      stderr,
-      `${escapeForTerminal(`warning: ssh configuration: ${oneLine(describeFailure(failure).message)}`)}\n`,
-    );
-  }
+  for (const cause of failures)
+    await notify({ kind: 'warning', node: null, warning: warning('ssh_config_not_updated', { causes: [cause] }) });
 }
 
 export function describeException(error: unknown): { readonly problem: string; readonly stack: string } {

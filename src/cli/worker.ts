@@ -56,10 +56,8 @@ async function run(request: WorkerRequest, signal: AbortSignal): Promise<WorkerR
     {
       process: { stdin: process.stdin, stdout: messages, stderr: messages, env: process.env, cwd: () => cwd },
       signal,
-      overrides: {
-        openEvents: () => Promise.resolve({ emit: (event) => void send({ kind: 'event', event }) }),
-        ...(request.canApprove && { approver: { confirm: (question) => confirm(question, signal) } }),
-      },
+      onEvent: (event) => void send({ kind: 'event', event }),
+      ...(request.canApprove && { approver: { confirm: (question) => confirm(question, signal) } }),
     },
   );
   if (outcome.kind === 'result') return { kind: 'result', document: outcome.document };
@@ -72,16 +70,11 @@ async function confirm({ command, lines }: Confirmation, signal: AbortSignal): P
   return answer?.approved === true ? { kind: 'approved' } : { kind: 'declined', typed: null };
 }
 
-/** Turns the lines that a command prints into events. */
+/** Turns the lines that a command prints into notes. */
 function messageStream(): Writable {
   return new Writable({
     write(chunk: Buffer, _encoding, done): void {
-      const line = chunk.toString().trimEnd();
-      const text = line.replace(/^(?:warning|note): /u, '');
-      void send({
-        kind: 'event',
-        event: line.startsWith('warning: ') ? { kind: 'warning', node: null, text } : { kind: 'note', text },
-      });
+      void send({ kind: 'event', event: { kind: 'note', text: chunk.toString().trimEnd() } });
       done();
     },
   });

@@ -4,11 +4,12 @@ import type { Failure } from './errors/result.ts';
 import type { DownloadProgress } from './image/records.ts';
 import type { ActionKind } from './plan/actions.ts';
 import type { StepState } from './state/model.ts';
+import type { Warning } from './warnings/catalog.ts';
 
 /** Events are for display only and never affect what a command does. */
 export type Event =
   | { readonly kind: 'note'; readonly text: string }
-  | { readonly kind: 'warning'; readonly node: NodeName | null; readonly text: string }
+  | { readonly kind: 'warning'; readonly node: NodeName | null; readonly warning: Warning }
   | { readonly kind: 'download'; readonly progress: DownloadProgress }
   /** Sent when a wait lasts longer than a second. */
   | { readonly kind: 'waiting'; readonly node: NodeName | null; readonly what: string; readonly timeoutMs: number }
@@ -45,3 +46,14 @@ export type Event =
     }
   | { readonly kind: 'node_failed'; readonly node: NodeName; readonly failure: Failure }
   | { readonly kind: 'operation_closed'; readonly operationId: Uuid; readonly status: string };
+
+/** An event as the user sees it: a warning has become text, with commands that select the user's lab. */
+export type DisplayEvent =
+  | Exclude<Event, { readonly kind: 'warning' }>
+  | {
+      readonly kind: 'warning';
+      readonly node: NodeName | null;
+      readonly text: string;
+      readonly reason: string;
+      readonly next: readonly string[];
+    };

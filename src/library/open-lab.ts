@@ -1,6 +1,6 @@
 // The library's entry point. Each method checks its arguments and runs a command from the CLI's command table.
 import { isAbsolute } from 'node:path';
-import type { OperationReport, StatusReport } from '../core/report/reports.ts';
+import type { OperationReport, StatusReport, WithWarningText } from '../core/report/reports.ts';
 import type { SnapshotListReport } from '../core/report/snapshots.ts';
 import type { NetworkFault } from '../core/state/network-faults.ts';
 import type { CapturedOutput } from '../engine/commands/exec.ts';
@@ -42,13 +42,13 @@ type CommandName = keyof typeof commands;
 interface Documents
   extends Record<'network partition' | 'network delay' | 'network heal', { readonly faults: readonly NetworkFault[] }> {
   plan: ReturnType<typeof planJson>;
-  status: StatusReport;
+  status: WithWarningText<StatusReport>;
   exec: CapturedOutput;
   cp: unknown;
   'snapshot list': SnapshotListReport;
 }
 
-type DocumentOf<Name> = Name extends keyof Documents ? Documents[Name] : OperationReport;
+type DocumentOf<Name> = Name extends keyof Documents ? Documents[Name] : WithWarningText<OperationReport>;
 
 type Options = Public.ApplyOptions & Public.ApprovalOptions & Pick<Call, 'input'> & { readonly lossPercent?: number };
 

@@ -179,7 +179,14 @@ export type NetworkFault =
 /** Later versions may add kinds. */
 export type LabEvent =
   | { readonly kind: 'note'; readonly text: string }
-  | { readonly kind: 'warning'; readonly node: string | null; readonly text: string }
+  | {
+      readonly kind: 'warning';
+      readonly node: string | null;
+      readonly text: string;
+      readonly reason?: string;
+      /** The command lines that the text suggests. */
+      readonly next?: readonly string[];
+    }
   | { readonly kind: 'waiting'; readonly node: string | null; readonly what: string; readonly timeoutMs: number }
   | {
       readonly kind: 'download';

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import type { CallerMessage, WorkerMessage, WorkerReply, WorkerRequest } from '../api/worker-protocol.ts';
-import type { Event } from '../core/events.ts';
+import type { DisplayEvent } from '../core/events.ts';
 import { attempt, interruptedError, localError, PaddockError } from './error.ts';
 import type { ApprovalOptions, CallOptions, LabEvent } from './public-api.ts';
 
@@ -102,7 +102,7 @@ function listen(child: ChildProcess, { approve, listeners = [] }: WorkerOptions)
 }
 
 /** Returns null for events that repeat the call's result or error. */
-function publicEvent(event: Event): LabEvent | null {
+function publicEvent(event: DisplayEvent): LabEvent | null {
   switch (event.kind) {
     case 'checked':
     case 'node_failed':

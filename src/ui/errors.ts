@@ -51,7 +51,7 @@ export function commandFailureJson(failures: readonly Failure[], options: Invoca
 }
 
 export function failureJson(failure: Failure, options: InvocationOptions): FailureJson {
-  const described = describeFailure(failure);
+  const described = describeFailure(failure, (command) => formatCommand(command, options));
   return {
     error: described.class,
     reason: described.reason,
@@ -107,7 +107,8 @@ export function stderrLines(stderr: string): readonly string[] {
 /** Formats a suggested command for pasting into a shell, with the current `--home`, `--lab` and `-f` options. */
 export function formatCommand(next: NextCommand, options: InvocationOptions): string {
   const nameLength = manifestCommands.has(next.slice(0, 2).join(' ')) ? 2 : 1;
-  const argv = [...programArgv(options), ...next.slice(0, nameLength)];
+  // A command that names its own lab needs no other.
+  const argv = [...(next.includes('--lab') ? ['paddock'] : programArgv(options)), ...next.slice(0, nameLength)];
   // Stdin cannot be read twice, so show a placeholder.
   if (options.file !== null && takesManifest(next)) argv.push('-f', options.file === '-' ? 'FILE' : options.file);
   return shellQuote([...argv, ...next.slice(nameLength)]);
@@ -133,19 +134,4 @@ const manifestCommands = new Set([
 /** Whether the command accepts `-f`. Other commands work from the state alone. */
 export function takesManifest(next: NextCommand): boolean {
   return [1, 2].some((length) => manifestCommands.has(next.slice(0, length).join(' ')));
-}
-
-/** Matches the word `paddock` where it starts a command inside a sentence. */
-const embeddedCommand = /\bpaddock(?= (?:destroy|disk|network|recreate|restart|start|stop|up) )/gu;
-
-/** Adds the current `--home` or `--lab` option to the commands that the nodes' warnings suggest. */
-export function addHomeToWarnings<N extends { readonly warnings: readonly string[] }>(
-  nodes: readonly N[],
-  options: Pick<InvocationOptions, 'home' | 'lab'>,
-): readonly N[] {
-  const prefix = shellQuote(programArgv(options));
-  return nodes.map((node) => ({
-    ...node,
-    warnings: node.warnings.map((text) => text.replace(embeddedCommand, () => prefix)),
-  }));
 }

@@ -1,7 +1,7 @@
 // Turns progress events into the live view model or plain log lines.
 import { unreachable } from '../core/base/primitives.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
-import type { Event } from '../core/events.ts';
+import type { DisplayEvent } from '../core/events.ts';
 import type { DownloadProgress } from '../core/image/records.ts';
 import { noNode } from '../core/plan/actions.ts';
 import { stepKinds } from '../core/plan/step-kinds.ts';
@@ -28,7 +28,7 @@ export interface LiveRow {
 export const emptyLiveModel: LiveModel = { title: '', rows: [], messages: [], download: null };
 
 /** The model after one more event, seen at `atMs`. */
-export function nextLiveModel(model: LiveModel, event: Event, atMs: number): LiveModel {
+export function nextLiveModel(model: LiveModel, event: DisplayEvent, atMs: number): LiveModel {
   switch (event.kind) {
     case 'note':
       return addMessage(model, event.text);
@@ -90,7 +90,7 @@ function updateRow(model: LiveModel, { node: nodeName, atMs, stage, result }: Ro
 }
 
 /** Formats an event as a log line. Null if it is hidden at this verbosity. */
-export function eventLine(event: Event, detail: 'normal' | 'verbose'): string | null {
+export function eventLine(event: DisplayEvent, detail: 'normal' | 'verbose'): string | null {
   switch (event.kind) {
     case 'note':
       return event.text;
@@ -117,12 +117,12 @@ export function eventLine(event: Event, detail: 'normal' | 'verbose'): string | 
   }
 }
 
-function checkLine({ name, needs, failures }: Extract<Event, { readonly kind: 'checked' }>): string {
+function checkLine({ name, needs, failures }: Extract<DisplayEvent, { readonly kind: 'checked' }>): string {
   const problems = failures.map((each) => describeFailure(each).message);
   return `checked ${name} (needs ${needs}): ${problems.length === 0 ? 'ok' : problems.join('; ')}`;
 }
 
-type StepChanged = Extract<Event, { readonly kind: 'step_changed' }>;
+type StepChanged = Extract<DisplayEvent, { readonly kind: 'step_changed' }>;
 
 function stepLine(event: StepChanged, detail: 'normal' | 'verbose'): string | null {
   const { label, milestone } = stepKinds[event.action];

@@ -15,6 +15,7 @@ import { type OrphanedNode, describeOrphanedDisk, describeOrphanedNode } from '.
 import { type InvocationOptions, formatCommand, failureJson } from './errors.ts';
 import { collapsePortRanges, fitTable, formatTable, wrap } from './format.ts';
 import { networkLines } from './network.ts';
+import { warningMessages, warningsJson } from './warnings.ts';
 
 /** Renders a table of nodes, followed by per-node details, retained disks and orphaned files. */
 export function statusText(report: StatusReport, options: InvocationOptions): string {
@@ -63,9 +64,12 @@ function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly str
   if (ports.length > 0) lines.push(detail(`forwards ${collapsePortRanges(ports).join(', ')}`));
   if (resize !== null) lines.push(detail(describeResize(resize)), `  next: ${formatCommand(resize.next, options)}`);
   if (guest?.answers === true)
-    lines.push(detail(`guest is reachable, ${describeClock(guest)}`), ...guest.undone.map(warning));
+    lines.push(
+      detail(`guest is reachable, ${describeClock(guest)}`),
+      ...warningMessages(guest.undone, options).map(warning),
+    );
   if (guest?.answers === false) lines.push(warning(`guest is unreachable: ${guest.problem ?? 'unknown reason'}`));
-  return [...lines, ...node.warnings.map(warning)];
+  return [...lines, ...warningMessages(node.warnings, options).map(warning)];
 }
 
 function describeResize({ sizes }: NonNullable<NodeStatus['resize']>): string {
@@ -110,12 +114,14 @@ export function statusJson(report: StatusReport, options: InvocationOptions): ob
   const nodes = report.nodes.map((node) => ({
     ...node,
     resize: node.resize === null ? null : { ...node.resize, next: formatCommand(node.resize.next, options) },
+    guest: node.guest && { ...node.guest, undone: warningMessages(node.guest.undone, options) },
+    ...warningsJson(node.warnings, options),
   }));
   return { ...report, nodes };
 }
 
 /** Renders the result of a command such as `up`: a table of nodes, warnings, repairs and a summary. */
-export function operationText(command: string, report: OperationReport): string {
+export function operationText(command: string, report: OperationReport, options: InvocationOptions): string {
   const { nodes, retained } = report;
   const header = ['NODE', 'ACTION', 'STATE', 'READY', 'ADDRESS', 'SSH'];
   return [
@@ -124,7 +130,9 @@ export function operationText(command: string, report: OperationReport): string 
     ...nodes.flatMap(({ name, ports }) =>
       ports === undefined ? [] : [wrap(`${name}: forwards ${collapsePortRanges(ports).join(', ')}`)],
     ),
-    ...nodes.flatMap(({ name, warnings }) => warnings.map((warning) => `warning: ${name}: ${warning}`)),
+    ...nodes.flatMap(({ name, warnings }) =>
+      warningMessages(warnings, options).map((warning) => `warning: ${name}: ${warning}`),
+    ),
     ...nodes.flatMap(({ name, repairs }) => repairs.map((repair) => `repaired: ${name}: ${repair}`)),
     ...retained.map(retainedDiskLine),
     operationSummary(command, report),
@@ -164,6 +172,7 @@ function actionLabel(action: NodeReport['action']): string {
 export function operationJson(report: OperationReport, options: InvocationOptions): object {
   return {
     ...report,
+    nodes: report.nodes.map((node) => ({ ...node, ...warningsJson(node.warnings, options) })),
     failures: report.failures.map(({ node, stage, failure }) => ({
       node,
       stage,

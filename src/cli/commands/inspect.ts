@@ -2,9 +2,10 @@
 import type { LabPorts } from '../../api/environment.ts';
 import { failure, ok } from '../../core/errors/result.ts';
 import { type RecoverReport, adoptedNothing } from '../../core/report/reports.ts';
-import { addHomeToWarnings, formatCommand } from '../../ui/errors.ts';
+import { formatCommand } from '../../ui/errors.ts';
 import { adoptText, historyText, operationHistoryText, recoverJson, recoverText } from '../../ui/history.ts';
 import { statusJson, statusText } from '../../ui/status.ts';
+import { suggestedByWarnings } from '../../ui/warnings.ts';
 import { type Command, type CommandResult, type Invocation, success, usageError, withPorts } from '../command.ts';
 import { nodesArgument, selectedNodes, yesOption } from '../options.ts';
 import { suggestionOptions } from '../outcomes.ts';
@@ -23,13 +24,15 @@ export const statusCommand: Command = {
     });
     if (!report.ok) return report;
     const commandOptions = await suggestionOptions(
-      report.value.nodes.map(({ resize }) => resize?.next ?? null),
+      report.value.nodes.flatMap(({ resize, warnings, guest }) => [
+        resize?.next ?? null,
+        ...suggestedByWarnings([...warnings, ...(guest?.undone ?? [])]),
+      ]),
       invocation,
     );
-    const view = { ...report.value, nodes: addHomeToWarnings(report.value.nodes, commandOptions) };
     return success({
-      document: statusJson(view, commandOptions),
-      text: statusText(view, commandOptions),
+      document: statusJson(report.value, commandOptions),
+      text: statusText(report.value, commandOptions),
     });
   }),
 };

@@ -4,6 +4,7 @@ import type { OwnedLab } from '../../api/lab-owner.ts';
 import type { Result } from '../../core/errors/result.ts';
 import type { FaultChange } from '../../engine/commands/network.ts';
 import { faultLines } from '../../ui/network.ts';
+import { warningMessages } from '../../ui/warnings.ts';
 import { type Command, type CommandResult, type Invocation, type OptionSpec, success, usageError } from '../command.ts';
 import {
   fileOption,
@@ -164,10 +165,11 @@ async function changeHost(
   const planners = await import('../../api/host-network.ts');
   const change = await planners[planner](ports, manifestLocation(invocation));
   if (!change.ok) return change;
-  const { plan, script, warnings } = change.value;
+  const { plan, script } = change.value;
+  const warnings = warningMessages(change.value.warnings, invocation.commandOptions);
   const lines = [
     ...(script === null ? [] : [heading, ...plan.map((line) => `  ${line}`)]),
-    ...warnings.map((warning) => `warning: ${warning}`),
+    ...warnings.map((text) => `warning: ${text}`),
   ];
   const finish = (status: string, summary: string, shown = [describeLab(lab), ...lines]): CommandResult =>
     success({

@@ -1,8 +1,15 @@
 // The table of all reason codes, and the conversion of a failure into its message and suggested commands.
-import { oneLine } from '../base/text.ts';
+import { oneLine, shellQuote } from '../base/text.ts';
 import { qemuTexts } from './backend.ts';
 import { bridgeTexts } from './bridge.ts';
-import type { FailureClass, FailureText, FailureTexts, RemainingChanges, NextCommand } from './classes.ts';
+import type {
+  FailureClass,
+  FailureText,
+  FailureTexts,
+  RemainingChanges,
+  NextCommand,
+  CommandFormatter,
+} from './classes.ts';
 import { cliTexts } from './cli.ts';
 import { diskTexts, resizeTexts } from './disk.ts';
 import { engineTexts } from './engine.ts';
@@ -45,7 +52,7 @@ export interface DescribedFailure {
 }
 
 /** Formats a failure. The message is always one line. */
-export function describeFailure(failure: Failure): DescribedFailure {
+export function describeFailure(failure: Failure, format: CommandFormatter = plainCommand): DescribedFailure {
   // The compiler cannot see that the entry for a reason takes the fields of that reason.
   const text = failureTexts[failure.reason] as FailureText<Failure>;
   const start = 'start' in failure ? [failure.start] : [];
@@ -53,10 +60,15 @@ export function describeFailure(failure: Failure): DescribedFailure {
   return {
     class: text.class,
     reason: failure.reason,
-    message: text.message(sanitize(failure) as Failure) + startAdvice,
+    message: text.message(sanitize(failure) as Failure, format) + startAdvice,
     next: [...(text.next?.(failure) ?? []), ...start],
     left: failure.left ?? text.left,
   };
+}
+
+/** Formats a command without options that select a lab. */
+export function plainCommand(command: NextCommand): string {
+  return shellQuote(['paddock', ...command]);
 }
 
 const maxFieldLength = 300;

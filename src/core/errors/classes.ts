@@ -20,13 +20,19 @@ export type RemainingChanges = 'nothing' | 'known' | 'unknown';
 /** A suggested command, as the arguments after `paddock`. The CLI adds the current `-f` and `--home` options. */
 export type NextCommand = readonly string[];
 
+/** Formats a suggested command as a command line. */
+export type CommandFormatter = (command: NextCommand) => string;
+
 /** How one reason code is classified and reported. */
 export interface FailureText<Fields> {
   readonly class: FailureClass;
   /** The changes that the failed command leaves behind by default. */
   readonly left: RemainingChanges;
-  /** What is wrong, then what to do. One line that starts in lower case and has no final period. */
-  readonly message: (fields: Fields) => string;
+  /**
+   * What is wrong, then what to do. One line that starts in lower case and has no final period. `run` formats a command
+   * line that is part of the sentence.
+   */
+  readonly message: (fields: Fields, run: CommandFormatter) => string;
   /** Suggested commands. They must work in the state that the failure leaves. */
   readonly next?: (fields: Fields) => readonly NextCommand[];
   /** One or two sentences for `paddock explain` and schemas/reasons.md. */

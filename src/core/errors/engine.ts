@@ -3,7 +3,7 @@ import type { NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
 import type { UnfinishedChange, Deletable } from '../plan/model.ts';
 import type { RegistrationStatus } from '../state/model.ts';
-import type { FailureTexts, NextCommand } from './classes.ts';
+import type { FailureTexts, NextCommand, CommandFormatter } from './classes.ts';
 import { archOption, type ForeignArch } from './image.ts';
 import { applicableSuggestions, unfinishedOperationClause, commandToResume, registrationClause } from './hints.ts';
 
@@ -126,7 +126,7 @@ export const engineTexts = {
   disk_cut_off: {
     class: 'integrity',
     left: 'nothing',
-    message: (f) => `node ${f.node}: ${describeTruncatedDisk(f)}`,
+    message: (f, run) => `node ${f.node}: ${describeTruncatedDisk(f, run)}`,
     // For a data disk, suggest saving the remaining data instead of rebuilding the node.
     next: (f) => {
       if (f.path !== null) return [exportCommand(f.node, f.path)];
@@ -216,11 +216,14 @@ export const engineTexts = {
 } satisfies FailureTexts<EngineFailures>;
 
 /** Describes a truncated disk and its remedies, for errors and status warnings. The caller adds the node prefix. */
-export function describeTruncatedDisk({ node, path, file, remedy }: EngineFailures['disk_cut_off']): string {
+export function describeTruncatedDisk(
+  { node, path, file, remedy }: EngineFailures['disk_cut_off'],
+  run: CommandFormatter,
+): string {
   const disk = path === null ? 'its root disk' : `its disk ${path}`;
   const remedies = ['Restore the complete file'];
   if (path !== null)
-    remedies.push(`replace it with the output of disk export ${node} ${path} FILE, which fills the gaps with zeros`);
+    remedies.push(`replace it with the output of ${run(exportCommand(node, path))}, which fills the gaps with zeros`);
   if (remedy !== null) remedies.push(rebuildAdvice[remedy]);
   return `${disk} is truncated (${file}), so the node cannot start. ${remedies.join(', or ')}`;
 }

@@ -128,8 +128,8 @@ export const guestTexts = {
   copy_failed: {
     class: 'runtime',
     left: 'known',
-    message: (f) =>
-      `node ${f.node}: the copy failed with exit status ${String(f.exitStatus)}: ${f.output}${/not a regular file|Download of file/.test(f.output) ? `. To copy directory symlinks or dangling symlinks, use: paddock exec ${f.node} -- tar -c -C SOURCE . | tar -x -C DESTINATION` : ''}`,
+    message: (f, run) =>
+      `node ${f.node}: the copy failed with exit status ${String(f.exitStatus)}: ${f.output}${/not a regular file|Download of file/.test(f.output) ? `. To copy directory symlinks or dangling symlinks, use: ${run(['exec', f.node, '--', 'tar', '-c', '-C', 'SOURCE', '.'])} | tar -x -C DESTINATION` : ''}`,
     explanation: 'A copy to or from the guest failed. Some files may have been copied.',
   },
   script_unreadable: {

@@ -1,10 +1,9 @@
-// Parses the output of the scripts in `qemu/guest`, and turns the results into state updates and warnings.
+// Parses the output of the scripts in `qemu/guest`, and turns the results into state updates.
 import type { NodeName, Uuid } from '../base/primitives.ts';
 import { oneLine } from '../base/text.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
-import { diskPath, clearedReformatOutputs, reformatSnapshots } from '../spec/disks.ts';
-import { type GuestStage, isGuestStage, type NodeRecord, type Resource, type StateDocument } from '../state/model.ts';
-import { type PendingUpdate, pendingGuestUpdates } from './pending.ts';
+import { clearedReformatOutputs } from '../spec/disks.ts';
+import { type GuestStage, isGuestStage, type NodeRecord, type Resource } from '../state/model.ts';
 
 /** `late` timed out, `refused` never started, and `cut_off` may have run partly or completely. */
 type ScriptOutput =
@@ -118,6 +117,8 @@ export interface SetupResult {
   readonly damaged: readonly { readonly serial: string; readonly proof: string }[];
   /** The serials of correctly mounted data disks. */
   readonly mounted: readonly string[];
+  /** The mount points of the disks and shares that were mounted despite a warning. */
+  readonly usable: readonly string[];
 }
 
 interface StageNote {
@@ -143,7 +144,15 @@ export function parseSetupResult(stdout: string): SetupResult {
       : [],
   );
   const mounted = lines.flatMap(([keyword, serial]) => (keyword === 'mounted' && serial !== undefined ? [serial] : []));
-  return { stages: Object.fromEntries(done), warnings: notes('warning'), repairs: notes('repair'), damaged, mounted };
+  const usable = lines.filter(([keyword]) => keyword === 'usable').map(([, ...words]) => words.join(' '));
+  return {
+    stages: Object.fromEntries(done),
+    warnings: notes('warning'),
+    repairs: notes('repair'),
+    damaged,
+    mounted,
+    usable,
+  };
 }
 
 /** File system type, checker exit status and output digest. Strict, because it is sent back as a command argument. */
@@ -255,62 +264,4 @@ function applyFinding(
   const reason = finding.problem ?? notReset ?? null;
   const outputs = { ...others, ...(finding.proof === null ? {} : { damage: finding.proof }) };
   return reason === null ? outputs : { ...outputs, notReset: reason };
-}
-
-export const pendingUpdateWarnings = {
-  control_revoke: 'key removal pending: the guest still has a previous control key. To remove it, run up',
-  peer_keys: 'host key update pending: the guest lacks the host key of a peer. To add it, run up',
-} as const satisfies { readonly [O in PendingUpdate]: string };
-
-/** A node's warnings from its last setup, its disks and its pending updates. */
-export function guestWarnings(
-  record: NodeRecord,
-  state: Pick<StateDocument, 'deployment' | 'nodes'>,
-): readonly string[] {
-  const pending = pendingGuestUpdates(record, state).map((each) => pendingUpdateWarnings[each]);
-  return [...(record.guest?.warnings ?? []), ...diskWarnings(record), ...pending];
-}
-
-/** Only a fully created node (`committed`) has disks that the user can restore. */
-function diskWarnings(record: NodeRecord): readonly string[] {
-  if (record.life !== 'committed') return [];
-  return record.parts.flatMap((part) => {
-    if (part.kind === 'root_disk') return growthWarnings('vm_disk', part);
-    if (part.kind !== 'data_disk') return [];
-    const path = diskPath(record.spec, part.disk ?? '');
-    return [...growthWarnings(`vm_disks[${path}].size`, part), ...reformatWarnings(record.name, path, part)];
-  });
-}
-
-/** Stored outputs: `growthDue` means that the file system has yet to grow, and `notGrown` says why it did not. */
-function growthWarnings(variable: string, { outputs: { growthDue, notGrown } }: Resource): readonly string[] {
-  return growthDue === true && typeof notGrown === 'string' ? [`${variable}: ${notGrown}`] : [];
-}
-
-function reformatWarnings(name: string, path: string, { outputs }: Resource): readonly string[] {
-  const { notReset, reset } = outputs;
-  const skipped = typeof notReset === 'string' ? [`disks: ${path}: it was not reformatted: ${notReset}`] : [];
-  const summary = `disks: ${path}: its file system was damaged and ${describeReformat(outputs)}`;
-  const [first, ...later] = reformatSnapshots(outputs);
-  if (first === undefined) return reset === 'failed' ? [...skipped, summary] : skipped;
-  const restore = `paddock stop ${name}, then paddock disk restore ${name} ${path}`;
-  if (later.length === 0) return [...skipped, `${summary}. To restore the old data, run ${restore} ${first}`];
-  const snapshots = [first, ...later].join(', ');
-  return [
-    ...skipped,
-    `${summary}. The snapshots from before each reformat are ${snapshots} (oldest first). To restore one, run ${restore} SNAPSHOT`,
-  ];
-}
-
-function describeReformat({ reset, resetWhy }: Resource['outputs']): string {
-  switch (reset) {
-    case 'begun':
-      return 'a reformat was started, which may still be running unless the guest has rebooted';
-    case 'failed':
-      return `reformatting it failed (${String(resetWhy)})`;
-    case 'mended':
-      return 'has since been repaired or reformatted';
-    default:
-      return 'was reformatted';
-  }
 }

@@ -10,6 +10,7 @@ import { type Envelope, hashSpec, type NodeSpec, type ShareSpec, sizesOf, withSi
 import { type GuestRecord, type GuestStage, guestStages, type NodeRecord, type StateDocument } from '../state/model.ts';
 import { resourceOutputs } from '../state/queries.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
+import { type Warning, warning } from '../warnings/catalog.ts';
 import { filesChecksumCommand } from './commands.ts';
 import { peerKeyTag } from './pending.ts';
 import { isClockOff, type ObservedGuest } from './results.ts';
@@ -259,16 +260,14 @@ function controlInput(line: string, key: RuntimeInputs['controlKey']): readonly 
  * Warns if the guest's /etc/hosts is out of date, for example after a peer was recreated with another address. Returns
  * null if it is current or the state has no digest of it.
  */
-export function staleHostsWarning(
+export function staleHostsWarnings(
   record: NodeRecord,
   { document, sha256 }: { readonly document: StateDocument; readonly sha256: Sha256 },
-): string | null {
+): readonly Warning[] {
   const { names } = resourceOutputs(record, 'guest');
-  if (typeof names !== 'string' || record.life !== 'committed' || document.deployment === null) return null;
+  if (typeof names !== 'string' || record.life !== 'committed' || document.deployment === null) return [];
   const { stages } = desiredSetup(record, { document, lab: appliedLab(document), sha256 });
-  return stages.names.digest === names
-    ? null
-    : 'hosts file update pending: the guest has outdated node names. To update them, run up';
+  return stages.names.digest === names ? [] : [warning('hosts_file_outdated', { node: record.name })];
 }
 
 /** The lab as it was last applied. The lab must exist. */

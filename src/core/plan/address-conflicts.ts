@@ -2,6 +2,7 @@
 import type { NodeName } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import type { NodeRecord, StateDocument } from '../state/model.ts';
+import { type Warning, warning } from '../warnings/catalog.ts';
 import { recordedPower } from './diff.ts';
 import type { DesiredNode, TakenAddress } from './model.ts';
 
@@ -93,11 +94,9 @@ export function sharedAddress(nodes: StateDocument['nodes'], record: NodeRecord)
   return { holder: holder.name, older: isOlder(record, holder) ? record.name : holder.name };
 }
 
-export function sharedAddressWarning(nodes: StateDocument['nodes'], record: NodeRecord): string | null {
+export function sharedAddressWarnings(nodes: StateDocument['nodes'], record: NodeRecord): readonly Warning[] {
   const shared = sharedAddress(nodes, record);
-  if (shared === null) return null;
-  const { holder, older } = shared;
-  return `${holder} has the same address, so only one of them can run. To move ${older} to its manifest address, run recreate ${older}`;
+  return shared === null ? [] : [warning('address_shared', shared)];
 }
 
 function isRecordedRunning(record: NodeRecord): boolean {

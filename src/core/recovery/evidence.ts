@@ -2,7 +2,14 @@
 import { type NodeName, unreachable } from '../base/primitives.ts';
 import type { UnknownStatusReason } from '../errors/engine.ts';
 import { failure, type Failure } from '../errors/result.ts';
-import { type DiskStall, ioError, describeStall, type VmExit } from '../spec/vm.ts';
+import {
+  type DiskStall,
+  ioError,
+  describeStall,
+  type VmExit,
+  describeMonitorProblem,
+  type MonitorProblem,
+} from '../spec/vm.ts';
 import type { NodeRecord, Resource, ProcessIdentity } from '../state/model.ts';
 import { resourceOutputs } from '../state/queries.ts';
 import { isResizeOpen } from '../state/resize.ts';
@@ -329,8 +336,11 @@ export function describeDiscrepancy(record: NodeRecord, evidence: Evidence, deta
   const startCommand = isResizeOpen(record) ? 'resize' : 'up';
   // Prefer `start`, because the manifest may need more space than is free. Only `up` can finish a creation.
   const resumeCommand = startCommand === 'up' && record.life !== 'creating' ? 'start' : startCommand;
-  if (evidence.kind === 'running')
-    return evidence.paused ? describePause(live, resumeCommand) : describeMonitorProblem(evidence);
+  if (evidence.kind === 'running') {
+    if (evidence.paused) return describePause(live, resumeCommand);
+    const problem = findMonitorProblem(evidence);
+    return problem === null ? null : describeMonitorProblem(problem);
+  }
   if (!exitedUnexpectedly(record, evidence)) return null;
   const startHint = lacksDisks || evidence.why === 'never_started' ? '' : `. To start it again, run ${startCommand}`;
   return `${describeStopped(evidence.why, details)}${startHint}`;
@@ -354,16 +364,10 @@ function describePause(live: VmDetails['live'], command: 'start' | 'up' | 'resiz
   return `its VM is paused. To resume it, run ${command}`;
 }
 
-/** Explains why a running VM's monitor is unusable, or returns null. */
-export function describeMonitorProblem(evidence: Evidence): string | null {
-  if (evidence.kind !== 'running' || evidence.qmp === 'ours' || evidence.qmp === 'not_asked') return null;
-  if (evidence.qmp !== 'no_listener')
-    return 'its QEMU process is running, but its monitor does not answer. The VM may be hung';
-  const cause =
-    evidence.movedFrom === undefined
-      ? 'its QEMU process is running, but its monitor is gone'
-      : `its monitor is unreachable because the lab directory was moved from ${evidence.movedFrom} while the VM was running`;
-  return `${cause}. A shutdown can only be requested over SSH. Restart the node to restore the monitor`;
+/** Returns null unless the VM is running and its monitor is unusable. */
+export function findMonitorProblem(evidence: Evidence | undefined): MonitorProblem | null {
+  if (evidence?.kind !== 'running' || evidence.qmp === 'ours' || evidence.qmp === 'not_asked') return null;
+  return { isGone: evidence.qmp === 'no_listener', movedFrom: evidence.movedFrom ?? null };
 }
 
 function describeStopped(

@@ -13,6 +13,7 @@ import type {
   StateDocument,
   StepRecord,
 } from '../state/model.ts';
+import { type Warning, warning } from '../warnings/catalog.ts';
 import type { OperationHistory, PastOperation, PastStep, RecoveredOperation, RecoveredStep } from './reports.ts';
 
 /** Reports an interrupted operation. The state must already include the verdicts. */
@@ -195,17 +196,14 @@ function repeatCommand({ operation, inputs }: ArchivedOperation): readonly strin
 export function recreateWarnings(
   document: Pick<StateDocument, 'nodes' | 'replacements'>,
   node: string,
-): readonly string[] {
+): readonly Warning[] {
   const replacement = document.replacements[node];
   if (replacement === undefined) return [];
-  if (replacement.coming === null) {
-    return [`recreate is incomplete: the superseded instance still exists, and paddock up ${node} deletes it`];
-  }
+  if (replacement.coming === null) return [warning('superseded_instance_left', { node })];
   const finishing = finishRecreateCommand(document, node);
   // Rollback is possible while the old instance is still current.
   const canRollBack = finishing[0] === 'recreate' && document.nodes[node]?.life === 'committed';
-  const rollbackHint = canRollBack ? `, and paddock up ${node} rolls it back if the manifest needs no recreate` : '';
-  return [`recreate is incomplete: paddock ${finishing.join(' ')} finishes it${rollbackHint}`];
+  return [warning('recreate_incomplete', { node, finish: finishing, canRollBack })];
 }
 
 /** Summarizes an operation for the history list. */
@@ -268,8 +266,8 @@ export function operationNote(document: Pick<StateDocument, 'operation'> | null)
 }
 
 /** Warns about an unfinished destroy. */
-export function destructionWarnings({ name, life }: Pick<NodeRecord, 'name' | 'life'>): readonly string[] {
-  return life === 'destroying' ? [`destroy is incomplete: paddock destroy ${name} finishes it`] : [];
+export function destructionWarnings({ name, life }: Pick<NodeRecord, 'name' | 'life'>): readonly Warning[] {
+  return life === 'destroying' ? [warning('destroy_incomplete', { node: name })] : [];
 }
 
 export type DiskCommandName = Extract<MutatingCommand, `disk ${string}`>;

@@ -12,6 +12,12 @@ import type { FailedCommand, OperationStatus, RetainedDisk, StepState } from '..
 import type { NetworkFault } from '../state/network-faults.ts';
 import type { OrphanedNode, OrphanedDisk } from '../state/orphans.ts';
 import type { SizeProgress } from '../state/resize.ts';
+import type { Warning } from '../warnings/catalog.ts';
+
+/** A report as it appears in JSON, where the warnings of each node are messages. */
+export type WithWarningText<Report extends { readonly nodes: readonly object[] }> = Omit<Report, 'nodes'> & {
+  readonly nodes: readonly (Omit<Report['nodes'][number], 'warnings'> & { readonly warnings: readonly string[] })[];
+};
 
 /** The JSON of `status`; read-only, takes no lock. */
 export interface StatusReport {
@@ -71,7 +77,7 @@ export interface NodeStatus {
   readonly resize: { readonly sizes: readonly SizeProgress[]; readonly next: NextCommand } | null;
   /** Null if the guest was not probed. */
   readonly guest: GuestAnswer | null;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Warning[];
 }
 
 export interface GuestAnswer {
@@ -84,7 +90,7 @@ export interface GuestAnswer {
   /** Whether the clock was corrected. */
   readonly clockMoved: boolean;
   /** Guest configuration lost since setup, which `up` restores. */
-  readonly undone: readonly string[];
+  readonly undone: readonly Warning[];
 }
 
 /** The result of a mutating command. */
@@ -125,7 +131,7 @@ export interface NodeReport {
   readonly address: string;
   readonly ssh: { readonly host: string; readonly port: number; readonly user: string } | null;
   readonly accelerator: { readonly name: string; readonly reason: string } | null;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Warning[];
   readonly repairs: readonly string[];
   /** The forwards of a running VM, in the format of `status`. Absent if there are none. */
   readonly ports?: readonly string[];

@@ -36,6 +36,23 @@ export function describeKvmProblem(problem: KvmProblem, detail: string): string 
   return `guests use slow software emulation: ${detail}. ${kvmRemedies[problem]}`;
 }
 
+/** Why the monitor of a running VM is unusable. */
+export interface MonitorProblem {
+  /** False if the monitor exists but does not answer. */
+  readonly isGone: boolean;
+  /** The earlier path of a lab directory that was moved. */
+  readonly movedFrom: string | null;
+}
+
+export function describeMonitorProblem({ isGone, movedFrom }: MonitorProblem): string {
+  if (!isGone) return 'its QEMU process is running, but its monitor does not answer. The VM may be hung';
+  const cause =
+    movedFrom === null
+      ? 'its QEMU process is running, but its monitor is gone'
+      : `its monitor is unreachable because the lab directory was moved from ${movedFrom} while the VM was running`;
+  return `${cause}. A shutdown can only be requested over SSH. Restart the node to restore the monitor`;
+}
+
 /**
  * How a VM exited outside Paddock: guest power-off, a signal that QEMU logged, `quit` from another monitor client,
  * SIGKILL or a crash (`killed`), or a clean exit with no logged cause.

@@ -185,6 +185,8 @@ const guestRecordSchema = z.strictObject({
   /** The control key that the guest accepts or holds. */
   controlKey: uuid.nullable(),
   warnings: z.array(text),
+  /** The mount points that the last setup warned about and left unmounted. */
+  unmounted: z.array(text).exactOptional(),
   repairs: z.array(text),
 });
 

@@ -25,6 +25,7 @@ import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
 import { formatForward, formatForwards, hostPortKey, activeForwards } from '../../core/state/queries.ts';
 import { beginResize, isStartDue, observedSpec } from '../../core/state/resize.ts';
 import { withShares } from '../../core/state/nodes.ts';
+import type { Warning } from '../../core/warnings/catalog.ts';
 import { type FilePorts, findUnresumableReplacements } from '../inspect/disks.ts';
 import { checkGuest, prefetchGuestProbes, type GuestProbes } from '../inspect/guests.ts';
 import type { SourcePorts } from '../inspect/shares.ts';
@@ -70,7 +71,7 @@ export interface NodeNeed {
   /** `differ` if the VM keeps running and its port forwards must change. */
   readonly forwards: 'differ' | 'agree';
   /** Warnings about the disks and shares of the current QEMU process. */
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Warning[];
 }
 
 export interface AssessContext {

@@ -21,6 +21,7 @@ import { updateNode, assignControlRole, newNodeRecord } from '../../core/state/n
 import { newOperation, createSteps } from '../../core/state/operations.ts';
 import { reservedPorts, resourceOutputs } from '../../core/state/queries.ts';
 import { commitResize } from '../../core/state/resize.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
 import { requestedOptions } from '../runtime/context.ts';
 import {
@@ -245,8 +246,7 @@ function hostKeyDistribution(
   const actions = peerUpdateActions(prepared.grants, { control, peers });
   const delivery = runsSetup ? 'now' : peerUpdateTiming(control, deployment);
   if (actions.length > 0 && delivery === 'stopped') {
-    const text = `the control node is stopped. It will receive the host keys of ${peers.join(', ')} when it starts`;
-    ports.events.emit({ kind: 'warning', node: name, text });
+    ports.events.emit({ kind: 'warning', node: name, warning: warning('control_node_stopped', { peers }) });
   }
   if (actions.length === 0 || delivery !== 'now') return null;
   const host = prepared.findings?.host ?? null;

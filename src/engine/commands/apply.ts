@@ -14,6 +14,7 @@ import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
 import { isDiskResource, type StateDocument } from '../../core/state/model.ts';
 import { markExitedVms } from '../../core/state/nodes.ts';
 import { allInstances } from '../../core/state/queries.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { Confirmation, Identifiers, Processes } from '../../ports/host.ts';
 import { readModificationTimes, findUnresumableReplacements } from '../inspect/disks.ts';
 import { prefetchGuestProbes, type GuestProbes } from '../inspect/guests.ts';
@@ -318,10 +319,9 @@ function nodeReports(
     if (node.need === 'restart' && run !== null && run.stage !== 'stop_vm') warnings.push(...stopWarnings(record));
     const unapplied = planned?.leaves ?? [];
     if (unapplied.length > 0) {
-      warnings.push(`${unapplied.join(', ')}: not changed. To apply the manifest, run up ${node.name}`);
+      warnings.push(warning('variables_not_applied', { node: node.name, variables: unapplied }));
     }
-    if (defersResize(node, plan))
-      warnings.push(`its size was not changed. To apply the manifest, run resize ${node.name}`);
+    if (defersResize(node, plan)) warnings.push(warning('size_not_applied', { node: node.name }));
     // A guest that needed setup is ready only if the command waited for that step.
     const ready = report.ready && (node.need !== 'set_up' || run?.done.includes('set_up_guest') === true);
     const cleanup = run?.stage === null ? describeRecreateCleanup(node, document) : [];

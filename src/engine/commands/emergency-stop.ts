@@ -11,6 +11,7 @@ import { newOperation, createSteps } from '../../core/state/operations.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { nonCurrentInstances } from '../../core/state/queries.ts';
 import { toStepError } from '../../core/state/steps.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import { requireNoDiskLoss } from '../inspect/disks.ts';
 import { requireCurrentState, type LabVm, findOrphanedVms } from '../inspect/orphans.ts';
@@ -56,15 +57,14 @@ export async function tryEmergencyStop(
   const isStateUnusable = known.document !== null && (!stored.ok || (await isStateOutdated(ports, stored.value)));
   if (!isStateUnusable && !targetsOrphans && !known.fromDirectories.some(isSelected)) {
     for (const { name: node, pid } of orphans) {
-      const text = `its VM is running as pid ${String(pid)} but is not in the state. To stop it, run: paddock stop ${node}`;
-      ports.events.emit({ kind: 'warning', node, text });
+      ports.events.emit({ kind: 'warning', node, warning: warning('vm_not_in_state', { node, pid }) });
     }
     return null;
   }
   const nodes = known.document?.nodes ?? {};
   const trackedScope = scope?.filter((name) => name in nodes || !orphans.some((vm) => vm.name === name)) ?? null;
   const reason = known.note ?? `the state does not list the VM of ${names}`;
-  ports.events.emit({ kind: 'warning', node: null, text: `${reason}; the state will not be updated` });
+  ports.events.emit({ kind: 'warning', node: null, warning: warning('state_not_updated', { problem: reason }) });
   return stopWithoutCommit(ports, request, { document: known.document, scope: trackedScope, orphans });
 }
 

@@ -10,15 +10,16 @@ import {
   needsPowerReconciliation,
   recordedStopped,
 } from '../../core/plan/step-sequences.ts';
-import { type Evidence, isOutOfReach, describeMonitorProblem, unknownVmFailure } from '../../core/recovery/evidence.ts';
+import { type Evidence, isOutOfReach, unknownVmFailure } from '../../core/recovery/evidence.ts';
 import { launchedInstance, type LaunchedInstance } from '../../core/recovery/verdicts.ts';
 import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
 import { allInstances, resourceOutputs } from '../../core/state/queries.ts';
 import { stopDiscardsMemory } from '../../core/state/suspension.ts';
+import type { Warning } from '../../core/warnings/catalog.ts';
 import { requireNoDiskLoss } from '../inspect/disks.ts';
 import { prefetchGuestProbes, type GuestProbe } from '../inspect/guests.ts';
 import { requireDisksRegistered, requireRegistered } from '../inspect/orphans.ts';
-import { observeNodes } from '../inspect/vms.ts';
+import { observeNodes, monitorWarnings } from '../inspect/vms.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
 import type { ForwardRequest } from '../preflight/forwards.ts';
 import { preflight } from '../preflight/preflight.ts';
@@ -42,7 +43,7 @@ export interface LifecycleNeed extends GrantedNode {
   readonly vm: Evidence['kind'];
   /** The result of the SSH probe. Only `start` probes a guest, and only if its VM is running. */
   readonly guest: 'ready' | 'silent' | 'not_asked';
-  readonly monitorWarning: string | null;
+  readonly monitorWarnings: readonly Warning[];
   /** The instance that has a QEMU process: the current one (`own`), one left by a recreate (`other`), or `none`. */
   readonly launched: LaunchedInstance;
 }
@@ -107,8 +108,14 @@ async function assessNode(
   const vm = needsTakeover ? 'not_running' : (observed?.kind ?? 'unknown');
   const guest = isStart && vm === 'running' ? await awaitProbe(probe) : 'not_asked';
   const launched = launchedInstance({ own: record, others }, evidence);
-  const monitorWarning = observed === undefined ? null : describeMonitorProblem(observed);
-  return { ...node, vm, guest, launched, monitorWarning, need: decideNeed(node, evidence, guest) };
+  return {
+    ...node,
+    vm,
+    guest,
+    launched,
+    monitorWarnings: monitorWarnings(observed),
+    need: decideNeed(node, evidence, guest),
+  };
 }
 
 /** A guest that is not recorded as running has no probe. It counts as silent, so the command waits for it. */

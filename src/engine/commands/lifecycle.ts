@@ -11,6 +11,7 @@ import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
 import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
 import { updateNode, markDestroying } from '../../core/state/nodes.ts';
 import { newOperation, createSteps } from '../../core/state/operations.ts';
+import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { Confirmation } from '../../ports/host.ts';
 import { preferOrphanFailure } from '../inspect/orphans.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
@@ -216,9 +217,9 @@ async function execute(
   change: LifecycleChange,
   prepared: PreparedLifecycleChange,
 ): Promise<Result<OperationReport>> {
-  for (const { need, record, monitorWarning } of prepared.needs) {
-    if (need !== 'nothing' && monitorWarning !== null)
-      ports.events.emit({ kind: 'warning', node: record.name, text: monitorWarning });
+  for (const { need, record, monitorWarnings } of prepared.needs) {
+    if (need === 'nothing') continue;
+    for (const each of monitorWarnings) ports.events.emit({ kind: 'warning', node: record.name, warning: each });
   }
   const pinned = await storeBaseImages(ports, prepared.findings);
   if (!pinned.ok) return markNothingChanged(pinned);
@@ -349,11 +350,11 @@ function lifecycleReport(
     });
     const shutdownWarnings = attemptedShutdown(node, run) ? stopWarnings(record) : [];
     // For nodes with work to do, `execute` has already emitted this warning.
-    const monitorWarning = node.need === 'nothing' ? (node.monitorWarning ?? []) : [];
+    const monitorWarnings = node.need === 'nothing' ? node.monitorWarnings : [];
     return [
       {
         ...report,
-        warnings: [...report.warnings, ...shutdownWarnings, ...skipWarnings(node, report), monitorWarning].flat(),
+        warnings: [...report.warnings, ...shutdownWarnings, ...skipWarnings(node, report), ...monitorWarnings],
       },
     ];
   });
@@ -361,11 +362,10 @@ function lifecycleReport(
 }
 
 /** Explains why `stop` or `resume` left a node as it was. */
-function skipWarnings({ grant, need }: LifecycleNeed, { state }: NodeReport): readonly string[] {
-  if (grant.kind === 'stop' && state === 'suspended')
-    return ['still suspended. Resume it first for a clean shutdown, or discard its memory with stop --force'];
+function skipWarnings({ grant, need }: LifecycleNeed, { name: node, state }: NodeReport): readonly Warning[] {
+  if (grant.kind === 'stop' && state === 'suspended') return [warning('still_suspended', { node })];
   return grant.kind === 'start' && need === 'nothing' && state === 'stopped'
-    ? ['not suspended. Run start to boot it']
+    ? [warning('not_suspended', { node })]
     : [];
 }
 

@@ -12,6 +12,7 @@ import {
   removeFaults,
   updateFaults,
 } from '../../core/state/network-faults.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { labTransport, switchMembers } from '../inspect/network.ts';
 import { type LockRequest, type StateSession, withLock } from '../runtime/lock.ts';
 import { verifyState } from '../runtime/mutation.ts';
@@ -103,9 +104,8 @@ export async function withSwitchRepair(
   const broken = new Set([...before.value.broken, ...after.value.broken]);
   const nodes = report.nodes.map((node): NodeReport => {
     if (!broken.has(node.name)) return node;
-    const warning = `the network switch cannot connect to its VM. To reconnect it, run paddock restart ${node.name}`;
     return after.value.remaining.includes(node.name)
-      ? { ...node, warnings: [...node.warnings, warning] }
+      ? { ...node, warnings: [...node.warnings, warning('switch_not_connected', { node: node.name })] }
       : { ...node, repairs: [...node.repairs, 'reconnected to the network switch'] };
   });
   return ok({ ...report, nodes });

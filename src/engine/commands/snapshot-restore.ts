@@ -15,6 +15,7 @@ import { withShares } from '../../core/state/nodes.ts';
 import { snapshotTag } from '../../core/state/saved-vm.ts';
 import { revertNode } from '../../core/state/snapshots.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
 import { findPortConflicts } from '../preflight/forwards.ts';
 import { checkNodeFiles } from '../preflight/storage.ts';
@@ -58,8 +59,7 @@ export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequ
       for (const {
         record: { name: node },
       } of grants.filter(detachesShares)) {
-        const text = `the restore detaches its shares. To attach them again, run paddock reload --shares ${node}`;
-        ports.events.emit({ kind: 'warning', node, text });
+        ports.events.emit({ kind: 'warning', node, warning: warning('shares_detached', { node }) });
       }
       return executePhases(ports, session, {
         command,

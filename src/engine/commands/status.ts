@@ -2,9 +2,9 @@
 import type { NodeName, Uuid } from '../../core/base/primitives.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
-import { guestWarnings } from '../../core/guest/results.ts';
-import { staleHostsWarning } from '../../core/guest/setup.ts';
-import { sharedAddressWarning } from '../../core/plan/address-conflicts.ts';
+import { guestWarnings } from '../../core/guest/warnings.ts';
+import { staleHostsWarnings } from '../../core/guest/setup.ts';
+import { sharedAddressWarnings } from '../../core/plan/address-conflicts.ts';
 import { selectNodes } from '../../core/plan/desired.ts';
 import { recordedStopped } from '../../core/plan/step-sequences.ts';
 import { adoptionNote } from '../../core/recovery/adopt.ts';
@@ -23,6 +23,7 @@ import { isAdoptable, type OrphanedNode } from '../../core/state/orphans.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { activeForwards, nonCurrentInstances, resourceOutputs, recordedState } from '../../core/state/queries.ts';
 import { resizeProgress } from '../../core/state/resize.ts';
+import type { Warning } from '../../core/warnings/catalog.ts';
 import type { VmInfo } from '../../ports/backend.ts';
 import { diskFileWarnings } from '../inspect/disks.ts';
 import { probeGuests, type GuestProbeOptions } from '../inspect/guests.ts';
@@ -237,14 +238,12 @@ async function nodeWarnings(
   ports: EnginePorts,
   document: StateDocument | null,
   { record, instance, evidence }: ObservedNode,
-): Promise<readonly string[]> {
+): Promise<readonly Warning[]> {
   const { sha256 } = ports.identifiers;
-  const hostsWarning = document === null ? null : staleHostsWarning(record, { document, sha256 });
-  const addressConflict = sharedAddressWarning(document?.nodes ?? {}, record);
   return [
-    ...(addressConflict === null ? [] : [addressConflict]),
+    ...sharedAddressWarnings(document?.nodes ?? {}, record),
     ...guestWarnings(record, document ?? { deployment: null, nodes: {} }),
-    ...(hostsWarning === null ? [] : [hostsWarning]),
+    ...(document === null ? [] : staleHostsWarnings(record, { document, sha256 })),
     ...(document === null || isCommandRunning(ports, document)
       ? []
       : [...destructionWarnings(record), ...recreateWarnings(document, record.name)]),

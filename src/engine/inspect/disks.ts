@@ -1,6 +1,5 @@
 // Read-only checks for disk files that are missing, truncated or replaced while their VM is running.
 import type { NodeName, Uuid } from '../../core/base/primitives.ts';
-import { describeTruncatedDisk } from '../../core/errors/engine.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { findBackingChainProblem, type ImageInfo } from '../../core/image/facts.ts';
 import type { LastWritten } from '../../core/plan/describe.ts';
@@ -16,6 +15,7 @@ import {
   type ResourceKind,
   type StateDocument,
 } from '../../core/state/model.ts';
+import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -190,22 +190,19 @@ export async function diskFileWarnings(
   ports: FilePorts & OpenFilePorts,
   record: NodeRecord,
   vm: Evidence['kind'],
-): Promise<readonly string[]> {
+): Promise<readonly Warning[]> {
   if (record.life !== 'committed') return [];
   // A file that could not be checked is not reported as missing.
   const { missing, truncated, remedy } = await findLostFiles(ports, record, isDiskResource);
   const deleted = vm === 'not_running' ? [] : findDeletedDisks(ports, record);
+  const node = record.name;
   return [
-    ...unfinishedRestores(record).map(({ failure: unfinished }) => {
-      const { node, snapshot } = unfinished;
-      if (unfinished.reason === 'snapshot_restore_unfinished')
-        return `its restore has not finished. To finish it, run paddock snapshot restore ${snapshot} ${node}`;
-      const { path } = unfinished;
-      return `the restore of disk ${path} was interrupted. To finish it, run paddock disk restore ${node} ${path} ${snapshot}`;
-    }),
+    ...unfinishedRestores(record).map((restore) => restore.failure),
     ...deletedDiskWarnings(ports, record, deleted),
-    ...missing.filter(({ part }) => !deleted.includes(part)).map((each) => missingDiskWarning(record, each, remedy)),
-    ...truncated.map(({ path, file }) => describeTruncatedDisk({ node: record.name, path, file, remedy })),
+    ...missing
+      .filter(({ part }) => !deleted.includes(part))
+      .map(({ part, file }) => warning('disk_missing', { node, disk: diskLabel(record, part), file, remedy })),
+    ...truncated.map(({ path, file }) => warning('disk_cut_off', { node, path, file, remedy })),
   ];
 }
 
@@ -213,24 +210,14 @@ export function deletedDiskWarnings(
   { layout }: Pick<OpenFilePorts, 'layout'>,
   record: NodeRecord,
   deleted: readonly Resource[],
-): readonly string[] {
-  return deleted.map((part) => {
-    const file = layout.absolute(part.file ?? '');
-    return `the file of its ${diskLabel(record, part)} was deleted, moved or replaced while the VM is running (${file}). Guest writes no longer reach that path. Copy out any data that you need before stopping the VM`;
-  });
-}
-
-function missingDiskWarning(
-  record: NodeRecord,
-  { part, file }: LostFiles['missing'][number],
-  remedy: LostFiles['remedy'],
-): string {
-  const alternatives = {
-    recreate: `, or create a new disk with paddock recreate ${record.name}`,
-    destroy: `, or create an empty disk with paddock destroy ${record.name}, then paddock up ${record.name}`,
-  };
-  const alternative = remedy === null ? '' : alternatives[remedy];
-  return `its ${diskLabel(record, part)} is missing (${file} does not exist, is empty or is not a regular file). Restore the file${alternative}`;
+): readonly Warning[] {
+  return deleted.map((part) =>
+    warning('disk_deleted', {
+      node: record.name,
+      disk: diskLabel(record, part),
+      file: layout.absolute(part.file ?? ''),
+    }),
+  );
 }
 
 function diskLabel({ spec }: NodeRecord, { kind, disk }: Resource): string {

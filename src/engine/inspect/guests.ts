@@ -17,6 +17,7 @@ import type { GuestAnswer } from '../../core/report/reports.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
 import { allInstances, recordedState } from '../../core/state/queries.ts';
+import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, HostKeyEntry } from '../../ports/guest.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -28,9 +29,6 @@ const minuteMs = 60_000;
 const perDiskTimeoutMs = minuteMs;
 /** Longer than the two minutes that set-up-user-data.sh waits for cloud-init, so that its warning arrives. */
 const userDataTimeoutMs = 3 * minuteMs;
-/** Matches stored setup warnings about a disk or share that was mounted despite the warning. */
-const mountedWarningPattern =
-  /: (?:what was in that folder is still there|hides |its disk holds .* and is used as it is)/u;
 
 export interface GuestProbeOptions {
   readonly signal: AbortSignal;
@@ -79,18 +77,14 @@ function describeDrift(
   record: NodeRecord,
   document: StateDocument,
   observed: GuestInfo,
-): readonly string[] {
+): readonly Warning[] {
   const desired = desiredSetup(record, { document, lab: appliedLab(document), sha256 });
   const { disks, shares } = desired.stages;
-  const warnings = (record.guest?.warnings ?? []).filter((text) => !mountedWarningPattern.test(text));
-  const isExplained = (path: string): boolean => warnings.some((text) => text.includes(` ${path}: `));
-  const unmounted = missingMounts([...disks.lines, ...shares.lines], observed).filter((path) => !isExplained(path));
-  return [
-    ...unmounted.map((path) => `${path} is not mounted. To mount it or see the cause, run paddock up ${record.name}`),
-    ...(hasEditedFiles(desired, observed)
-      ? [`its host name, mount or SSH configuration was modified. To repair it, run paddock up ${record.name}`]
-      : []),
-  ];
+  const { name: node, guest } = record;
+  const warnings = missingMounts([...disks.lines, ...shares.lines], observed)
+    .filter((path) => guest?.unmounted?.includes(path) !== true)
+    .map((path) => warning('mount_missing', { node, path }));
+  return hasEditedFiles(desired, observed) ? [...warnings, warning('guest_files_modified', { node })] : warnings;
 }
 
 function unreachable(failures: readonly Failure[]): GuestAnswer {

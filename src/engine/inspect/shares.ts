@@ -12,6 +12,7 @@ import {
 import type { ShareSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { resourceOutputs } from '../../core/state/queries.ts';
+import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { HostFeatures } from '../../ports/backend.ts';
 import { shareSockets } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -39,14 +40,12 @@ function requireSandbox(server: ShareServer, record: NodeRecord | null): Result<
 }
 
 /** Warns if the guest reports other IDs for its login user than the running servers map. */
-export function staleMappingWarnings(record: NodeRecord): readonly string[] {
+export function staleMappingWarnings(record: NodeRecord): readonly Warning[] {
   const { loginUid = null, loginGid } = resourceOutputs(record, 'shares');
   if (loginUid === null || record.spec.shares.length === 0 || recordedShareTransport(record) === '9p') return [];
   const { uid, gid } = loginIds(record);
   if (uid === loginUid && gid === loginGid) return [];
-  return [
-    `shares: the login user has the IDs ${String(uid)}:${String(gid)}, which are not mapped to yours yet. To map them, run paddock restart ${record.name}`,
-  ];
+  return [warning('share_ids_not_mapped', { node: record.name, uid, gid })];
 }
 
 export interface SourcePorts {
@@ -68,7 +67,7 @@ export async function identifyShareSource(
 export function shareServerWarnings(
   { hypervisor, layout, processes }: Pick<EnginePorts, 'hypervisor' | 'layout' | 'processes'>,
   record: NodeRecord,
-): readonly string[] {
+): readonly Warning[] {
   const sockets = shareSockets(layout, record);
   // 9p shares have no separate server.
   if (sockets.length === 0 || recordedShareTransport(record) === '9p') return [];
@@ -80,28 +79,23 @@ export function shareServerWarnings(
   };
   return record.spec.shares
     .filter((_share, index) => !isServed(index))
-    .map(
-      ({ guest }) =>
-        `share ${guest}: its server on the host has exited, so access from the guest hangs. To restore it, run paddock restart ${record.name}`,
-    );
+    .map(({ host, guest }) => warning('share_server_exited', { node: record.name, host, guest }));
 }
 
 /** Warns about each share whose source was deleted or replaced after the VM started, for example by a new checkout. */
 export async function replacedSourceWarnings(
   { nodeFiles }: Pick<EnginePorts, 'nodeFiles'>,
   record: NodeRecord,
-): Promise<readonly string[]> {
+): Promise<readonly Warning[]> {
   const outputs = resourceOutputs(record, 'shares');
   const warnings = await Promise.all(
     record.spec.shares.map(async ({ host, guest }, index) => {
       const servedIdentity = outputs[sourceOutput(index)];
       if (typeof servedIdentity !== 'string') return [];
       const current = await nodeFiles.probeShare(host);
-      const stale = `share ${guest}: the guest still uses the directory that was at ${host} when the VM started`;
-      if (current.problem !== null) return [`${stale}. That path now ${current.problem}, so the next start will fail`];
-      return current.identity === servedIdentity
-        ? []
-        : [`${stale}. To share the directory that replaced it, run paddock restart ${record.name}`];
+      const share = { node: record.name, host, guest };
+      if (current.problem !== null) return [warning('share_source_unusable', { ...share, problem: current.problem })];
+      return current.identity === servedIdentity ? [] : [warning('share_source_replaced', share)];
     }),
   );
   return warnings.flat();

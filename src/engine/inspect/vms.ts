@@ -1,9 +1,10 @@
 // Read-only probes of whether VMs are running, and warnings about their monitors, disks and shares.
 import pLimit from 'p-limit';
 import type { NodeName, Uuid } from '../../core/base/primitives.ts';
-import { type Evidence, describeMonitorProblem } from '../../core/recovery/evidence.ts';
+import { type Evidence, findMonitorProblem } from '../../core/recovery/evidence.ts';
 import type { NodeRecord, ProcessIdentity } from '../../core/state/model.ts';
 import { findInstance, type InstanceRef } from '../../core/state/queries.ts';
+import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { Hypervisor, VmTarget } from '../../ports/backend.ts';
 import type { Clock } from '../../ports/host.ts';
 import type { StateStore } from '../../ports/state.ts';
@@ -67,14 +68,14 @@ export async function isRecordedProcess(
 }
 
 /** Returns warnings about changes on the host to the disks and shares of a running VM. */
-export async function runningVmWarnings(ports: EnginePorts, record: NodeRecord): Promise<readonly string[]> {
+export async function runningVmWarnings(ports: EnginePorts, record: NodeRecord): Promise<readonly Warning[]> {
   return [
     ...deletedDiskWarnings(ports, record, findDeletedDisks(ports, record)),
     ...(await shareWarnings(ports, record)),
   ];
 }
 
-export async function shareWarnings(ports: EnginePorts, record: NodeRecord): Promise<readonly string[]> {
+export async function shareWarnings(ports: EnginePorts, record: NodeRecord): Promise<readonly Warning[]> {
   const serverWarnings = shareServerWarnings(ports, record);
   // An exited server is the more serious problem, and the same restart fixes both.
   return serverWarnings.length > 0
@@ -88,6 +89,10 @@ export function warnIfMonitorUnavailable(
   node: NodeName,
   evidence: Evidence | undefined,
 ): void {
-  const text = evidence === undefined ? null : describeMonitorProblem(evidence);
-  if (text !== null) events.emit({ kind: 'warning', node, text });
+  for (const each of monitorWarnings(evidence)) events.emit({ kind: 'warning', node, warning: each });
+}
+
+export function monitorWarnings(evidence: Evidence | undefined): readonly Warning[] {
+  const problem = findMonitorProblem(evidence);
+  return problem === null ? [] : [warning('monitor_unavailable', problem)];
 }

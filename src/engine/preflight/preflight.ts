@@ -1,14 +1,14 @@
 // Checks the host before a command stops, deletes or creates anything. Changes nothing.
-import { displaySize } from '../../core/base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import { checkBridge } from '../../core/network/bridge.ts';
 import { multicastGroup } from '../../core/spec/devices.ts';
 import { type NodeShares, shareOverlaps } from '../../core/spec/shares.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
-import { chooseFirmware, describeKvmProblem } from '../../core/spec/vm.ts';
+import { chooseFirmware } from '../../core/spec/vm.ts';
 import { resourceOutputs } from '../../core/state/queries.ts';
 import { observedSpec, requestedSpec } from '../../core/state/resize.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { firmwareMissing, selectFirmware } from '../inspect/firmware.ts';
 import { selectTransport } from '../inspect/network.ts';
 import { identifyShareSource, type SourcePorts } from '../inspect/shares.ts';
@@ -61,7 +61,11 @@ async function probeHost(ports: EnginePorts, needs: PreflightRequest): Promise<R
   if (network.length > 0) return fail(...network);
   // The other causes may be permanent, so only doctor warns about them.
   if (accelerator.value.kvmProblem === 'denied') {
-    ports.events.emit({ kind: 'warning', node: null, text: describeKvmProblem('denied', accelerator.value.reason) });
+    ports.events.emit({
+      kind: 'warning',
+      node: null,
+      warning: warning('kvm_denied', { detail: accelerator.value.reason }),
+    });
   }
   const shareSources = await findShareSources(ports, needs);
   return ok({
@@ -107,8 +111,11 @@ const checkMemory: Check = {
       ...replaces.filter(({ launched }) => launched).map(({ current }) => -observedSpec(current).memoryBytes),
     ].reduce((total, bytes) => total + bytes, 0);
     if (addedBytes > availableBytes && tooLarge.length === 0) {
-      const text = `the guests may use ${displaySize(addedBytes)} more memory, but only ${displaySize(availableBytes)} is available`;
-      ports.events.emit({ kind: 'warning', node: null, text });
+      ports.events.emit({
+        kind: 'warning',
+        node: null,
+        warning: warning('memory_overcommitted', { addedBytes, availableBytes }),
+      });
     }
     return Promise.resolve(
       tooLarge.map(({ name: node, memoryBytes }) => failure('memory_short', { node, memoryBytes, totalBytes })),
@@ -229,7 +236,7 @@ const checkShares: Check = {
       features: features.ok ? features.value : null,
       starts: [...needs.starts, ...needs.restarts],
     });
-    for (const text of warnings) ports.events.emit({ kind: 'warning', node: null, text });
+    for (const each of warnings) ports.events.emit({ kind: 'warning', node: null, warning: each });
     const stopped = [...needs.restarts, ...needs.replaces].map(({ spec }) => spec);
     return [
       ...failures,

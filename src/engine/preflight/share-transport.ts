@@ -4,6 +4,7 @@ import { failure, type Failure } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import type { Envelope, NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
+import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import { selectShareTransport } from '../inspect/shares.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -22,7 +23,7 @@ interface TransportRequest {
 
 interface TransportFindings {
   readonly failures: readonly Failure[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Warning[];
 }
 
 /** Rejects images whose kernel is known to lack 9p. Support in imported images is unknown until guest setup. */
@@ -37,12 +38,12 @@ export async function checkShareTransport(
   if (nodes.length === 0) return { failures: [], warnings: [] };
   const server = await ports.hypervisor.shareServer();
   const failures: Failure[] = [];
-  const warnings = new Set<string>();
+  let warnings: readonly Warning[] = [];
   for (const { spec, record } of nodes) {
     const transport = selectShareTransport(server, request.features, record);
     if (!transport.ok) return { failures: transport.failures, warnings: [] };
     if (transport.value.kind === 'virtiofs') continue;
-    const texts = transport.value.virtiofsFailures.map(describeFailure);
+    const texts = transport.value.virtiofsFailures.map((each) => describeFailure(each));
     const problem = texts.map(({ message }) => message).join('; ');
     const image = await ports.images.resolve(spec.image, request.arch);
     const supported = image.ok
@@ -52,10 +53,8 @@ export async function checkShareTransport(
       const next = texts.flatMap((text) => text.next);
       failures.push(failure('share_no_way', { node: spec.name, image: spec.image, problem, next }));
     } else if (record === null && request.loginUid !== 'host' && spec.shares.some(({ readonly }) => !readonly)) {
-      warnings.add(
-        `shares will use 9p, which maps no user IDs. To let the login user write to your files, set node_admin_uid: host before you create the lab. virtiofs cannot be used (${problem})`,
-      );
+      warnings = [warning('share_needs_host_uid', { causes: transport.value.virtiofsFailures })];
     }
   }
-  return { failures, warnings: [...warnings] };
+  return { failures, warnings };
 }

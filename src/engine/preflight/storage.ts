@@ -7,6 +7,7 @@ import type { DiskSpec, NodeSpec } from '../../core/spec/spec.ts';
 import { newPathHint, retainedDiskProblem, unfinishedRestores } from '../../core/state/disks.ts';
 import { isDiskResource, type NodeRecord, type RetainedDisk } from '../../core/state/model.ts';
 import { requestedSpec, observedSpec } from '../../core/state/resize.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { type FilePorts, inspectDataDisk, isDiskTruncated, isOpenedByVm, findLostFiles } from '../inspect/disks.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { inspectDisks } from '../steps/disks.ts';
@@ -30,8 +31,7 @@ export const checkSpace: Check = {
     const neededBytes = nodeCount * newNodeBytes + GiB;
     if (freeBytes < neededBytes) return [failure('disk_space_short', { mountPoint, freeBytes, neededBytes })];
     if (sum(needs.creates.map(diskBytes)) + sum(growth) > freeBytes) {
-      const text = `the disks can grow beyond the free space on the file system at ${mountPoint}`;
-      ports.events.emit({ kind: 'warning', node: null, text });
+      ports.events.emit({ kind: 'warning', node: null, warning: warning('disk_space_overcommitted', { mountPoint }) });
     }
     return [];
   },

@@ -15,6 +15,7 @@ import type { Running, Step } from '../../core/state/permits.ts';
 import { findInstance } from '../../core/state/queries.ts';
 import { labSnapshots, restorableNodes } from '../../core/state/snapshots.ts';
 import { claimStep } from '../../core/state/steps.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { createEffects } from '../steps/create.ts';
 import { diskEffects } from '../steps/disks.ts';
 import { guestEffects } from '../steps/guest-setup.ts';
@@ -133,15 +134,19 @@ export async function executeOperation(
   if (work.savedManifest !== null) {
     const saved = await ports.store.saveManifest(operation, { manifestText: work.savedManifest, owner: session.token });
     if (!saved.ok && !isFenced(saved))
-      ports.events.emit({ kind: 'warning', node: null, text: 'could not save the manifest for this operation' });
+      ports.events.emit({ kind: 'warning', node: null, warning: warning('manifest_not_saved', {}) });
   }
   const runs = await (work.schedule?.() ?? runNodes(work));
   const finished = await finishOperation(ports, session, work, runs);
   for (const snapshot of labSnapshots(before)) {
     const remaining = restorableNodes(session.document, snapshot);
     const lost = restorableNodes(before, snapshot).filter((name) => !remaining.includes(name));
-    const text = `snapshot ${snapshot.name} can no longer restore ${lost.join(', ')}`;
-    if (lost.length > 0) ports.events.emit({ kind: 'warning', node: null, text });
+    if (lost.length > 0)
+      ports.events.emit({
+        kind: 'warning',
+        node: null,
+        warning: warning('snapshot_lost_nodes', { snapshot: snapshot.name, nodes: lost }),
+      });
   }
   return finished;
 }
@@ -281,7 +286,7 @@ async function rollBack(context: NodeContext, run: NodeRun, undo: RollbackPlanne
   if (steps.length === 0) return run;
   const added = await session.commit((document) => addSteps(document, steps));
   if (!added.ok) return { ...run, failures: [...run.failures, ...added.failures] };
-  ports.events.emit({ kind: 'warning', node: context.name, text: 'rolling back the unfinished changes' });
+  ports.events.emit({ kind: 'warning', node: context.name, warning: warning('rolling_back', {}) });
   const rollback = await executeSteps({ ...context, signal: new AbortController().signal }, steps);
   return { ...run, failures: [...run.failures, ...rollback.failures], rolledBack: rollback.stage === null };
 }
@@ -332,7 +337,7 @@ async function finishOperation(
   // Archive first, so that a crash between the two writes leaves the operation open instead of losing it.
   const archived = await ports.store.archive(closed, { whenFull: 'delete_old_versions', owner: session.token });
   if (!archived.ok && !isFenced(archived)) {
-    ports.events.emit({ kind: 'warning', node: null, text: 'could not archive the finished operation' });
+    ports.events.emit({ kind: 'warning', node: null, warning: warning('operation_not_archived', {}) });
   }
   // Both calls are made in the same tick, so closing the operation and releasing the lock share one commit.
   const [ended, released] = await Promise.all([

@@ -1,6 +1,6 @@
 // The lab's lock, and the session through which the lock owner changes the state. The lock is the state's `fence`
 // field: an owner, and an epoch that increases with each acquisition.
-import { describeFailure, markNothingChanged } from '../../core/errors/catalog.ts';
+import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import {
   emptyState,
@@ -18,6 +18,7 @@ import {
   acquireFence as withOwner,
 } from '../../core/state/operations.ts';
 import { allInstances } from '../../core/state/queries.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { Clock, EventSink } from '../../ports/host.ts';
 import type { QueueTicket, StateStore, LockQueue, DiskFullPolicy } from '../../ports/state.ts';
 import type { EnginePorts } from './ports.ts';
@@ -156,7 +157,7 @@ async function truncateLogs(ports: LockPorts, document: StateDocument): Promise<
   const truncated = await ports.home.truncateLogs(instances.map((node) => node.folder));
   if (truncated.ok) return;
   for (const each of truncated.failures) {
-    ports.events.emit({ kind: 'warning', node: null, text: describeFailure(each).message });
+    ports.events.emit({ kind: 'warning', node: null, warning: warning('logs_not_truncated', { causes: [each] }) });
   }
 }
 

@@ -1,15 +1,15 @@
 // Builds the final report and warnings of a command that changed the lab.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { pendingGuestUpdates } from '../../core/guest/pending.ts';
-import { guestWarnings, pendingUpdateWarnings } from '../../core/guest/results.ts';
-import { staleHostsWarning } from '../../core/guest/setup.ts';
+import { staleHostsWarnings } from '../../core/guest/setup.ts';
+import { guestWarnings } from '../../core/guest/warnings.ts';
 import { noNode } from '../../core/plan/actions.ts';
 import type { Outcome } from '../../core/plan/model.ts';
 import { recreateWarnings } from '../../core/report/history.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
 import type { NodeRecord, Operation, StateDocument } from '../../core/state/model.ts';
-import { describeFault } from '../../core/state/network-faults.ts';
 import { activeForwards, resourceOutputs } from '../../core/state/queries.ts';
+import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { NodeRun, OperationOutcome } from './executor.ts';
 import type { EnginePorts } from './ports.ts';
 
@@ -90,11 +90,11 @@ export function nodeReport(
 }
 
 /** Network faults outlast a VM, so a node can be ready and still be cut off from its peers. */
-function faultWarnings(record: NodeRecord, { deployment }: Pick<StateDocument, 'deployment'>): readonly string[] {
+function faultWarnings(record: NodeRecord, { deployment }: Pick<StateDocument, 'deployment'>): readonly Warning[] {
   if (powerState(record) !== 'running' || deployment?.runtime.network === 'bridge') return [];
   return (deployment?.networkFaults ?? [])
     .filter((fault) => (fault.kind === 'delay' ? fault.node === record.name : fault.nodes.includes(record.name)))
-    .map((fault) => `network fault: ${describeFault(fault)}; to remove it, run paddock network heal`);
+    .map((fault) => warning('network_fault', { fault }));
 }
 
 function startAction(before: NodeRecord | null, after: NodeRecord): NodeReport['action'] {
@@ -142,29 +142,27 @@ export function warnAboutAffectedNodes(
   { events, identifiers: { sha256 } }: Pick<EnginePorts, 'events' | 'identifiers'>,
   change: { readonly before: StateDocument; readonly after: StateDocument; readonly scope: readonly NodeName[] },
 ): void {
-  const pendingUpdates = (document: StateDocument, name: NodeName): readonly string[] => {
+  const pendingUpdates = (document: StateDocument, name: NodeName): readonly Warning[] => {
     const record = document.nodes[name];
     if (record === undefined) return [];
     const revoke = pendingGuestUpdates(record, document).includes('control_revoke')
-      ? [pendingUpdateWarnings.control_revoke]
+      ? [warning('control_key_outdated', { node: name })]
       : [];
-    const hostsWarning = staleHostsWarning(record, { document, sha256 });
-    return hostsWarning === null ? revoke : [...revoke, hostsWarning];
+    return [...revoke, ...staleHostsWarnings(record, { document, sha256 })];
   };
   for (const { name } of Object.values(change.after.nodes)) {
     if (change.scope.includes(name)) continue;
-    const alreadyPending = pendingUpdates(change.before, name);
-    for (const text of pendingUpdates(change.after, name)) {
-      if (!alreadyPending.includes(text)) events.emit({ kind: 'warning', node: name, text });
+    const alreadyPending = pendingUpdates(change.before, name).map(({ reason }) => reason);
+    for (const each of pendingUpdates(change.after, name)) {
+      if (!alreadyPending.includes(each.reason)) events.emit({ kind: 'warning', node: name, warning: each });
     }
   }
 }
 
 /** Returns a warning if the VM was stopped without a clean shutdown. */
-export function stopWarnings(record: NodeRecord): readonly string[] {
+export function stopWarnings(record: NodeRecord): readonly Warning[] {
   const { stoppedBy } = resourceOutputs(record, 'vm');
-  if (stoppedBy === 'signal')
-    return ['QEMU was terminated by a signal without a clean shutdown, because its monitor was unavailable'];
-  if (stoppedBy === 'quit') return ['the guest did not shut down, so QEMU was told to quit. Unwritten data is lost'];
+  if (stoppedBy === 'signal') return [warning('stopped_by_signal', {})];
+  if (stoppedBy === 'quit') return [warning('stopped_by_quit', {})];
   return [];
 }

@@ -1,10 +1,10 @@
 // Runs a single step between two commits, so that the state always shows which steps may have had an effect.
-import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Action, Authorized } from '../../core/plan/actions.ts';
 import type { Resource, StepError, StepState } from '../../core/state/model.ts';
 import type { Running, Step } from '../../core/state/permits.ts';
 import { completeStep, failStep, deferStep, recordOutputs, startStep, toStepError } from '../../core/state/steps.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { StateSession, Transition } from './lock.ts';
 
 /** State changes that an effect produces. */
@@ -76,7 +76,8 @@ class StepRecorder {
     if (committed.failures.every(({ reason }) => reason === 'state_not_durable')) {
       // The commit is visible, and the next commit either makes it durable or fails. If power is lost before then,
       // recovery evaluates the step again.
-      for (const each of committed.failures) this.#warn(describeFailure(each).message);
+      const notDurable = warning('state_not_durable', { causes: committed.failures });
+      this.#session.events.emit({ kind: 'warning', node: this.#step.action.node, warning: notDurable });
       this.#emit('complete');
       return ok(update);
     }
@@ -125,10 +126,6 @@ class StepRecorder {
     if (!committed.ok) return committed;
     if (state !== null) this.#emit(state);
     return ok(undefined);
-  }
-
-  #warn(text: string): void {
-    this.#session.events.emit({ kind: 'warning', node: this.#step.action.node, text });
   }
 
   #emit(state: StepState): void {

@@ -1,6 +1,5 @@
 // Manages the base images that back root disks. A publisher may delete an image and a user may delete the cache, so
 // each lab keeps its own link or copy.
-import { describeFailure } from '../../core/errors/catalog.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths } from '../../core/image/records.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
@@ -8,6 +7,7 @@ import type { ImageRecord, NodeRecord, StateDocument } from '../../core/state/mo
 import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { allInstances } from '../../core/state/queries.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
 import { type NodeContext, getNodeRecord } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -36,8 +36,11 @@ export async function storeMissingBaseImages(ports: EnginePorts, document: State
     const found = await findBaseImage(ports, image);
     const stored = found.ok ? await storeBaseImage(ports, image.digest, found.value) : found;
     for (const each of stored.ok ? [] : stored.failures) {
-      const text = `the lab has no copy of its base image ${image.selector}: ${describeFailure(each).message}`;
-      ports.events.emit({ kind: 'warning', node: null, text });
+      ports.events.emit({
+        kind: 'warning',
+        node: null,
+        warning: warning('base_image_not_stored', { image: image.selector, causes: [each] }),
+      });
     }
   }
 }

@@ -11,6 +11,7 @@ import {
   type ReformatOutcome,
   type SetupResult,
 } from '../../core/guest/results.ts';
+import { isWarningOf } from '../../core/guest/warnings.ts';
 import { findBackingChainProblem, type ImageInfo } from '../../core/image/facts.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { diskSerial } from '../../core/spec/devices.ts';
@@ -176,7 +177,7 @@ async function snapshotCurrentContents(
 function clearDiskWarnings(path: string): (record: NodeRecord) => NodeRecord {
   return ({ guest, ...record }) => ({
     ...record,
-    guest: guest && { ...guest, warnings: guest.warnings.filter((text) => !text.startsWith(`disks: ${path}: `)) },
+    guest: guest && { ...guest, warnings: guest.warnings.filter((text) => !isWarningOf(text, 'disks', path)) },
   });
 }
 

@@ -20,6 +20,7 @@ import {
   unfinishedStages,
   fileOnlyStages,
 } from '../../core/guest/setup.ts';
+import { isWarningOf, storedWarning } from '../../core/guest/warnings.ts';
 import {
   type GuestRecord,
   type GuestStage,
@@ -29,6 +30,7 @@ import {
   type StateDocument,
 } from '../../core/state/model.ts';
 import { updateNode } from '../../core/state/nodes.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, ScriptResult } from '../../ports/guest.ts';
 import { hostKeyEntries, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { shareServerWarnings } from '../inspect/shares.ts';
@@ -53,6 +55,8 @@ interface SetupOutcome {
   /** False if the guest's marker file could not be updated. */
   readonly markerWritten: boolean;
   readonly warnings: readonly string[];
+  /** The mount points that were mounted despite a warning. */
+  readonly usable?: readonly string[];
   readonly repairs: readonly string[];
   /** Null if the disks stage did not run. */
   readonly disks: DiskObservations | null;
@@ -267,19 +271,21 @@ async function parseOutcome(
   return ok({
     stages: { ...completedStages, ...stages },
     markerWritten: exitStatus === 0,
-    warnings: [...warnings.map(({ stage, text }) => `${stage}: ${text}`), ...exitWarnings],
+    warnings: [...warnings.map(({ stage, text }) => storedWarning(stage, text)), ...exitWarnings],
+    usable: output.usable,
     repairs: [...(filesRewritten ? expectedRepairs : []), ...repairs.map(({ stage, text }) => `${stage}: ${text}`)],
     disks: stages.disks === undefined ? null : await evaluateGuestDisks(context, output),
   });
 }
 
 function formatWarning(problem: Failure): string {
-  return `setup: ${describeFailure(problem).message}. To retry the setup, run up`;
+  return storedWarning('setup', describeFailure(problem).message);
 }
 
 function recordSetup(context: NodeContext, { readyAt, desired, outcome }: SetupResult) {
   const key = getDeployment(context).controlKey;
   const earlier = earlierRepairs(context);
+  const unmounted = leftUnmounted(getNodeRecord(context), outcome);
   return (record: NodeRecord): NodeRecord => ({
     ...(outcome.disks === null ? record : recordDiskObservations(record, outcome.disks)),
     guest: {
@@ -289,9 +295,17 @@ function recordSetup(context: NodeContext, { readyAt, desired, outcome }: SetupR
       stages: outcome.stages,
       controlKey: controlKeyAfter(record.guest, desired, outcome, key),
       warnings: outcome.warnings,
+      ...(unmounted.length > 0 && { unmounted }),
       repairs: [...earlier, ...outcome.repairs],
     },
   });
+}
+
+function leftUnmounted({ spec }: NodeRecord, { warnings, usable = [] }: SetupOutcome): readonly string[] {
+  const hasWarning = (path: string): boolean =>
+    warnings.some((stored) => isWarningOf(stored, 'disks', path) || isWarningOf(stored, 'shares', path));
+  const mountPoints = [...spec.disks.map(({ path }) => path), ...spec.shares.map(({ guest }) => guest)];
+  return mountPoints.filter((path) => hasWarning(path) && !usable.includes(path));
 }
 
 /** Setup runs a second time after a reformat. Returns the repairs from the first run in this operation. */
@@ -367,8 +381,11 @@ async function runPeerStages(
 }
 
 function warnKeysNotSent(context: NodeContext, cause: string, change?: StepUpdate['change']): Result<StepUpdate> {
-  const text = `could not update peer host keys: ${cause}. The next up will retry`;
-  context.ports.events.emit({ kind: 'warning', node: context.name, text });
+  context.ports.events.emit({
+    kind: 'warning',
+    node: context.name,
+    warning: warning('peer_keys_not_sent', { problem: cause }),
+  });
   return ok(change === undefined ? {} : { change });
 }
 
@@ -393,7 +410,7 @@ function recordKeysSent(context: NodeContext, outcome: SetupOutcome): NonNullabl
 /** Replaces the results and warnings of the peer stages, and keeps those of the other stages. */
 function recordPeerStages(context: NodeContext, outcome: SetupOutcome): NonNullable<StepUpdate['change']> {
   const { controlKey } = getDeployment(context);
-  const isFromOtherStage = (warning: string): boolean => !peerStages.some((stage) => warning.startsWith(`${stage}: `));
+  const isFromOtherStage = (stored: string): boolean => !peerStages.some((stage) => isWarningOf(stored, stage));
   const { names, control } = outcome.stages;
   const results = { ...(names === undefined ? {} : { names }), ...(control === undefined ? {} : { control }) };
   return updateNode(context.name, (record) => {

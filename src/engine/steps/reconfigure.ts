@@ -1,6 +1,5 @@
 // Changes the shares or the SSH port of a stopped instance, in its node.json and in the state.
 import pLimit, { type LimitFunction } from 'p-limit';
-import { describeProgram } from '../../core/errors/hints.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -8,6 +7,7 @@ import { commitShares, updateInstance, withShares } from '../../core/state/nodes
 import type { Running } from '../../core/state/permits.ts';
 import { reservedPorts } from '../../core/state/queries.ts';
 import { encodeNodeFile } from '../../core/state/serialize.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { listLabVms } from '../inspect/orphans.ts';
 import { type Effect, getDeployment, getNodeRecord, type NodeContext } from '../runtime/context.ts';
 import type { StateSession } from '../runtime/lock.ts';
@@ -44,8 +44,11 @@ export async function moveBusySshPort(
     const written = await rewriteNodeFile(context, running, move(getNodeRecord(context)));
     const recorded = written.ok ? await record({ change: updateInstance(running, move) }) : written;
     if (!recorded.ok) return recorded;
-    const text = `SSH port ${String(sshPort)} is in use by ${describeProgram(holder)}, so SSH moved to port ${String(free.value)}. Regenerate any saved connection inventory`;
-    ports.events.emit({ kind: 'warning', node: name, text });
+    ports.events.emit({
+      kind: 'warning',
+      node: name,
+      warning: warning('ssh_port_moved', { from: sshPort, to: free.value, holder }),
+    });
     return recorded;
   });
 }
@@ -71,7 +74,10 @@ export async function replaceRemovedMachineType(
   const supported = context.host?.features.machines ?? [];
   const [type] = supported;
   if (machine === null || type === undefined || supported.includes(machine.type)) return ok(undefined);
-  const text = `the installed QEMU has no machine type ${machine.type}, so the node now uses ${type}`;
-  context.ports.events.emit({ kind: 'warning', node: context.name, text });
+  context.ports.events.emit({
+    kind: 'warning',
+    node: context.name,
+    warning: warning('machine_type_replaced', { from: machine.type, to: type }),
+  });
   return recordUpdate({ change: updateInstance(running, (record) => ({ ...record, machine: { ...machine, type } })) });
 }

@@ -12,6 +12,7 @@ import { updateNode } from '../../core/state/nodes.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { resourceOutputs } from '../../core/state/queries.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import { inspectDataDisk } from '../inspect/disks.ts';
 import { type Effect, type NodeContext, getNodeRecord, vmTarget } from '../runtime/context.ts';
@@ -293,8 +294,8 @@ function growthOutputs(growth: DiskGrowth): Resource['outputs'] {
   }
 }
 
-function warn({ name: node, ports }: NodeContext, variable: string, text: string): void {
-  ports.events.emit({ kind: 'warning', node, text: `${variable}: ${text}` });
+function warn({ name: node, ports }: NodeContext, variable: string, problem: string): void {
+  ports.events.emit({ kind: 'warning', node, warning: warning('file_system_not_grown', { variable, problem }) });
 }
 
 interface ResizeAttempt {

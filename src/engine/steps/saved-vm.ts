@@ -9,6 +9,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
 import type { SavedVm } from '../../core/state/saved-vm.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { SavedFiles, SaveRequest } from '../../ports/backend.ts';
 import type { Layout } from '../../ports/state.ts';
 import { getNodeRecord, guestTarget, type NodeContext, vmTarget } from '../runtime/context.ts';
@@ -63,8 +64,7 @@ export async function flushGuest(
     onOutput: () => Promise.resolve(),
   });
   if (signal.aborted || (status.ok && status.value === 0)) return;
-  const text = `sync ${timeout.aborted ? 'timed out' : 'failed'} in the guest, so the saved disks may lack recent writes`;
-  events.emit({ kind: 'warning', node: record.name, text });
+  events.emit({ kind: 'warning', node: record.name, warning: warning('sync_failed', { timedOut: timeout.aborted }) });
 }
 
 export function savedFiles(layout: Layout, { folder, machine, parts }: NodeRecord, tag: string): SavedFiles {

@@ -1,5 +1,4 @@
 // Steps that suspend a node and that delete its saved memory. `start_vm` resumes the node.
-import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import type { Action } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
@@ -7,6 +6,7 @@ import { updateInstance } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { suspendTag } from '../../core/state/saved-vm.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { requireNoDiskLoss } from '../inspect/disks.ts';
 import { type Effect, getNodeRecord, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
@@ -69,8 +69,11 @@ async function deleteSuspendData(context: NodeContext, running: Running<Action>)
   const files = savedFiles(layout, instance, suspendTag);
   const deleted = await hypervisor.deleteSavedVm(running, vmTarget(layout, instance), files);
   if (deleted.ok) return { outputs: { suspendData: null } };
-  const causes = deleted.failures.map((each) => describeFailure(each).message).join('; ');
-  events.emit({ kind: 'warning', node: context.name, text: `could not delete the saved memory: ${causes}` });
+  events.emit({
+    kind: 'warning',
+    node: context.name,
+    warning: warning('saved_memory_left', { causes: deleted.failures }),
+  });
   return {};
 }
 

@@ -1,13 +1,13 @@
 // The live progress display for interactive terminals, drawn with Ink.
 import { Box, render, Static, Text } from 'ink';
 import type { ReactElement } from 'react';
-import type { Event } from '../../core/events.ts';
+import type { DisplayEvent } from '../../core/events.ts';
 import { escapeForTerminal } from '../format.ts';
 import { downloadLine } from '../images.ts';
 import { emptyLiveModel, type LiveModel, type LiveRow, nextLiveModel } from '../progress.ts';
 
 export interface LiveView {
-  emit(event: Event): void;
+  emit(event: DisplayEvent): void;
   /** Stops drawing and leaves the last frame on the screen. */
   close(): void;
 }

@@ -1,0 +1,74 @@
+// The warnings that follow from a node's state: those of its last setup, its disks and its pending updates.
+import { diskPath, reformatSnapshots } from '../spec/disks.ts';
+import type { GuestStage, NodeRecord, Resource, StateDocument } from '../state/model.ts';
+import { type Warning, warning } from '../warnings/catalog.ts';
+import { pendingGuestUpdates } from './pending.ts';
+
+/** A stage, or `setup` for a failure of the setup as a whole. */
+type SetupPart = GuestStage | 'setup';
+
+/** The state stores each setup warning as `PART: TEXT`. The text of a disk or share starts with `MOUNT_POINT: `. */
+export function storedWarning(part: SetupPart, text: string): string {
+  return `${part}: ${text}`;
+}
+
+/** True if a stored warning belongs to this part and, if one is given, to this mount point. */
+export function isWarningOf(stored: string, part: SetupPart, mountPoint?: string): boolean {
+  return stored.startsWith(storedWarning(part, mountPoint === undefined ? '' : `${mountPoint}: `));
+}
+
+export function guestWarnings(
+  record: NodeRecord,
+  state: Pick<StateDocument, 'deployment' | 'nodes'>,
+): readonly Warning[] {
+  const node = record.name;
+  const setup = (record.guest?.warnings ?? []).map((detail) =>
+    isWarningOf(detail, 'setup')
+      ? warning('guest_setup_failed', { node, detail })
+      : warning('guest_setup_limited', { detail }),
+  );
+  const pending = pendingGuestUpdates(record, state).map((update) =>
+    warning(update === 'control_revoke' ? 'control_key_outdated' : 'peer_keys_outdated', { node }),
+  );
+  return [...setup, ...diskWarnings(record), ...pending];
+}
+
+/** Only a fully created node (`committed`) has disks that the user can restore. */
+function diskWarnings(record: NodeRecord): readonly Warning[] {
+  if (record.life !== 'committed') return [];
+  return record.parts.flatMap((part) => {
+    if (part.kind === 'root_disk') return growthWarnings('vm_disk', part);
+    if (part.kind !== 'data_disk') return [];
+    const path = diskPath(record.spec, part.disk ?? '');
+    return [...growthWarnings(`vm_disks[${path}].size`, part), ...reformatWarnings(record.name, path, part)];
+  });
+}
+
+/** Stored outputs: `growthDue` means that the file system has yet to grow, and `notGrown` says why it did not. */
+function growthWarnings(variable: string, { outputs: { growthDue, notGrown } }: Resource): readonly Warning[] {
+  if (growthDue !== true || typeof notGrown !== 'string') return [];
+  return [warning('file_system_not_grown', { variable, problem: notGrown })];
+}
+
+function reformatWarnings(node: string, path: string, { outputs }: Resource): readonly Warning[] {
+  const warnings: Warning[] = [];
+  if (typeof outputs.notReset === 'string')
+    warnings.push(warning('disk_not_reformatted', { path, problem: outputs.notReset }));
+  const snapshots = reformatSnapshots(outputs);
+  if (snapshots.length > 0 || outputs.reset === 'failed')
+    warnings.push(warning('disk_damaged', { node, path, outcome: describeReformat(outputs), snapshots }));
+  return warnings;
+}
+
+function describeReformat({ reset, resetWhy }: Resource['outputs']): string {
+  switch (reset) {
+    case 'begun':
+      return 'a reformat was started, which may still be running unless the guest has rebooted';
+    case 'failed':
+      return `reformatting it failed (${String(resetWhy)})`;
+    case 'mended':
+      return 'has since been repaired or reformatted';
+    default:
+      return 'was reformatted';
+  }
+}

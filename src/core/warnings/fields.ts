@@ -1,0 +1,16 @@
+// Fields that several warnings share.
+import { describeFailure } from '../errors/catalog.ts';
+import type { Failure } from '../errors/result.ts';
+
+export interface OnNode {
+  readonly node: string;
+}
+
+/** The failures that the command tolerated. */
+export interface Caused {
+  readonly causes: readonly Failure[];
+}
+
+export function describeCauses({ causes }: Caused): string {
+  return causes.map((cause) => describeFailure(cause).message).join('; ');
+}

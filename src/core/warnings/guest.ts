@@ -1,0 +1,25 @@
+// Warnings about the setup of a guest.
+import type { CommandFormatter } from '../errors/classes.ts';
+import type { OnNode } from './fields.ts';
+
+export const guestWarningTexts = {
+  /** `detail` is a line that the last setup stored. */
+  guest_setup_limited: (f: { detail: string }) => f.detail,
+  guest_setup_failed: (f: OnNode & { detail: string }, run: CommandFormatter) =>
+    `${f.detail}. To retry the setup, run ${run(['up', f.node])}`,
+  mount_missing: (f: OnNode & { path: string }, run: CommandFormatter) =>
+    `${f.path} is not mounted. To mount it or see the cause, run ${run(['up', f.node])}`,
+  guest_files_modified: (f: OnNode, run: CommandFormatter) =>
+    `its host name, mount or SSH configuration was modified. To repair it, run ${run(['up', f.node])}`,
+
+  hosts_file_outdated: (f: OnNode, run: CommandFormatter) =>
+    `hosts file update pending: the guest has outdated node names. To update them, run ${run(['up', f.node])}`,
+  control_key_outdated: (f: OnNode, run: CommandFormatter) =>
+    `key removal pending: the guest still has a previous control key. To remove it, run ${run(['up', f.node])}`,
+  peer_keys_outdated: (f: OnNode, run: CommandFormatter) =>
+    `host key update pending: the guest lacks the host key of a peer. To add it, run ${run(['up', f.node])}`,
+  peer_keys_not_sent: (f: { problem: string }) =>
+    `could not update peer host keys: ${f.problem}. The next up will retry`,
+  control_node_stopped: (f: { peers: readonly string[] }) =>
+    `the control node is stopped. It will receive the host keys of ${f.peers.join(', ')} when it starts`,
+};

@@ -1,0 +1,57 @@
+// Warnings about the lab as a whole: its selection, its state, its operations and the host.
+import { displaySize } from '../base/text.ts';
+import type { CommandFormatter, NextCommand } from '../errors/classes.ts';
+import { describeKvmProblem } from '../spec/vm.ts';
+import { describeFault, type NetworkFault } from '../state/network-faults.ts';
+import { type Caused, describeCauses, type OnNode } from './fields.ts';
+
+export const labWarningTexts = {
+  lab_option_ignored: (f: { lab: string; home: string }) =>
+    `ignoring --lab ${f.lab}, because --home or PADDOCK_HOME selects ${f.home}`,
+  lab_of_other_project: (f: { lab: string; owner: string; suggestedName: string }, run: CommandFormatter) =>
+    `lab ${f.lab} belongs to ${f.owner}. For a separate lab, run: ${run(['up', '--lab', f.suggestedName])}`,
+  ssh_config_not_updated: (f: Caused) => `ssh configuration: ${describeCauses(f)}`,
+
+  state_not_durable: describeCauses,
+  /** `problem` says what is wrong with the state. */
+  state_not_updated: (f: { problem: string }) => `${f.problem}; the state will not be updated`,
+  logs_not_truncated: describeCauses,
+  manifest_not_saved: () => 'could not save the manifest for this operation',
+  operation_not_archived: () => 'could not archive the finished operation',
+  base_image_not_stored: (f: Caused & { image: string }) =>
+    `the lab has no copy of its base image ${f.image}: ${describeCauses(f)}`,
+  snapshot_lost_nodes: (f: { snapshot: string; nodes: readonly string[] }) =>
+    `snapshot ${f.snapshot} can no longer restore ${f.nodes.join(', ')}`,
+
+  rolling_back: () => 'rolling back the unfinished changes',
+  destroy_incomplete: (f: OnNode, run: CommandFormatter) =>
+    `destroy is incomplete: ${run(['destroy', f.node])} finishes it`,
+  recreate_incomplete: (f: OnNode & { finish: NextCommand; canRollBack: boolean }, run: CommandFormatter) => {
+    const summary = `recreate is incomplete: ${run(f.finish)} finishes it`;
+    if (!f.canRollBack) return summary;
+    return `${summary}, and ${run(['up', f.node])} rolls it back if the manifest needs no recreate`;
+  },
+  superseded_instance_left: (f: OnNode, run: CommandFormatter) =>
+    `recreate is incomplete: the superseded instance still exists, and ${run(['up', f.node])} deletes it`,
+  variables_not_applied: (f: OnNode & { variables: readonly string[] }, run: CommandFormatter) =>
+    `${f.variables.join(', ')}: not changed. To apply the manifest, run ${run(['up', f.node])}`,
+  size_not_applied: (f: OnNode, run: CommandFormatter) =>
+    `its size was not changed. To apply the manifest, run ${run(['resize', f.node])}`,
+
+  kvm_denied: (f: { detail: string }) => describeKvmProblem('denied', f.detail),
+  memory_overcommitted: (f: { addedBytes: number; availableBytes: number }) =>
+    `the guests may use ${displaySize(f.addedBytes)} more memory, but only ${displaySize(f.availableBytes)} is available`,
+  disk_space_overcommitted: (f: { mountPoint: string }) =>
+    `the disks can grow beyond the free space on the file system at ${f.mountPoint}`,
+
+  address_shared: (f: { holder: string; older: string }, run: CommandFormatter) =>
+    `${f.holder} has the same address, so only one of them can run. To move ${f.older} to its manifest address, run ${run(['recreate', f.older])}`,
+  network_fault: (f: { fault: NetworkFault }, run: CommandFormatter) =>
+    `network fault: ${describeFault(f.fault)}; to remove it, run ${run(['network', 'heal'])}`,
+  switch_not_connected: (f: OnNode, run: CommandFormatter) =>
+    `the network switch cannot connect to its VM. To reconnect it, run ${run(['restart', f.node])}`,
+  tun_unusable: describeCauses,
+  addresses_not_bridged: () => 'the host can reach these addresses directly only with vm_network: bridge',
+  host_name_taken: (f: { name: string; address: string; file: string }) =>
+    `skipping ${f.name}, because ${f.file} already maps it to ${f.address}`,
+};

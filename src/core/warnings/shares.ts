@@ -1,0 +1,28 @@
+// Warnings about shared directories.
+import type { CommandFormatter } from '../errors/classes.ts';
+import { type Caused, describeCauses, type OnNode } from './fields.ts';
+
+interface OnShare extends OnNode {
+  readonly host: string;
+  readonly guest: string;
+}
+
+export const shareWarningTexts = {
+  /** `causes` say why virtiofs is unavailable. */
+  share_needs_host_uid: (f: Caused) =>
+    `shares will use 9p, which maps no user IDs. To let the login user write to your files, set node_admin_uid: host before you create the lab. virtiofs cannot be used (${describeCauses(f)})`,
+  share_ids_not_mapped: (f: OnNode & { uid: number; gid: number }, run: CommandFormatter) =>
+    `shares: the login user has the IDs ${String(f.uid)}:${String(f.gid)}, which are not mapped to yours yet. To map them, run ${run(['restart', f.node])}`,
+  share_server_exited: (f: OnShare, run: CommandFormatter) =>
+    `share ${f.guest}: its server on the host has exited, so access from the guest hangs. To restore it, run ${run(['restart', f.node])}`,
+  share_source_replaced: (f: OnShare, run: CommandFormatter) =>
+    `${staleSource(f)}. To share the directory that replaced it, run ${run(['restart', f.node])}`,
+  share_source_unusable: (f: OnShare & { problem: string }) =>
+    `${staleSource(f)}. That path now ${f.problem}, so the next start will fail`,
+  shares_detached: (f: OnNode, run: CommandFormatter) =>
+    `the restore detaches its shares. To attach them again, run ${run(['reload', '--shares', f.node])}`,
+};
+
+function staleSource({ guest, host }: OnShare): string {
+  return `share ${guest}: the guest still uses the directory that was at ${host} when the VM started`;
+}

@@ -1,0 +1,25 @@
+// Warnings about a VM's process, its power state and its saved memory.
+import type { CommandFormatter } from '../errors/classes.ts';
+import { describeProgram, type PortHolder } from '../errors/hints.ts';
+import { describeMonitorProblem, type MonitorProblem } from '../spec/vm.ts';
+import { type Caused, describeCauses, type OnNode } from './fields.ts';
+
+export const vmWarningTexts = {
+  monitor_unavailable: (f: MonitorProblem) => describeMonitorProblem(f),
+  vm_not_in_state: (f: OnNode & { pid: number }, run: CommandFormatter) =>
+    `its VM is running as pid ${String(f.pid)} but is not in the state. To stop it, run: ${run(['stop', f.node])}`,
+  stopped_by_signal: () =>
+    'QEMU was terminated by a signal without a clean shutdown, because its monitor was unavailable',
+  stopped_by_quit: () => 'the guest did not shut down, so QEMU was told to quit. Unwritten data is lost',
+  ssh_port_moved: (f: { from: number; to: number; holder: PortHolder | null }) =>
+    `SSH port ${String(f.from)} is in use by ${describeProgram(f.holder)}, so SSH moved to port ${String(f.to)}. Regenerate any saved connection inventory`,
+  machine_type_replaced: (f: { from: string; to: string }) =>
+    `the installed QEMU has no machine type ${f.from}, so the node now uses ${f.to}`,
+
+  still_suspended: (f: OnNode, run: CommandFormatter) =>
+    `still suspended. For a clean shutdown, first run ${run(['resume', f.node])}. To discard its memory, run ${run(['stop', '--force', f.node])}`,
+  not_suspended: (f: OnNode, run: CommandFormatter) => `not suspended. To boot it, run ${run(['start', f.node])}`,
+  saved_memory_left: (f: Caused) => `could not delete the saved memory: ${describeCauses(f)}`,
+  sync_failed: (f: { timedOut: boolean }) =>
+    `sync ${f.timedOut ? 'timed out' : 'failed'} in the guest, so the saved disks may lack recent writes`,
+};

@@ -1,0 +1,40 @@
+// Renders warnings as text and JSON, with suggested commands that select the user's lab.
+import type { NextCommand } from '../core/errors/classes.ts';
+import type { DisplayEvent, Event } from '../core/events.ts';
+import { type DescribedWarning, describeWarning, type Warning } from '../core/warnings/catalog.ts';
+import { formatCommand, type InvocationOptions } from './errors.ts';
+
+function formatWarning(warning: Warning, options: InvocationOptions): DescribedWarning {
+  return describeWarning(warning, (command) => formatCommand(command, options));
+}
+
+export function warningMessages(warnings: readonly Warning[], options: InvocationOptions): readonly string[] {
+  return warnings.map((warning) => formatWarning(warning, options).message);
+}
+
+/** The JSON keys for a node's warnings. `warnings` has only the messages. */
+export function warningsJson(
+  warnings: readonly Warning[],
+  options: InvocationOptions,
+): { readonly warnings: readonly string[]; readonly warningDetails: readonly DescribedWarning[] } {
+  const warningDetails = warnings.map((warning) => formatWarning(warning, options));
+  return { warnings: warningDetails.map(({ message }) => message), warningDetails };
+}
+
+export function toDisplayEvent(event: Event, options: InvocationOptions): DisplayEvent {
+  if (event.kind !== 'warning') return event;
+  const { reason, message, next } = formatWarning(event.warning, options);
+  return { kind: 'warning', node: event.node, text: message, reason, next };
+}
+
+/** The commands that the warnings suggest, before any options are added. */
+export function suggestedByWarnings(warnings: readonly Warning[]): readonly NextCommand[] {
+  const commands: NextCommand[] = [];
+  for (const warning of warnings) {
+    describeWarning(warning, (command) => {
+      commands.push(command);
+      return '';
+    });
+  }
+  return commands;
+}
