@@ -33,6 +33,13 @@ const printRealMountPoints =
 /** The CPU numbers that the kernel reserved at boot, such as `0` or `0-3`. */
 const printCpuRange = '{ read -r c </sys/devices/system/cpu/possible && echo "paddock-cpus $c"; } 2>/dev/null';
 
+/**
+ * Whether a driver has accepted the virtio-mem device (ID 24). A module that is installed but not loaded yet counts,
+ * because a guest can load it after SSH is up.
+ */
+const printMemoryDriver =
+  'for d in /sys/bus/virtio/devices/*; do read -r n <"$d/device" && [ "$n" = 0x0018 ] || continue; if [ -e "$d/driver" ] || { [ ! -e /sys/module/virtio_mem ] && grep -q /virtio_mem.ko "/lib/modules/$(uname -r)/modules.dep"; }; then echo "paddock-memory yes"; else echo "paddock-memory no"; fi; done 2>/dev/null';
+
 /** Reads the login user's IDs without starting a program. */
 const printLoginIds =
   '{ while read -r k v _; do case $k in Uid:) u=$v ;; Gid:) echo "paddock-login $u $v"; break ;; esac; done </proc/self/status; } 2>/dev/null';
@@ -41,7 +48,7 @@ const printLoginIds =
 const printChecksum = `if [ -e ${markerFile} ]; then printf %s '${checksumPrefix}'; ${filesChecksumCommand} || echo; fi`;
 
 /** Starts few programs, because every `up` runs this and they are slow in an emulated guest. */
-const printGuestInfo = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printCpuRange}; ${printLoginIds}; cat /proc/mounts ${markerFile} 2>/dev/null`;
+const printGuestInfo = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printCpuRange}; ${printMemoryDriver}; ${printLoginIds}; cat /proc/mounts ${markerFile} 2>/dev/null`;
 
 /** Prefers the shell's own clock, because starting `date` takes tens of milliseconds in an emulated guest. */
 const printTime = 'case $EPOCHREALTIME in [1-9]*) echo "${EPOCHREALTIME%[.,]*}" ;; *) date +%s ;; esac';
@@ -67,6 +74,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
   const files = infoLines.find((line) => line.startsWith(checksumPrefix)) ?? null;
   const login = /^paddock-login (\d{1,10}) (\d{1,10})$/mu.exec(stdout);
   const lastCpu = /^paddock-cpus (?:0-)?(\d+)$/mu.exec(stdout)?.[1];
+  const memoryDriver = /^paddock-memory (yes|no)$/mu.exec(stdout)?.[1];
   return {
     instanceId: instanceId.trim(),
     files: files?.slice(checksumPrefix.length) ?? null,
@@ -75,6 +83,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
     guestSeconds: /^\d+$/u.test(time) ? Number(time) : null,
     ...(login === null ? {} : { login: { loginUid: Number(login[1]), loginGid: Number(login[2]) } }),
     ...(lastCpu === undefined ? {} : { possibleCpus: Number(lastCpu) + 1 }),
+    ...(memoryDriver === undefined ? {} : { hasMemoryDriver: memoryDriver === 'yes' }),
   };
 }
 

@@ -36,6 +36,8 @@ export interface ObservedGuest {
   readonly clockAheadSeconds: number;
   /** The most CPUs that the running kernel can use, if it reports a limit. */
   readonly possibleCpus?: number;
+  /** Whether the kernel can use the memory hot-plug device. Absent if the VM has no such device. */
+  readonly hasMemoryDriver?: boolean;
   readonly login?: { readonly loginUid: number; readonly loginGid: number };
 }
 

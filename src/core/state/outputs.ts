@@ -93,6 +93,8 @@ const guestOutputs = {
   instanceId: text,
   /** The CPU limit of the guest kernel. */
   possibleCpus: number,
+  /** Whether the guest kernel can use the memory hot-plug device. */
+  hasMemoryDriver: flag,
   /** Digest of the host names that the guest was given. */
   names: text,
   /** Identifies the peer host keys that the control node was given. */
