@@ -83,6 +83,8 @@ export interface Output {
   readonly document: unknown;
   /** The human-readable form, without a trailing newline. */
   readonly text: string;
+  /** The text is the contents of a file or a log, and is never wrapped. */
+  readonly verbatim?: true;
 }
 
 /** A command may return a failed `Result` directly if it has nothing else to report. */

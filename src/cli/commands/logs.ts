@@ -101,7 +101,7 @@ async function eventLog(
     const added = followEvents(ports, { node, seen, signal });
     return { kind: 'stream', chunks: eventChunks(recent, added) };
   }
-  return success({ document: { events: recent }, text: recordedEventLines(recent).join('\n') });
+  return success({ document: { events: recent }, text: recordedEventLines(recent).join('\n'), verbatim: true });
 }
 
 async function* eventChunks(
@@ -130,6 +130,7 @@ async function fileLog(ports: LabPorts, { request, record, signal }: FileLog): P
   return success({
     document: { node: record.name, source: request.source, lines: text.split('\n') },
     text,
+    verbatim: true,
   });
 }
 
