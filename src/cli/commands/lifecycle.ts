@@ -105,6 +105,7 @@ export const destroyCommand: Command = {
   ],
   examples: ['paddock destroy node-3', 'paddock destroy --yes', 'paddock destroy --dry-run --json'],
   changesLab: true,
+  showsProgress: true,
   run(invocation) {
     const purge = invocation.options['purge'] === true;
     if (invocation.arguments.length > 0 && (purge || invocation.options['deletePersistent'] === true)) {
@@ -122,6 +123,7 @@ export const purgeCommand: Command = {
   options: [yesOption, dryRunOption, expectPlanOption],
   examples: ['paddock purge', 'paddock purge --dry-run'],
   changesLab: true,
+  showsProgress: true,
   run: (invocation) => runDestroy(invocation, 'purge'),
 };
 

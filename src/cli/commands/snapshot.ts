@@ -50,6 +50,7 @@ const restoreCommand: Command = {
   options: [yesOption],
   examples: ['paddock snapshot restore installed', 'paddock snapshot restore installed node-1 --yes'],
   changesLab: true,
+  showsProgress: true,
   run: withPorts(async (ports, invocation) => {
     const { restoreSnapshot } = await import('../../engine/commands/snapshot-restore.ts');
     const nodes = invocation.arguments.slice(1);
@@ -65,6 +66,7 @@ const deleteCommand: Command = {
   arguments: [nameArgument],
   options: [yesOption],
   examples: ['paddock snapshot delete installed'],
+  showsProgress: true,
   run: withPorts(async (ports, invocation) => {
     const { deleteSnapshot } = await import('../../engine/commands/snapshot.ts');
     return operationOutcome('snapshot delete', await deleteSnapshot(ports, snapshotRequest(invocation)), invocation);
