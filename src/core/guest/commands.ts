@@ -40,6 +40,8 @@ const printCpuRange = '{ read -r c </sys/devices/system/cpu/possible && echo "pa
 const printMemoryDriver =
   'for d in /sys/bus/virtio/devices/*; do read -r n <"$d/device" && [ "$n" = 0x0018 ] || continue; if [ -e "$d/driver" ] || { [ ! -e /sys/module/virtio_mem ] && grep -q /virtio_mem.ko "/lib/modules/$(uname -r)/modules.dep"; }; then echo "paddock-memory yes"; else echo "paddock-memory no"; fi; done 2>/dev/null';
 
+const printKernel = '{ read -r k </proc/sys/kernel/osrelease && echo "paddock-kernel $k"; } 2>/dev/null';
+
 /** Reads the login user's IDs without starting a program. */
 const printLoginIds =
   '{ while read -r k v _; do case $k in Uid:) u=$v ;; Gid:) echo "paddock-login $u $v"; break ;; esac; done </proc/self/status; } 2>/dev/null';
@@ -48,7 +50,7 @@ const printLoginIds =
 const printChecksum = `if [ -e ${markerFile} ]; then printf %s '${checksumPrefix}'; ${filesChecksumCommand} || echo; fi`;
 
 /** Starts few programs, because every `up` runs this and they are slow in an emulated guest. */
-const printGuestInfo = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printCpuRange}; ${printMemoryDriver}; ${printLoginIds}; cat /proc/mounts ${markerFile} 2>/dev/null`;
+const printGuestInfo = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; cat /proc/mounts ${markerFile} 2>/dev/null`;
 
 /** Prefers the shell's own clock, because starting `date` takes tens of milliseconds in an emulated guest. */
 const printTime = 'case $EPOCHREALTIME in [1-9]*) echo "${EPOCHREALTIME%[.,]*}" ;; *) date +%s ;; esac';
@@ -73,6 +75,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
   const infoLines = markerStart === -1 ? rest : rest.slice(0, markerStart);
   const files = infoLines.find((line) => line.startsWith(checksumPrefix)) ?? null;
   const login = /^paddock-login (\d{1,10}) (\d{1,10})$/mu.exec(stdout);
+  const kernel = /^paddock-kernel (\d{1,3}\.\d{1,3})/mu.exec(stdout)?.[1];
   const lastCpu = /^paddock-cpus (?:0-)?(\d+)$/mu.exec(stdout)?.[1];
   const memoryDriver = /^paddock-memory (yes|no)$/mu.exec(stdout)?.[1];
   return {
@@ -82,6 +85,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
     marker: markerStart === -1 ? null : parseMarker(rest.slice(markerStart)),
     guestSeconds: /^\d+$/u.test(time) ? Number(time) : null,
     ...(login === null ? {} : { login: { loginUid: Number(login[1]), loginGid: Number(login[2]) } }),
+    ...(kernel === undefined ? {} : { kernel }),
     ...(lastCpu === undefined ? {} : { possibleCpus: Number(lastCpu) + 1 }),
     ...(memoryDriver === undefined ? {} : { hasMemoryDriver: memoryDriver === 'yes' }),
   };

@@ -38,6 +38,8 @@ export interface ObservedGuest {
   readonly possibleCpus?: number;
   /** Whether the kernel can use the memory hot-plug device. Absent if the VM has no such device. */
   readonly hasMemoryDriver?: boolean;
+  /** The version of the running kernel, such as `6.12`. */
+  readonly kernel?: string;
   readonly login?: { readonly loginUid: number; readonly loginGid: number };
 }
 

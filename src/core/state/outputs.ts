@@ -83,8 +83,12 @@ const vmOutputs = {
   startDue: flag,
 };
 
-/** `way` is the transport of the node's shares. */
-const shareOutputs = { way: z.enum(['virtiofs', '9p']) };
+const shareOutputs = {
+  /** The transport of the node's shares. */
+  way: z.enum(['virtiofs', '9p']),
+  /** Whether the servers bypass the guest's cache. Null if that choice does not depend on the guest kernel. */
+  uncached: flag,
+};
 
 const guestOutputs = {
   /** The IDs of the login user: as the seed requests them, the guest reports them or the share servers map them. */
@@ -95,6 +99,8 @@ const guestOutputs = {
   possibleCpus: number,
   /** Whether the guest kernel can use the memory hot-plug device. */
   hasMemoryDriver: flag,
+  /** The version of the guest kernel, such as `6.12`. */
+  kernel: text,
   /** Digest of the host names that the guest was given. */
   names: text,
   /** Identifies the peer host keys that the control node was given. */

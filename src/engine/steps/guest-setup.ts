@@ -84,11 +84,12 @@ const setUpGuest: Effect<'set_up_guest'> = async (context) => {
   const result = await job.finish(ready.value);
   if (!result.ok) return result;
   const { desired, outcome } = result.value;
-  const { instanceId, possibleCpus, hasMemoryDriver, login } = ready.value.info;
+  const { instanceId, possibleCpus, hasMemoryDriver, kernel, login } = ready.value.info;
   return ok({
     outputs: {
       instanceId,
       ...login,
+      ...(kernel === undefined ? {} : { kernel }),
       ...(possibleCpus === undefined ? {} : { possibleCpus }),
       ...(hasMemoryDriver === undefined ? {} : { hasMemoryDriver }),
       ...setupOutputs(desired, outcome.stages),
