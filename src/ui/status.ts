@@ -79,10 +79,11 @@ function describeResize({ sizes }: NonNullable<NodeStatus['resize']>): string {
   return `resize is partly applied: ${details.join('; ')}`;
 }
 
-function describeClock({ clockAheadSeconds, clockMoved }: GuestAnswer): string {
+function describeClock({ clockAheadSeconds, clockMoved, clockKept }: GuestAnswer): string {
   const skewSeconds = clockAheadSeconds ?? 0;
   if (skewSeconds === 0) return 'clock is in sync';
   const skew = `clock was ${String(Math.abs(skewSeconds))} s ${skewSeconds > 0 ? 'ahead' : 'behind'}`;
+  if (clockKept) return `${skew} and is kept by --keep-clock`;
   if (clockMoved) return `${skew} and has been corrected`;
   return isClockOff({ clockAheadSeconds: skewSeconds }) ? `${skew} and could not be corrected` : skew;
 }

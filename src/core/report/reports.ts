@@ -89,6 +89,8 @@ export interface GuestAnswer {
   readonly clockAheadSeconds: number | null;
   /** Whether the clock was corrected. */
   readonly clockMoved: boolean;
+  /** Present while `--keep-clock` leaves the clock as it is. */
+  readonly clockKept?: true;
   /** Guest configuration lost since setup, which `up` restores. */
   readonly undone: readonly Warning[];
 }

@@ -100,7 +100,17 @@ const commandArgumentsSchema = z.lazy(() =>
     /** The name given to a `snapshot` command. */
     snapshot: snapshotNameSchema.exactOptional(),
     options: z.array(
-      z.enum(['--force', '--restart', '--rollback', '--no-wait', '--delete-persistent', '--shares', '--disk-only']),
+      z.enum([
+        '--force',
+        '--restart',
+        '--rollback',
+        '--no-wait',
+        '--delete-persistent',
+        '--shares',
+        '--disk-only',
+        '--keep-clock',
+        '--set-clock',
+      ]),
     ),
   }),
 );
