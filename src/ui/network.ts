@@ -36,7 +36,7 @@ export function networkStatusOutput(
   options: InvocationOptions,
 ): { readonly document: unknown; readonly text: string } {
   const problems = status.problems
-    .map(describeFailure)
+    .map((each) => describeFailure(each))
     .map(({ reason, message, next }) => ({ reason, message, next: next.map((each) => formatCommand(each, options)) }));
   const rows = status.nodes.map(({ name, address, link, device }) => [name, address, link, device ?? '-']);
   const isUnused = status.bridges.length > 0 && status.nodes.every(({ device }) => device === null);

@@ -27,7 +27,7 @@ beforeAll(async () => {
 const conflictWarnings = ({ answer }: ModelCliResult): readonly boolean[] => {
   const nodes = (answer.nodes ?? []) as readonly { readonly warnings: readonly string[] }[];
   return nodes.map(({ warnings }) =>
-    warnings.some((each) => each.includes('To move a to its manifest address, run recreate a')),
+    warnings.some((each) => each.includes('To move a to its manifest address, run paddock recreate a')),
   );
 };
 

@@ -189,7 +189,7 @@ describe('snapshot restore', () => {
     expect(cli.ports.seen).toContainEqual({
       kind: 'warning',
       node: 'node-1',
-      text: expect.stringContaining('reload --shares node-1'),
+      warning: { reason: 'shares_detached', node: 'node-1' },
     });
     expect((await succeed(cli, 'plan')).nodes[1].next).toBe('paddock reload --shares node-1');
   });
@@ -250,7 +250,7 @@ it.each(['destroy node-1', 'recreate meta'])('%s names the snapshots that it mak
   expect(cli.ports.seen).toContainEqual({
     kind: 'warning',
     node: null,
-    text: expect.stringContaining('snapshot base'),
+    warning: expect.objectContaining({ reason: 'snapshot_lost_nodes', snapshot: 'base' }),
   });
   expect((await succeed(cli, 'snapshot list')).snapshots[0].lostNodes).toEqual([line.split(' ')[1]]);
   expect(await reasonOf(cli, 'snapshot restore base --yes')).toBe('snapshot_unusable');

@@ -150,7 +150,7 @@ class FileWorld {
     return ports.seen.flatMap((event) => {
       if (event.kind === 'node_failed') return [event.failure.reason];
       // The work was recorded, and a later commit made it durable.
-      return event.kind === 'warning' && event.text.includes('cannot sync the state') ? ['state_not_durable'] : [];
+      return event.kind === 'warning' && event.warning.reason === 'state_not_durable' ? ['state_not_durable'] : [];
     });
   }
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { failure } from '../../src/core/errors/result.ts';
 import type { NodeName } from '../../src/core/base/primitives.ts';
-import { addHomeToWarnings, commandFailureJson, failureLines } from '../../src/ui/errors.ts';
+import { commandFailureJson, failureLines } from '../../src/ui/errors.ts';
 
 const carried = { file: 'lab.yml', home: null };
 const node3 = 'node-3' as NodeName;
@@ -71,9 +71,4 @@ describe('text error output', () => {
     expect(lines.filter((line) => line === 'next: paddock destroy node-3')).toHaveLength(1);
     expect(lines.at(-1)).toMatch(/^next: /);
   });
-});
-
-it('a warning that suggests network heal keeps the selected lab', () => {
-  const nodes = [{ warnings: ['run paddock network heal'] }];
-  expect(addHomeToWarnings(nodes, { home: '/lab' })).toEqual([{ warnings: ['run paddock --home /lab network heal'] }]);
 });

@@ -29,7 +29,11 @@ describe('operation summary', () => {
   it('prints an aligned row for each node, then the totals', () => {
     const nodes = [
       node('meta'),
-      node('node-1', { action: 'none', address: '10.10.10.11', warnings: ['clock is off'] }),
+      node('node-1', {
+        action: 'none',
+        address: '10.10.10.11',
+        warnings: [{ reason: 'guest_setup_limited', detail: 'clock is off' }],
+      }),
     ];
     expect(operationText('up', report({ nodes })).split('\n')).toEqual([
       'NODE    ACTION     STATE    READY  ADDRESS      SSH',

@@ -72,7 +72,16 @@ describe('status text', () => {
     const image = 'local-debian-with-extensions:stable';
     const ports = Array.from({ length: 50 }, (_, index) => `127.0.0.1:${String(8000 + index)}:${String(80 + index)}`);
     const long = 'a long message '.repeat(12).trim();
-    const nodes = [node({ name: name as NodeName, image, ports, pid: 4194304, reason: long, warnings: [long] })];
+    const nodes = [
+      node({
+        name: name as NodeName,
+        image,
+        ports,
+        pid: 4194304,
+        reason: long,
+        warnings: [{ reason: 'guest_setup_limited', detail: long }],
+      }),
+    ];
     const text = statusText(report({ note: long, nodes }), carried);
     expect(text.split('\n').filter((line) => line.length > 80)).toEqual([]);
     for (const value of [name, image, '4194304', ':40022', '127.0.0.1:8000-8049:80-129']) expect(text).toContain(value);
@@ -130,7 +139,7 @@ describe('status text', () => {
     ],
     [{ clockAheadSeconds: 60 }, 'meta: guest is reachable, clock was 60 s ahead and could not be corrected'],
     [{ answers: false, problem: 'no route', clockAheadSeconds: null }, 'warning: meta: guest is unreachable: no route'],
-    [{ undone: ['/data is gone'] }, 'warning: meta: /data is gone'],
+    [{ undone: [{ reason: 'guest_setup_limited', detail: '/data is gone' }] }, 'warning: meta: /data is gone'],
   ])('shows the guest response: %j', (changes, line) => {
     const right = { answers: true, problem: null, clockAheadSeconds: 0, clockMoved: false, undone: [] };
     const guest = { ...right, ...changes };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { addHomeToWarnings, formatCommand } from '../../src/ui/errors.ts';
+import { formatCommand } from '../../src/ui/errors.ts';
 
 const nothing = { file: null, home: null };
 
@@ -18,22 +18,5 @@ describe('options in suggested commands', () => {
     expect(formatCommand(['start'], { file: null, home: "/tmp/o'home" })).toBe(
       "paddock --home '/tmp/o'\\''home' start",
     );
-  });
-});
-
-describe('options in warnings', () => {
-  const nodes = [
-    { warnings: ['it comes back with: paddock restart meta', 'paddock did it; paddock disk restore a /b c ends it'] },
-  ];
-
-  it('leaves the text unchanged without --home', () => {
-    expect(addHomeToWarnings(nodes, { home: null })).toEqual(nodes);
-  });
-
-  it('adds --home to every command', () => {
-    expect(addHomeToWarnings(nodes, { home: '/my labs/$&' })[0]?.warnings).toEqual([
-      "it comes back with: paddock --home '/my labs/$&' restart meta",
-      "paddock did it; paddock --home '/my labs/$&' disk restore a /b c ends it",
-    ]);
   });
 });

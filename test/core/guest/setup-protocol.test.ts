@@ -129,13 +129,14 @@ describe('setup input', () => {
 describe('setup output', () => {
   it('is parsed by line, treating unlisted stages as unfinished', () => {
     const said =
-      'warning disks /data: no  disk\nmounted pg\nrepair time moved\nnoise\ndone time ok d\ndone disks limited d\ndone odd ok d\n';
+      'warning disks /data: no  disk\nmounted pg\nusable /my  data\nrepair time moved\nnoise\ndone time ok d\ndone disks limited d\ndone odd ok d\n';
     expect(parseSetupResult(said)).toEqual({
       stages: { time: 'ok', disks: 'limited' },
       warnings: [{ stage: 'disks', text: '/data: no  disk' }],
       repairs: [{ stage: 'time', text: 'moved' }],
       damaged: [],
       mounted: ['pg'],
+      usable: ['/my  data'],
     });
   });
 });

@@ -8,6 +8,7 @@ import { converge } from '../../../src/engine/commands/apply.ts';
 import type { PlannedRequest } from '../../../src/engine/runtime/ports.ts';
 import { start, stop } from '../../../src/engine/commands/lifecycle.ts';
 import { status } from '../../../src/engine/commands/status.ts';
+import { warningText, warningTexts } from '../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const mib = 2 ** 20;
@@ -145,7 +146,8 @@ describe('a running node', () => {
 
 describe('growing a data disk of a running node', () => {
   const grown = base.replace('size: 1GiB', 'size: 2GiB');
-  const warnings = () => fixture.ports.seen.flatMap((event) => (event.kind === 'warning' ? [event.text] : []));
+  const warnings = () =>
+    fixture.ports.seen.flatMap((event) => (event.kind === 'warning' ? [warningText(event.warning)] : []));
   const dataPart = () => record().parts.find(({ kind }) => kind === 'data_disk')?.outputs;
 
   test('succeeds with a warning if the disk is not mounted', async () => {
@@ -153,12 +155,12 @@ describe('growing a data disk of a running node', () => {
     const report = valueOf(await resize(grown));
     expect(report).toMatchObject({ status: 'complete', nodes: [{ action: 'resized' }] });
     const text = expect.stringMatching(/^vm_disks\[\/data\]\.size: .*no whole-disk file system is mounted/u) as string;
-    expect([report.nodes[0]?.warnings, await progress(), applied()?.disks[0]?.sizeBytes]).toEqual([
+    expect([warningTexts(report.nodes[0]?.warnings), await progress(), applied()?.disks[0]?.sizeBytes]).toEqual([
       [text],
       null,
       2048 * mib,
     ]);
-    expect(valueOf(await status(fixture.ports, { scope: null })).nodes[0]?.warnings).toEqual([text]);
+    expect(warningTexts(valueOf(await status(fixture.ports, { scope: null })).nodes[0]?.warnings)).toEqual([text]);
     // The disk does not block other resizes, and `up` expands it when possible.
     expect(valueOf(await resize(grown.replace('vm_cpu: 1', 'vm_cpu: 2'))).status).toBe('complete');
     fixture.host.notGrown.clear();
@@ -182,7 +184,15 @@ describe('growing a data disk of a running node', () => {
     expect([applied()?.disks[0]?.sizeBytes, warnings()]).toEqual([1024 * mib, []]);
     // Other commands succeed, with a warning for as long as the problem lasts.
     fixture.host.notGrown.set('data', 'failed resize2fs: no');
-    const warned = { warnings: ['vm_disks[/data].size: the file system did not grow with the disk: resize2fs: no'] };
+    const warned = {
+      warnings: [
+        {
+          reason: 'file_system_not_grown',
+          variable: 'vm_disks[/data].size',
+          problem: 'the file system did not grow with the disk: resize2fs: no',
+        },
+      ],
+    };
     expect(valueOf(await start(fixture.ports, stateRequest())).nodes).toMatchObject([warned]);
   });
 });

@@ -3,6 +3,7 @@ import { fail, failure, ok } from '../../../src/core/errors/result.ts';
 import { start, stop } from '../../../src/engine/commands/lifecycle.ts';
 import { status } from '../../../src/engine/commands/status.ts';
 import type { Guest, ScriptRequest } from '../../../src/ports/guest.ts';
+import { warningReasons } from '../../fakes/warning-text.ts';
 import { bringUp, lab, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 const signal = new AbortController().signal;
@@ -79,20 +80,23 @@ test('guest configuration lost since setup is reported but not repaired', async 
 });
 
 test.each([
-  ['what was in that folder is still there, below the disk, and is seen again once it is unmounted', 1],
-  ['its disk holds swap and is left alone', 0],
-])('an unmounted disk is reported unless the last setup already explained it: %s', async (text, count) => {
-  const { fixture, ports } = await ask(0);
-  const newest = fixture.store.history.at(-1);
-  const meta = newest?.nodes['meta'];
-  if (newest === undefined || meta === undefined || meta.guest === null) throw new Error('meta is not set up');
-  const guest = { ...meta.guest, warnings: [`disks: /data: ${text}`] };
-  valueOf(await fixture.store.commit(newest, { ...newest, nodes: { ...newest.nodes, meta: { ...meta, guest } } }));
+  ['warning disks /data: any text\nusable /data', ['mount_missing']],
+  ['warning disks /data/below: any text', ['mount_missing']],
+  ['warning disks /data: any text', []],
+])('an unmounted disk is reported unless the last setup already explained it: %j', async (lines, reasons) => {
+  const fixture = lab();
+  const { ports } = fixture;
+  const awaitReady = async (...args) => {
+    const ready = valueOf(await ports.guest.awaitReady(...args));
+    const result = valueOf(ready.scriptResult);
+    return ok({ ...ready, scriptResult: ok({ ...result, stdout: `${lines}\n${result.stdout}` }) });
+  };
+  await bringUp({ ...fixture, ports: { ...ports, guest: { ...ports.guest, awaitReady } } }, oneNode);
   const check: Guest['check'] = async (target) => {
     const seen = await fixture.ports.guest.check(target);
     return seen.ok ? ok({ ...seen.value, mounts: {} }) : seen;
   };
   const asking = { ...ports, guest: { ...ports.guest, check } };
   const report = valueOf(await status(asking, { scope: ['meta'], guestProbe: { signal } }));
-  expect(report.nodes[0]?.guest?.undone).toHaveLength(count);
+  expect(warningReasons(report.nodes[0]?.guest?.undone)).toEqual(reasons);
 });

@@ -158,7 +158,7 @@ test('stopping all known nodes reports an orphaned VM that is still running', as
   expect(fixture.ports.seen.filter(({ kind }) => kind === 'warning')).toMatchObject([
     {
       node: 'ghost',
-      text: expect.stringContaining('is not in the state. To stop it, run: paddock stop ghost') as string,
+      warning: { reason: 'vm_not_in_state', node: 'ghost' },
     },
   ]);
 });

@@ -4,6 +4,7 @@ import { destroy } from '../../../src/engine/commands/destroy.ts';
 import { start, stop } from '../../../src/engine/commands/lifecycle.ts';
 import { status } from '../../../src/engine/commands/status.ts';
 import type { VmTarget } from '../../../src/ports/backend.ts';
+import { warningText } from '../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const smaller = oneNode.replace('vm_disk: 1GiB', 'vm_disk: 768MiB');
@@ -19,7 +20,7 @@ async function withDeleted(kind: 'root_disk' | 'data_disk'): Promise<Lab & { rea
 }
 
 const warningsOf = async ({ ports }: Lab): Promise<readonly string[]> =>
-  valueOf(await status(ports, { scope: null })).nodes[0]?.warnings ?? [];
+  valueOf(await status(ports, { scope: null })).nodes[0]?.warnings.map(warningText) ?? [];
 
 describe('a disk whose file was deleted, moved or replaced while its VM runs', () => {
   test.each([
@@ -35,7 +36,7 @@ describe('a disk whose file was deleted, moved or replaced while its VM runs', (
     expect(await warningsOf(fixture)).toEqual(words);
     expect(valueOf(await converge(fixture.ports, upRequest(oneNode))).nodes[0]).toMatchObject({
       ready: true,
-      warnings: words,
+      warnings: [{ reason: 'disk_deleted', file: fixture.file }],
     });
     const stopped = valueOf(await stop(fixture.ports, stateRequest()));
     expect(stopped.failures).toMatchObject([{ failure: { reason: 'disk_deleted', file: fixture.file } }]);

@@ -7,6 +7,7 @@ import { destroy } from '../../../src/engine/commands/destroy.ts';
 import { exportDisk } from '../../../src/engine/commands/disk-read.ts';
 import { restart, start, stop } from '../../../src/engine/commands/lifecycle.ts';
 import { status } from '../../../src/engine/commands/status.ts';
+import { warningText } from '../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const nonPersistent = oneNode.replace(', persistent: true', '');
@@ -32,7 +33,7 @@ function repair(fixture: Lab, file: string): void {
 }
 
 async function warningsOf(fixture: Lab): Promise<readonly string[]> {
-  return valueOf(await status(fixture.ports, { scope: null })).nodes[0]?.warnings ?? [];
+  return valueOf(await status(fixture.ports, { scope: null })).nodes[0]?.warnings.map(warningText) ?? [];
 }
 
 function suggestedCommands(refused: Result<unknown>): readonly (readonly string[])[] {

@@ -5,6 +5,7 @@ import { status } from '../../../src/engine/commands/status.ts';
 import { start, stop } from '../../../src/engine/commands/lifecycle.ts';
 import { converge } from '../../../src/engine/commands/apply.ts';
 import { destroy } from '../../../src/engine/commands/destroy.ts';
+import { warningText, warningTexts } from '../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 async function stopped(): Promise<Lab> {
@@ -94,7 +95,7 @@ test('recreate is not enough if a persistent disk is also missing', async () => 
   expect(new Set(remedy)).toEqual(new Set(['destroy']));
   const { warnings = [] } = valueOf(await status(fixture.ports, { scope: ['meta'] })).nodes[0] ?? {};
   expect(warnings.length).toBeGreaterThan(1);
-  for (const words of warnings) expect(words).toContain('paddock destroy meta');
+  for (const words of warnings) expect(warningText(words)).toContain('paddock destroy meta');
 });
 
 test.each([
@@ -102,7 +103,8 @@ test.each([
   ['/disks/', 'its disk /data', 'destroy'],
 ] as const)('status reports that %s is missing, and its advice repairs the node', async (part, what, remedy) => {
   const fixture = await stopped();
-  const warnings = async () => valueOf(await status(fixture.ports, { scope: ['meta'] })).nodes[0]?.warnings;
+  const warnings = async () =>
+    warningTexts(valueOf(await status(fixture.ports, { scope: ['meta'] })).nodes[0]?.warnings);
   expect(await warnings()).toEqual([]);
   const file = [...fixture.host.files.keys()].find((each) => each.includes(part)) ?? '';
   expect(fixture.host.files.delete(file)).toBe(true);

@@ -44,5 +44,9 @@ test('a removed machine type is replaced with a warning', async () => {
   const { launched, store, ports } = await startAfterUpgrade({ machines: ['pc-q35-14.0'] });
   expect(launched).toMatchObject([{ machine: { type: 'pc-q35-14.0' } }]);
   expect(valueOf(await store.read()).nodes.meta.machine.type).toBe('pc-q35-14.0');
-  expect(ports.seen).toContainEqual({ kind: 'warning', node: 'meta', text: expect.stringContaining('pc-q35-14.0') });
+  expect(ports.seen).toContainEqual({
+    kind: 'warning',
+    node: 'meta',
+    warning: expect.objectContaining({ reason: 'machine_type_replaced', to: 'pc-q35-14.0' }),
+  });
 });

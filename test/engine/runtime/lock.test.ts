@@ -157,6 +157,8 @@ describe('acquiring the lab lock', () => {
     const home = homeWithLogs(fail(failure('foreign_file', { path: '/h/serial.log', kind: 'symlink' })));
     const first = command(11, { store: createMemoryStore(), home });
     expect((await first.take()).ok).toBe(true);
-    expect(first.events).toMatchObject([{ kind: 'warning', text: expect.stringContaining('/h/serial.log') as string }]);
+    expect(first.events).toMatchObject([
+      { kind: 'warning', warning: { reason: 'logs_not_truncated', causes: [{ path: '/h/serial.log' }] } },
+    ]);
   });
 });

@@ -5,6 +5,7 @@ import { deleteDiskSnapshot, restoreDisk } from '../../../src/engine/commands/di
 import { converge } from '../../../src/engine/commands/apply.ts';
 import { destroy } from '../../../src/engine/commands/destroy.ts';
 import { start, stop } from '../../../src/engine/commands/lifecycle.ts';
+import { warningTexts } from '../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const snapshot = 'paddock-reset-20260101T000000Z';
@@ -41,8 +42,7 @@ function putSnapshots(fixture: Lab, names: readonly string[]): void {
   fixture.host.files.set(file, JSON.stringify({ ...facts, snapshots }));
 }
 
-const warnings = (report: { readonly nodes: readonly { readonly warnings: readonly string[] }[] }) =>
-  report.nodes.flatMap((node) => node.warnings);
+const warnings = (report) => report.nodes.flatMap((node) => warningTexts(node.warnings));
 
 test('a damaged disk is snapshotted, reformatted and mounted, in that order and as recorded steps', async () => {
   const fixture = await damagedLab();

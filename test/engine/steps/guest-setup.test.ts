@@ -5,6 +5,7 @@ import { destroy } from '../../../src/engine/commands/destroy.ts';
 import { converge } from '../../../src/engine/commands/apply.ts';
 import { start, stop } from '../../../src/engine/commands/lifecycle.ts';
 import { status } from '../../../src/engine/commands/status.ts';
+import { warningText, warningTexts } from '../../fakes/warning-text.ts';
 import { bringUp, lab, reasonsOf, stateRequest, twoNodes, upRequest, valueOf, type Lab } from '../lab.ts';
 
 const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }\n`;
@@ -98,7 +99,7 @@ test('an unreachable peer reports a pending key revocation until the revocation 
     { reason: 'guest_script_cut_off', node: 'node-2', script: 'set-up', detail: 'gone', connectionLost: false },
   ]);
   const report = await bringUp(fixture, controlledBy('10.10.10.11'));
-  const pending = report.nodes.map(({ name, warnings }) => [name, warnings]);
+  const pending = report.nodes.map(({ name, warnings }) => [name, warningTexts(warnings)]);
   expect(report.status).toBe('complete');
   expect(pending).toEqual([
     ['meta', []],
@@ -116,7 +117,7 @@ test.each([
   const fixture = lab();
   fixture.host.failing.set('script set-up node-1', [lost]);
   const report = await bringUp(fixture, twoNodes);
-  expect(report.nodes.map(({ ready, warnings }) => [ready, warnings])).toEqual([
+  expect(report.nodes.map(({ ready, warnings }) => [ready, warningTexts(warnings)])).toEqual([
     [true, []],
     [true, []],
   ]);
@@ -147,9 +148,9 @@ test('setup gives up on a guest that keeps disconnecting', async () => {
     },
   };
   const report = valueOf(await converge({ ...fixture.ports, guest }, upRequest(twoNodes, { scope: ['meta'] })));
-  expect([asked, report.nodes[0]?.warnings]).toEqual([
+  expect([asked, warningTexts(report.nodes[0]?.warnings)]).toEqual([
     2,
-    ['setup: node meta: the result of set-up in the guest is unknown (reset). To retry the setup, run up'],
+    ['setup: node meta: the result of set-up in the guest is unknown (reset). To retry the setup, run paddock up meta'],
   ]);
 });
 
@@ -226,7 +227,9 @@ test('a recreated peer is detected even if the clock was set back', async () => 
   const back = { ...fixture.ports, clock };
   valueOf(await converge(back, upRequest(twoNodes, { command: 'recreate', scope: ['node-1'], wait: 'running' })));
   const warningsOf = async (name: string) =>
-    valueOf(await status(back, { scope: null })).nodes.find((node) => node.name === name)?.warnings ?? [];
+    valueOf(await status(back, { scope: null }))
+      .nodes.find((node) => node.name === name)
+      ?.warnings.map(warningText) ?? [];
   expect(await warningsOf('meta')).toEqual([expect.stringContaining('host key update pending')]);
   valueOf(await converge(back, upRequest(twoNodes)));
   expect([await warningsOf('meta'), await warningsOf('node-1')]).toEqual([[], []]);
@@ -243,7 +246,7 @@ test('a setup failure in the guest produces a one-line warning with the cause', 
     },
   };
   const report = valueOf(await converge({ ...fixture.ports, guest }, upRequest(twoNodes, { scope: ['meta'] })));
-  expect(report.nodes[0]?.warnings).toEqual([
+  expect(warningTexts(report.nodes[0]?.warnings)).toEqual([
     'setup failed with exit status 1: the marker cannot be written (Read-only file system)',
   ]);
 });

@@ -9,6 +9,7 @@ import { converge } from '../../../src/engine/commands/apply.ts';
 import { start, stop } from '../../../src/engine/commands/lifecycle.ts';
 import { createMemoryStore } from '../../fakes/memory-store.ts';
 import { modelPorts } from '../../fakes/model-ports.ts';
+import { warningText } from '../../fakes/warning-text.ts';
 import { bringUp, type Lab, lab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }\n`;
@@ -66,7 +67,7 @@ const toldOf = (fixture: Lab) => fixture.host.effects.filter((effect) => effect 
 function listened(fixture: Lab): { readonly lab: Lab; readonly warnings: string[] } {
   const warnings: string[] = [];
   const emit = (event: Event): void => {
-    if (event.kind === 'warning') warnings.push(`${String(event.node)}: ${event.text}`);
+    if (event.kind === 'warning') warnings.push(`${String(event.node)}: ${warningText(event.warning)}`);
   };
   return { lab: { ...fixture, ports: { ...fixture.ports, events: { emit } } }, warnings };
 }

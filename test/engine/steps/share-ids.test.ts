@@ -5,6 +5,7 @@ import { loginIds, type ShareProcess, type ShareServer } from '../../../src/core
 import { converge } from '../../../src/engine/commands/apply.ts';
 import { restart } from '../../../src/engine/commands/lifecycle.ts';
 import { selectShareTransport, staleMappingWarnings } from '../../../src/engine/inspect/shares.ts';
+import { warningTexts } from '../../fakes/warning-text.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const withVariable = (manifest: string, line: string) =>
@@ -69,7 +70,7 @@ it('prefers the IDs that the guest reports, and asks for a restart if they diffe
   };
   expect(loginIds(reported)).toEqual({ uid: 88, gid: 88 });
   expect(staleMappingWarnings(record)).toEqual([]);
-  expect(staleMappingWarnings(reported)).toEqual([expect.stringContaining('paddock restart meta')]);
+  expect(warningTexts(staleMappingWarnings(reported))).toEqual([expect.stringContaining('paddock restart meta')]);
 });
 
 it("root's unmapped shares stay unmapped", async () => {

@@ -6,6 +6,7 @@ import { converge } from '../../../src/engine/commands/apply.ts';
 import { restart, stop } from '../../../src/engine/commands/lifecycle.ts';
 import { status } from '../../../src/engine/commands/status.ts';
 import { destroy } from '../../../src/engine/commands/destroy.ts';
+import { warningTexts } from '../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const shares = 'vm_shares: [{ host: /srv/a, guest: /a }, { host: /srv/b, guest: /b, readonly: false }]';
@@ -110,9 +111,9 @@ it('an exited share server is reported with a remedy, and up leaves the VM runni
   const warnings = [
     'share /b: its server on the host has exited, so access from the guest hangs. To restore it, run paddock restart meta',
   ];
-  expect(seen.nodes[0]?.warnings).toEqual(warnings);
+  expect(warningTexts(seen.nodes[0]?.warnings)).toEqual(warnings);
   const before = fixture.host.effects.length;
-  expect((await bringUp(fixture, sharing)).nodes[0]?.warnings).toEqual(warnings);
+  expect(warningTexts((await bringUp(fixture, sharing)).nodes[0]?.warnings)).toEqual(warnings);
   expect(fixture.host.effects.slice(before).filter((effect) => /^(?:serve|launch|stop|cont) /u.test(effect))).toEqual(
     [],
   );

@@ -9,9 +9,8 @@ import { restart, start, stop } from '../../../src/engine/commands/lifecycle.ts'
 import { status } from '../../../src/engine/commands/status.ts';
 import { converge } from '../../../src/engine/commands/apply.ts';
 import { createManualClock } from '../../fakes/manual-clock.ts';
+import { warningReasons } from '../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
-
-const text = (part: string): string => expect.stringContaining(part) as string;
 
 /** A host with the given VM exit behavior and monitor status. */
 function hostWith(
@@ -30,7 +29,7 @@ function hostWith(
   return { ...fixture.ports, hypervisor: { ...hypervisor, stop: stopped, observe } };
 }
 
-const words = { signal: 'terminated by a signal without a clean shutdown', quit: 'was told to quit' };
+const monitorWarning = (qmp) => ({ reason: 'monitor_unavailable', isGone: qmp === 'no_listener', movedFrom: null });
 
 test.each(['signal', 'quit'] as const)(
   'a VM that was stopped by %s instead of a shutdown gets a warning',
@@ -39,7 +38,7 @@ test.each(['signal', 'quit'] as const)(
     await bringUp(fixture, oneNode);
     const ports = hostWith(fixture, { how });
     const stopped = valueOf(await stop(ports, stateRequest()));
-    expect(stopped.nodes.map((node) => node.warnings)).toEqual([[expect.stringContaining(words[how])]]);
+    expect(stopped.nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
     // A later command does not repeat the warning.
     expect(valueOf(await stop(ports, stateRequest())).nodes.map((node) => node.warnings)).toEqual([[]]);
     valueOf(await start(ports, stateRequest()));
@@ -48,10 +47,10 @@ test.each(['signal', 'quit'] as const)(
       valueOf(await converge(ports, upRequest(oneNode, { command: 'reload' }))),
     ];
     for (const { nodes } of again) {
-      expect(nodes.map((node) => node.warnings)).toEqual([[expect.stringContaining(words[how])]]);
+      expect(nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
     }
     const destroyed = valueOf(await destroy(ports, stateRequest()));
-    expect(destroyed.nodes.map((node) => node.warnings)).toEqual([[expect.stringContaining(words[how])]]);
+    expect(destroyed.nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
   },
 );
 
@@ -78,19 +77,16 @@ test.each([
   expect(fixture.ports.seen).toContainEqual({
     kind: 'warning',
     node: 'meta',
-    text: expect.stringContaining(text) as string,
+    warning: monitorWarning(qmp),
   });
 });
 
-test.each([
-  ['no_listener', 'its monitor is gone'],
-  ['silent', 'its monitor does not answer'],
-] as const)('start reports a monitor that is %s and probes the guest', async (qmp, words) => {
+test.each(['no_listener', 'silent'])('start reports a monitor that is %s and probes the guest', async (qmp) => {
   const fixture = lab();
   await bringUp(fixture, oneNode);
   const ports = hostWith(fixture, { qmp });
   const report = valueOf(await start(ports, stateRequest()));
-  expect(report).toMatchObject({ operationId: null, nodes: [{ ready: true, warnings: [text(words)] }] });
+  expect(report).toMatchObject({ operationId: null, nodes: [{ ready: true, warnings: [monitorWarning(qmp)] }] });
   const hanging = { ...ports, guest: hangingGuest(fixture) };
   fixture.ports.seen.length = 0;
   const failed = valueOf(await start(hanging, stateRequest()));
@@ -98,7 +94,7 @@ test.each([
     nodes: [{ ready: false, action: 'none', state: 'running' }],
     failures: [{ node: 'meta', stage: 'set_up_guest', failure: { reason: 'guest_not_ready' } }],
   });
-  expect(fixture.ports.seen).toContainEqual({ kind: 'warning', node: 'meta', text: text(words) });
+  expect(fixture.ports.seen).toContainEqual({ kind: 'warning', node: 'meta', warning: monitorWarning(qmp) });
 });
 
 test('start does not rely on an earlier readiness result', async () => {
@@ -117,7 +113,7 @@ test.each([
   await bringUp(fixture, oneNode);
   fixture.ports.seen.length = 0;
   await run(hostWith(fixture, { qmp: 'silent' }), stateRequest());
-  expect(fixture.ports.seen).toContainEqual({ kind: 'warning', node: 'meta', text: text('does not answer') });
+  expect(fixture.ports.seen).toContainEqual({ kind: 'warning', node: 'meta', warning: monitorWarning('silent') });
 });
 
 test('guest access warns about an unresponsive monitor first', async () => {
@@ -127,7 +123,7 @@ test('guest access warns about an unresponsive monitor first', async () => {
   fixture.ports.seen.length = 0;
   valueOf(await findGuest(ports, { node: 'meta', command: 'ssh' }));
   valueOf(await findGuests(ports, { scope: null, command: 'provision' }));
-  const warning = { kind: 'warning', node: 'meta', text: text('does not answer') };
+  const warning = { kind: 'warning', node: 'meta', warning: monitorWarning('silent') };
   expect(fixture.ports.seen.filter(({ kind }) => kind === 'warning')).toEqual([warning, warning]);
 });
 
