@@ -229,6 +229,10 @@ export class QmpClient {
     return this.#events.splice(0);
   }
 
+  onClose(listener: () => void): void {
+    this.#socket.once('close', listener);
+  }
+
   close(): void {
     this.#socket.destroy();
   }

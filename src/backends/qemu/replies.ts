@@ -87,6 +87,14 @@ export function readMemoryBytes(reply: unknown): number | null {
 
 const chardevsReply = z.array(z.object({ label: z.string(), filename: z.string() }));
 
+/** The character device of the monitor that a relay uses. Running VMs are recognized by it, so it must not change. */
+export const relayChardev = 'relay';
+
+/** True if `query-chardev` lists this character device. */
+export function hasChardev(reply: unknown, id: string): boolean {
+  return (chardevsReply.safeParse(reply).data ?? []).some((entry) => entry.label === id);
+}
+
 /** True if `query-chardev` shows a client connected to this character device. */
 export function hasClient(reply: unknown, id: string): boolean {
   const chardev = (chardevsReply.safeParse(reply).data ?? []).find((entry) => entry.label === id);
@@ -208,6 +216,15 @@ export function hostEndpoint({ hostAddress, hostPort, protocol }: Omit<PortForwa
   return `${protocol ?? 'tcp'}:${hostAddress}:${String(hostPort)}`;
 }
 
+/** Identifies the guest port that a forward leads to. */
+export function guestEndpoint({ guestAddress, guestPort, protocol }: PortForward): string {
+  return `${protocol ?? 'tcp'}:${guestAddress ?? managementAddress}:${String(guestPort)}`;
+}
+
+export function isTcp({ protocol }: PortForward): boolean {
+  return protocol === undefined;
+}
+
 /** The files left by an exited QEMU that show why it exited. */
 export interface ExitEvidence {
   /** The end of QEMU's log, or null if it is unreadable. */
@@ -234,16 +251,31 @@ const shutdownCauses: { readonly [reason: string]: VmExitKind } = {
  */
 const virtiofsdLine = /^(?:(?:virtio|fv|lo|fuse|stop_all_queues)(?:_\w+)?:|\[\d{4}-)/u;
 
+/** Without open file description locks, as on macOS, QEMU prints a warning whose second line has no prefix. */
+const warningLine = /warning:|locks can be lost unexpectedly/u;
+
+/** The lines that the most recently launched QEMU wrote to its log, without its warnings. */
+function lastRunLines(log: string | null): readonly string[] {
+  const lines = (log ?? '').split('\n').map((line) => line.trim());
+  return lines
+    .slice(lines.lastIndexOf(launchMarker) + 1)
+    .filter((line) => line !== '' && !virtiofsdLine.test(line) && !warningLine.test(line));
+}
+
+/** Finds why QEMU failed to load saved memory. Later errors are consequences of the first. */
+export function parseLoadError(log: string | null): string | null {
+  return lastRunLines(log)[0] ?? null;
+}
+
 /** Determines why the most recently launched QEMU exited. It must be proven gone. */
 export function parseExitCause({ log, sockets }: ExitEvidence): VmExit {
-  const lines = (log ?? '').split('\n').map((line) => line.trim());
-  const lastRun = lines.slice(lines.lastIndexOf(launchMarker) + 1);
+  const lastRun = lastRunLines(log);
   const signal = lastRun.findLast((line) => line.includes('terminating on signal'));
   if (signal !== undefined) return { kind: 'by_signal', output: signal };
   const event = lastRun.findLast((line) => line.includes(shutdownEvent));
   const kind = shutdownCauses[/reason=(\d+)/u.exec(event ?? '')?.[1] ?? ''];
   if (kind !== undefined) return { kind, output: null };
   if (sockets === 'there')
-    return { kind: 'killed', output: lastRun.findLast((line) => line !== '' && !virtiofsdLine.test(line)) ?? null };
+    return { kind: 'killed', output: lastRun.at(-1) ?? null };
   return { kind: 'unexplained', output: null };
 }

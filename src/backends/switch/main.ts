@@ -2,8 +2,9 @@
 import { existsSync, lstatSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
+import { encodeMessage, readMessage } from '../control-socket.ts';
 import { LearningSwitch } from './learning-switch.ts';
-import { controlFlag, encodeMessage, readMessage } from './protocol.ts';
+import { controlFlag, parseMessage } from './protocol.ts';
 
 const tickMs = 500;
 /** Counting ticks instead of time keeps a suspended host from looking idle. */
@@ -16,7 +17,7 @@ function serve(path: string): void {
   const network = new LearningSwitch(Math.random);
   let remainingTicks = maxStartupTicks;
   const answer = async (client: Socket): Promise<void> => {
-    const request = await readMessage(client, requestTimeoutMs);
+    const request = parseMessage(await readMessage(client, requestTimeoutMs));
     if (request?.ports !== undefined) {
       network.configure(request.ports);
       remainingTicks = maxIdleTicks;

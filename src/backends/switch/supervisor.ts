@@ -1,8 +1,6 @@
 // Starts, inspects and stops the switch process of a lab. The contract is documented in ports/network.ts.
 import { rm } from 'node:fs/promises';
-import { connect } from 'node:net';
 import { basename, dirname, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import pLimit from 'p-limit';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
@@ -11,17 +9,17 @@ import type { ProcessIdentity } from '../../core/state/model.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
 import type { Processes } from '../../ports/host.ts';
 import type { LabSwitch, SwitchMember } from '../../ports/network.ts';
+import { poll, sendRequest } from '../control-socket.ts';
 import { ensureSocketDirectory } from '../qemu/files.ts';
 import { failedCommand, spawnDetached } from '../qemu/launch.ts';
 import { findSwitchSocket, flushTransmitQueue, isMulticastInUse } from '../qemu/private-network.ts';
 import { sendSignal, waitForProcessExit } from '../qemu/stop.ts';
-import { controlFlag, encodeMessage, type Message, type PortConfig, readMessage } from './protocol.ts';
+import { controlFlag, type Message, parseMessage, type PortConfig } from './protocol.ts';
 
 const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 3_000;
 const linkTimeoutMs = 1_000;
 const exitTimeoutMs = 5_000;
-const pollMs = 15;
 
 export interface SwitchHost {
   readonly processes: Processes;
@@ -138,25 +136,7 @@ function findSwitches(directory: string, { processes, script }: SwitchHost): rea
 }
 
 async function request(directory: string, message: Message): Promise<Message | null> {
-  const socket = connect({ path: controlSocket(directory) });
-  socket.write(encodeMessage(message));
-  const reply = await readMessage(socket, replyTimeoutMs);
-  socket.destroy();
-  return reply;
-}
-
-/** Repeats an attempt until its result is truthy. Returns false on timeout, or when a retry is pointless. */
-async function poll(
-  attempt: () => Promise<unknown>,
-  timeoutMs: number,
-  shouldRetry = (): boolean => true,
-): Promise<boolean> {
-  const deadline = performance.now() + timeoutMs;
-  while (!(await attempt())) {
-    if (performance.now() >= deadline || !shouldRetry()) return false;
-    await sleep(pollMs);
-  }
-  return true;
+  return parseMessage(await sendRequest(controlSocket(directory), message, replyTimeoutMs));
 }
 
 function controlSocket(directory: string): string {

@@ -1,0 +1,38 @@
+// The entry point of dist/relay.cjs. A relay serves the TCP forwards of one VM, which it gets over its control socket.
+// It stays connected to a monitor of that VM, and exits when the monitor closes.
+import { createServer, type Socket } from 'node:net';
+import pLimit from 'p-limit';
+import { encodeMessage, readMessage } from '../control-socket.ts';
+import { openQmp } from '../qemu/qmp.ts';
+import { PortRelay } from './port-relay.ts';
+import { parseRelayMessage, relayFlag } from './protocol.ts';
+
+const timeoutMs = 10_000;
+
+async function serve(controlSocket: string, monitorSocket: string): Promise<void> {
+  const monitor = await openQmp(monitorSocket, timeoutMs);
+  if (!monitor.ok) exitWith(monitor.error.detail);
+  monitor.value.onClose(() => process.exit(0));
+  const relay = new PortRelay(monitor.value);
+  const serialize = pLimit(1);
+  const answer = async (client: Socket): Promise<void> => {
+    const request = parseRelayMessage(await readMessage(client, timeoutMs));
+    await serialize(async () => {
+      if (request?.forwards !== undefined) await relay.configure(request.forwards);
+      client.end(request === null ? '' : encodeMessage({ forwards: relay.forwards }));
+    });
+  };
+  createServer((client) => void answer(client))
+    .on('error', (error) => exitWith(error.message))
+    .listen(controlSocket);
+}
+
+function exitWith(problem: string): never {
+  process.stderr.write(`port relay: ${problem}\n`);
+  process.exit(1);
+}
+
+const [flag, control, monitor] = process.argv.slice(2);
+if (flag !== relayFlag || control === undefined || monitor === undefined)
+  exitWith(`expected ${relayFlag} CONTROL MONITOR UUID`);
+void serve(control, monitor);

@@ -1,0 +1,133 @@
+// Accepts the TCP connections to a VM's forwarded ports and passes them to QEMU one at a time.
+// QEMU's user network listens with a backlog of 1, so the kernel drops most connections of a burst that reaches it.
+import { once } from 'node:events';
+import { connect, createServer, type Server, type Socket } from 'node:net';
+import pLimit from 'p-limit';
+import type { PortForward } from '../../core/spec/spec.ts';
+import type { QmpClient } from '../qemu/qmp.ts';
+import { forwardRule, guestEndpoint, readForwards } from '../qemu/replies.ts';
+
+const loopback = '127.0.0.1';
+/** The kernel lowers this to its own limit. */
+const backlog = 4096;
+const qemuTimeoutMs = 60_000;
+
+interface Listener {
+  readonly forward: PortForward;
+  readonly server: Server;
+  /** QEMU's loopback port for the same guest port. Opened by the first connection, so an idle range takes no ports. */
+  qemuPort: number | null;
+}
+
+export class PortRelay {
+  readonly #monitor: QmpClient;
+  /** By forward rule. */
+  readonly #listeners = new Map<string, Listener>();
+  readonly #enqueue = pLimit(1);
+
+  constructor(monitor: QmpClient) {
+    this.#monitor = monitor;
+  }
+
+  /** The forwards whose ports are open. */
+  get forwards(): readonly PortForward[] {
+    return [...this.#listeners.values()].map(({ forward }) => forward);
+  }
+
+  /** Listens on exactly these ports, except those that are busy. Established connections continue. */
+  async configure(forwards: readonly PortForward[]): Promise<void> {
+    const wanted = new Map(forwards.map((forward) => [forwardRule(forward), forward]));
+    for (const [rule, { server }] of this.#listeners) {
+      if (wanted.has(rule)) continue;
+      server.close();
+      this.#listeners.delete(rule);
+    }
+    for (const [rule, forward] of wanted) {
+      const listener = this.#listeners.get(rule) ?? (await this.#listen(forward));
+      if (listener !== null) this.#listeners.set(rule, listener);
+    }
+  }
+
+  async #listen(forward: PortForward): Promise<Listener | null> {
+    const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true });
+    const listener: Listener = { forward, server, qemuPort: null };
+    // A failed accept, as at the open-file limit, affects only that connection.
+    server.on('error', () => undefined);
+    server.on('connection', (client) => {
+      client.on('error', () => undefined);
+      void this.#enqueue(() => this.#pass(client, listener));
+    });
+    server.listen({ host: forward.hostAddress, port: forward.hostPort, backlog });
+    return once(server, 'listening').then(
+      () => listener,
+      () => null,
+    );
+  }
+
+  async #pass(client: Socket, listener: Listener): Promise<void> {
+    // A forward that was removed while the client waited must not be opened in QEMU again.
+    if (listener.server.listening) listener.qemuPort ??= await this.#openQemuPort(listener.forward);
+    const qemu = listener.qemuPort === null ? null : await connectToQemu(listener.qemuPort);
+    if (qemu === null) {
+      listener.qemuPort = null;
+      abort(client);
+      return;
+    }
+    join(client, qemu);
+    // QEMU runs commands in the loop that also accepts connections, so its backlog has room once it has replied.
+    await this.#monitor.execute('query-status', { timeoutMs: qemuTimeoutMs });
+  }
+
+  /** Reuses the port that QEMU has for this guest port, which an earlier relay may have opened. */
+  async #openQemuPort(forward: PortForward): Promise<number | null> {
+    const existing = await this.#findQemuPort(forward);
+    if (existing !== null) return existing;
+    await this.#runHmp(`hostfwd_add management ${forwardRule({ ...forward, hostAddress: loopback, hostPort: 0 })}`);
+    return this.#findQemuPort(forward);
+  }
+
+  async #findQemuPort(forward: PortForward): Promise<number | null> {
+    const open = readForwards(await this.#runHmp('info usernet'));
+    return open.find((each) => guestEndpoint(each) === guestEndpoint(forward))?.hostPort ?? null;
+  }
+
+  async #runHmp(line: string): Promise<string> {
+    const request = { arguments: { 'command-line': line }, timeoutMs: qemuTimeoutMs };
+    const reply = await this.#monitor.execute('human-monitor-command', request);
+    return reply.ok && typeof reply.value === 'string' ? reply.value : '';
+  }
+}
+
+async function connectToQemu(port: number): Promise<Socket | null> {
+  const socket = connect({ host: loopback, port, allowHalfOpen: true, noDelay: true }).on('error', () => undefined);
+  try {
+    await once(socket, 'connect', { signal: AbortSignal.timeout(qemuTimeoutMs) });
+    return socket;
+  } catch {
+    socket.destroy();
+    return null;
+  }
+}
+
+/** Each direction ends on its own, and is read only as fast as the other socket is written. An error ends both. */
+function join(client: Socket, qemu: Socket): void {
+  if (client.destroyed) {
+    abort(qemu);
+    return;
+  }
+  for (const [from, to] of [
+    [client, qemu],
+    [qemu, client],
+  ] as const) {
+    from.pipe(to);
+    from.on('error', () => {
+      abort(to);
+    });
+  }
+}
+
+/** A reset tells the peer that the stream is incomplete. Node cannot reset a socket that it is shutting down. */
+function abort(socket: Socket): void {
+  if (socket.destroyed || socket.writableEnded) socket.destroy();
+  else socket.resetAndDestroy();
+}
