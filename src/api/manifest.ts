@@ -1,7 +1,6 @@
 // Locates and loads the manifest, with the applied specs as a fallback.
 import { isAbsolute, resolve } from 'node:path';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
-import { type GroupMembers, groupMembers } from '../core/manifest/groups.ts';
 import { parseManifest } from '../core/manifest/inventory.ts';
 import { type ResolvedLab, type ResolvedNode, withUserData } from '../core/manifest/model.ts';
 import { resolveManifest } from '../core/manifest/resolve.ts';
@@ -9,6 +8,7 @@ import { isFilePath } from '../core/manifest/value-readers.ts';
 import { varsOwners, withVarsFiles } from '../core/manifest/vars-files.ts';
 import type { PlanSource } from '../core/plan/model.ts';
 import type { ShareSpec } from '../core/spec/spec.ts';
+import { existingNodeNames, type GroupMembers, recordedGroups, restrictGroups } from '../core/state/groups.ts';
 import type { LabHost } from '../engine/commands/access.ts';
 import type { ManifestFiles } from '../ports/host.ts';
 import type { StateStore } from '../ports/state.ts';
@@ -64,7 +64,7 @@ export async function loadManifest(
   return ok({
     deployment: withAbsoluteUserData(withUserData(absolute.value, userData.value), folder),
     source,
-    groups: groupMembers(parsed.value, resolved.value),
+    groups: resolved.value.groups,
     userData: new Map([...userData.value.values()].map(({ sha256: digest, bytes }) => [digest, bytes])),
   });
 }
@@ -82,9 +82,9 @@ export async function loadManifestOrApplied(
   if (!absent) return desired;
   const document = await ports.store.read();
   if (!document.ok) return document;
-  const applied = document.value?.deployment ?? null;
-  if (applied === null) return desired;
-  return ok({ deployment: null, source: { kind: 'applied' }, groups: new Map(), userData: new Map() });
+  if (!document.value?.deployment) return desired;
+  const groups = restrictGroups(recordedGroups(document.value), existingNodeNames(document.value));
+  return ok({ deployment: null, source: { kind: 'applied' }, groups, userData: new Map() });
 }
 
 /**
@@ -128,11 +128,13 @@ export async function readExtraHosts(
 }
 
 /** Finds the most recent operation that read a manifest. */
-async function lastManifest(store: StateStore): Promise<{ path: string; savedCopy: string | null } | null> {
+export async function lastManifest(
+  store: StateStore,
+): Promise<{ path: string; sha256: string; savedCopy: string | null } | null> {
   const { findOperations } = await import('../engine/commands/history.ts');
   const history = await findOperations({ store });
   for (const { operation, inputs } of history.ok ? history.value.operations : []) {
-    if (operation.manifest !== null) return { path: operation.manifest.path, savedCopy: inputs };
+    if (operation.manifest !== null) return { ...operation.manifest, savedCopy: inputs };
   }
   return null;
 }

@@ -11,6 +11,7 @@ import {
 } from './commands/apply.ts';
 import { hostsCommand, inventoryCommand, proxyCommand, sshConfigCommand } from './commands/connections.ts';
 import { diskCommands } from './commands/disk.ts';
+import { groupsCommand } from './commands/groups.ts';
 import { imageCommands } from './commands/image.ts';
 import { historyCommand, historyShowCommand, recoverCommand, statusCommand } from './commands/inspect.ts';
 import { labCommands } from './commands/labs.ts';
@@ -60,7 +61,14 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
     hostsCommand,
     ...hostsFileCommands,
   ],
-  'Inspect and recover': [statusCommand, logsCommand, historyCommand, historyShowCommand, recoverCommand],
+  'Inspect and recover': [
+    statusCommand,
+    groupsCommand,
+    logsCommand,
+    historyCommand,
+    historyShowCommand,
+    recoverCommand,
+  ],
   'Manage the network': [...hostNetworkCommands, ...networkFaultCommands],
   'Manage labs': labCommands,
   'Manage disks and images': [...diskCommands, ...imageCommands],

@@ -5,6 +5,7 @@ import type { SshConfigPorts } from '../engine/commands/access.ts';
 import type { NewFiles } from '../ports/host.ts';
 import type { InvocationOptions } from '../ui/errors.ts';
 import type { ColorMode } from '../ui/format.ts';
+import { resolveNodeArguments, type SelectedGroup } from './node-arguments.ts';
 
 /** A command definition. The parser, the help, shell completion and docs/commands.md are derived from it. */
 export interface Command {
@@ -35,6 +36,12 @@ export interface ArgumentSpec {
   readonly required: boolean;
   readonly variadic: boolean;
   readonly description: string;
+  /**
+   * Lets the argument name a group of the lab. With `nodes`, a variadic argument receives the members, and any other
+   * argument sets `Invocation.group`. The other kinds need a group of one node, which replaces the name. `node in path`
+   * is NODE:PATH, and a `disk owner` may be a destroyed node with a retained disk.
+   */
+  readonly selects?: 'nodes' | 'node' | 'node in path' | 'disk owner';
   /** The values that shell completion offers. */
   readonly choices?: readonly string[];
 }
@@ -50,6 +57,8 @@ export interface OptionSpec {
 /** A parsed command line and its environment. Ports are built on demand. */
 export interface Invocation {
   readonly arguments: readonly string[];
+  /** Set if a single argument that `selects` nodes names a group. */
+  readonly group?: SelectedGroup;
   /** Camel-cased option values; absent options are absent. */
   readonly options: { readonly [name: string]: string | boolean | readonly string[] | undefined };
   readonly global: GlobalOptions;
@@ -125,7 +134,8 @@ export interface FailedReport extends Output {
 }
 
 export async function runCommand(command: Command, invocation: Invocation): Promise<CommandOutcome> {
-  const result = await command.run(invocation);
+  const resolved = await resolveNodeArguments(command, invocation);
+  const result = resolved.ok ? await command.run(resolved.value) : resolved;
   return 'kind' in result ? result : { kind: 'failed', failures: result.failures, report: null };
 }
 

@@ -23,10 +23,14 @@ interface CompletionOption {
   readonly description: string;
 }
 
-/** Prints one node name per line, or nothing if there is no lab. */
-const listNodes = "paddock hosts 2>/dev/null | cut -d ' ' -f 2";
+/**
+ * Prints one node or group name per line, or nothing if there is no lab. A group name can be any text and bash expands
+ * the words that it offers, so only plain names are printed.
+ */
+const listNodes =
+  "paddock hosts 2>/dev/null | cut -d ' ' -f 2; paddock groups 2>/dev/null | grep -Eo '^[[:alnum:]_.-]+:' | tr -d :";
 
-/** Generates a completion script. The script looks up node names at completion time. */
+/** Generates a completion script. The script looks up node and group names at completion time. */
 export function shellScript(shell: Shell, table: readonly CompletionEntry[]): string {
   const scripts = { bash: bashScript, zsh: zshScript, fish: fishScript } satisfies Record<Shell, unknown>;
   return scripts[shell](table);
@@ -121,7 +125,7 @@ ${switchOverrides(table)}
   case $command in
 ${commandCases(table).replaceAll(" words='", " words_='")}
   esac
-  [[ -z $nodes || \${words[CURRENT]} == -* ]] || words_="$words_ $(${listNodes} | tr '\\n' ' ')"
+  [[ -z $nodes || \${words[CURRENT]} == -* ]] || words_="$words_ $({ ${listNodes}; } | tr '\\n' ' ')"
   compadd -- \${=words_}
   [[ -z $files ]] || _files
 }
@@ -176,9 +180,12 @@ function groupNames(table: readonly CompletionEntry[]): string {
 
 function fishScript(table: readonly CompletionEntry[]): string {
   const lines = table.flatMap((entry) => fishLines(entry));
-  return ['# Completes paddock in fish: paddock completion fish | source', 'complete -c paddock -f', ...lines].join(
-    '\n',
-  );
+  return [
+    '# Completes paddock in fish: paddock completion fish | source',
+    `function __paddock_nodes; ${listNodes}; end`,
+    'complete -c paddock -f',
+    ...lines,
+  ].join('\n');
 }
 
 function fishLines({ command, words, options, operands, summary }: CompletionEntry): readonly string[] {
@@ -189,9 +196,7 @@ function fishLines({ command, words, options, operands, summary }: CompletionEnt
   const line = (rest: string) => `complete -c paddock -n '${condition}' ${rest}`;
   return [
     ...(words.length === 0 ? [] : [`${line(`-a '${words.join(' ')}'`)}${comment}`]),
-    ...(operands.includes('nodes')
-      ? [line(`-a "(${listNodes.replaceAll("'", "\\'").replace("\\' \\'", "' '")})"`)]
-      : []),
+    ...(operands.includes('nodes') ? [line("-a '(__paddock_nodes)'")] : []),
     ...(operands.includes('files') ? [line('-F')] : []),
     ...options.map((option) => line(fishOption(option))),
   ];

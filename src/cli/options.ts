@@ -42,23 +42,22 @@ export const parallelOption: OptionSpec = {
   description: 'Maximum number of nodes at a time (default: 32)',
 };
 
-export const nodesArgument: ArgumentSpec = {
+/** For commands that apply a manifest. They use its groups, which may differ from those of the lab. */
+export const selectorsArgument: ArgumentSpec = {
   name: 'node',
   required: false,
   variadic: true,
-  description: 'Node names (default: all nodes)',
-};
-
-export const selectorsArgument: ArgumentSpec = {
-  ...nodesArgument,
   description: 'Node or group names (default: all nodes)',
 };
+
+export const nodesArgument: ArgumentSpec = { ...selectorsArgument, selects: 'nodes' };
 
 export const nodeArgument: ArgumentSpec = {
   name: 'node',
   required: true,
   variadic: false,
   description: 'Node name',
+  selects: 'node',
 };
 
 /** Returns the value of an option, or null if the option was not given. */

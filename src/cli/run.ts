@@ -10,6 +10,7 @@ import { eventLine } from '../ui/progress.ts';
 import { toDisplayEvent } from '../ui/warnings.ts';
 import { commands } from './command-table.ts';
 import {
+  type ArgumentSpec,
   type Command,
   type CommandOutcome,
   type GlobalOptions,
@@ -82,7 +83,16 @@ export async function runCli(argv: readonly string[], host: CliHost): Promise<nu
 
 /** Runs a parsed command for the library, and returns its outcome instead of printing it. */
 export function runEmbedded(line: Extract<CommandLine, { kind: 'run' }>, host: CliHost): Promise<Execution> {
-  return execute(line.command, line.input, { host, presentation: createPresentation(line, [], host), views: [] });
+  const command = line.command.takesGuestCommand === true ? onOneNode(line.command) : line.command;
+  return execute(command, line.input, { host, presentation: createPresentation(line, [], host), views: [] });
+}
+
+/** The library returns the output of one guest command, so a group must have one node. */
+function onOneNode(command: Command): Command {
+  const specs = command.arguments.map(
+    (spec): ArgumentSpec => (spec.selects === 'nodes' ? { ...spec, selects: 'node' } : spec),
+  );
+  return { ...command, arguments: specs };
 }
 
 async function execute(

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { PassThrough } from 'node:stream';
 import { suggestionOptionsAfter } from '../../src/cli/outcomes.ts';
 import type { LabPorts } from '../../src/api/environment.ts';
@@ -162,7 +163,7 @@ function manifestsIn(texts: ReadonlyMap<string, string>): ManifestFiles {
         return Promise.resolve(
           fail({ reason: 'manifest_not_found', searchedPaths: [name], isExplicit: file !== null } as const),
         );
-      const sha256 = '0'.repeat(64);
+      const sha256 = createHash('sha256').update(text).digest('hex');
       return Promise.resolve(ok({ file: name, path: `/work/${name}`, folder: '/work', text, sha256 }));
     },
     readVarsFiles: () => Promise.resolve(ok([])),

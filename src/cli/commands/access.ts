@@ -78,9 +78,10 @@ export const sshCommand: Command = {
 export const execCommand: Command = {
   name: 'exec',
   summary: 'Run a command on a node and return its exit status',
-  details: 'With --all, labels the output by node and returns the highest exit status.',
+  details:
+    'With a group or --all, gives the command no input, labels the output by node and returns the highest exit status.',
   arguments: [
-    { ...nodeArgument, required: false, description: 'Node name; required without --all' },
+    { ...nodeArgument, required: false, selects: 'nodes', description: 'Node or group name; required without --all' },
     { name: 'command', required: false, variadic: true, description: 'Command and arguments, passed unchanged' },
   ],
   options: [{ flags: '--all', description: 'Run the command on every node, without input' }, parallelOption],
@@ -96,8 +97,10 @@ export const execCommand: Command = {
     if (invocation.arguments.length < (all ? 1 : 2)) {
       return usageError('missing required argument. Usage: exec <node> -- <command...>, or exec --all -- <command...>');
     }
-    if (all) return execOnAll(ports, invocation);
-    if (invocation.options['parallel'] !== undefined) return usageError('--parallel requires --all');
+    const { group, arguments: args } = invocation;
+    if (all) return execOnSeveral(ports, invocation, { scope: null, argv: args });
+    if (group !== undefined) return execOnSeveral(ports, invocation, { scope: group.nodes, argv: args.slice(1) });
+    if (invocation.options['parallel'] !== undefined) return usageError('--parallel requires a group or --all');
     return runInGuest(ports, invocation, { command: 'exec' });
   }),
 };
@@ -133,6 +136,7 @@ export const cpCommand: Command = {
       required: true,
       variadic: true,
       description: 'Sources, then the destination; use NODE:PATH for one side',
+      selects: 'node in path',
     },
   ],
   options: [
@@ -179,12 +183,16 @@ function readForwarding(invocation: Invocation): Result<Forwarding> {
   return socket === undefined ? ok(forwarding) : usageError(`cannot forward socket ${socket}; use an absolute path`);
 }
 
-async function execOnAll(ports: LabPorts, invocation: Invocation): Promise<CommandResult> {
+async function execOnSeveral(
+  ports: LabPorts,
+  invocation: Invocation,
+  command: { readonly scope: readonly string[] | null; readonly argv: readonly string[] },
+): Promise<CommandResult> {
   const parallel = parallelLimit(invocation);
   if (!parallel.ok) return parallel;
   const { execOnNodes } = await import('../../engine/commands/exec.ts');
   const { nodesOutcome, streamNodeOutput } = await import('../node-output.ts');
-  const request = { scope: null, argv: invocation.arguments, parallel: parallel.value, signal: invocation.signal };
+  const request = { ...command, parallel: parallel.value, signal: invocation.signal };
   if (invocation.global.format !== 'text') return nodesOutcome(await execOnNodes(ports, request), summarizeExec);
   return streamNodeOutput('always', async (onOutput) =>
     nodesOutcome(await execOnNodes(ports, { ...request, maxOutputCharacters: 0, onOutput }), summarizeExec),

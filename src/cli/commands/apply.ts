@@ -190,7 +190,6 @@ async function applyManifest(prefetch: Prefetch, context: ApplyContext): Promise
   const state = prefetch.document.ok ? prefetch.document.value : null;
   const scope = expandGroups(selectedNodes(context.invocation), desired.value.groups, state);
   if (!scope.ok) return scope;
-  // Suggested commands name the nodes, because a retry may read the saved manifest, which lacks the groups.
   const invocation = { ...context.invocation, arguments: scope.value ?? [] };
   if (desired.value.deployment === null) {
     ports.events.emit({ kind: 'note', text: 'no manifest found; using the last applied configuration' });

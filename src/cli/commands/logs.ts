@@ -12,7 +12,8 @@ import {
   success,
   usageError,
 } from '../command.ts';
-import { textOption } from '../options.ts';
+import { onlyMember } from '../node-arguments.ts';
+import { selectedNodes, textOption } from '../options.ts';
 
 const sources = ['serial', 'qemu', 'events'] as const;
 
@@ -21,7 +22,7 @@ const defaultLines = 100;
 const maxLines = 100_000;
 
 interface LogRequest {
-  readonly node: string | null;
+  readonly nodes: readonly string[] | null;
   readonly source: (typeof sources)[number];
   readonly lines: number;
   readonly follow: boolean;
@@ -41,7 +42,8 @@ export const logsCommand: Command = {
       name: 'node',
       required: false,
       variadic: false,
-      description: 'Node name (default: the control node; all nodes for events)',
+      description: 'Node name, or a group for events (default: the control node; all nodes for events)',
+      selects: 'nodes',
     },
   ],
   options: [
@@ -57,7 +59,10 @@ export const logsCommand: Command = {
     if (!ports.ok) return ports;
     if (request.value.source === 'events') return eventLog(ports.value, request.value, invocation.signal);
     const { findNode } = await import('../../engine/commands/access.ts');
-    const found = await findNode(ports.value, { node: request.value.node, command: 'logs' });
+    const node =
+      invocation.group === undefined ? ok(invocation.arguments[0] ?? null) : onlyMember(invocation.group, 'logs');
+    if (!node.ok) return node;
+    const found = await findNode(ports.value, { node: node.value, command: 'logs' });
     if (!found.ok) return found;
     return fileLog(ports.value, { request: request.value, record: found.value.record, signal: invocation.signal });
   },
@@ -67,7 +72,7 @@ function logRequest(invocation: Invocation): Result<LogRequest> {
   const sourceName = textOption(invocation, 'source') ?? 'serial';
   const source = sources.find((each) => each === sourceName);
   const lines = Number(textOption(invocation, 'lines') ?? defaultLines);
-  const node = invocation.arguments[0] ?? null;
+  const nodes = invocation.group?.nodes ?? selectedNodes(invocation);
   const follow = invocation.options['follow'] === true;
   if (source === undefined) return usageError(`--source ${sourceName}: expected one of ${sources.join(', ')}`);
   if (!Number.isInteger(lines) || lines < 0 || lines > maxLines) {
@@ -76,12 +81,12 @@ function logRequest(invocation: Invocation): Result<LogRequest> {
     );
   }
   if (follow && invocation.global.format !== 'text') return usageError('--follow cannot be used with --json or --yaml');
-  return ok({ node, source, lines, follow });
+  return ok({ nodes, source, lines, follow });
 }
 
 async function eventLog(
   ports: LabPorts,
-  { node, lines, follow }: LogRequest,
+  { nodes, lines, follow }: LogRequest,
   signal: AbortSignal,
 ): Promise<CommandResult> {
   const { readStateOrLastValid, requireRegistered } = await import('../../engine/inspect/orphans.ts');
@@ -95,10 +100,10 @@ async function eventLog(
     if (!registered.ok) return registered;
   }
   const seen = document?.events ?? [];
-  const all = seen.filter((event) => matchesEventQuery(event, { node }));
+  const all = seen.filter((event) => matchesEventQuery(event, { nodes }));
   const recent = lines === 0 ? [] : all.slice(-lines);
   if (follow) {
-    const added = followEvents(ports, { node, seen, signal });
+    const added = followEvents(ports, { nodes, seen, signal });
     return { kind: 'stream', chunks: eventChunks(recent, added) };
   }
   return success({ document: { events: recent }, text: recordedEventLines(recent).join('\n'), verbatim: true });

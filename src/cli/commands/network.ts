@@ -20,7 +20,7 @@ const partitionCommand: Command = {
   name: 'network partition',
   summary: 'Cut nodes off from the rest of the lab',
   details: 'The named nodes still reach each other. SSH from the host keeps working.',
-  arguments: [{ ...nodesArgument, required: true, description: 'Node names' }],
+  arguments: [{ ...nodesArgument, required: true, description: 'Node or group names' }],
   options: [],
   examples: ['paddock network partition node-1', 'paddock network partition node-1 node-2'],
   run: (invocation) => applyFaultChange(invocation, { kind: 'partition', nodes: invocation.arguments }),
@@ -31,7 +31,7 @@ const delayCommand: Command = {
   summary: 'Delay or drop the packets that a node sends',
   details: "Replaces the node's previous delay and loss. Affects only the private network.",
   arguments: [
-    nodeArgument,
+    { ...nodeArgument, selects: 'nodes', description: 'Node or group name' },
     { name: 'time', required: true, variadic: false, description: 'Delay, such as 100ms or 1.5s' },
   ],
   options: [{ flags: '--loss <percent>', description: 'Share of packets to drop, such as 5%' }],
@@ -44,7 +44,8 @@ const delayCommand: Command = {
     if (!/^(?:0|\d+(?:\.\d+)?%)$/u.test(loss)) return usageError(`--loss ${loss}: expected a percentage, such as 5%`);
     // An exponent converts seconds exactly, which multiplication does not.
     const delayMs = Number(unit === 's' ? `${amount}e3` : amount);
-    return applyFaultChange(invocation, { kind: 'delay', node, delayMs, lossPercent: Number.parseFloat(loss) });
+    const nodes = invocation.group?.nodes ?? [node];
+    return applyFaultChange(invocation, { kind: 'delay', nodes, delayMs, lossPercent: Number.parseFloat(loss) });
   },
 };
 

@@ -51,6 +51,9 @@ export interface PlanFailures {
   node_repeated: { readonly name: string };
   node_skipped: { readonly name: string };
   unknown_node: { readonly name: string; readonly nearest: string | null };
+  group_ambiguous: { readonly group: string; readonly members: readonly NodeName[]; readonly command: string };
+  /** `members` are the group's nodes in the manifest. */
+  group_not_applied: { readonly group: string; readonly members: readonly NodeName[] };
   plan_changed: {
     readonly expected: string;
     readonly actual: string;
@@ -207,7 +210,27 @@ export const planTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) => `unknown node ${JSON.stringify(f.name)}${didYouMean(f.nearest)}`,
-    explanation: 'No node has the given name. Check its spelling and the selected lab.',
+    explanation:
+      'No node or group has the given name. Check its spelling and the selected lab. A lab learns its groups from up.',
+    commands: ['status', 'groups'],
+  },
+  group_ambiguous: {
+    class: 'usage',
+    left: 'nothing',
+    message: (f) =>
+      `${f.command} takes one node, but group ${f.group} has ${String(f.members.length)}. Specify one of ${f.members.join(', ')}`,
+    explanation: 'The command acts on one node, and the group has several. Specify one of its nodes.',
+    commands: ['groups'],
+  },
+  group_not_applied: {
+    class: 'usage',
+    left: 'nothing',
+    message: (f) =>
+      `group ${f.group} is in the manifest, but the lab has not recorded it. ${f.members.length === 0 ? 'Run' : `Name its nodes (${f.members.join(', ')}), or run`} up to record the groups`,
+    next: () => [['up']],
+    explanation:
+      'The group was added after the last up, or an older Paddock created the lab. Name the nodes, or run up to record the groups.',
+    commands: ['up', 'groups'],
   },
   plan_changed: {
     class: 'conflict',

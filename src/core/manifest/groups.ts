@@ -1,16 +1,15 @@
 // Inventory groups as node selectors.
 import type { NodeName } from '../base/primitives.ts';
+import { compareText } from '../base/text.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
+import { existingNodeNames, type GroupMembers } from '../state/groups.ts';
 import type { StateDocument } from '../state/model.ts';
 import type { Manifest } from './inventory.ts';
-import type { ResolvedLab } from './model.ts';
-
-/** The managed nodes of each group, including those of its child groups, in manifest order. */
-export type GroupMembers = ReadonlyMap<string, readonly NodeName[]>;
+import type { ResolvedNode } from './model.ts';
 
 /**
  * Replaces each group name in `scope` with the group's nodes. A node in the manifest or in the state takes
- * precedence over a group of the same name. Other names are kept for the planner to validate.
+ * precedence over a group of the same name. Other names are kept for the command to validate.
  */
 export function expandGroups(
   scope: readonly string[] | null,
@@ -18,23 +17,39 @@ export function expandGroups(
   state: StateDocument | null,
 ): Result<readonly string[] | null> {
   if (scope === null) return ok(null);
-  const existing = Object.values(state?.nodes ?? {}).filter(({ life }) => life !== 'destroyed');
-  const nodes = new Set<string>([...existing.map(({ name }) => name), ...(groups.get('all') ?? [])]);
-  const selectedGroups = scope.filter((name) => groups.has(name) && !nodes.has(name));
-  const empty = selectedGroups.find((name) => groups.get(name)?.length === 0);
-  if (empty !== undefined) {
-    const problem = `group ${empty} has no managed hosts; select another group or a node`;
-    return fail(failure('usage_error', { problem }));
+  const names: string[] = [];
+  const members = new Set<string>();
+  for (const name of scope) {
+    const group = findGroup(name, groups, state);
+    if (!group.ok) return group;
+    if (group.value === null) names.push(name);
+    for (const member of group.value ?? []) members.add(member);
   }
-  const names = scope.filter((name) => !selectedGroups.includes(name));
-  const members = new Set(selectedGroups.flatMap((name) => groups.get(name) ?? []));
   return ok([...names, ...[...members].filter((name) => !names.includes(name))]);
 }
 
-export function groupMembers({ groups, hosts }: Manifest, { nodes }: ResolvedLab): GroupMembers {
-  const members = new Map<string, NodeName[]>([...groups.keys()].map((name) => [name, []]));
+/**
+ * Returns the nodes of the group, or null if `name` is a node or is unknown. Fails for an empty group, because an empty
+ * selection would stand for all nodes.
+ */
+export function findGroup(
+  name: string,
+  groups: GroupMembers,
+  state: StateDocument | null,
+): Result<readonly NodeName[] | null> {
+  const members = groups.get(name);
+  const nodes: readonly string[] = [...existingNodeNames(state), ...(groups.get('all') ?? [])];
+  if (members === undefined || nodes.includes(name)) return ok(null);
+  if (members.length > 0) return ok(members);
+  return fail(failure('usage_error', { problem: `group ${name} has no nodes; select another group or a node` }));
+}
+
+export function groupMembers({ groups, hosts }: Manifest, nodes: readonly ResolvedNode[]): GroupMembers {
+  const members = new Map<string, NodeName[]>([...groups.keys()].sort(compareText).map((name) => [name, []]));
+  const groupsByHost = new Map(nodes.map(({ hostKey }) => [hostKey, new Set<string>()]));
+  for (const { key, group } of hosts) groupsByHost.get(key)?.add(group);
   for (const { hostKey, spec } of nodes) {
-    const memberships = new Set(hosts.filter(({ key }) => key === hostKey).map(({ group }) => group));
+    const memberships = groupsByHost.get(hostKey) ?? new Set();
     // Iteration also visits the parents that are added to the set.
     for (const name of memberships) {
       members.get(name)?.push(spec.name);

@@ -2,6 +2,7 @@
 import type { NodeName, Position } from '../base/primitives.ts';
 import type { UserData } from '../guest/cloud-init.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
+import type { GroupMembers } from '../state/groups.ts';
 import type { Notice } from './diagnostics.ts';
 import type { ExtraHost } from './value-readers.ts';
 
@@ -13,6 +14,8 @@ export interface ResolvedLab {
   readonly adminAddress: string | null;
   /** Managed nodes in manifest order. */
   readonly nodes: readonly ResolvedNode[];
+  /** The managed nodes of each inventory group. Never hashed. */
+  readonly groups: GroupMembers;
   /** Hosts that get no node. The key stands in for a missing address or an invalid name. */
   readonly skipped: readonly { readonly name: NodeName; readonly hostKey: string; readonly address: string }[];
   /** Warnings and notes about the manifest. Never hashed or stored. */

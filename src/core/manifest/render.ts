@@ -1,12 +1,13 @@
 // Writes the saved manifest, from which an interrupted operation can be resumed.
 import { ipv4Octets } from '../spec/units.ts';
+import { isImplicitGroup } from '../state/groups.ts';
 import { formatForward } from '../state/queries.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
 import { isNodeName } from './value-readers.ts';
 import { type DerivedField, specVariables, type VariableName, writeValue } from './variables.ts';
 
 /**
- * Renders a resolved lab as a manifest that gives the same specs and hashes when read from any directory. It
+ * Renders a resolved lab as a manifest that gives the same specs, hashes and groups when read from any directory. It
  * contains only Paddock's variables.
  */
 export function renderSavedManifest(lab: ResolvedLab): string {
@@ -30,7 +31,19 @@ export function renderSavedManifest(lab: ResolvedLab): string {
   for (const node of nodes) lines.push(`    ${hostLine(node.hostKey, node.spec.address, nodeVars(node))}`);
   for (const { name, hostKey, address } of skipped)
     lines.push(`    ${hostLine(hostKey, address, { ...(isNodeName(name) ? { nodename: name } : {}), vm_skip: true })}`);
-  return `${lines.join('\n')}\n`;
+  return `${[...lines, ...groupLines(lab)].join('\n')}\n`;
+}
+
+/** Each group lists all of its nodes, so the nesting of the groups is not needed. */
+function groupLines({ groups, nodes }: ResolvedLab): readonly string[] {
+  const hostKeys = new Map(nodes.map(({ spec, hostKey }) => [spec.name, hostKey]));
+  const lines: string[] = [];
+  for (const [name, members] of groups) {
+    if (isImplicitGroup(name)) continue;
+    const hosts = members.map((member) => `${JSON.stringify(hostKeys.get(member))}: {}`);
+    lines.push(`    ${JSON.stringify(name)}: { hosts: { ${hosts.join(', ')} } }`);
+  }
+  return lines.length === 0 ? [] : ['  children:', ...lines];
 }
 
 function hostLine(key: string, address: string, vars: object): string {

@@ -5,6 +5,7 @@ import { canonicalJson, type NodeSpec, normalizeImage } from '../spec/spec.ts';
 import { formatSize, subnetOf } from '../spec/units.ts';
 import type { Descriptor } from './descriptor.ts';
 import { collectErrors, collectNotices } from './diagnostics.ts';
+import { groupMembers } from './groups.ts';
 import { checkConnection, type Host, type HostVariables, resolveHosts } from './hosts.ts';
 import type { AssignmentOf, Manifest } from './inventory.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
@@ -51,6 +52,7 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
     checkConnection(host, user, notify);
     checkRootDiskSize(host, notify);
   }
+  const nodes = resolved.map(({ node }) => node);
   return {
     envelope: {
       subnet: subnetOf(first.address),
@@ -61,7 +63,8 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
     },
     runtime: { accel, network },
     adminAddress,
-    nodes: resolved.map(({ node }) => node),
+    nodes,
+    groups: groupMembers(manifest, nodes),
     skipped: skipped.map(({ named, hostKey, address }) => ({ name: named.name, hostKey, address })),
     notices: notices(),
   };

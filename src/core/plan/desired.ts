@@ -7,6 +7,7 @@ import type { ResolvedLab } from '../manifest/model.ts';
 import { type Envelope, hashSpec, type RuntimePolicy, type SharedPolicy, sizesOf, withSizes } from '../spec/spec.ts';
 import { compareAddresses } from '../spec/units.ts';
 import { markDisksPersistent } from '../state/disks.ts';
+import { recordGroups } from '../state/groups.ts';
 import type { AppliedNode, Deployment, NodeRecord, StateDocument } from '../state/model.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
 import { compareEnvelope, recordedPower } from './diff.ts';
@@ -109,7 +110,7 @@ function fromRecord(record: NodeRecord, envelope: Envelope, sha256: Sha256): Uno
   return { spec: record.spec, specHash, protect: false, removesProtection: false, ports: [], userDataFile: null };
 }
 
-/** Records the given nodes and the control role as applied. Other nodes keep their applied specs. */
+/** Records the given nodes, the control role and the groups as applied. Other nodes keep their applied specs. */
 export function commitApplied(document: StateDocument, plan: Plan, names: readonly NodeName[]): StateDocument {
   if (document.deployment === null) return document;
   const applied: { [name: string]: AppliedNode } = { ...document.deployment.applied };
@@ -121,12 +122,16 @@ export function commitApplied(document: StateDocument, plan: Plan, names: readon
     if (record !== undefined) nodes[name] = markDisksPersistent(record, desired.spec.disks);
   }
   const deployment: Deployment = {
-    ...document.deployment,
+    ...withPlannedGroups(document.deployment, document, plan),
     ...settingsToCommit(document, plan),
     applied,
     control: effectiveControlNode(plan, document.deployment),
   };
   return { ...document, deployment, nodes };
+}
+
+function withPlannedGroups(deployment: Deployment, document: StateDocument, { groups }: Plan): Deployment {
+  return groups === null ? deployment : recordGroups(deployment, document, groups);
 }
 
 /**
@@ -152,13 +157,14 @@ export function appliedNode(desired: DesiredNode): AppliedNode {
   };
 }
 
-/** True if committing the plan would change the applied specs or settings. */
+/** True if committing the plan would change the applied specs, settings or groups. */
 export function appliedDiffers(document: StateDocument, plan: Plan): boolean {
   const deployment = document.deployment;
   if (deployment === null) return true;
   if (deployment.control !== effectiveControlNode(plan, deployment)) return true;
   if (deployment.controlKey === null && deployment.control !== null) return true;
   if (plan.drift.length === 0 && compareEnvelope(deployment, plan).length > 0) return true;
+  if (stringify(deployment.groups) !== stringify(withPlannedGroups(deployment, document, plan).groups)) return true;
   return plan.nodes.some((node) => {
     const applied = deployment.applied[node.name];
     if (node.desired === null || node.outcome !== 'unchanged') return false;

@@ -123,6 +123,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
     runtime: desired.runtime,
     drift: changes,
     control: desired.control,
+    groups: request.desired?.groups ?? null,
     scope,
     nodes: inScope.map((node): PlanNode => {
       return { ...node, next: adjustForNameConflicts({ ...node, next: nextCommand(node, context) }, names) };

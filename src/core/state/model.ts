@@ -272,6 +272,8 @@ const deploymentSchema = z.strictObject({
   controlKey: uuid.nullable(),
   /** The last applied configuration of each node. */
   applied: recordOf(nodeNamePattern, memoized(appliedNodeSchema)),
+  /** The inventory groups of the last applied manifest. Absent if it declares none. */
+  groups: z.lazy(() => z.array(z.strictObject({ name: text, nodes: z.array(nodeName) }))).exactOptional(),
   networkFaults: z.array(networkFaultSchema).exactOptional(),
   snapshots: z.array(memoized(labSnapshotSchema)).exactOptional(),
 });

@@ -53,7 +53,7 @@ export async function findOperations({ store }: HistoryPorts): Promise<Result<Op
 
 interface EventQuery {
   /** Null selects all events. */
-  readonly node: string | null;
+  readonly nodes: readonly string[] | null;
 }
 
 /**
@@ -62,7 +62,7 @@ interface EventQuery {
  */
 export async function* followEvents(
   ports: Pick<EnginePorts, 'store' | 'clock'>,
-  { node, seen, signal }: EventQuery & { readonly seen: readonly RecordedEvent[]; readonly signal: AbortSignal },
+  { nodes, seen, signal }: EventQuery & { readonly seen: readonly RecordedEvent[]; readonly signal: AbortSignal },
 ): AsyncGenerator<readonly RecordedEvent[]> {
   let knownKeys = new Set(seen.map(({ key }) => key));
   for (;;) {
@@ -71,13 +71,13 @@ export async function* followEvents(
     const state = await readStateOrLastValid(ports);
     if (!state.ok) continue;
     const events = state.value.document?.events ?? [];
-    const added = events.filter((event) => !knownKeys.has(event.key) && matchesEventQuery(event, { node }));
+    const added = events.filter((event) => !knownKeys.has(event.key) && matchesEventQuery(event, { nodes }));
     // Keep the keys from earlier polls, because reading damaged state falls back to an older version.
     knownKeys = new Set([...knownKeys, ...events.map(({ key }) => key)].slice(-2 * maxEvents));
     if (added.length > 0) yield added;
   }
 }
 
-export function matchesEventQuery(event: RecordedEvent, { node }: EventQuery): boolean {
-  return node === null || event.node === node;
+export function matchesEventQuery(event: RecordedEvent, { nodes }: EventQuery): boolean {
+  return nodes === null || (event.node !== null && nodes.includes(event.node));
 }

@@ -20,7 +20,12 @@ import type { EnginePorts } from '../runtime/ports.ts';
 
 export type FaultChange =
   | { readonly kind: 'partition'; readonly nodes: readonly string[] }
-  | { readonly kind: 'delay'; readonly node: string; readonly delayMs: number; readonly lossPercent: number }
+  | {
+      readonly kind: 'delay';
+      readonly nodes: readonly string[];
+      readonly delayMs: number;
+      readonly lossPercent: number;
+    }
   /** Null heals every node. */
   | { readonly kind: 'heal'; readonly nodes: readonly string[] | null };
 
@@ -54,10 +59,7 @@ function planFaults(
   if (document === null || deployment === null)
     return fail(failure('no_deployment', { command: `network ${change.kind}` }));
   const existing = Object.values(document.nodes).filter(({ life }) => life !== 'destroyed');
-  const selected = selectNodes(change.kind === 'delay' ? [change.node] : change.nodes, {
-    nodes: existing,
-    skipped: [],
-  });
+  const selected = selectNodes(change.nodes, { nodes: existing, skipped: [] });
   if (!selected.ok) return selected;
   const nodes = selected.value;
   if (nodes === null) return ok([]);

@@ -10,10 +10,15 @@ import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 const table = completionTable(commands);
 const folder = temporaryDirectory('paddock-completion-');
 writeFileSync(join(folder, 'bash'), shellScript('bash', table));
-// A stub for the command that the completion script calls to list nodes.
+// A stub for the command that the completion script calls to list nodes and groups.
 writeFileSync(
   join(folder, 'paddock'),
-  '#!/bin/sh\n[ "$1" = hosts ] && printf "10.10.10.10 meta\\n10.10.10.11 node-1 pg.lab\\n"\n',
+  `#!/bin/sh
+case $1 in
+hosts) printf '10.10.10.10 meta\\n10.10.10.11 node-1 pg.lab\\n' ;;
+groups) printf 'pg_main: node-1\\npg$HOME: meta\\npg two: meta\\n' ;;
+esac
+`,
   {
     mode: 0o755,
   },
@@ -58,6 +63,10 @@ describe('completion in bash', () => {
     expect(offered('--home', 'stop', 'ssh', 'no')).toEqual(['node-1']);
     expect(offered('up', '-f', 'x.yml', 'me')).toEqual(['meta']);
     expect(offered('cp', 'no')).toEqual(['node-1']);
+  });
+
+  it('offers the groups that have plain names', () => {
+    expect(offered('stop', 'pg')).toEqual(['pg_main']);
   });
 
   it('offers no words for a file or free-form value', () => {

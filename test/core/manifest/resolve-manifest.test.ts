@@ -16,6 +16,10 @@ test('a host without variables resolves to a complete node', () => {
     envelope: { subnet: '10.10.10.0/24', user: 'dba', arch: 'native', image: 'u24:stable' },
     runtime: { accel: 'auto', network: 'user' },
     adminAddress: null,
+    groups: new Map([
+      ['all', ['node-10']],
+      ['ungrouped', ['node-10']],
+    ]),
     skipped: [],
     notices: [],
     nodes: [

@@ -10,7 +10,7 @@ const event = (key: string, node: string | null): RecordedEvent =>
   ({ key, kind: 'test', operationId: null, at: '2026-01-02T03:04:05.000Z', node, text: key }) as RecordedEvent;
 
 /** Follows events while successive polls return these documents. Null means unreadable state. */
-async function follow(probes: readonly (StateDocument | null)[], node: string | null = null) {
+async function follow(probes: readonly (StateDocument | null)[], nodes: readonly string[] | null = null) {
   const stop = new AbortController();
   let look = 0;
   const { ports } = lab();
@@ -27,7 +27,7 @@ async function follow(probes: readonly (StateDocument | null)[], node: string | 
   const clock = { ...ports.clock, sleep: () => Promise.resolve() };
   const found: string[] = [];
   const seen = probes[0]?.events ?? [];
-  for await (const events of followEvents({ store, clock }, { node, seen, signal: stop.signal })) {
+  for await (const events of followEvents({ store, clock }, { nodes, seen, signal: stop.signal })) {
     found.push(events.map(({ key }) => key).join(' '));
   }
   return found;
@@ -42,7 +42,7 @@ test('emits each new event once and survives unreadable state', async () => {
 });
 
 test('filters events by node', async () => {
-  expect(await follow([before, one, two, two], 'meta')).toEqual(['a', 'c']);
+  expect(await follow([before, one, two, two], ['meta'])).toEqual(['a', 'c']);
 });
 
 test('continues after the oldest events are dropped', async () => {
