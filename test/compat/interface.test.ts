@@ -1,12 +1,16 @@
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
-import { expectReleased, flatten, openCompatLab, packageRoot } from './released.ts';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { flatten, keysOf, observeCommands, valuesOf } from './json-lines.ts';
+import { expectReleased, openCompatLab, packageRoot } from './released.ts';
 
 const { lab, run, json, close } = await openCompatLab();
 afterAll(close);
 
-test('released commands and flags exist', async () => {
+test('released commands and flags exist', { timeout: 300_000 }, async () => {
   await expectReleased('flags.txt', await flagsOf([]));
 });
 
@@ -20,23 +24,47 @@ test('released reason codes keep their class and exit code', async () => {
   );
 });
 
-test('the published output schemas keep their keys', async () => {
-  const keys = ['destruction', 'disk-export', 'disk-list', 'plan', 'recover', 'validate'].flatMap((name) => {
+test('the published output schemas keep their keys, types and codes', async () => {
+  const lines = ['destruction', 'disk-export', 'disk-list', 'plan', 'recover', 'validate'].flatMap((name) => {
     const schema: unknown = JSON.parse(readFileSync(join(packageRoot, 'schemas', `${name}.schema.json`), 'utf8'));
-    return flatten(schema).map(([path]) => [name, ...(path.match(/(?<=\.properties\.)\w+/gu) ?? [])].join('.'));
+    return flatten(schema).flatMap(([path, value]) => {
+      const key = [name, ...(path.match(/(?<=\.properties\.)\w+/gu) ?? [])].join('.');
+      const keyword = /\.((?:items\.)?(?:type|const|enum|required))(?:\[\])?$/u.exec(path)?.[1];
+      return keyword === undefined || typeof value === 'object' ? [key] : [key, `${key}: ${keyword} ${String(value)}`];
+    });
   });
-  await expectReleased('schema-keys.txt', keys);
+  await expectReleased('schema-keys.txt', lines);
+});
+
+test('released manifest variables exist', async () => {
+  await expectReleased('variables.txt', valuesOf(await json('explain'), /^\.variables/u));
+});
+
+test('init keeps its templates and their sizes', async () => {
+  const lines: string[] = [];
+  for (const template of ['single', 'meta', 'dual', 'trio', 'full']) {
+    await json('init', template, '--image', 'u24', '-f', `${template}.yml`);
+    const values = valuesOf(await json('validate', '-f', `${template}.yml`), /^\.(envelope|nodes)/u);
+    lines.push(...values.map((line) => `${template}: ${line}`));
+  }
+  await expectReleased('templates.txt', lines);
+});
+
+test('PADDOCK_MIRROR keeps the layout of a mirror', async () => {
+  const requests: string[] = [];
+  const mirror = createServer(({ method, url }, response) => {
+    requests.push(`${String(method)} ${String(url)}`);
+    response.writeHead(404).end();
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void mirror.close());
+  await once(mirror, 'listening');
+  const env = { PADDOCK_MIRROR: `http://127.0.0.1:${String((mirror.address() as AddressInfo).port)}/mirror` };
+  await lab.run(['image', 'import', 'https://images.invalid/a/b.qcow2', '--sha256', '0'.repeat(64)], { env });
+  await expectReleased('mirror.txt', requests);
 });
 
 test('commands keep their exit codes and JSON keys through a life cycle', { timeout: 300_000 }, async () => {
-  const lines: string[] = [];
-  const observe = async (stage: string, commands: string[]) => {
-    for (const command of commands) {
-      const { exit, stdout } = await run('--json', ...command.split(' '));
-      const observed = [`exit ${String(exit)}`, ...keysOf(JSON.parse(stdout))];
-      lines.push(...observed.map((line) => `${stage}: ${command}: ${line}`));
-    }
-  };
+  const { lines, observe } = observeCommands(run);
   writeFileSync(join(lab.folder, 'invalid.yml'), 'all: { hosts: { 10.10.10.10: { vm_cpu: many } } }\n');
   await observe('usage', ['no-such-command', 'up --no-such-flag', 'validate -f invalid.yml', 'plan -f absent.yml']);
   await observe('no lab', ['version', 'init -f new.yml', 'explain vm_cpu', 'explain plan_changed']);
@@ -79,16 +107,4 @@ async function flagsOf(command: string[]): Promise<string[]> {
     if (subcommand !== 'help') lines.push(...(await flagsOf([...command, subcommand])));
   }
   return lines;
-}
-
-/** Lists each key, and its type where it has a value. The values of the codes that scripts branch on are listed too. */
-function keysOf(document: unknown): string[] {
-  return flatten(document)
-    .slice(1)
-    .flatMap(([namedPath, value]) => {
-      const path = namedPath.replaceAll(/\[.*?\]/gu, '[]');
-      if (value === null) return [path];
-      if (/^\.(reason|class|status|nodes\[\]\.outcome)$/u.test(path)) return [`${path} = ${JSON.stringify(value)}`];
-      return [`${path} ${Array.isArray(value) ? 'array' : typeof value}`];
-    });
 }

@@ -1,8 +1,11 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { openFakeLab } from '../crash/fake-lab.ts';
 import { checkout } from '../real/lab/checkout.ts';
+import { type LabOptions, openLab } from '../real/lab/open-lab.ts';
+import { releases, type Version } from './releases.ts';
 
 /** The `dist/paddock.cjs` of a release. If set, the tests run that build and record the fixtures that are missing. */
 const recordWith = process.env['PADDOCK_TEST_RECORD'];
@@ -11,33 +14,59 @@ export const packageRoot = recordWith === undefined ? checkout : dirname(dirname
 
 export const manifestPath = (name: string) => join(import.meta.dirname, 'manifests', `${name}.yml`);
 
-/** Reads a fixture. Only a recording run calls `record`, and it never overwrites a fixture. */
-export async function fixture(name: string, record: () => Promise<string> | string): Promise<string> {
-  const file = join(import.meta.dirname, 'golden', name);
-  if (recordWith !== undefined && !existsSync(file)) writeFileSync(file, await record());
-  return readFileSync(file, 'utf8');
+const fixturePath = (version: string, name: string) =>
+  join(import.meta.dirname, 'golden', releases[version as Version].fixtures, name);
+
+/**
+ * Reads the fixture of this name from every release that has one. Only a recording run calls `record`, to add the
+ * fixture of the release that it runs. It never overwrites a fixture.
+ */
+export async function fixtures(name: string, record: () => Promise<string> | string) {
+  if (recordWith !== undefined) await recordFixture(recordingVersion(), name, record);
+  const found = Object.keys(releases).filter((version) => existsSync(fixturePath(version, name)));
+  expect(found, `releases with ${name}`).not.toEqual([]);
+  return found.map((version) => ({ version, text: readFileSync(fixturePath(version, name), 'utf8') }));
 }
 
-/** Requires every line of the fixture among `actual`: additions pass, removals and changes fail. */
+/** Requires every line of each release's fixture among `actual`: additions pass, removals and changes fail. */
 export async function expectReleased(name: string, actual: readonly string[]): Promise<void> {
-  const lines = new Set(actual);
-  // A key that was null is recorded without a type, and may have any type now.
-  const untyped = new Set(actual.map((line) => line.replace(/ (string|number|boolean|array|object)$/u, '')));
-  const released = (await fixture(name, () => `${[...lines].join('\n')}\n`)).trimEnd().split('\n');
-  expect(
-    released.filter((line) => !lines.has(line) && !untyped.has(line)),
-    `lines of ${name} that no longer hold`,
-  ).toEqual([]);
+  for (const { version, text } of await fixtures(name, () => toText(actual))) expectLines(version, name, text, actual);
 }
 
-/** Flattens a JSON document into paths and values. All items of an array share one path unless they have a name. */
-export function flatten(value: unknown, path = ''): (readonly [string, unknown])[] {
-  if (value === null || typeof value !== 'object') return [[path, value]];
-  const children = Array.isArray(value)
-    ? value.flatMap((item: { name?: string } | null) => flatten(item, `${path}[${item?.name ?? ''}]`))
-    : Object.entries(value).flatMap(([key, item]) => flatten(item, `${path}.${key}`));
-  return [[path, value], ...children];
+/** Like `expectReleased`, for the result of opening a fixture of one release. */
+export async function expectReleasedBy(version: string, name: string, actual: readonly string[]): Promise<void> {
+  if (recordWith !== undefined && version === recordingVersion())
+    await recordFixture(version, name, () => toText(actual));
+  expectLines(version, name, readFileSync(fixturePath(version, name), 'utf8'), actual);
 }
+
+function expectLines(version: string, name: string, released: string, actual: readonly string[]): void {
+  // A key that was null is recorded without a type, and may have any type now.
+  const untyped = actual.map((line) => line.replace(/ (string|number|boolean|array|object)$/u, ''));
+  const lines = new Set([...actual, ...untyped]);
+  const missing = released
+    .trimEnd()
+    .split('\n')
+    .filter((line) => !lines.has(line));
+  expect.soft(missing, `lines of ${name} from ${version} that no longer hold`).toEqual([]);
+}
+
+async function recordFixture(version: string, name: string, record: () => Promise<string> | string): Promise<void> {
+  const file = fixturePath(version, name);
+  if (existsSync(file)) return;
+  const text = await record();
+  for (const path of [packageRoot, checkout, `${tmpdir()}/`]) expect(text, name).not.toContain(path);
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, text);
+}
+
+function recordingVersion(): string {
+  const { version } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as { version: string };
+  if (!(version in releases)) throw new Error(`add ${version} to releases.ts before recording it`);
+  return version;
+}
+
+const toText = (lines: readonly string[]) => `${[...new Set(lines)].join('\n')}\n`;
 
 /** A lab on the fake QEMU that runs the build under test. */
 export async function openCompatLab() {
@@ -49,4 +78,12 @@ export async function openCompatLab() {
     return JSON.parse(stdout);
   };
   return { lab, run, json, close };
+}
+
+/** A lab of mini guests on real QEMU that runs the build under test. The fake QEMU cannot save memory. */
+export function openRealCompatLab(options: Pick<LabOptions, 'isolateHostFiles'> = {}) {
+  const manifest = readFileSync(manifestPath('guests'), 'utf8');
+  const lab = openLab({ ...options, manifest, ...(recordWith !== undefined && { script: recordWith }) });
+  copyFileSync(join(import.meta.dirname, 'manifests', 'user-data.txt'), join(lab.folder, 'user-data.txt'));
+  return lab;
 }

@@ -1,0 +1,7 @@
+/** Every release, oldest first. `fixtures` is its directory below `golden/`. */
+export const releases = {
+  '0.1.0': { commit: 'd1bbcc04a93c8fc434af477add5bbd3075b5f610', fixtures: '.' },
+  '0.2.0': { commit: '0d585ae043328d2db2beec15faa205ae16f7cb70', fixtures: '0.2' },
+} as const;
+
+export type Version = keyof typeof releases;

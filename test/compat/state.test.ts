@@ -1,0 +1,85 @@
+import { createHash } from 'node:crypto';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { openFileStore } from '../contract/state-store/open-file-store.ts';
+import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import type { Lab } from '../real/lab/open-lab.ts';
+import { valuesOf } from './json-lines.ts';
+import { expectReleasedBy, fixtures, openCompatLab, openRealCompatLab } from './released.ts';
+
+const { lab, json, close } = await openCompatLab();
+afterAll(close);
+
+const stateFile = (home: string, version: unknown) => join(home, 'state', `${String(version).padStart(10, '0')}.json`);
+
+test('a state in the first format opens unchanged and shows no drift', async () => {
+  const text = readFileSync(join(import.meta.dirname, 'golden', 'state-schema-1.json'), 'utf8');
+  await expectReleasedBy('0.1.0', 'state-schema-1.plan.txt', await inspectState(text));
+});
+
+test('a state with a retained disk opens unchanged and shows no drift', async () => {
+  for (const { version, text } of await fixtures('state-schema-2.json', recordRetainedDisk))
+    await expectReleasedBy(version, 'state-schema-2.plan.txt', await inspectState(text));
+});
+
+test('a state keeps its snapshots, suspended node and network faults', { timeout: 600_000 }, async () => {
+  for (const { version, text } of await fixtures('state-saved-memory.json', recordSavedMemory)) {
+    const lines = await inspectState(text, {
+      'snapshot list': /\.(name|createdAt|running|memory)$/u,
+      status: /\.observed$|^\.network\.faults/u,
+    });
+    await expectReleasedBy(version, 'state-saved-memory.txt', lines);
+  }
+});
+
+/** Opens a state in an empty lab directory. Returns the plan's outcomes, and the matching values of other commands. */
+async function inspectState(text: string, commands: Record<string, RegExp> = {}): Promise<string[]> {
+  const { version, deployment, nodes, retained } = JSON.parse(text) as Record<string, unknown>;
+  const home = temporaryDirectory('paddock-compat-');
+  mkdirSync(join(home, 'state'), { mode: 0o700 });
+  writeFileSync(stateFile(home, version), text, { mode: 0o600 });
+  // There is no manifest in this directory, so plan uses the saved one.
+  const run = async (command: string): Promise<unknown> =>
+    JSON.parse((await lab.run([...command.split(' '), '--home', home, '--json'], { cwd: home })).stdout);
+
+  expect(await openFileStore(home).read()).toMatchObject({ ok: true, value: { deployment, nodes, retained } });
+  const plan = await run('plan');
+  expect(plan).toMatchObject({ envelope: { drift: [] } });
+  const lines = valuesOf(plan, /\.(specHash|outcome)$/u);
+  for (const [command, paths] of Object.entries(commands))
+    lines.push(...valuesOf(await run(command), paths).map((line) => `${command}: ${line}`));
+  expect(readFileSync(stateFile(home, version), 'utf8')).toBe(text);
+  return lines;
+}
+
+/** The state of a lab with a running node, a destroyed node and its retained disk. */
+async function recordRetainedDisk(): Promise<string> {
+  await json('up');
+  await json('destroy', 'db', '--yes');
+  return portableState(lab);
+}
+
+/** The state of a lab with a snapshot of each kind, a delay, a suspended node and a stopped node. */
+async function recordSavedMemory(): Promise<string> {
+  const real = openRealCompatLab();
+  onTestFinished(() => real.close());
+  const snapshots = ['snapshot save warm', 'snapshot save cold db --disk-only'];
+  for (const command of ['up', ...snapshots, 'network delay db 20ms --loss 5%', 'stop meta', 'suspend db']) {
+    const { exit, stderr } = await real.run(command.split(' '));
+    expect(exit, stderr).toBe(0);
+  }
+  return portableState(real);
+}
+
+/** The latest state file, with the paths and IDs of the recording host replaced and the checksum updated. */
+function portableState({ home, folder, cache, document }: Lab): string {
+  const json = readFileSync(stateFile(home, document().version), 'utf8')
+    .trimEnd()
+    .replace(/^\{"checksum":"\w+",/u, '{')
+    .replaceAll(folder, '/project')
+    .replaceAll(cache, '/cache')
+    .replaceAll(/(?<="executable":")[^"]*\//gu, '/usr/bin/')
+    .replaceAll(/(?<="(?:machineId|bootId)":")[^"]+/gu, (id) => id.replaceAll(/\w/gu, '0'));
+  return `{"checksum":"${createHash('sha256').update(json).digest('hex')}",${json.slice(1)}\n`;
+}

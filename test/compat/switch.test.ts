@@ -1,0 +1,76 @@
+// A switch outlives an upgrade, so the commands must drive a released switch, and the other way around.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { dirname, join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import { expectReleased, fixtures, openCompatLab, packageRoot } from './released.ts';
+
+const { lab, json, close } = await openCompatLab();
+afterAll(close);
+
+const patience = { timeout: 60_000 };
+const switchStatus = async () => ((await json('status')) as { network: { switch: { pid: number } } }).network.switch;
+
+/** The arguments of the switch that `up` started. The control socket is the second. */
+let args: string[] = [];
+
+beforeAll(async () => {
+  await json('up');
+  const { pid } = await switchStatus();
+  args = readFileSync(`/proc/${String(pid)}/cmdline`, 'utf8')
+    .split('\0')
+    .slice(2, -1);
+});
+
+test('the switch keeps its command line and its messages', async () => {
+  await json('network', 'partition', 'db');
+  await json('network', 'delay', 'meta', '20ms', '--loss', '5%');
+  const lines = args.map((arg, index) => `argument ${String(index)} = ${arg.replace(dirname(args[1]), 'RUNTIME')}`);
+  await expectReleased('switch.txt', [...lines, ...portLines(await request({}))]);
+
+  // A released command sends only these keys.
+  const ports = (await request({})).map(({ socket }) => ({ socket, partition: 3, delayMs: 7, lossPercent: 1 }));
+  expect(await request({ ports })).toMatchObject(ports);
+  await json('network', 'heal');
+});
+
+test('commands configure a released switch without replacing it', async () => {
+  const bundle = () => readFileSync(join(packageRoot, 'dist', 'switch.cjs'), 'utf8');
+  for (const { text } of await fixtures('switch.cjs.txt', bundle)) {
+    const ports = await request({});
+    const script = join(temporaryDirectory('paddock-compat-'), 'switch.cjs');
+    writeFileSync(script, text);
+    process.kill((await switchStatus()).pid, 'SIGKILL');
+    rmSync(args[1]);
+    const released = spawn(process.execPath, [script, ...args.slice(0, 2)], { stdio: 'ignore' });
+    onTestFinished(() => void released.kill());
+    await vi.waitFor(async () => expect(await request({ ports })).toHaveLength(2), patience);
+
+    await json('network', 'delay', 'db', '30ms');
+    expect(portLines(await request({}))).toContain('db: delayMs = 30');
+    await json('restart', 'db');
+    await json('network', 'heal');
+    expect(await switchStatus()).toMatchObject({ state: 'running', pid: released.pid, pending: [] });
+    expect(portLines(await request({}))).toContain('db: delayMs = 0');
+  }
+});
+
+/** Sends one line to the lab's switch, and returns the ports in its reply. */
+async function request(message: object): Promise<{ socket: string }[]> {
+  const socket = connect(args[1]);
+  await once(socket, 'connect');
+  socket.write(`${JSON.stringify(message)}\n`);
+  return JSON.parse(await readText(socket)).ports;
+}
+
+/** Names each port for its node, whose UUID begins the name of the socket. */
+function portLines(ports: { socket: string }[]): string[] {
+  return Object.values(lab.document().nodes).flatMap(({ name, uuid }) => {
+    const { socket: _, ...conditions } = ports.find(({ socket }) => socket.includes(uuid.slice(0, 8))) ?? {};
+    return Object.entries(conditions).map(([key, value]) => `${name}: ${key} = ${JSON.stringify(value)}`);
+  });
+}
