@@ -1,7 +1,10 @@
-import { fail, ok } from '../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../src/core/errors/result.ts';
 import type { ImageInfo } from '../../src/core/image/facts.ts';
 import type { Hypervisor } from '../../src/ports/backend.ts';
 import { recordEffect, type ModelHost } from './model-host.ts';
+
+const refuse = (node: string, command: string) =>
+  Promise.resolve(fail(failure('vm_refused', { node, command, detail: 'beyond the limits of the VM' })));
 
 /** Resize methods for a model host. They add only missing capacity and log one effect per CPU. */
 export function modelGrowth(host: ModelHost): Pick<Hypervisor, 'plugCpus' | 'setMemory' | 'growDisk'> {
@@ -10,6 +13,7 @@ export function modelGrowth(host: ModelHost): Pick<Hypervisor, 'plugCpus' | 'set
       const vm = host.vms.get(target.uuid);
       if (vm === undefined) throw new Error(`CPUs for ${target.name}, which does not run`);
       while (vm.cpus < running.cpus) {
+        if (vm.cpus >= vm.config.maxCpus) return refuse(target.name, 'device_add');
         const failures = recordEffect(host, `plug ${target.name} ${String(vm.cpus + 1)}`);
         if (failures !== null) return Promise.resolve(fail(...failures));
         vm.cpus += 1;
@@ -21,6 +25,8 @@ export function modelGrowth(host: ModelHost): Pick<Hypervisor, 'plugCpus' | 'set
       if (failures !== null) return Promise.resolve(fail(...failures));
       const vm = host.vms.get(target.uuid);
       if (vm === undefined) throw new Error(`memory for ${target.name}, which does not run`);
+      const addedBytes = running.memoryBytes - vm.config.memoryBytes;
+      if (addedBytes < 0 || addedBytes > vm.config.hotplugMemoryBytes) return refuse(target.name, 'qom-set');
       vm.memoryBytes = running.memoryBytes;
       return Promise.resolve(ok({ memoryBytes: vm.memoryBytes }));
     },

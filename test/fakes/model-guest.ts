@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import type { Uuid } from '../../src/core/base/primitives.ts';
 import { parseMarker } from '../../src/core/guest/results.ts';
 import { fail, ok, type Result } from '../../src/core/errors/result.ts';
@@ -63,6 +64,14 @@ export function modelGuest(host: ModelHost): Guest {
       if (command[0] === 'exit') return ok(Number(command[1]));
       await onOutput({ from: 'stdout', text: `${command.join(' ')}\n` });
       return ok(0);
+    },
+    // Serves until the signal aborts.
+    async proxy(target, { onListening, signal }) {
+      const answered = answer(target);
+      if (!answered.ok) return answered;
+      await onListening();
+      if (!signal.aborted) await once(signal, 'abort');
+      return ok(undefined);
     },
     provision: () => Promise.resolve(ok(0)),
     copy: () => Promise.resolve(ok(undefined)),

@@ -1,10 +1,10 @@
 import { dirname } from 'node:path';
-import { fail, ok } from '../../src/core/errors/result.ts';
-import type { HostFeatures, Hypervisor } from '../../src/ports/backend.ts';
+import { fail, failure, ok } from '../../src/core/errors/result.ts';
+import type { HostFeatures, Hypervisor, VmConfig } from '../../src/ports/backend.ts';
 import type { ImageInfo } from '../../src/core/image/facts.ts';
 import { modelGrowth } from './model-growth.ts';
 import { modelSavedVms } from './model-saved-vms.ts';
-import { modelShares } from './model-shares.ts';
+import { connectShares, modelShares } from './model-shares.ts';
 import { modelSnapshots } from './model-snapshots.ts';
 import { recordEffect, type ModelHost, modelIdentity } from './model-host.ts';
 import { hotplugLimits } from '../../src/backends/qemu/args.ts';
@@ -95,7 +95,8 @@ function queryMethods(
         return Promise.resolve({ kind: 'not_running', why, qmp: 'no_listener', process: 'absent' });
       }
       const paused = vm.state === 'paused';
-      return Promise.resolve({ kind: 'running', qmp: 'ours', process: 'ours', paused, pid: vm.identity.pid });
+      const process = target.process === null ? 'found_by_uuid' : 'ours';
+      return Promise.resolve({ kind: 'running', qmp: 'ours', process, paused, pid: vm.identity.pid });
     },
   };
 }
@@ -115,7 +116,10 @@ function diskMethods(
       externalDataFile: null,
       snapshots: [],
     };
-    host.files.set(file, JSON.stringify(image));
+    const existing = host.files.get(file) ?? JSON.stringify(image);
+    if (existing !== JSON.stringify(image))
+      return Promise.resolve(fail(failure('disk_in_the_way', { file, problem: 'has other contents' })));
+    host.files.set(file, existing);
     return Promise.resolve(ok({ virtualSizeBytes: facts.sizeBytes }));
   };
   return {
@@ -129,6 +133,14 @@ function diskMethods(
   };
 }
 
+/** Returns the error with which QEMU would exit, or null. */
+function openDevices(host: ModelHost, { rootDisk, dataDisks, shares }: VmConfig): string | null {
+  const missing = [rootDisk, ...dataDisks.map(({ file }) => file)].find((file) => !host.files.has(file));
+  if (missing !== undefined) return `Could not open '${missing}': No such file or directory`;
+  const unserved = connectShares(host, shares);
+  return unserved === null ? null : `Failed to connect to '${unserved}'`;
+}
+
 function vmMethods(
   host: ModelHost,
 ): Pick<Hypervisor, 'launch' | 'discard' | 'cont' | 'forwardPorts' | 'listForwards' | 'stop'> {
@@ -138,6 +150,11 @@ function vmMethods(
       if (failures !== null) return Promise.resolve(fail(...failures));
       if (host.vms.has(spec.uuid)) throw new Error(`a second VM of ${spec.name}`);
       if (!host.pinned.has(spec.uuid)) throw new Error(`the host key of ${spec.name} is not pinned`);
+      const stderr = openDevices(host, spec);
+      if (stderr !== null) {
+        const command = { name: 'qemu', argv: [], exitStatus: 1, signal: null, timedOut: false, stderr };
+        return Promise.resolve(fail(failure('qemu_exited', { node: spec.name, command })));
+      }
       host.nextPid += 1;
       const identity = modelIdentity(host.nextPid);
       host.vms.set(spec.uuid, {
@@ -177,11 +194,13 @@ function vmMethods(
       const vm = host.vms.get(target.uuid);
       return Promise.resolve(ok(vm?.forwards ?? vm?.config.management.forwards ?? []));
     },
-    stop: (_running, target) => {
+    stop: (running, target) => {
       const failures = recordEffect(host, `stop ${target.name}`);
       if (failures !== null) return Promise.resolve(fail(...failures));
-      const how = host.vms.delete(target.uuid) ? 'powerdown' : 'already_gone';
-      return Promise.resolve(ok({ how }));
+      const vm = host.vms.get(target.uuid);
+      if (vm === undefined) return Promise.resolve(ok({ how: 'already_gone' }));
+      host.vms.delete(target.uuid);
+      return Promise.resolve(ok({ how: running.force || vm.state === 'paused' ? 'quit' : 'powerdown' }));
     },
   };
 }

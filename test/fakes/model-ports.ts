@@ -77,6 +77,9 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
       connect: async () => ok(undefined),
       stopIfUnused: async () => ok(undefined),
     },
+    hostNetwork: {
+      inspect: async () => ok({ owner: { uid: 501, home: modelLayout.home, mac: '02:00:00:00:01:f5' }, links: [], routes: [], canOpenTun: true }),
+    },
     logs: { tail: () => Promise.resolve(ok(null)) },
     guest: modelGuest(host),
     images: modelImages(),

@@ -1,7 +1,19 @@
 import { basename } from 'node:path';
 import { fail, ok } from '../../src/core/errors/result.ts';
-import type { Hypervisor } from '../../src/ports/backend.ts';
+import type { Hypervisor, VmShare } from '../../src/ports/backend.ts';
 import { recordEffect, type ModelHost, modelIdentity } from './model-host.ts';
+
+/** Marks a server that has had its only session. */
+const sessionFile = (socket: string): string => `${socket}.connected`;
+
+/** Connects a new VM to its servers. Returns the first socket on which no server listens, or null. */
+export function connectShares({ files }: ModelHost, shares: readonly VmShare[]): string | null {
+  const sockets = shares.filter((share) => share.transport === 'virtiofs').map(({ socket }) => socket);
+  const unserved = sockets.find((socket) => !files.has(socket) || files.has(sessionFile(socket)));
+  if (unserved !== undefined) return unserved;
+  for (const socket of sockets) files.set(sessionFile(socket), '');
+  return null;
+}
 
 /** Share servers for a model host. A file at the socket path represents the server process. */
 export function modelShares(
@@ -32,6 +44,7 @@ export function modelShares(
         if (failures !== null) return Promise.resolve(fail(...failures));
         host.files.delete(socket);
       }
+      for (const socket of sockets) host.files.delete(sessionFile(socket));
       return Promise.resolve(ok(undefined));
     },
     servedShares: (sockets) => sockets.filter((socket) => host.files.has(socket)),

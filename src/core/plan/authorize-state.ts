@@ -65,7 +65,7 @@ const notCreated = { refuse: 'not_created' } as const;
 const partlyDestroyed = { refuse: 'destruction_unfinished' } as const;
 
 /** Permissions of the commands that read no manifest, by lifecycle phase. */
-const stateAuthorityTable = {
+export const stateAuthorityTable = {
   start: {
     creating: notCreated,
     committed: { grant: 'start' },

@@ -198,13 +198,17 @@ export function recreateRollbackActions(
   const current = document.nodes[grant.node];
   const coming = document.replacements[grant.node]?.coming ?? null;
   if (current === undefined || coming === null) return [];
-  const { name: node, uuid } = current;
   const restarts =
     before.vm === 'running' && !isRecordedRunning(current) && sharedAddress(document.nodes, current) === null;
-  const start: readonly Action[] = restarts ? [{ kind: 'start_vm', node, uuid }] : [];
-  const guest: readonly Action[] = restarts ? [{ kind: 'set_up_guest', node, uuid }] : [];
+  const start = restarts ? startActions(current) : [];
+  const launchLength = start.findIndex(({ kind }) => kind === 'start_vm') + 1;
   // The new VM holds the disks and port, so it stops first. The old VM starts before cleanup.
-  const actions = [...stopActions([coming.record]), ...start, ...removalActions(coming.record, [current]), ...guest];
+  const actions = [
+    ...stopActions([coming.record]),
+    ...start.slice(0, launchLength),
+    ...removalActions(coming.record, [current]),
+    ...start.slice(launchLength),
+  ];
   return actions.map((action) => action as Authorized<Action>);
 }
 

@@ -2,18 +2,16 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { VmTarget } from '../../../src/ports/backend.ts';
-import { type BackendFixture, must, runningStep } from './fixture.ts';
+import { type BackendFixture, launched, must, runningStep } from './fixture.ts';
+import { hypervisorContract } from './port-suite.ts';
 import { vmProcess } from '../../../src/backends/qemu/args.ts';
 
 const gib = 2 ** 30;
 
-async function launched(bench: BackendFixture): Promise<VmTarget> {
-  return { ...bench.target, process: must(await bench.launch()) };
-}
-
-/** The backend contract, shared by the fake and real QEMU. */
+/** The contract of the port, and of the files and processes behind it. Shared by the fake and real QEMU. */
 export function backendContract(kind: string, make: () => BackendFixture): void {
+  hypervisorContract(`${kind} QEMU`, make);
+
   describe(`the backend with the ${kind} QEMU`, () => {
     let bench: BackendFixture;
     beforeEach(() => {
@@ -64,26 +62,6 @@ export function backendContract(kind: string, make: () => BackendFixture): void 
       expect(readFileSync(file, 'utf8')).toBe('somebody wrote this');
     });
 
-    test('launches paused, resumes, inspects and force-stops a VM', async () => {
-      expect(await bench.hypervisor.observe(bench.target)).toMatchObject({ kind: 'not_running', why: 'never_started' });
-      const target = await launched(bench);
-      expect(await bench.hypervisor.observe(target)).toMatchObject({ kind: 'running', paused: true, process: 'ours' });
-      for (let twice = 0; twice < 2; twice += 1) {
-        must(await bench.hypervisor.cont(runningStep({ kind: 'start_vm' }), target));
-      }
-      expect(await bench.hypervisor.observe(target)).toMatchObject({ kind: 'running', paused: false, qmp: 'ours' });
-      expect(must(await bench.hypervisor.inspectVm(target))).toEqual({
-        status: 'running',
-        cpus: 1,
-        memoryBytes: 2 ** 27,
-        stall: null,
-      });
-      const stop = () => bench.hypervisor.stop(runningStep({ kind: 'stop_vm', force: true }), target);
-      expect(must(await stop())).toEqual({ how: 'quit' });
-      expect(await bench.hypervisor.observe(target)).toMatchObject({ kind: 'not_running', why: 'process_gone' });
-      expect(must(await stop())).toEqual({ how: 'already_gone' });
-    });
-
     test('creates private files under any umask', async () => {
       const before = process.umask(0);
       try {
@@ -95,19 +73,6 @@ export function backendContract(kind: string, make: () => BackendFixture): void 
         expect(statSync(join(bench.folder, file)).mode & 0o777, file).toBe(0o600);
       }
       expect(statSync(join(bench.folder, 's')).mode & 0o777).toBe(0o700);
-    });
-
-    test('does not wait for a paused VM to shut down', async () => {
-      const target = await launched(bench);
-      const stopped = await bench.hypervisor.stop(runningStep({ kind: 'stop_vm', force: false }), target);
-      expect(must(stopped)).toEqual({ how: 'quit' });
-    });
-
-    test('finds an unrecorded VM process by its arguments and stops it', async () => {
-      await launched(bench);
-      expect(await bench.hypervisor.observe(bench.target)).toMatchObject({ kind: 'running', process: 'found_by_uuid' });
-      const stopped = await bench.hypervisor.stop(runningStep({ kind: 'stop_vm', force: true }), bench.target);
-      expect(must(stopped)).toEqual({ how: 'quit' });
     });
 
     test('a second launch leaves the first VM alone', async () => {
@@ -164,20 +129,6 @@ export function backendContract(kind: string, make: () => BackendFixture): void 
         .toBe('not_running');
       const logFile = join(bench.folder, 'qemu.log');
       expect(bench.hypervisor.readExitCause({ logFile, sockets: target.sockets })).toMatchObject({ kind });
-    });
-
-    test('reports an immediate QEMU exit within a second, with its last output', async () => {
-      const spec = await bench.spec();
-      const before = performance.now();
-      const launch = await bench.launch({
-        ...spec,
-        rootDisk: spec.rootDisk.replace('root.qcow2', 'gone.qcow2'),
-      });
-      expect(performance.now() - before).toBeLessThan(10_000);
-      expect(launch).toMatchObject({
-        failures: [{ reason: 'qemu_exited', command: { exitStatus: 1, timedOut: false } }],
-      });
-      expect(JSON.stringify(launch)).toContain('No such file or directory');
     });
 
     test('reports a missing executable', async () => {

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { rmSync, writeFileSync } from 'node:fs';
+import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeName, Uuid } from '../../../src/core/base/primitives.ts';
 import type { ActionKind, ActionOf } from '../../../src/core/plan/actions.ts';
@@ -24,6 +24,8 @@ export interface BackendFixture {
   readonly spec: (change?: Partial<VmConfig>) => Promise<VmConfig>;
   /** Launches the VM and registers it for cleanup. */
   readonly launch: (spec?: VmConfig) => Promise<Result<ProcessIdentity>>;
+  /** Changes when the file is replaced, but not when it is written. */
+  readonly fileId: (file: string) => unknown;
   readonly cleanUp: () => void;
 }
 
@@ -43,8 +45,15 @@ export function must<T>(result: Result<T>): T {
   return result.value;
 }
 
+export async function launched(bench: BackendFixture): Promise<VmTarget> {
+  return { ...bench.target, process: must(await bench.launch()) };
+}
+
 /** Creates a fixture under an unusual path, to check that arguments reach QEMU intact. */
-export function createBackendFixture(change: Partial<QemuHost> = {}): BackendFixture {
+export function createBackendFixture(
+  change: Partial<QemuHost> = {},
+  makeHypervisor: (host: QemuHost) => Hypervisor = qemuHypervisor,
+): BackendFixture {
   const directory = temporaryDirectory("pad, d'é-");
   const host: QemuHost = {
     programs: createPrograms(),
@@ -57,7 +66,7 @@ export function createBackendFixture(change: Partial<QemuHost> = {}): BackendFix
     memoryStallTimeoutMs: 500,
     ...change,
   };
-  const hypervisor = qemuHypervisor(host);
+  const hypervisor = makeHypervisor(host);
   const uuid = randomUUID() as Uuid;
   const sockets = {
     monitor: join(directory, 's/m'),
@@ -109,7 +118,8 @@ export function createBackendFixture(change: Partial<QemuHost> = {}): BackendFix
     rmSync(directory, { recursive: true, force: true });
   };
   const target: VmTarget = { uuid, name: node, sockets, process: null, rootDisk };
-  return { folder: directory, host, hypervisor, uuid, target, spec, launch, cleanUp };
+  const fileId = (file: string) => statSync(file).ino;
+  return { folder: directory, host, hypervisor, uuid, target, spec, launch, fileId, cleanUp };
 }
 
 function isSameVm(pid: number, uuid: string, host: QemuHost): boolean {

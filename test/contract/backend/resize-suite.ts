@@ -1,4 +1,3 @@
-import { statSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { VmTarget } from '../../../src/ports/backend.ts';
 import { type BackendFixture, must, runningStep } from './fixture.ts';
@@ -22,7 +21,7 @@ export function grow(bench: BackendFixture, sizeBytes: number, target = bench.ta
   });
 }
 
-/** The contract for growing VMs and disks, shared by the fake and real QEMU. */
+/** The contract for growing VMs and disks, shared by the in-memory hypervisor and the fake and real QEMU. */
 export function resizeContract(kind: string, make: () => BackendFixture): void {
   describe(`resizing with the ${kind} QEMU`, () => {
     let bench: BackendFixture;
@@ -60,19 +59,19 @@ export function resizeContract(kind: string, make: () => BackendFixture): void {
 
     test('grows an attached disk in place and never shrinks it', async () => {
       const target = await launchWithHeadroom(bench);
-      const inode = statSync(bench.target.rootDisk).ino;
+      const inode = bench.fileId(bench.target.rootDisk);
       expect(must(await grow(bench, 2 * gib, target))).toMatchObject({ virtualSizeBytes: 2 * gib });
       expect(must(await grow(bench, gib, target))).toMatchObject({ virtualSizeBytes: 2 * gib });
       expect(must(await bench.hypervisor.inspectImage(target.rootDisk)).virtualSizeBytes).toBe(2 * gib);
-      expect(statSync(target.rootDisk).ino).toBe(inode);
+      expect(bench.fileId(target.rootDisk)).toBe(inode);
     });
 
     test('grows an offline disk in place and never shrinks it', async () => {
       await bench.spec();
-      const inode = statSync(bench.target.rootDisk).ino;
+      const inode = bench.fileId(bench.target.rootDisk);
       expect(must(await grow(bench, 3 * gib))).toMatchObject({ virtualSizeBytes: 3 * gib });
       expect(must(await grow(bench, gib))).toMatchObject({ virtualSizeBytes: 3 * gib });
-      expect(statSync(bench.target.rootDisk).ino).toBe(inode);
+      expect(bench.fileId(bench.target.rootDisk)).toBe(inode);
     });
   });
 }

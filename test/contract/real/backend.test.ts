@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { checkImageLock } from '../../../src/backends/qemu/observe.ts';
 import { createBackendFixture, must, runningStep } from '../backend/fixture.ts';
+import { shareContract } from '../backend/port-suite.ts';
 import { resizeContract } from '../backend/resize-suite.ts';
 import { backendContract } from '../backend/backend-suite.ts';
 import { withRealQemu } from './with-real-qemu.ts';
@@ -8,6 +9,7 @@ import { withRealQemu } from './with-real-qemu.ts';
 withRealQemu(() => {
   backendContract('real', createBackendFixture);
   resizeContract('real', createBackendFixture);
+  shareContract('real QEMU', createBackendFixture);
 
   test('detects the disk lock of a running QEMU', async () => {
     const bench = createBackendFixture();

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { authorizeState, type StateCommand } from '../../../src/core/plan/authorize-state.ts';
+import { authorizeState, stateAuthorityTable, type StateCommand } from '../../../src/core/plan/authorize-state.ts';
 import type { NodeRecord } from '../../../src/core/state/model.ts';
 import { converged, buildLab, buildNode, withRecord } from './model-lab.ts';
 
@@ -22,6 +22,18 @@ const cells: { readonly [C in StateCommand]: { readonly [L in Life]: string } } 
     destroying: '!destruction_unfinished',
     destroyed: '!not_created',
   },
+  suspend: {
+    creating: '!not_created',
+    committed: 'suspend',
+    destroying: '!destruction_unfinished',
+    destroyed: '!not_created',
+  },
+  resume: {
+    creating: '!not_created',
+    committed: 'start',
+    destroying: '!destruction_unfinished',
+    destroyed: '!not_created',
+  },
   destroy: { creating: 'destroy', committed: 'destroy', destroying: 'destroy', destroyed: 'nothing' },
   purge: { creating: 'destroy', committed: 'destroy', destroying: 'destroy', destroyed: 'nothing' },
 };
@@ -30,6 +42,11 @@ describe('state-based commands', () => {
   const rows = Object.entries(cells).flatMap(([command, lives]) =>
     Object.entries(lives).map(([life, cell]) => ({ command: command as StateCommand, life: life as Life, cell })),
   );
+
+  test('the table covers every command and phase', () => {
+    const keysOf = (table: object) => Object.entries(table).map(([command, row]) => [command, Object.keys(row)]);
+    expect(keysOf(cells)).toEqual(keysOf(stateAuthorityTable));
+  });
 
   test.each(rows)('$command of a node that is $life: $cell', ({ command, life, cell }) => {
     // Purge accepts no names, so it selects every node.
