@@ -16,6 +16,7 @@ const outputs = [
   'program.cjs',
   'program.cache',
   'switch.cjs',
+  'relay.cjs',
   'library.cjs',
   'library.d.cts',
   'worker.cjs',
@@ -135,6 +136,7 @@ async function build() {
       banner: { js: '#!/usr/bin/env node' },
     }),
     bundle({ ...commonjs, entryPoints: ['src/backends/switch/main.ts'], outfile: 'dist/switch.cjs' }),
+    bundle({ ...commonjs, entryPoints: ['src/backends/relay/main.ts'], outfile: 'dist/relay.cjs' }),
     // One CommonJS file serves both `import` and `require`, so there is only one PaddockError class.
     bundle({
       ...commonjs,

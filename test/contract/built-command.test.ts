@@ -32,6 +32,7 @@ describe('the built command', () => {
       'paddock.cjs',
       'program.cache',
       'program.cjs',
+      'relay.cjs',
       'switch.cjs',
       'tui.mjs',
       'worker.cjs',

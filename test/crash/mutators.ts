@@ -35,6 +35,7 @@ const changes = {
     probeAccelerator: false,
     cachedAccelerator: false,
     hotplugLimits: false,
+    checkNameServer: false,
     listVms: false,
     inspectImage: false,
     isBlank: false,

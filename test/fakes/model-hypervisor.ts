@@ -29,6 +29,7 @@ export const modelFeatures: HostFeatures = {
 export function modelHypervisor(host: ModelHost): Hypervisor {
   return {
     hotplugLimits,
+    checkNameServer: () => Promise.resolve(ok('192.0.2.53')),
     listVms: () =>
       [...host.vms.values()].map(({ identity, config }) => ({
         name: config.name,
