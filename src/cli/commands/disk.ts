@@ -10,7 +10,7 @@ import { operationOutcome } from '../outcomes.ts';
 const formats = ['qcow2', 'raw'] as const;
 
 const diskArguments: readonly ArgumentSpec[] = [
-  nodeArgument,
+  { ...nodeArgument, selects: 'disk owner' },
   { name: 'disk', required: true, variadic: false, description: 'Mount path of the disk, such as /data' },
 ];
 
