@@ -8,6 +8,7 @@ import type { TransportPorts } from '../engine/preflight/share-transport.ts';
 import { realPath } from '../host/files/fs.ts';
 import { createNewFiles, createManifestFiles } from '../host/files/inputs.ts';
 import { createSshConfigFiles } from '../host/ssh/config.ts';
+import { directories, labRegistry } from '../host/state/lab-registry.ts';
 import { createLayout } from '../host/state/layout.ts';
 import { createStateStore } from '../host/state/store.ts';
 import { createIdentifiers } from '../host/system/clock-ids.ts';
@@ -26,7 +27,7 @@ import {
 } from './environment.ts';
 import { version } from './version.ts';
 
-export { directories, labRegistry } from '../host/state/lab-registry.ts';
+export { directories, labRegistry };
 
 /** Builds every port. The adapters are loaded on demand to keep them out of the start-up of read-only commands. */
 export async function compose(environment: Environment): Promise<Result<LabPorts>> {
@@ -36,7 +37,11 @@ export async function compose(environment: Environment): Promise<Result<LabPorts
   const adapters = createAdapters(environment, state.value, hostInfo(environment));
   const manifests = withProjectManifest(adapters.manifests, environment);
   const approver = withLabName(adapters.approver, environment);
-  return ok({ version, events, ...state.value, ...adapters, manifests, approver });
+  const discardGuard: LabPorts['discardGuard'] = async (document, discarded) => {
+    const { requireOwnData } = await import('./discard-guard.ts');
+    return requireOwnData({ store: state.value.store, directories, labRegistry }, environment, { document, discarded });
+  };
+  return ok({ version, events, ...state.value, ...adapters, manifests, approver, discardGuard });
 }
 
 export function composeReadOnly(environment: Environment): Result<ReadOnlyPorts> {

@@ -1,11 +1,11 @@
 // Attaches labs to project directories, and detects a command that is about to use another project's lab.
 import { existsSync, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { defaultLabName } from '../core/state/paths.ts';
-import type { RegisteredLab } from '../ports/labs.ts';
 import { composeState, askUser, directories, labRegistry } from './compose.ts';
 import type { Environment, SelectedLab } from './environment.ts';
+import { unusedLabName } from './lab-name.ts';
 import { isWithin, labOfProject, type LabQuery, readLabs, selectByName } from './select-lab.ts';
 
 type Location = Pick<LabQuery, 'env' | 'cwd'>;
@@ -33,7 +33,7 @@ export async function findProjectConflict(lab: SelectedLab, query: LabQuery): Pr
     (await labRegistry.contents(lab.home)) === 'nothing' && (await directories.findManifest(project)) === null;
   if (name === defaultLabName && isAbandoned) return null;
   const labs = await labRegistry.read(query.env);
-  const suggestedName = unusedName(directory, labs.ok ? labs.value : []);
+  const suggestedName = unusedLabName(directory, labs.ok ? labs.value : []);
   return { name, owner: project, suggestedName, ...(existsSync(project) ? {} : { movedTo: directory }) };
 }
 
@@ -116,16 +116,4 @@ export async function forgetLab(location: Location, name: string): Promise<Resul
   if (!lab.ok) return lab;
   if ((await labRegistry.contents(lab.value.home)) !== 'nothing') return fail(failure('lab_not_empty', { name }));
   return labRegistry.remove(location.env, name);
-}
-
-function unusedName(directory: string, labs: readonly RegisteredLab[]): string {
-  const words = basename(directory)
-    .toLowerCase()
-    .slice(0, 32)
-    .match(/[a-z0-9]+/gu);
-  const stem = words?.join('-') ?? 'lab';
-  const taken = new Set(labs.map(({ name }) => name));
-  let name = stem;
-  for (let number = 2; taken.has(name); number += 1) name = `${stem}-${String(number)}`;
-  return name;
 }

@@ -10,6 +10,8 @@ export interface WorkerRequest {
   readonly cwd: string;
   readonly home: string | null;
   readonly lab: string | null;
+  /** The working directory selected `lab` when it was opened. The caller did not name it. */
+  readonly labInferred?: boolean;
   /** True if the caller answers `confirm` messages. */
   readonly canApprove: boolean;
 }

@@ -105,7 +105,9 @@ export async function suggestionOptions(
   suggestions: readonly (NextCommand | null)[],
   { commandOptions, cwd, readOnlyPorts }: Invocation,
 ): Promise<InvocationOptions> {
-  if (!suggestions.some((next) => next !== null && takesManifest(next))) return commandOptions;
+  // The manifest of this lab is wrong for a command that creates another.
+  if (!suggestions.some((next) => next !== null && takesManifest(next) && !next.includes('--lab')))
+    return commandOptions;
   const ports = readOnlyPorts();
   return ports.ok ? { ...commandOptions, file: await lastManifestPath(ports.value, cwd) } : commandOptions;
 }

@@ -38,6 +38,8 @@ interface CliHost {
   readonly signal: AbortSignal;
   /** Replaces the progress view, and receives the warnings and notes that would be printed. */
   readonly onEvent?: (event: DisplayEvent) => void;
+  /** `--lab` only repeats an earlier selection by directory, so it does not count as the user's choice. */
+  readonly labInferred?: boolean;
   /** Replaces the prompts. */
   readonly approver?: Environment['approver'];
 }
@@ -181,7 +183,9 @@ function createInvocation(
     ...shared,
     streams,
     home: global.home,
-    ...(choice.ok && { selected: choice.value.lab }),
+    ...(choice.ok && {
+      selected: host.labInferred === true ? { ...choice.value.lab, selectedBy: 'directory' } : choice.value.lab,
+    }),
     async openEvents() {
       const show = host.onEvent ?? (await openView());
       return {

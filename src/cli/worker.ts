@@ -56,6 +56,7 @@ async function run(request: WorkerRequest, signal: AbortSignal): Promise<WorkerR
     {
       process: { stdin: process.stdin, stdout: messages, stderr: messages, env: process.env, cwd: () => cwd },
       signal,
+      labInferred: request.labInferred === true,
       onEvent: (event) => void send({ kind: 'event', event }),
       ...(request.canApprove && { approver: { confirm: (question) => confirm(question, signal) } }),
     },

@@ -18,7 +18,7 @@ export interface Call extends Pick<WorkerRequest, 'command' | 'arguments' | 'opt
 }
 
 interface Settings extends Pick<OpenOptions, 'file' | 'temporary' | 'onEvent'> {
-  readonly location: Pick<WorkerRequest, 'cwd' | 'home' | 'lab'>;
+  readonly location: Pick<WorkerRequest, 'cwd' | 'home' | 'lab' | 'labInferred'>;
   readonly env: NodeJS.ProcessEnv;
   readonly manifest: string | undefined;
 }
@@ -34,7 +34,10 @@ export async function openSession(options: OpenOptions): Promise<Session> {
   try {
     const request = { ...location, command: null, arguments: [], options: { file } };
     const { home, name, selectedBy } = (await callWorker(request, { env, signal })) as SelectedLab;
-    const selected = selectedBy === 'home' ? { cwd, home, lab: null } : { cwd, home: null, lab: name };
+    const selected =
+      selectedBy === 'home'
+        ? { cwd, home, lab: null }
+        : { cwd, home: null, lab: name, labInferred: selectedBy === 'directory' };
     return new Session(home, { ...settings, location: selected });
   } catch (error) {
     if (directory !== null) await removeDirectory(directory);

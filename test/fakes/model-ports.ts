@@ -85,6 +85,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     images: modelImages(),
     events: { emit: (event) => void seen.push(event) },
     approver: modelApprover(options.answer ?? { kind: 'approved' }),
+    discardGuard: () => Promise.resolve({ ok: true, value: undefined }),
   };
 }
 

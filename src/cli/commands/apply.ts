@@ -1,5 +1,5 @@
 // Commands that check or apply a manifest: `validate`, `plan`, `up`, `resize`, `recreate` and `reload`.
-import { relative } from 'node:path';
+import { dirname, relative } from 'node:path';
 import type { LabPorts } from '../../api/environment.ts';
 import { type AppliedSpecs, type LoadedManifest, loadManifest, loadManifestOrApplied } from '../../api/manifest.ts';
 import type { Uuid } from '../../core/base/primitives.ts';
@@ -214,10 +214,13 @@ function applyRequest(
   { deployment, source, userData }: LoadedManifest | AppliedSpecs,
   { invocation, command }: Pick<ApplyContext, 'invocation' | 'command'>,
 ): PlannedRequest {
+  const { cwd } = invocation;
+  const isInManifestDirectory = source.kind === 'file' && dirname(source.path) === cwd;
   return {
     command,
     desired: deployment,
     source,
+    ...(cwd !== null && !isInManifestDirectory && { workingDirectory: cwd }),
     userData,
     scope: selectedNodes(invocation),
     expectPlan: textOption(invocation, 'expectPlan'),

@@ -5,6 +5,13 @@ import { didYouMean } from './hints.ts';
 export interface LabFailures {
   lab_unknown: { readonly name: string; readonly nearest: string | null };
   lab_name_taken: { readonly name: string; readonly owner: string };
+  /** `directory` is the project of the working directory. */
+  lab_of_other_project: {
+    readonly name: string;
+    readonly owner: string;
+    readonly directory: string;
+    readonly suggestedName: string;
+  };
   lab_not_empty: { readonly name: string };
   lab_record_damaged: { readonly name: string; readonly path: string };
   project_moved: { readonly name: string; readonly directory: string };
@@ -27,6 +34,16 @@ export const labTexts = {
     next: (f) => [['list'], ['attach', f.name]],
     explanation: 'The lab belongs to another project. Choose another name, or attach the lab to this project.',
     commands: ['list'],
+  },
+  lab_of_other_project: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f) =>
+      `lab ${f.name} belongs to ${f.owner}, and this command would discard data that was not created from ${f.directory}. Create a separate lab for this project, or add --lab ${f.name} to change that lab anyway`,
+    next: (f) => [['up', '--lab', f.suggestedName]],
+    explanation:
+      "The working directory has its own manifest but uses another project's lab, as a copy or a clone does. A command that discards data there needs --lab.",
+    commands: ['list', 'up --lab <name>'],
   },
   lab_not_empty: {
     class: 'conflict',

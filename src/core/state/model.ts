@@ -128,6 +128,8 @@ export const operationSchema = z.strictObject({
   asked: commandArgumentsSchema.exactOptional(),
   startedAt: instant,
   manifest: z.strictObject({ path: text, sha256: text }).nullable(),
+  /** Where a command that applies a manifest was run. Absent if that was the manifest's directory. */
+  workingDirectory: text.exactOptional(),
   /** Hash of the authorized plan, if the command has one. */
   planHash: text.nullable(),
   status: z.enum(['open', 'complete', 'error', 'partial', 'cancelled', 'lost', 'superseded']),

@@ -88,6 +88,7 @@ function plannedOperation(ports: EnginePorts, { request, prepared }: PlanRun, st
     startedAt: ports.clock.now(),
     manifest:
       source.kind === 'applied' ? null : { path: source.kind === 'file' ? source.path : '-', sha256: source.sha256 },
+    ...(request.workingDirectory !== undefined && { workingDirectory: request.workingDirectory }),
     planHash: request.expectPlan ?? planHash,
     scope: prepared.needs.map((node) => node.name),
     asked: requestedOptions(request),

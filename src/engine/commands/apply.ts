@@ -7,6 +7,7 @@ import { findCreatingOperation } from '../../core/plan/blockers.ts';
 import { replacementLines } from '../../core/plan/describe.ts';
 import { appliedDiffers } from '../../core/plan/desired.ts';
 import { recordedPower } from '../../core/plan/diff.ts';
+import { discardedByGrants } from '../../core/plan/discarded-data.ts';
 import type { CurrentPlan } from '../../core/plan/hash.ts';
 import type { Plan, PlannedCommand } from '../../core/plan/model.ts';
 import { makePlan, type PlanRequest } from '../../core/plan/planner.ts';
@@ -56,6 +57,7 @@ export async function converge(
     lock: { command, signal },
     review: (document, confirmedHash) =>
       reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, document),
+    discards: ({ document, grants }) => discardedByGrants(document, grants),
     prepare: (reviewed, lock) =>
       lock === 'held'
         ? prepareWithImages(ports, reviewed, signal)

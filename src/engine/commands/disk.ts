@@ -112,6 +112,7 @@ async function runDiskChange(ports: EnginePorts, change: DiskChange): Promise<Re
     command,
     lock: lockRequest(change),
     review: change.review,
+    discards: ({ actions }) => actions.flatMap((action) => ('diskUuid' in action ? [action.diskUuid] : [])),
     prepare: (reviewed) => Promise.resolve(ok(reviewed)),
     prompt: change.yes
       ? null

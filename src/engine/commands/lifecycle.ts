@@ -5,6 +5,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Authorized, Grant } from '../../core/plan/actions.ts';
 import { authorizeState, type StateCommand } from '../../core/plan/authorize-state.ts';
 import { type Destruction, planDestruction } from '../../core/plan/destroy.ts';
+import { discardedByGrants } from '../../core/plan/discarded-data.ts';
 import { destructionHash, type CurrentPlan } from '../../core/plan/hash.ts';
 import { stepActions, labCleanupActions } from '../../core/plan/steps.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
@@ -76,6 +77,7 @@ export async function runLifecycleCommand(
       const grants = reviewLifecycleCommand(ports, change, document);
       return grants.ok ? ok({ document, grants: grants.value, planHash: confirmedHash ?? request.expectPlan }) : grants;
     },
+    discards: ({ document, grants }) => discardedByGrants(document, grants),
     prepare: (reviewed) => prepare(ports, change, reviewed),
     finishIfNoop: async (prepared, document) => {
       if (!isNoop(prepared)) return null;

@@ -8,6 +8,7 @@ import {
   restoreActions,
   type RestoreGrant,
 } from '../../core/plan/authorize-snapshot.ts';
+import { allDataOf } from '../../core/plan/discarded-data.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { restoreLines } from '../../core/report/snapshots.ts';
 import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
@@ -51,6 +52,7 @@ export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequ
       const authorized = authorizeRestore(document, name, scope);
       return authorized.ok ? ok({ ...authorized.value, document }) : authorized;
     },
+    discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
     prepare: (reviewed) => prepare(ports, reviewed),
     prompt: snapshotPrompt(ports, command, request, (reviewed) => restoreLines(reviewed.document, reviewed)),
     execute: async ({ grants, starting, findings }, session) => {

@@ -49,6 +49,7 @@ export function saveSnapshot(ports: EnginePorts, request: SaveSnapshotRequest): 
     // The steps that continue the nodes must be able to commit after the save has filled the disk.
     lock: { command, signal: request.signal, whenFull: 'delete_old_versions' },
     review: (document) => authorizeSave(document, request),
+    discards: () => [],
     prepare: (authorized) => prepare(ports, request, authorized),
     prompt: null,
     execute: (prepared, session) => execute(ports, session, request, prepared),

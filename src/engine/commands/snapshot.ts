@@ -7,6 +7,7 @@ import {
   snapshotActions,
   type SnapshotGrant,
 } from '../../core/plan/authorize-snapshot.ts';
+import { allDataOf } from '../../core/plan/discarded-data.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { deletionLines, type SnapshotListReport, snapshotListReport } from '../../core/report/snapshots.ts';
@@ -51,6 +52,7 @@ export function deleteSnapshot(ports: EnginePorts, request: SnapshotRequest): Pr
     command,
     lock: { command, signal, whenFull: 'delete_old_versions' },
     review: (document) => authorizeDelete(document, name),
+    discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
     prepare: async ({ snapshot, grants }) => {
       const evidence = await observeVms(ports, grants);
       if (!evidence.ok) return evidence;

@@ -1,4 +1,5 @@
 // The sequence shared by all commands that change a lab.
+import type { Uuid } from '../../core/base/primitives.ts';
 import { failureTexts, markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { MutatingCommand } from '../../core/plan/actions.ts';
@@ -29,6 +30,8 @@ export interface Mutation<Reviewed, Prepared, State = StateDocument> {
     document: State | StateDocument,
     confirmedHash: string | null,
   ) => Result<Reviewed> | Promise<Result<Reviewed>>;
+  /** The instances and disks whose data the change discards. */
+  readonly discards: (reviewed: Reviewed) => readonly Uuid[];
   /** Checks the VMs and the host. Does not change the lab. */
   readonly prepare: (reviewed: Reviewed, lock: 'held' | 'not_held') => Promise<Result<Prepared>>;
   /** Returns the final report if no operation is needed, otherwise null. */
@@ -62,11 +65,11 @@ export async function runMutation<Reviewed, Prepared, State extends StateDocumen
       const recovered = await recoverInterrupted(ports, session, mutation.command);
       if (!recovered.ok) return markNothingChanged(recovered);
       if (reusable !== null && onlyLockChanged(document, session.document)) return mutation.execute(reusable, session);
-      return recheckAndExecute(mutation, session, confirmedHash);
+      return recheckAndExecute(ports, mutation, session, confirmedHash);
     });
 
   // A refusal caused by a concurrent command is retried under the lock, unless that would skip the prompt.
-  const reviewed = await mutation.review(document, null);
+  const reviewed = await review(ports, mutation, document, null);
   if (!reviewed.ok) {
     const refused = await preferOrphanFailure(ports, document, reviewed);
     return prompt === null && (await shouldRetryUnderLock(ports, document, refused))
@@ -93,12 +96,26 @@ export async function runMutation<Reviewed, Prepared, State extends StateDocumen
   return prompt === null ? lockAndRun(reusable.value, null) : lockAndRun(null, prompt.fingerprint(reviewed.value).hash);
 }
 
-async function recheckAndExecute<Reviewed, Prepared, State>(
+async function review<Reviewed, Prepared, State extends StateDocument | null>(
+  { discardGuard }: EnginePorts,
+  mutation: Mutation<Reviewed, Prepared, State>,
+  document: State | StateDocument,
+  confirmedHash: string | null,
+): Promise<Result<Reviewed>> {
+  const reviewed = await mutation.review(document, confirmedHash);
+  const discarded = reviewed.ok ? mutation.discards(reviewed.value) : [];
+  if (discarded.length === 0) return reviewed;
+  const allowed = await discardGuard(document, discarded);
+  return allowed.ok ? reviewed : allowed;
+}
+
+async function recheckAndExecute<Reviewed, Prepared, State extends StateDocument | null>(
+  ports: EnginePorts,
   mutation: Mutation<Reviewed, Prepared, State>,
   session: StateSession,
   confirmedHash: string | null,
 ): Promise<Result<OperationReport>> {
-  const reviewed = await mutation.review(session.document, confirmedHash);
+  const reviewed = await review(ports, mutation, session.document, confirmedHash);
   if (!reviewed.ok) return markNothingChanged(reviewed);
   if (mutation.prompt !== null) {
     const unchanged = requireUnchanged(confirmedHash, mutation.prompt.fingerprint(reviewed.value));

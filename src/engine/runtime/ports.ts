@@ -1,6 +1,9 @@
 // The engine's inputs: the ports through which it performs I/O, and the requests that it accepts.
+import type { Uuid } from '../../core/base/primitives.ts';
+import type { Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
+import type { StateDocument } from '../../core/state/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
 import type { Approver, Clock, EventSink, HostResources, Identifiers, LogFiles, Processes } from '../../ports/host.ts';
@@ -28,6 +31,8 @@ export interface EnginePorts {
   readonly images: ImageStore;
   readonly events: EventSink;
   readonly approver: Approver;
+  /** Fails if the caller may not discard the data of these instances and disks, because it is another project's. */
+  readonly discardGuard: (document: StateDocument | null, discarded: readonly Uuid[]) => Promise<Result<void>>;
 }
 
 /** A request for a command that applies a plan. The manifest is already parsed and resolved. */
@@ -36,6 +41,8 @@ export interface PlannedRequest {
   /** Null falls back to the applied specs. */
   readonly desired: ResolvedLab | null;
   readonly source: PlanSource;
+  /** Set unless the manifest is in the working directory. */
+  readonly workingDirectory?: string;
   /** The contents of the manifest's user-data files, by SHA-256. */
   readonly userData: ReadonlyMap<string, Uint8Array>;
   readonly scope: readonly string[] | null;

@@ -1,0 +1,41 @@
+import { cpSync, mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { paddock } from '../../library/built-library.ts';
+import { openLab } from '../lab/open-lab.ts';
+import { oneNode } from '../lab/two-nodes.ts';
+
+const lab = openLab({ manifest: oneNode, homeName: '.paddock' });
+afterAll(() => lab.close());
+const [original, copy] = ['original', 'copy'].map((name) => join(lab.folder, name));
+
+async function run(cwd, line, env = {}) {
+  const { exit, stdout } = await lab.run(['--json', ...line.split(' ')], {
+    cwd,
+    env: { PADDOCK_HOME: undefined, ...env },
+  });
+  return { exit, ...JSON.parse(stdout) };
+}
+
+test("a copy of a project cannot delete the original's lab by accident", async () => {
+  for (const project of [original, copy]) {
+    mkdirSync(join(project, 'test'), { recursive: true });
+    cpSync(lab.manifest, join(project, 'paddock.yml'));
+  }
+  expect(await run(original, 'up')).toMatchObject({ exit: 0 });
+  const { version } = lab.document();
+
+  for (const line of ['purge --yes', 'destroy --yes', 'recreate --yes']) {
+    const refused = await run(copy, line);
+    expect(refused).toMatchObject({ exit: 4, reason: 'lab_of_other_project', left: 'nothing' });
+    expect(refused.message).toMatch(new RegExp(`${original},.*${copy}`, 'u'));
+    expect(refused.next).toEqual(['paddock up --lab copy']);
+  }
+  const opened = await paddock.openLab({ cwd: join(copy, 'test'), env: { ...lab.env, PADDOCK_HOME: undefined } });
+  await expect(opened.purge({ yes: true })).rejects.toMatchObject({ reason: 'lab_of_other_project' });
+  expect([lab.document().version, lab.vms().length]).toEqual([version, 1]);
+
+  expect(await run(copy, 'destroy --yes', { PADDOCK_LAB: 'default' })).toMatchObject({ exit: 0 });
+  expect(await run(copy, 'purge --yes --lab default')).toMatchObject({ exit: 0 });
+  expect(lab.vms()).toEqual([]);
+});
