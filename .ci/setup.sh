@@ -60,6 +60,8 @@ need_test_packages() {
   need git git
   need ansible-core ansible-inventory
   need iproute2 ip
+  need python3 python3
+  need openssl openssl
   need fdisk sfdisk
   need uidmap newuidmap
   need btrfs-progs mkfs.btrfs

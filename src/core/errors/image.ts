@@ -16,11 +16,15 @@ export interface ImageFailures {
   /** The checksum file or index at `url` has no entry for the image. */
   image_not_published: { readonly alias: string; readonly arch: string; readonly url: string };
   image_pin_unavailable: { readonly alias: string; readonly arch: string };
+  /** The image's kernel needs a page size that Apple silicon lacks. */
+  image_needs_emulation: { readonly image: string; readonly nodes: readonly string[] };
   download_failed: {
     readonly url: string;
     readonly problem: string;
     readonly httpStatus: number | null;
     readonly attempts: number;
+    /** The variable that names the proxy, or null for a direct connection. */
+    readonly proxyVariable: string | null;
   };
   checksum_mismatch: { readonly url: string; readonly expected: string; readonly actual: string };
   image_exists: { readonly alias: string; readonly digest: string; readonly other: string };
@@ -83,12 +87,25 @@ export const imageTexts = {
       'The pinned build is neither intact in the cache nor still published. Restore the file, or update to a current build.',
     commands: ['image update <image>'],
   },
+  image_needs_emulation: {
+    class: 'capability',
+    left: 'nothing',
+    message: (f) =>
+      `${f.nodes.join(', ')}: image ${f.image} does not boot with HVF on Apple silicon, because its kernel needs 64 KiB pages. Set vm_image: el9, or vm_accel: tcg for slow software emulation`,
+    explanation:
+      "The image's arm64 kernel needs 64 KiB pages, which Apple silicon lacks. Use a newer release, or set vm_accel: tcg.",
+  },
   download_failed: {
     class: 'runtime',
     left: 'nothing',
-    message: (f) =>
-      `cannot download ${f.url}: ${f.problem}${f.attempts > 1 ? ` (${String(f.attempts)} attempts); run the command again to resume, or set PADDOCK_MIRROR to another server` : ''}`,
-    explanation: 'A download failed. Retry to resume it, or set PADDOCK_MIRROR to another server.',
+    message: (f) => {
+      const route = f.proxyVariable === null ? '' : ` through the proxy in ${f.proxyVariable}`;
+      const remedy = f.proxyVariable === null ? 'set PADDOCK_MIRROR to another server' : 'check the proxy';
+      const retries = ` (${String(f.attempts)} attempts); run the command again to resume, or ${remedy}`;
+      return `cannot download ${f.url}${route}: ${f.problem}${f.attempts > 1 ? retries : ''}`;
+    },
+    explanation:
+      'A download failed. Retry to resume it, check the proxy variable if the error names one, or set PADDOCK_MIRROR to another server.',
   },
   checksum_mismatch: {
     class: 'integrity',
@@ -151,7 +168,8 @@ export const imageTexts = {
   recipe_failed: {
     class: 'runtime',
     left: 'nothing',
-    message: (f) => `image build ${f.recipe}: the recipe failed`,
+    message: (f) =>
+      `image build ${f.recipe}: the recipe failed. A downloaded image, such as vm_image: u24, needs no build`,
     explanation: "The image build failed. Check the recipe's output in the error.",
   },
 } satisfies FailureTexts<ImageFailures>;

@@ -2,7 +2,8 @@
 import { unescape } from 'node:querystring';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Clock } from '../../ports/host.ts';
-import type { Dispatcher, ProxySettings } from './undici.ts';
+import { isLoopback, refusalStatus, selectProxy } from './proxy.ts';
+import type { Dispatcher } from './undici.ts';
 
 export interface HttpContext {
   /** Supplies PADDOCK_MIRROR and the proxy variables. */
@@ -28,7 +29,13 @@ export interface HttpRequest<T> {
 }
 
 export class TransferError extends Error {
-  readonly details: { readonly retry: boolean; readonly status?: number; readonly retryAfterMs?: number };
+  readonly details: {
+    readonly retry: boolean;
+    readonly status?: number;
+    readonly retryAfterMs?: number;
+    /** The variable that names the proxy of the failed request. */
+    readonly proxyVariable?: string;
+  };
 
   constructor(message: string, details: TransferError['details']) {
     super(message);
@@ -41,6 +48,9 @@ const maxAttempts = 30;
 const maxRedirects = 10;
 const maxRetryDelayMs = 30_000;
 const maxTextBytes = 64 * 2 ** 20;
+const invalidProxyMessage =
+  'the value is not a valid proxy URL; use http://, https://, socks5:// or socks5h://, and percent-encode the credentials';
+const proxyLoginMessage = 'the proxy requires valid credentials, as USER:PASSWORD@ before its host name';
 
 /** A GET request with the mirror, proxies, redirects and bounded retries. */
 export async function httpGet<T>(context: HttpContext, request: HttpRequest<T>): Promise<Result<T>> {
@@ -53,15 +63,15 @@ export async function httpGet<T>(context: HttpContext, request: HttpRequest<T>):
       return await followRedirects(context, request, url.value);
     } catch (error) {
       if (context.signal.aborted) return fail(failure('interrupted', { command: 'the download' }));
-      const { message, details } = asTransferError(error, context);
+      if (!(error instanceof TransferError)) throw error;
+      const { message, details } = error;
       const offset = request.offset?.() ?? 0;
       failedInARow = offset > furthest ? 1 : failedInARow + 1;
       furthest = Math.max(furthest, offset);
       if (!details.retry || failedInARow >= maxAttemptsWithoutProgress || attempt >= maxAttempts) {
-        const httpStatus = details.status ?? null;
-        return fail(
-          failure('download_failed', { url: displayUrl(url.value), problem: message, httpStatus, attempts: attempt }),
-        );
+        const { status: httpStatus = null, proxyVariable = null } = details;
+        const fields = { url: displayUrl(url.value), problem: message, httpStatus, attempts: attempt, proxyVariable };
+        return fail(failure('download_failed', fields));
       }
       const delayMs = Math.min(maxRetryDelayMs, Math.max(details.retryAfterMs ?? 0, 500 * 2 ** failedInARow));
       context.notify(`${message}; retrying in ${String(delayMs / 1000)} s`);
@@ -118,7 +128,10 @@ async function followRedirects<T>(context: HttpContext, request: HttpRequest<T>,
   const { createDispatcher } = await import('./undici.ts');
   let url = first;
   for (let redirects = 0; redirects <= maxRedirects; redirects += 1) {
-    const dispatcher = await createDispatcher(isLoopback(url) ? null : proxySettings(env), stallTimeoutMs);
+    const proxy = selectProxy(url, env);
+    const route = proxy === null ? {} : { proxyVariable: proxy.variable };
+    if (proxy?.url === null) throw new TransferError(invalidProxyMessage, { retry: false, ...route });
+    const dispatcher = await createDispatcher(proxy?.url ?? null, stallTimeoutMs);
     // The client does not apply the signal or its own timeouts to every stage of connecting through a proxy.
     const cancel = (): void => void dispatcher.destroy(new TransferError(stallMessage(context), { retry: true }));
     const timer = setTimeout(cancel, stallTimeoutMs);
@@ -145,6 +158,9 @@ async function followRedirects<T>(context: HttpContext, request: HttpRequest<T>,
       if (status === 200 || (offset > 0 && [206, 416].includes(status))) return await request.consume(response);
       if (![301, 302, 303, 307, 308].includes(status)) throw statusError(response);
       url = redirectTarget(response, { from: url, first, request });
+    } catch (error) {
+      const { message, details } = asTransferError(error, context);
+      throw new TransferError(message, { ...details, ...route });
     } finally {
       clearTimeout(timer);
       signal.removeEventListener('abort', cancel);
@@ -177,15 +193,27 @@ function redirectTarget(
 function statusError({ statusCode: status, headers }: HttpResponse): TransferError {
   return new TransferError(`the server returned HTTP ${String(status)}`, {
     status,
-    retry: status >= 500 || status === 408 || status === 429,
+    retry: isTransient(status),
     retryAfterMs: (Number(headers['retry-after']) || 0) * 1000,
   });
 }
 
+function isTransient(status: number): boolean {
+  return status >= 500 || status === 408 || status === 429;
+}
+
 function asTransferError(error: unknown, context: HttpContext): TransferError {
   if (error instanceof TransferError) return error;
-  if (!(error instanceof Error) || !('code' in error)) throw error;
-  const code = String(error.code);
+  if (!(error instanceof Error)) throw error;
+  // The timeouts of undici's SOCKS client have no code.
+  if (!('code' in error) && !error.message.startsWith('SOCKS5 ')) throw error;
+  const code = 'code' in error ? String(error.code) : '';
+  const status = refusalStatus(error);
+  if (status === 407) return new TransferError(`${proxyLoginMessage} (HTTP 407)`, { retry: false, status });
+  // Without `status`, because the proxy's 403 or 404 does not mean that the publisher lacks the file.
+  if (status !== null)
+    return new TransferError(`the proxy returned HTTP ${String(status)}`, { retry: isTransient(status) });
+  if (code.startsWith('UND_ERR_SOCKS5_AUTH')) return new TransferError(proxyLoginMessage, { retry: false });
   if (code.endsWith('_TIMEOUT')) return new TransferError(stallMessage(context), { retry: true });
   if (/CERT|SIGNATURE/.test(code)) {
     return new TransferError(`${error.message}; to trust a private CA, set NODE_EXTRA_CA_CERTS`, { retry: false });
@@ -197,24 +225,6 @@ function stallMessage({ stallTimeoutMs }: HttpContext): string {
   return `timed out after ${String(stallTimeoutMs / 1000)} s without data`;
 }
 
-function proxySettings(env: HttpContext['env']): ProxySettings {
-  const variable = (name: string): string | undefined => [env[name.toLowerCase()], env[name]].find(Boolean);
-  const proxy = (name: string): string | undefined => {
-    const value = variable(name);
-    if (value === undefined) return undefined;
-    const url = value.includes('://') ? value : `http://${value}`;
-    if (!URL.canParse(url) || !/^(https?|socks5?):/i.test(url)) {
-      throw new TransferError(`${name} is not a valid proxy URL`, { retry: false });
-    }
-    return url;
-  };
-  return {
-    httpProxy: proxy('HTTP_PROXY') ?? proxy('ALL_PROXY') ?? '',
-    httpsProxy: proxy('HTTPS_PROXY') ?? proxy('ALL_PROXY') ?? '',
-    noProxy: variable('NO_PROXY') ?? '',
-  };
-}
-
 function basicAuthorization({ username, password }: URL): { readonly authorization?: string } {
   if (username === '' && password === '') return {};
   return { authorization: `Basic ${Buffer.from(unescape(`${username}:${password}`)).toString('base64')}` };
@@ -222,8 +232,4 @@ function basicAuthorization({ username, password }: URL): { readonly authorizati
 
 function isSecure(url: URL): boolean {
   return url.protocol === 'https:' || (url.protocol === 'http:' && isLoopback(url));
-}
-
-function isLoopback({ hostname }: URL): boolean {
-  return /^(localhost|\[::1\]|127(\.\d+){3})$/.test(hostname);
 }

@@ -1,11 +1,10 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { appendFileSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
-import { pipeline } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startMirror } from '../../fakes/image-mirror.ts';
-import { hex, openFixture } from './fixture.ts';
+import { startProxy } from '../../fakes/proxies.ts';
+import { hex, openFixture, useSecureMirror } from './fixture.ts';
 
 const status =
   (code, headers = {}) =>
@@ -203,26 +202,12 @@ describe('the host', () => {
 });
 
 describe('mirrors and proxies', () => {
-  /** An HTTPS mirror named mirror.invalid that only the proxy, which is the fixture's server, can reach. */
+  /** An HTTPS mirror that only the proxy can reach. */
   async function behindProxy(f) {
-    const [key, cert] = ['key.pem', 'cert.pem'].map((name) => join(f.folder, name));
-    const options = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=mirror.invalid'.split(' ');
-    execFileSync('openssl', [...options, '-keyout', key, '-out', cert], { stdio: 'ignore' });
-    const secure = await startMirror({ tls: { key: readFileSync(key), cert: readFileSync(cert) } });
-    onTestFinished(secure.close);
-    await secure.publish('u24', f.bytes);
-    const tunnels = [];
-    f.mirror.server.on('connect', (request, socket) => {
-      tunnels.push(request.url);
-      socket.write('HTTP/1.1 200 OK\r\n\r\n');
-      pipeline(socket, connect(secure.server.address().port, '127.0.0.1'), socket, () => undefined);
-    });
-    Object.assign(f.env, {
-      PADDOCK_MIRROR: 'https://mirror.invalid/',
-      https_proxy: f.mirror.url,
-      NODE_EXTRA_CA_CERTS: cert,
-    });
-    return { secure, tunnels };
+    const secure = await useSecureMirror(f);
+    const proxy = await startProxy('http', { targetPort: secure.port });
+    f.env.https_proxy = `http://${proxy.address}`;
+    return { secure, tunnels: proxy.requests };
   }
 
   it('tunnels through the proxy, and lets only the image be redirected to HTTP', async () => {

@@ -94,3 +94,15 @@ export async function openFixture({ stallTimeoutMs = 30_000 } = {}) {
     },
   };
 }
+
+/** Makes the fixture use an HTTPS mirror named mirror.invalid. Only the built command trusts its certificate. */
+export async function useSecureMirror(f) {
+  const [key, cert] = ['key.pem', 'cert.pem'].map((name) => join(f.folder, name));
+  const options = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=mirror.invalid'.split(' ');
+  execFileSync('openssl', [...options, '-keyout', key, '-out', cert], { stdio: 'ignore' });
+  const secure = await startMirror({ tls: { key: readFileSync(key), cert: readFileSync(cert) } });
+  onTestFinished(secure.close);
+  await secure.publish('u24', f.bytes);
+  Object.assign(f.env, { PADDOCK_MIRROR: 'https://mirror.invalid/', NODE_EXTRA_CA_CERTS: cert });
+  return { ...secure, port: secure.server.address().port };
+}
