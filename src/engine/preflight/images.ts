@@ -2,6 +2,7 @@
 import type { NextCommand } from '../../core/errors/classes.ts';
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
+import { findCatalogImage } from '../../core/image/catalog.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import type { Plan } from '../../core/plan/model.ts';
 import { blockedBy } from '../../core/plan/planner.ts';
@@ -21,6 +22,7 @@ export async function findImages(
     bySelector.set(selector, await findImage(ports, selector, needs.arch));
   }
   const failures = [...bySelector.values()].flatMap((each) => (each.ok ? [] : each.failures));
+  failures.push(...(await checkPageSize(ports, needs)));
   const images = new Map<NodeName, StoredImage>();
   for (const spec of needs.creates) {
     const found = bySelector.get(spec.image);
@@ -47,6 +49,21 @@ async function findImage(
   if (!found.ok) return found;
   const verified = await ports.images.verify(found.value);
   return verified.ok ? found : verified;
+}
+
+/** The arm64 kernel of EL8 uses 64 KiB pages. HVF runs it on the host's CPU, which has only 4 KiB and 16 KiB pages. */
+async function checkPageSize({ hypervisor }: EnginePorts, needs: PreflightRequest): Promise<readonly Failure[]> {
+  const { arch, creates, runtime } = needs;
+  const image = 'el8';
+  const nodes = creates.filter((spec) => findCatalogImage(spec.image)?.family.name === image).map(({ name }) => name);
+  if (arch !== 'arm64' || nodes.length === 0) return [];
+  // The host check reports a missing QEMU or accelerator.
+  const features = await hypervisor.features(arch);
+  if (!features.ok) return [];
+  const selected = await hypervisor.probeAccelerator({ arch, requested: runtime.accel, features: features.value });
+  return selected.ok && selected.value.accelerator === 'hvf'
+    ? [failure('image_needs_emulation', { image, nodes })]
+    : [];
 }
 
 function checkRootDiskSize({ name: node, rootDiskBytes: diskBytes }: NodeSpec, image: StoredImage): readonly Failure[] {

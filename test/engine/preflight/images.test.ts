@@ -58,6 +58,23 @@ test.each([
 });
 
 test.each([
+  ['el8', 'arm64', 'hvf', true],
+  ['"rocky:8.10"', 'arm64', 'hvf', true],
+  ['el9', 'arm64', 'hvf', false],
+  ['el8', 'arm64', 'tcg', false],
+  ['el8', 'arm64', 'kvm', false],
+  ['el8', 'amd64', 'hvf', false],
+])('%s on %s with %s needs emulation: %s', async (image, arch, accelerator, isRefused) => {
+  const { ports, fetches } = await watchedLab();
+  ports.resources.arch = () => arch;
+  ports.hypervisor.probeAccelerator = async () => ok({ accelerator, reason: 'a stand-in' });
+  const result = await converge(ports, upRequest(withImage(image)));
+  const refusal = { reason: 'image_needs_emulation', image: 'el8', nodes: ['meta', 'node-1'] };
+  expect(result.failures).toEqual(isRefused ? [expect.objectContaining(refusal)] : undefined);
+  expect(fetches).toHaveLength(isRefused ? 0 : 1);
+});
+
+test.each([
   ['u24:stable', 'download', null, []],
   ['local-debian', 'build', null, []],
   ['local-mimi', 'unknown', 'local-mini', ['image_unknown']],
