@@ -52,7 +52,8 @@ export interface ImportRequest {
   readonly checksum?: string | undefined;
   readonly name: string;
   readonly arch: 'amd64' | 'arm64';
-  readonly boot: 'bios' | 'uefi' | 'both';
+  /** Defaults to `uefi` for a disk with an EFI system partition, and otherwise to `both`. */
+  readonly boot: 'bios' | 'uefi' | 'both' | undefined;
 }
 
 export interface UrlImportRequest extends Omit<ImportRequest, 'file'>, FetchRequest {

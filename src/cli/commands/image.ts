@@ -162,7 +162,10 @@ const importCommand: Command = {
   options: [
     { flags: '--name <name>', description: 'Name after local- (default: the name of the file)' },
     archOption,
-    { flags: '--boot <firmware>', description: 'bios, uefi or both (default: both; uefi for arm64 and for a URL)' },
+    {
+      flags: '--boot <firmware>',
+      description: 'bios, uefi or both (default: uefi; both for an amd64 file without an EFI system partition)',
+    },
     { flags: '--sha256 <digest>', description: 'Expected SHA-256 of the file; required for a URL' },
   ],
   examples: [
@@ -230,8 +233,8 @@ async function importImage({
   arguments: [source = ''],
 }: ImageInvocation): Promise<Result<StoredImage>> {
   const isUrl = /^[a-z][a-z0-9+]*:\/\//i.test(source);
-  const boot = options['boot'] ?? (isUrl || arch === 'arm64' ? 'uefi' : 'both');
-  if (boot !== 'bios' && boot !== 'uefi' && boot !== 'both')
+  const boot = options['boot'] ?? (isUrl || arch === 'arm64' ? 'uefi' : undefined);
+  if (boot !== undefined && boot !== 'bios' && boot !== 'uefi' && boot !== 'both')
     return usageError('--boot must be one of bios, uefi, both');
   const { sha256, name } = options;
   const checksum = typeof sha256 === 'string' ? sha256.toLowerCase().replace(/^(sha256:)?/, 'sha256:') : undefined;

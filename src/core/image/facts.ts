@@ -1,5 +1,6 @@
 // Disk image metadata, and the checks of backing files and imported base images.
 import type { Instant } from '../base/primitives.ts';
+import { hasText } from './partitions.ts';
 
 /** Metadata from `qemu-img info --output=json`. */
 export interface ImageInfo {
@@ -55,22 +56,16 @@ const signatures = [
 
 /** Returns the name of the unsupported format that the header matches, or null. */
 export function detectUnsupportedFormat(header: Uint8Array): string | null {
-  const found = signatures.find(({ at, text }) =>
-    Array.from(text).every((character, index) => header[at + index] === character.charCodeAt(0)),
-  );
-  return found?.name ?? null;
+  return signatures.find(({ at, text }) => hasText(header, at, text))?.name ?? null;
 }
 
 const minRawDiskBytes = 2 ** 20;
 
-/** The number of header bytes that `checkRawDisk` needs. */
-export const bootHeaderBytes = 1024;
-
 /** Returns the reason a raw file cannot boot, or null. Raw has no signature, so any file would otherwise pass. */
 export function checkRawDisk(header: Uint8Array, sizeBytes: number): string | null {
   if (sizeBytes < minRawDiskBytes) return 'it is neither qcow2 nor a raw disk: a raw disk has at least 1 MiB';
-  const bootRecord = header[510] === 0x55 && header[511] === 0xaa;
-  const partitionTable = Array.from('EFI PART').every((letter, index) => header[512 + index] === letter.charCodeAt(0));
+  const bootRecord = hasText(header, 510, '\x55\xaa');
+  const partitionTable = hasText(header, 512, 'EFI PART');
   return bootRecord || partitionTable ? null : 'it is neither qcow2 nor a raw disk: it has no boot record';
 }
 

@@ -5,7 +5,8 @@ import { chmod, copyFile, link, mkdir, open, readdir, rm, stat, writeFile } from
 import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ImageRecord, serializeImageRecord, type ImageSource } from '../../core/image/records.ts';
-import { bootHeaderBytes, checkImport, checkRawDisk, detectUnsupportedFormat } from '../../core/image/facts.ts';
+import { checkImport, checkRawDisk, detectUnsupportedFormat } from '../../core/image/facts.ts';
+import { hasEfiSystemPartition } from '../../core/image/partitions.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
 import type { ImportRequest } from '../../ports/images.ts';
@@ -13,6 +14,7 @@ import { ensureDirectory, replacePrivateFile, createPrivateFile } from '../files
 import { errorCode, fileFailure, syncDirectory } from '../files/fs.ts';
 import { decodeProcessIdentity, encodeProcessIdentity, processIdentityPattern } from '../system/process-identity.ts';
 import { digestFile, type ImageCache, readImageRecords, readRecordFile } from './cache.ts';
+import { readQcow2Start, readRawStart } from './disk-start.ts';
 
 /** Copies and validates an image, then registers it as `local-<name>`. A raw image is converted to qcow2. */
 export async function importImage(cache: ImageCache, request: ImportRequest): Promise<Result<ImageRecord>> {
@@ -31,10 +33,10 @@ export async function importImage(cache: ImageCache, request: ImportRequest): Pr
     const image = await validateAndConvert(cache, { file, copy: copied.value, folder });
     if (!image.ok) return image;
     return registerImage(cache, {
-      stagedFile: image.value,
+      stagedFile: image.value.file,
       alias: `local-${name}`,
       arch: request.arch,
-      boot: request.boot,
+      boot: request.boot ?? image.value.boot,
       origin: `imported from ${basename(file)}`,
       recipe: null,
       onConflict: 'refuse',
@@ -56,12 +58,12 @@ export async function importDownload(
     const description = {
       alias: `local-${name}`,
       arch,
-      boot,
+      boot: boot ?? image.value.boot,
       origin: `imported from ${source.url}`,
       recipe: null,
       source,
     };
-    return registerImage(cache, { ...description, stagedFile: image.value, onConflict: 'refuse' });
+    return registerImage(cache, { ...description, stagedFile: image.value.file, onConflict: 'refuse' });
   });
 }
 
@@ -118,10 +120,11 @@ async function copySource(file: string, copy: string): Promise<Result<string>> {
   }
 }
 
+/** Returns the qcow2 file, and the firmware that its partition table suggests. */
 async function validateAndConvert(
   cache: ImageCache,
   source: { readonly file: string; readonly copy: string; readonly folder: string },
-): Promise<Result<string>> {
+): Promise<Result<{ readonly file: string; readonly boot: ImageRecord['boot'] }>> {
   const info = await cache.inspect(source.copy);
   if (!info.ok) {
     const unreadable = info.failures.find((each) => each.reason === 'image_unreadable');
@@ -131,14 +134,15 @@ async function validateAndConvert(
   }
   const problem = checkImport(info.value);
   if (problem !== null) return fail(failure('image_refused', { file: source.file, problem }));
-  if (info.value.format === 'qcow2') {
-    const checked = await checkQcow2Tables(cache, source.copy, source.file);
-    return checked.ok ? ok(source.copy) : checked;
-  }
-  const unbootable = await findRawDiskProblem(source.copy);
-  if (!unbootable.ok) return unbootable;
-  if (unbootable.value !== null)
-    return fail(failure('image_refused', { file: source.file, problem: unbootable.value }));
+  const isQcow2 = info.value.format === 'qcow2';
+  const checked = isQcow2 ? await checkQcow2Tables(cache, source.copy, source.file) : ok(undefined);
+  if (!checked.ok) return checked;
+  const start = isQcow2 ? await readQcow2Start(cache, source.copy, source.folder) : await readRawStart(source.copy);
+  if (!start.ok) return start;
+  const boot = hasEfiSystemPartition(start.value) ? 'uefi' : 'both';
+  if (isQcow2) return ok({ file: source.copy, boot });
+  const unbootable = checkRawDisk(start.value, info.value.virtualSizeBytes);
+  if (unbootable !== null) return fail(failure('image_refused', { file: source.file, problem: unbootable }));
   const converted = join(source.folder, 'converted.qcow2');
   const result = await cache.programs.run({
     executable: 'qemu-img',
@@ -146,21 +150,7 @@ async function validateAndConvert(
     packages: 'qemu-utils',
     timeoutMs: 30 * 60_000,
   });
-  return result.ok ? ok(converted) : result;
-}
-
-async function findRawDiskProblem(copy: string): Promise<Result<string | null>> {
-  try {
-    const handle = await open(copy);
-    try {
-      const { buffer } = await handle.read(Buffer.alloc(bootHeaderBytes), 0, bootHeaderBytes, 0);
-      return ok(checkRawDisk(buffer, (await handle.stat()).size));
-    } finally {
-      await handle.close();
-    }
-  } catch (error) {
-    return fail(fileFailure(error, { path: copy, doing: 'read it' }));
-  }
+  return result.ok ? ok({ file: converted, boot }) : result;
 }
 
 /** An image to register. `stagedFile` is the path of the finished qcow2 file. */

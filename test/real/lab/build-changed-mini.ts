@@ -47,7 +47,8 @@ export async function buildChangedMini(
   const words = [join(recipe, 'build.sh'), image, join(lab.cache, 'recipes', 'mini')];
   execFileSync('sh', words, { stdio: ['ignore', 'ignore', 'pipe'], timeout: 10 * 60_000 });
   const env = { PADDOCK_CACHE: join(lab.folder, 'cache') };
-  const imported = await lab.run(['image', 'import', image, '--name', name], { env, timeoutMs: 10 * 60_000 });
+  const args = ['image', 'import', image, '--name', name, '--boot', 'both'];
+  const imported = await lab.run(args, { env, timeoutMs: 10 * 60_000 });
   if (imported.exit !== 0) throw new Error(imported.stderr);
   return env;
 }

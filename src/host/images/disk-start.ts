@@ -1,0 +1,38 @@
+// Reads the start of a disk image, which holds its boot record and partition table.
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fail, ok, type Result } from '../../core/errors/result.ts';
+import { partitionTableBytes } from '../../core/image/partitions.ts';
+import { fileFailure } from '../files/fs.ts';
+import type { ImageCache } from './cache.ts';
+
+export async function readRawStart(file: string): Promise<Result<Uint8Array>> {
+  try {
+    const handle = await open(file);
+    try {
+      const { buffer, bytesRead } = await handle.read(Buffer.alloc(partitionTableBytes), 0, partitionTableBytes, 0);
+      return ok(buffer.subarray(0, bytesRead));
+    } finally {
+      await handle.close();
+    }
+  } catch (error) {
+    return fail(fileFailure(error, { path: file, doing: 'read it' }));
+  }
+}
+
+/** Leaves a file in `stagingDirectory`. The image must have passed `checkImport`, or qemu-img would open other files. */
+export async function readQcow2Start(
+  { programs }: ImageCache,
+  file: string,
+  stagingDirectory: string,
+): Promise<Result<Uint8Array>> {
+  const start = join(stagingDirectory, 'start.raw');
+  const operands = [`bs=${String(partitionTableBytes)}`, 'count=1', `if=${file}`, `of=${start}`];
+  const copied = await programs.run({
+    executable: 'qemu-img',
+    arguments: ['dd', '-f', 'qcow2', '-O', 'raw', ...operands],
+    packages: 'qemu-utils',
+    timeoutMs: 60_000,
+  });
+  return copied.ok ? readRawStart(start) : copied;
+}
