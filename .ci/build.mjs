@@ -1,16 +1,18 @@
 // Builds dist/: the launcher (paddock.cjs), the minified bundle (program.cjs), its V8 code cache (program.cache), the
 // network switch (switch.cjs), the library (library.cjs) with its declarations and its worker (worker.cjs), and the
-// lazily loaded chunks for the live view and the HTTP client.
+// lazily loaded chunks for the live view and the HTTP client. THIRD-PARTY-NOTICES.txt covers the bundled packages.
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, readFileSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
-import { chmod } from 'node:fs/promises';
+import { chmod, writeFile } from 'node:fs/promises';
 import { basename, join, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { renderNotices } from './lib/notices.mjs';
 
 const chunks = [
   { entry: 'src/ui/tui/live-view.tsx', file: 'tui.mjs', name: 'openLiveView' },
   { entry: 'src/host/images/undici.ts', file: 'http.mjs', name: 'createDispatcher' },
 ];
+const notices = 'THIRD-PARTY-NOTICES.txt';
 const outputs = [
   'paddock.cjs',
   'program.cjs',
@@ -21,6 +23,7 @@ const outputs = [
   'library.d.cts',
   'worker.cjs',
   ...chunks.map(({ file }) => file),
+  notices,
 ];
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
@@ -38,10 +41,8 @@ function newest(paths) {
 function isFresh() {
   try {
     const built = Math.min(...outputs.map((name) => statSync(join(root, 'dist', name)).mtimeMs));
-    return (
-      built >
-      newest(['src', '.ci/build.mjs', '.ci/compile-program.mjs', 'package.json'].map((path) => join(root, path)))
-    );
+    const sources = ['src', '.ci/build.mjs', '.ci/compile-program.mjs', '.ci/lib/notices.mjs', 'package.json'];
+    return built > newest(sources.map((path) => join(root, path)));
   } catch {
     return false;
   }
@@ -70,6 +71,7 @@ async function build() {
       'process.env.DEV': '"false"',
     },
     legalComments: 'none',
+    metafile: true,
     logLevel: 'warning',
   };
   // Replaces each chunk's module with an async function that loads the chunk when it is called.
@@ -127,7 +129,7 @@ async function build() {
   const moduleUrl = "var __moduleUrl='file://'+__filename.split('/').map(encodeURIComponent).join('/');";
   rmSync(join(root, 'dist'), { recursive: true, force: true });
   const loader = join(root, '.cache', 'build', 'load-program.cjs');
-  await Promise.all([
+  const bundles = await Promise.all([
     bundle({
       ...commonjs,
       entryPoints: ['src/main.ts'],
@@ -170,6 +172,9 @@ async function build() {
       }),
     ),
   ]);
+  const metafiles = bundles.map(({ metafile }) => metafile);
+  await writeFile(join(dirname(loader), 'metafiles.json'), JSON.stringify(metafiles));
+  await writeFile(join(root, 'dist', notices), renderNotices(root, metafiles));
   copyFileSync(join(root, 'src', 'library', 'public-api.ts'), join(root, 'dist', 'library.d.cts'));
   await chmod(join(root, 'dist', 'paddock.cjs'), 0o755);
   compile(loader);
