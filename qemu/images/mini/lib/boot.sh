@@ -26,12 +26,15 @@ make_initramfs() {
   (cd "$tree_cpio" && find . | sort | "$busybox" cpio -o -H newc -R 0:0 $renumber 2>/dev/null) >"$work/initrd.img"
 }
 
+# Debian 14 keeps the kernel beside its modules, which install_modules has moved to $tree.
+find_kernel() { find "$work/x/kernel" "$tree" -type f \( -name 'vmlinuz-*' -o -name vmlinuz \) | head -n 1 | grep .; }
+
 # One FAT file system serves both firmwares: syslinux for BIOS, systemd-boot for UEFI.
 make_boot_partition() {
   fat=$work/boot.fat
   "$busybox" truncate -s $((boot_sectors * 512)) "$fat"
   mformat -i "$fat" -T "$boot_sectors" -h 16 -s 63 -H "$boot_start" -N 4d494e49 -v MINIBOOT ::
-  kernel=$(find "$work/x/kernel/boot" -name 'vmlinuz-*' | head -n 1)
+  kernel=$(find_kernel) || die 'the packages do not contain a kernel'
   # Ubuntu compresses its arm64 kernel with gzip, which UEFI cannot load.
   if "$busybox" gunzip -c "$kernel" >"$work/vmlinuz" 2>/dev/null; then
     touch -r "$kernel" "$work/vmlinuz"

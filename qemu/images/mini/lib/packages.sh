@@ -76,9 +76,9 @@ resolve_packages() {
   for meta in "linux-image-cloud-$arch" linux-image-virtual linux-image-kvm "linux-image-$arch"; do
     image=$(list_dependencies "$meta" | sed -n '/^linux-image-\(unsigned-\)\{0,1\}[0-9]/{p;q;}')
     [ -n "$image" ] || continue
-    # Ubuntu keeps the modules in a package of their own.
-    modules=$(list_dependencies "$image" | sed -n '/^linux-modules-[0-9]/{p;q;}')
-    kernel_packages="$image $modules"
+    # Ubuntu and Debian 14 keep the modules in a package of their own, and Debian 14 also the kernel.
+    parts=$(list_dependencies "$image" | sed -n -E '/^linux-(modules|binary)-[0-9]/p' | tr '\n' ' ')
+    kernel_packages="$image $parts"
     break
   done
   [ -n "$kernel_packages" ] || die_missing "apt cannot find a kernel package (looked for linux-image-cloud-$arch, linux-image-virtual)"

@@ -30,8 +30,7 @@ make_root() {
 install_programs() {
   for name in bash ping dropbear dropbearkey dropbearconvert dbclient ssh scp sudo e2fsck mke2fs mkfs.ext4 fsck.ext4 resize2fs \
     tune2fs dumpe2fs debugfs badblocks e2label chattr lsattr blkid flock resizepart; do
-    file=$(find "$work/x/root" -path "*bin/$name" | head -n 1)
-    [ -n "$file" ] || die "the packages do not contain $name"
+    file=$(find_program "$name") || die "the packages do not contain $name"
     cp -P "$file" "$root/usr/bin/$name"
   done
   for dir in usr/libexec/sudo usr/lib/sudo; do
@@ -48,10 +47,17 @@ install_programs() {
   install_shell
 }
 
+# From 25.10 on, Ubuntu packages sudo as sudo.ws, and only the package's install script provides the usual name.
+find_program() {
+  for candidate in "$1" "$1.ws"; do
+    find "$work/x/root" -path "*bin/$candidate" | head -n 1 | grep . && return 0
+  done
+  return 1
+}
+
 # lksh is a statically linked POSIX shell. Under TCG it starts ten times faster than a dynamically linked shell.
 install_shell() {
-  file=$(find "$work/x/root" -path '*bin/lksh' | head -n 1)
-  [ -n "$file" ] || die 'the packages do not contain lksh'
+  file=$(find_program lksh) || die 'the packages do not contain lksh'
   cp "$file" "$root/usr/bin/lksh"
   ln -s lksh "$root/usr/bin/sh"
 }
