@@ -1,5 +1,4 @@
-// Builds the command overview, usage syntax and suggestions for mistyped commands.
-import { nearestName } from '../core/base/text.ts';
+// Builds the command overview and usage syntax.
 import type { ArgumentSpec, Command } from './command.ts';
 
 /** The part of the top-level help that lists the commands by task. */
@@ -38,55 +37,3 @@ export function argumentSyntax({ name, required, variadic }: ArgumentSpec): stri
   const label = variadic ? `${name}...` : name;
   return required ? `<${label}>` : `[${label}]`;
 }
-
-/** Suggests commands for an unknown name, with the most likely first. */
-export function suggestCommands(input: string, names: readonly string[]): readonly string[] {
-  const key = input.toLowerCase();
-  const known = Object.hasOwn(synonyms, key) ? synonyms[key] : undefined;
-  if (known !== undefined) return known;
-  const nearest = nearestName(input, names);
-  return nearest === null ? [] : [nearest];
-}
-
-/**
- * Command names from other tools. They are suggestions rather than aliases, because a wrong guess could delete data.
- */
-const synonyms: { readonly [word: string]: readonly string[] } = {
-  down: ['stop', 'destroy'],
-  halt: ['stop'],
-  poweroff: ['stop'],
-  shutdown: ['stop'],
-  kill: ['stop --force'],
-  rm: ['destroy'],
-  remove: ['destroy'],
-  delete: ['destroy'],
-  undefine: ['destroy'],
-  clean: ['purge'],
-  nuke: ['purge'],
-  apply: ['up'],
-  create: ['up'],
-  converge: ['up'],
-  deploy: ['up'],
-  launch: ['up'],
-  run: ['up', 'exec'],
-  boot: ['start'],
-  hibernate: ['suspend'],
-  reboot: ['restart'],
-  ps: ['status'],
-  ls: ['list', 'status'],
-  info: ['status'],
-  shell: ['ssh'],
-  login: ['ssh'],
-  connect: ['ssh', 'console'],
-  log: ['logs'],
-  diff: ['plan'],
-  check: ['validate'],
-  lint: ['validate'],
-  new: ['init'],
-  rebuild: ['recreate'],
-  images: ['image list'],
-  pull: ['image pull'],
-  prune: ['image prune'],
-  build: ['image build'],
-  import: ['image import'],
-};

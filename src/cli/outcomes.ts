@@ -9,6 +9,7 @@ import { type InvocationOptions, formatCommand, takesManifest } from '../ui/erro
 import { operationJson, operationText } from '../ui/status.ts';
 import { suggestedByWarnings } from '../ui/warnings.ts';
 import { type Command, type CommandOutcome, type Invocation, success } from './command.ts';
+import { reorderedSnapshotCommand } from './hints.ts';
 import { fileOption } from './options.ts';
 
 interface OperationContext extends Invocation {
@@ -44,7 +45,7 @@ export async function operationOutcome(
   result: Result<OperationReport>,
   context: OperationContext,
 ): Promise<CommandOutcome> {
-  if (!result.ok) return { kind: 'failed', failures: result.failures, report: null };
+  if (!result.ok) return refusedOutcome(command, result.failures, context);
   const report = result.value;
   const failures = report.failures.map((entry) => entry.failure);
   const suggestions = [
@@ -80,6 +81,24 @@ export async function operationOutcome(
   return { kind: 'failed', failures: all, report: { ...output, status, retry, failureNodes } };
 }
 
+async function refusedOutcome(
+  command: string,
+  failures: readonly Failure[],
+  { arguments: args, options, commandOptions, readOnlyPorts }: Invocation,
+): Promise<CommandOutcome> {
+  const refused = { kind: 'failed', failures, report: null } as const;
+  const ports = command.startsWith('snapshot ') ? readOnlyPorts() : null;
+  const state = ports?.ok === true ? await ports.value.store.read() : null;
+  if (state?.ok !== true) return refused;
+  const reordered = reorderedSnapshotCommand(command, args, { failures, nodes: Object.keys(state.value?.nodes ?? {}) });
+  if (reordered === null) return refused;
+  return { ...refused, firstSuggestion: formatCommand([...reordered, ...repeatedFlags(options)], commandOptions) };
+}
+
+function repeatedFlags(options: Invocation['options']): readonly string[] {
+  return Object.entries(retryFlags).flatMap(([name, flag]) => (options[name] === true ? [flag] : []));
+}
+
 /** Returns the command that resumes only the unfinished work, or null if the operation is complete. */
 export function retryCommand(
   command: string,
@@ -87,7 +106,7 @@ export function retryCommand(
   { arguments: names, options }: Pick<Invocation, 'arguments' | 'options'>,
 ): NextCommand | null {
   if (report.status === 'complete') return null;
-  const flags = Object.entries(retryFlags).flatMap(([name, flag]) => (options[name] === true ? [flag] : []));
+  const flags = repeatedFlags(options);
   const args = [...command.split(' '), ...flags, ...(options['wait'] === false ? ['--no-wait'] : [])];
   if (command === 'purge' || flags.some((flag) => labWideFlags.includes(flag))) return args;
   // The nodes of a snapshot succeed or fail together.

@@ -4,7 +4,8 @@ import { Command as Parser, CommanderError, InvalidArgumentError, Option } from 
 import { readRawCommandLine } from '../api/compose.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import type { Command, GlobalOptions, Invocation, OptionSpec } from './command.ts';
-import { argumentSyntax, commandOverview, parentSummary, suggestCommands } from './help.ts';
+import { argumentSyntax, commandOverview, parentSummary } from './help.ts';
+import { equivalentCommands, optionHint, suggestCommands } from './hints.ts';
 import { globalOptions, helpOption } from './options.ts';
 
 export type CommandLine =
@@ -172,6 +173,10 @@ function emptyArguments({ command, input }: Selection): readonly Failure[] {
 /** Commander throws for help and version requests as well as for errors. */
 function interpretExit(error: CommanderError, context: ParseContext): CommandLine {
   if (error.code === 'commander.version') return { kind: 'version' };
+  // Commander's `help` command looks only at its first operand.
+  const [first, ...topic] = context.root.args;
+  const subcommand = first === 'help' ? findCommand(topic, context.commands)?.name.split(' ') : undefined;
+  if (subcommand?.length === 2) return parseCommandLine([...subcommand, '--help'], context.commands);
   if (error.exitCode === 0) return { kind: 'help', text: context.printed.trimEnd() };
   // Running without arguments shows the help and succeeds.
   if (error.code === 'commander.help' && context.root.args.length === 0) {
@@ -195,23 +200,38 @@ function parseFailure(error: CommanderError, context: ParseContext): Failure {
     });
   }
   const problem = error.message.replace(/^error: /, '').replaceAll(/\s*\n\s*/g, ' ');
-  const command = context.commands.find(({ name }) =>
-    name.split(' ').every((word, index) => word === context.root.args[index]),
-  );
-  if (error.code !== 'commander.missingArgument' || command === undefined) return failure('usage_error', { problem });
+  const command = findCommand(context.root.args, context.commands);
+  if (command === undefined) return failure('usage_error', { problem });
+  if (error.code === 'commander.unknownOption') {
+    const [, flag = ''] = /option '([^']*)'/.exec(error.message) ?? [];
+    const hint = optionHint(command.name, flag);
+    return failure('usage_error', { problem: hint === null ? problem : `unknown option '${flag}'. ${hint}` });
+  }
+  const isExcess = error.code === 'commander.excessArguments' && command.arguments.length > 0;
+  if (error.code !== 'commander.missingArgument' && !isExcess) return failure('usage_error', { problem });
   // Commander names the last unfilled argument even if the user omitted an earlier one.
   const syntax = command.arguments.map(argumentSyntax).join(command.takesGuestCommand === true ? ' -- ' : ' ');
-  return failure('usage_error', { problem: `${problem}. Usage: ${command.name} ${syntax}` });
+  return failure('usage_error', { problem: `${problem.replace(/\.$/u, '')}. Usage: ${command.name} ${syntax}` });
+}
+
+/** Finds the command that the operands start with, preferring a subcommand to its parent. */
+function findCommand(operands: readonly string[], commands: readonly Command[]): Command | undefined {
+  const [first, second] = operands;
+  return (
+    commands.find(({ name }) => name === `${first ?? ''} ${second ?? ''}`) ??
+    commands.find(({ name }) => name === first)
+  );
 }
 
 function unknownCommand(parts: readonly string[], commands: readonly Command[]): Failure {
+  const equivalents = equivalentCommands(parts);
   const [first = '', second] = parts;
   const group = commands.filter((command) => command.name.startsWith(`${first} `)).map((command) => command.name);
   if (group.length > 0)
-    return failure('unknown_command', { name: `${first} ${second ?? ''}`.trim(), suggested: group });
+    return failure('unknown_command', { name: `${first} ${second ?? ''}`.trim(), suggested: equivalents ?? group });
   const names = commands.map((command) => command.name);
   return failure('unknown_command', {
     name: first,
-    suggested: suggestCommands(first, names).map((name) => `paddock ${name}`),
+    suggested: (equivalents ?? suggestCommands(first, names)).map((name) => `paddock ${name}`),
   });
 }

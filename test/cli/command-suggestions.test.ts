@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { commands } from '../../src/cli/command-table.ts';
-import { suggestCommands } from '../../src/cli/help.ts';
+import { suggestCommands } from '../../src/cli/hints.ts';
 
 const names = commands.map((command) => command.name);
 

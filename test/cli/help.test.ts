@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { commands } from '../../src/cli/command-table.ts';
-import { suggestCommands, topLevelName } from '../../src/cli/help.ts';
+import { topLevelName } from '../../src/cli/help.ts';
+import { suggestCommands } from '../../src/cli/hints.ts';
 import { parseCommandLine } from '../../src/cli/parse.ts';
 
 const topLevel = [...new Set(commands.map(topLevelName))];
@@ -22,6 +23,14 @@ test.each(['', 'help', '--help'])('"paddock %s" lists each command once, grouped
   const text = help(line);
   expect(text.match(/(?<=^ {2})[a-z][a-z-]*/gm)).toEqual(topLevel);
   expect(text).toMatch(/^ Connect to nodes:\n {2}ssh .*\n {2}exec /m);
+});
+
+test.each(commands.map(({ name }) => name))('"help %s" prints the help of that command', (name) => {
+  expect(help(`help ${name}`)).toBe(help(`${name} --help`));
+});
+
+test('"help" ignores an unknown subcommand', () => {
+  expect(help('help snapshot nothing')).toBe(help('snapshot --help'));
 });
 
 test('an Object.prototype property is not a command synonym', () => {

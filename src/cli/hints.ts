@@ -1,0 +1,137 @@
+// Hints for mistyped commands and for the habits of other tools. They are never aliases, because a wrong guess could
+// delete data.
+import { nearestName } from '../core/base/text.ts';
+import type { NextCommand } from '../core/errors/classes.ts';
+import type { Failure } from '../core/errors/result.ts';
+
+/** Suggests commands for an unknown name, with the most likely first. */
+export function suggestCommands(input: string, names: readonly string[]): readonly string[] {
+  const known = equivalentCommands([input]);
+  if (known !== null) return known;
+  const nearest = nearestName(input, names);
+  return nearest === null ? [] : [nearest];
+}
+
+/** Looks up the first two operands of another tool's command line, then the first alone. */
+export function equivalentCommands(operands: readonly string[]): readonly string[] | null {
+  const [first = '', second = ''] = operands.map((operand) => operand.toLowerCase());
+  const key = [`${first} ${second}`, first].find((candidate) => Object.hasOwn(synonyms, candidate));
+  return key === undefined ? null : (synonyms[key] ?? null);
+}
+
+/** Explains what replaces an option of Vagrant. Null for any other option. */
+export function optionHint(command: string, option: string): string | null {
+  const [flag = ''] = option.split('=');
+  const found = foreignOptions.find((each) => each.commands.includes(command) && each.flags.includes(flag));
+  return found?.hint ?? null;
+}
+
+/**
+ * Vagrant takes the node before the snapshot name. Returns the command in Paddock's order if the failure and the lab's
+ * nodes show that the two were swapped.
+ */
+export function reorderedSnapshotCommand(
+  command: string,
+  args: readonly string[],
+  { failures, nodes }: { readonly failures: readonly Failure[]; readonly nodes: readonly string[] },
+): NextCommand | null {
+  const [node = '', name = ''] = args;
+  if (args.length !== 2 || !nodes.includes(node)) return null;
+  const isSwapped = failures.some(
+    (each) =>
+      (command === 'snapshot save' && each.reason === 'unknown_node' && each.name === name) ||
+      (command === 'snapshot restore' && each.reason === 'snapshot_not_found' && each.known.includes(name)),
+  );
+  return isSwapped ? [...command.split(' '), name, node] : null;
+}
+
+interface ForeignOption {
+  readonly commands: readonly string[];
+  readonly flags: readonly string[];
+  readonly hint: string;
+}
+
+/** These hints spell out no destructive command, because the lab has not been selected yet. */
+const foreignOptions: readonly ForeignOption[] = [
+  {
+    commands: ['destroy', 'purge', 'snapshot restore', 'snapshot delete'],
+    flags: ['-f', '--force'],
+    hint: 'To skip the confirmation, use --yes',
+  },
+  { commands: ['stop'], flags: ['-f'], hint: 'To skip the guest shutdown, use --force' },
+  {
+    commands: ['snapshot save'],
+    flags: ['-f', '--force'],
+    hint: 'A snapshot is never overwritten. Choose another name, or use snapshot delete first',
+  },
+  {
+    commands: ['ssh', 'exec'],
+    flags: ['-c', '--command'],
+    hint: 'Put the command after the node name: paddock ssh NODE COMMAND',
+  },
+  {
+    commands: ['up', 'reload', 'resume', 'snapshot restore'],
+    flags: ['--provision', '--no-provision', '--provision-with'],
+    hint: 'This command runs no provisioning scripts. To run a script, use paddock provision --script FILE',
+  },
+  { commands: ['up'], flags: ['--provider'], hint: 'Paddock always uses QEMU, so omit the option' },
+  { commands: ['up'], flags: ['--destroy-on-error'], hint: 'To remove a new node that fails to start, use --rollback' },
+  { commands: ['status', 'list'], flags: ['--machine-readable'], hint: 'For machine-readable output, use --json' },
+];
+
+/** Command names from other tools. */
+const synonyms: { readonly [word: string]: readonly string[] } = {
+  down: ['stop', 'destroy'],
+  halt: ['stop'],
+  poweroff: ['stop'],
+  shutdown: ['stop'],
+  kill: ['stop --force'],
+  rm: ['destroy'],
+  remove: ['destroy'],
+  delete: ['destroy'],
+  undefine: ['destroy'],
+  clean: ['purge'],
+  nuke: ['purge'],
+  apply: ['up'],
+  create: ['up'],
+  converge: ['up'],
+  deploy: ['up'],
+  launch: ['up'],
+  run: ['up', 'exec'],
+  boot: ['start'],
+  hibernate: ['suspend'],
+  reboot: ['restart'],
+  ps: ['status'],
+  ls: ['list', 'status'],
+  info: ['status'],
+  shell: ['ssh'],
+  login: ['ssh'],
+  connect: ['ssh', 'console'],
+  log: ['logs'],
+  diff: ['plan'],
+  check: ['validate'],
+  lint: ['validate'],
+  new: ['init'],
+  rebuild: ['recreate'],
+  images: ['image list'],
+  pull: ['image pull'],
+  prune: ['image prune'],
+  build: ['image build'],
+  import: ['image import'],
+  'global-status': ['list'],
+  box: ['image list', 'image pull'],
+  'box add': ['image pull', 'image import'],
+  'box list': ['image list'],
+  'box remove': ['image rm'],
+  'box prune': ['image prune'],
+  'box update': ['image update'],
+  'box outdated': ['image update'],
+  package: ['snapshot save', 'disk export'],
+  port: ['status'],
+  upload: ['cp'],
+  rsync: ['cp'],
+  scp: ['cp'],
+  autocomplete: ['completion'],
+  'snapshot push': ['snapshot save'],
+  'snapshot pop': ['snapshot restore'],
+};
