@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { oneLine } from '../core/base/text.ts';
+import type { TextDestination } from '../core/base/wrap.ts';
 import type { FileCheckPorts } from '../engine/commands/apply-assess.ts';
 import type { OrphanScanPorts } from '../engine/inspect/orphans.ts';
 import type { ImageLookup } from '../engine/preflight/images.ts';
@@ -51,8 +52,8 @@ export interface Environment extends LabLocation {
 
 export interface Streams {
   readonly stdin: Readable & { readonly isTTY?: boolean };
-  readonly stdout: Writable & { readonly isTTY?: boolean };
-  readonly stderr: Writable & { readonly isTTY?: boolean; readonly rows?: number; readonly columns?: number };
+  readonly stdout: Writable & TextDestination;
+  readonly stderr: Writable & TextDestination & { readonly rows?: number };
 }
 
 /** The engine's ports, plus the ports that callers use directly. */

@@ -2,6 +2,7 @@
 import type { Writable } from 'node:stream';
 import type { Streams } from '../api/environment.ts';
 import { classifyWriteError, unreachable, type WriteOutcome } from '../core/base/primitives.ts';
+import { fitToTerminal, type TextDestination } from '../core/base/wrap.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import { type InvocationOptions, commandFailureJson, type CommandFailureJson, failureLines } from '../ui/errors.ts';
@@ -40,8 +41,13 @@ export async function present(outcome: CommandOutcome, presentation: Presentatio
   }
 }
 
+/** Writes a message or report, wrapped if the stream is a terminal. */
+export function writeAll(stream: Writable & TextDestination, text: string): Promise<WriteOutcome> {
+  return writeVerbatim(stream, fitToTerminal(text, stream));
+}
+
 /** Writes text and waits until the stream has accepted all of it. */
-export async function writeAll(stream: Writable, text: string): Promise<WriteOutcome> {
+async function writeVerbatim(stream: Writable, text: string): Promise<WriteOutcome> {
   // A short write to a full device reports no error. Writing the last character separately exposes the failure.
   const head = await writeOnce(stream, text.slice(0, -1));
   return head === 'written' ? writeOnce(stream, text.slice(-1)) : head;
@@ -63,7 +69,7 @@ async function presentStream({ chunks, end }: StreamOutcome, presentation: Prese
   for await (const { to, text } of end === undefined
     ? untilReaderCloses(chunks, presentation.streams.stdout)
     : chunks) {
-    const written = await writeAll(presentation.streams[to], escapeForTerminal(text));
+    const written = await writeVerbatim(presentation.streams[to], escapeForTerminal(text));
     if (written === 'written') continue;
     if (end === undefined) return exitAfterWrite(written, 0, presentation);
     // Work in progress runs to completion even if its output cannot be written.
@@ -114,13 +120,16 @@ function outputFailures(written: WriteOutcome): readonly Failure[] {
 
 async function writeResult(output: Output, { format, streams, color }: Presentation): Promise<WriteOutcome> {
   switch (format) {
-    case 'text':
-      return output.text === '' ? 'written' : writeAll(streams.stdout, `${escapeKeepingColor(output.text, color)}\n`);
+    case 'text': {
+      if (output.text === '') return 'written';
+      const write = output.verbatim === true ? writeVerbatim : writeAll;
+      return write(streams.stdout, `${escapeKeepingColor(output.text, color)}\n`);
+    }
     case 'json':
-      return writeAll(streams.stdout, jsonText(output.document));
+      return writeVerbatim(streams.stdout, jsonText(output.document));
     case 'yaml': {
       const { yamlText } = await import('../ui/yaml.ts');
-      return writeAll(streams.stdout, yamlText(output.document));
+      return writeVerbatim(streams.stdout, yamlText(output.document));
     }
     default:
       return unreachable(format);

@@ -1,28 +1,13 @@
 // Text layout, color and escaping for terminal output.
 import { escapeCharacter } from '../core/base/text.ts';
-
-export const lineWidth = 80;
+import type { ShareSpec } from '../core/spec/spec.ts';
 
 type Row = readonly string[];
 
-/** Lays out left-aligned columns, two spaces apart. */
+/** Lays out left-aligned columns, two spaces apart. `fitToTerminal` recognizes a table by its header in capitals. */
 export function formatTable(header: Row, rows: readonly Row[]): readonly string[] {
   const widths = columnWidths(header, rows);
   return [header, ...rows].map((row) => formatRow(row, widths));
-}
-
-/** Like `formatTable`, but cells that would pass the right margin move to a labeled line below their row. */
-export function fitTable(header: Row, rows: readonly Row[]): readonly string[] {
-  const widths = columnWidths(header, rows);
-  const fittingCells = (row: Row): Row =>
-    row.filter((_, column) => column === 0 || formatRow(row.slice(0, column + 1), widths).length <= lineWidth);
-  const visibleHeader = fittingCells(header);
-  const body = rows.flatMap((row) => {
-    const cells = fittingCells(row.slice(0, visibleHeader.length));
-    const overflow = header.map((label, column) => `${label.toLowerCase()}: ${row[column] ?? ''}`).slice(cells.length);
-    return [formatRow(cells, widths), ...(overflow.length === 0 ? [] : [wrapAfter('  ', overflow.join(', '))])];
-  });
-  return [formatRow(visibleHeader, widths), ...body];
 }
 
 export function columnWidths(header: Row, rows: readonly Row[]): readonly number[] {
@@ -35,32 +20,6 @@ function formatRow(row: Row, widths: readonly number[]): string {
     .join('  ')
     .trimEnd();
 }
-
-/** Wraps a message at `lineWidth` and indents the continuation lines. Words and paddock commands are never split. */
-export function wrap(text: string): string {
-  return wrapAfter('', text, 2);
-}
-
-/** Like `wrap`, for text that follows a prefix. By default, continuation lines align with the start of the text. */
-export function wrapAfter(prefix: string, text: string, indent = prefix.length): string {
-  const [first = '', ...tokens] = text.match(unbreakableToken) ?? [];
-  const lines: string[] = [];
-  let line = prefix + first;
-  for (const token of tokens) {
-    if (line.length + token.length <= lineWidth) line += token;
-    else {
-      lines.push(line);
-      line = ' '.repeat(indent) + token.trimStart();
-    }
-  }
-  return [...lines, line].join('\n');
-}
-
-const commandStart =
-  /\bpaddock (?:--home|--lab|destroy|disk|image|logs|plan|purge|recover|recreate|reload|resize|restart|setup|start|status|stop|up)\b/u;
-/** Messages do not mark the end of a command, so it is taken to last until punctuation outside shell quotes. */
-const restOfClause = /(?:\\.|'[^']*'|(?![,;.] ).)*/u;
-const unbreakableToken = new RegExp(`\\s*(?:\\S?${commandStart.source}${restOfClause.source}\\S*|\\S+)`, 'gu');
 
 export function formatDuration(ms: number | null): string {
   if (ms === null) return '-';
@@ -98,6 +57,10 @@ export function collapsePortRanges(forwards: readonly string[]): readonly string
     const span = (first: number): string => `${String(first)}-${String(first + count - 1)}`;
     return count === 1 ? forward : `${address}:${span(host)}:${guestPrefix}${span(guest)}${protocol}`;
   });
+}
+
+export function describeShare({ host, guest, readonly }: ShareSpec): string {
+  return `shares ${host} at ${guest}, ${readonly ? 'read-only' : 'writable'}`;
 }
 
 /** Whether output may contain color. The caller decides; renderers never inspect the terminal. */

@@ -11,16 +11,7 @@ import {
 } from '../core/report/reports.ts';
 import type { RecoverDocument } from '../core/report/schemas.ts';
 import { type InvocationOptions, formatCommand, stderrLines } from './errors.ts';
-import {
-  columnWidths,
-  fitTable,
-  formatDuration,
-  formatTable,
-  formatTime,
-  lineWidth,
-  wrap,
-  wrapAfter,
-} from './format.ts';
+import { columnWidths, formatDuration, formatTable, formatTime } from './format.ts';
 
 /** Renders a table with one row per operation. */
 export function historyText({ note, operations, damaged }: HistoryReport): string {
@@ -29,30 +20,34 @@ export function historyText({ note, operations, damaged }: HistoryReport): strin
     operation.id.slice(0, 8),
     formatTime(operation.startedAt),
     formatDuration(operation.durationMs),
-    operation.command,
+    commandLabel(operation),
     operation.status,
     `${String(operation.steps.complete)}/${String(operation.steps.all)}`,
     operation.nodes.join(', ') || '-',
   ]);
   return [
-    ...(note === null ? [] : [wrap(`note: ${note}`)]),
-    ...(rows.length === 0 ? ['no operations recorded'] : fitTable(header, rows)),
-    ...damaged.map(({ file, problem }) => wrap(`warning: cannot read ${file} (${problem})`)),
+    ...(note === null ? [] : [`note: ${note}`]),
+    ...(rows.length === 0 ? ['no operations recorded'] : formatTable(header, rows)),
+    ...damaged.map(({ file, problem }) => `warning: cannot read ${file} (${problem})`),
   ].join('\n');
+}
+
+function commandLabel({ command, snapshot }: Pick<PastOperation, 'command' | 'snapshot'>): string {
+  return snapshot === undefined ? command : `${command} ${snapshot}`;
 }
 
 /** Renders one operation: its inputs, a timeline of its steps, any failures, and the command that repeats it. */
 export function operationHistoryText(operation: OperationHistory, options: InvocationOptions): string {
-  const { id, command, status, durationMs, steps, failedCommand, again } = operation;
+  const { id, status, durationMs, steps, failedCommand, again } = operation;
   const duration = durationMs === null ? '' : `, ${formatDuration(durationMs)}`;
   const hasLostSteps = steps.some(({ state }) => state === 'lost');
   return [
-    wrap(`operation ${id}: ${command}, ${status}${duration}`),
+    `operation ${id}: ${commandLabel(operation)}, ${status}${duration}`,
     ...operationFields(operation),
     '',
     ...stepTimeline(operation),
     ...(hasLostSteps ? ['lost: the command was interrupted during this step, so its result is unknown'] : []),
-    ...steps.flatMap((step) => (step.error === null ? [] : [wrap(`failed: ${step.id}: ${step.error.message}`)])),
+    ...steps.flatMap((step) => (step.error === null ? [] : [`failed: ${step.id}: ${step.error.message}`])),
     ...(failedCommand === null ? [] : failedProgramLines(failedCommand)),
     ...(again === null ? [] : [`rerun: ${formatCommand(again, { ...options, file: null })}`]),
   ].join('\n');
@@ -63,7 +58,7 @@ function operationFields(operation: OperationHistory): readonly string[] {
   return [
     `started   ${startedAt}`,
     `ended     ${endedAt ?? explainMissingEndTime(status)}`,
-    wrapAfter('nodes     ', nodes.join(', ') || '-'),
+    `nodes     ${nodes.join(', ') || '-'}`,
     ...(manifest === null ? [] : [`manifest  ${manifest.path}`, `sha256    ${manifest.sha256}`]),
     ...(inputs === null ? [] : [`inputs    ${inputs}`]),
     ...(planHash === null ? [] : [`plan      ${planHash}`]),
@@ -82,6 +77,7 @@ function failedProgramLines(command: NonNullable<OperationHistory['failedCommand
   return [`command: ${[command.name, ...command.argv].join(' ')} (${exit})`, ...stderrLines(command.stderr)];
 }
 
+const chartWidth = 80;
 const minBarWidth = 12;
 const maxBarWidth = 40;
 
@@ -97,8 +93,8 @@ export function stepTimeline(operation: Pick<OperationHistory, 'startedAt' | 'en
     formatDuration(step.durationMs),
   ];
   const usedWidth = columnWidths(header, steps.map(cells)).reduce((sum, column) => sum + column + 2, 0);
-  const width = Math.min(maxBarWidth, lineWidth - usedWidth - '?'.length);
-  if (width < minBarWidth) return fitTable(header, steps.map(cells));
+  const width = Math.min(maxBarWidth, chartWidth - usedWidth - '?'.length);
+  if (width < minBarWidth) return formatTable(header, steps.map(cells));
 
   const times = [endedAt, ...steps.flatMap((step) => [step.startedAt, step.endedAt])].filter((time) => time !== null);
   const startMs = Date.parse(startedAt);

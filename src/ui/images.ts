@@ -47,7 +47,9 @@ export function imageListText({ images, damagedRecords }: ImageListing): string 
     'Available with paddock image pull (amd64 and arm64):',
     ...catalog,
     '',
-    'Built on this host: local-mini (paddock image build mini), local-debian (paddock image build debian)',
+    'Built on this host:',
+    'local-mini    paddock image build mini',
+    'local-debian  paddock image build debian',
   ];
   return [...table, ...problems, ...damaged, ...available].join('\n');
 }

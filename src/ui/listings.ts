@@ -5,7 +5,7 @@ import type { DoctorReport } from '../core/report/reports.ts';
 import type { DiskListReport } from '../core/report/schemas.ts';
 import type { SnapshotListReport } from '../core/report/snapshots.ts';
 import { failureJson, formatCommand, type InvocationOptions } from './errors.ts';
-import { colorize, type ColorMode, formatTable, formatTime, wrapAfter } from './format.ts';
+import { colorize, type ColorMode, formatTable, formatTime } from './format.ts';
 
 const checkStyles = { ok: 'green', limited: 'yellow', missing: 'red' } as const;
 const stateWidth = 9;
@@ -19,11 +19,11 @@ export function doctorText(
   const { ready, checks } = doctorJson(report, view.commandOptions);
   const indent = ' '.repeat(stateWidth);
   const lines = checks.flatMap(({ name, needs, state, saw, problems }) => {
-    const row = wrapAfter(state.padEnd(stateWidth) + name.padEnd(nameWidth), oneLine(saw ?? `needs ${needs}`));
+    const row = state.padEnd(stateWidth) + `${name}  `.padEnd(nameWidth) + oneLine(saw ?? `needs ${needs}`);
     return [
-      // Color is added after wrapping because escape sequences take no columns.
+      // Color is added after padding because escape sequences take no columns.
       colorize(state, checkStyles[state], view.color) + row.slice(state.length),
-      ...problems.map(({ message }) => wrapAfter(indent, oneLine(message), stateWidth + 2)),
+      ...problems.map(({ message }) => indent + oneLine(message)),
     ];
   });
   const commands = new Set(checks.flatMap(({ problems }) => problems.flatMap(({ next }) => next)));
@@ -87,7 +87,7 @@ const failureEffects = {
   unknown: 'the lab may have changed and needs to be checked',
 } as const;
 
-/** Renders the reference entry for a manifest variable or a reason code. */
+/** Renders the reference entry for a manifest variable, a plan outcome or a reason code. */
 export function explainText(explanation: Explanation): string {
   if (explanation.kind === 'variable') {
     const { name, meaning, example, standard, change } = explanation;
@@ -96,16 +96,14 @@ export function explainText(explanation: Explanation): string {
       `default: ${standard ?? 'none'}`,
       `example: ${name}: ${example}`,
       `when changed: ${change}`,
-    ]
-      .map((line) => wrapAfter('', line, 2))
-      .join('\n');
+    ].join('\n');
   }
-  const { name, left, exit, says, next } = explanation;
-  return [
-    `${name}: ${explanation.class} error, exit ${String(exit)}; ${failureEffects[left]}`,
-    wrapAfter('', says),
-    ...next.map((argv) => `next: paddock ${argv.join(' ')}`),
-  ].join('\n');
+  const { name, says, next } = explanation;
+  const heading =
+    explanation.kind === 'outcome'
+      ? 'plan outcome'
+      : `${explanation.class} error, exit ${String(explanation.exit)}; ${failureEffects[explanation.left]}`;
+  return [`${name}: ${heading}`, says, ...next.map((argv) => `next: paddock ${argv.join(' ')}`)].join('\n');
 }
 
 export function snapshotListText({ snapshots, incomplete }: SnapshotListReport, options: InvocationOptions): string {

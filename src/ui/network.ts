@@ -4,7 +4,7 @@ import type { NetworkStatus } from '../core/network/bridge.ts';
 import type { NetworkReport, SwitchStatus } from '../core/report/reports.ts';
 import { describeFault, type NetworkFault } from '../core/state/network-faults.ts';
 import { formatCommand, type InvocationOptions } from './errors.ts';
-import { formatTable, wrap } from './format.ts';
+import { formatTable } from './format.ts';
 
 /** The lines for `status`. A healthy switch without faults has none. */
 export function networkLines(network: NetworkReport, options: InvocationOptions): readonly string[] {
@@ -13,14 +13,14 @@ export function networkLines(network: NetworkReport, options: InvocationOptions)
   if (network.transport === 'multicast') lines.push('network: multicast, until all nodes have been stopped');
   if (network.switch !== null && network.switch.pending.length > 0)
     lines.push(
-      wrap(`warning: ${switchProblem(network.switch)}`),
+      `warning: ${switchProblem(network.switch)}`,
       `  next: ${formatCommand(['start', ...network.switch.pending], options)}`,
     );
   return lines;
 }
 
 export function faultLines(faults: readonly NetworkFault[]): readonly string[] {
-  return faults.map((fault) => wrap(`network fault: ${describeFault(fault)}`));
+  return faults.map((fault) => `network fault: ${describeFault(fault)}`);
 }
 
 function switchProblem({ state, pid, pending }: SwitchStatus): string {
@@ -47,7 +47,7 @@ export function networkStatusOutput(
     ...(rows.length === 0 ? [] : formatTable(['NODE', 'ADDRESS', 'LINK', 'DEVICE'], rows)),
     ...networkLines(status, options),
     ...(status.plan.length === 0 ? [] : ['network install would run:', ...status.plan.map((line) => `  ${line}`)]),
-    ...problems.flatMap(({ message, next }) => [wrap(`warning: ${message}`), ...next.map((line) => `  next: ${line}`)]),
+    ...problems.flatMap(({ message, next }) => [`warning: ${message}`, ...next.map((line) => `  next: ${line}`)]),
     ...(isUnused
       ? ['note: no node uses the bridge', `  next: ${formatCommand(['network', 'uninstall'], options)}`]
       : []),

@@ -12,9 +12,10 @@ import { canReloadShares } from '../core/plan/diff.ts';
 import type { Change, Outcome, Plan, PlanNode, PlanSource } from '../core/plan/model.ts';
 import type { AcceleratorReport } from '../core/spec/vm.ts';
 import type { DestructionDocument, MissingImage, PlanDocument, ValidateDocument } from '../core/report/schemas.ts';
-import type { DiskSpec, NodeSpec } from '../core/spec/spec.ts';
+import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
+import { formatForwards } from '../core/state/queries.ts';
 import { type InvocationOptions, formatCommand } from './errors.ts';
-import { collapsePortRanges, colorize, type ColorMode, type Style, wrap, wrapAfter } from './format.ts';
+import { collapsePortRanges, colorize, type ColorMode, describeShare, type Style } from './format.ts';
 import { missingImageLine } from './images.ts';
 
 interface PlanView {
@@ -35,14 +36,14 @@ export function planText(plan: Plan, view: PlanView & { readonly color: ColorMod
     headerLines(plan, view),
     section(
       'Lab-wide changes:',
-      plan.drift.map((change) => wrapAfter('  ~ ', formatChange(change))),
+      plan.drift.map((change) => `  ~ ${formatChange(change)}`),
     ),
     diffLines(plan.nodes, color),
     section(
       'paddock up is blocked:',
-      plan.blocked.map(({ reason, message }) => wrapAfter('  ', `${reason}: ${message}`, 4)),
+      plan.blocked.map(({ reason, message }) => `  ${reason}: ${message}`),
     ),
-    planNotes(plan, view).map(wrap),
+    planNotes(plan, view),
     suggestedCommands(plan).map((command) => `next: ${formatCommand(command, options)}`),
     [colorize(`Plan: ${summarize(plan.nodes)}`, 'bold', color)],
   ]
@@ -55,10 +56,10 @@ function headerLines({ source, scope, envelope, runtime, control }: Plan, { prob
   const probe = probed === null ? 'not probed yet' : `detected ${probed.accelerator} (${probed.reason})`;
   return [
     `manifest:    ${sourceName(source)}`,
-    ...(scope === null ? [] : [wrapAfter('scope:       ', scope.join(', '))]),
+    ...(scope === null ? [] : [`scope:       ${scope.join(', ')}`]),
     `settings:    ${envelope.subnet}, user ${envelope.user}, arch ${envelope.arch}, network ${runtime.network}`,
     `control:     ${control ?? 'none'}`,
-    wrapAfter('accelerator: ', runtime.accel === 'tcg' ? 'tcg' : `${runtime.accel}, ${probe}`),
+    `accelerator: ${runtime.accel === 'tcg' ? 'tcg' : `${runtime.accel}, ${probe}`}`,
   ];
 }
 
@@ -94,8 +95,13 @@ function diffLines(nodes: readonly PlanNode[], color: ColorMode): readonly strin
     const kind = diffKind(node);
     const { symbol, style } = diffKinds[kind];
     const title = `${symbol.padStart(3)} ${node.name.padEnd(nameWidth)}  ${node.address.padEnd(addressWidth)}  ${kind}`;
-    const details = [...node.changes.map(formatChange), ...effectLines(node), ...blockerLines(node)];
-    return [colorize(title, style, color), ...details.map((detail) => wrapAfter('      ', detail, 8))];
+    const details = [
+      ...node.changes.map(formatChange),
+      ...effectLines(node),
+      ...accessLines(node),
+      ...blockerLines(node),
+    ];
+    return [colorize(title, style, color), ...details.map((detail) => `      ${detail}`)];
   });
 }
 
@@ -134,6 +140,17 @@ function effectLines(node: PlanNode): readonly string[] {
     introducedTo === null ? null : `sends the new SSH host key to ${introducedTo}`,
     clause('needs up afterwards to apply', node.leaves),
   ].filter((line) => line !== null);
+}
+
+/** Lists the forwards of a new node and the shares of any node. Changes to either already appear in the diff. */
+function accessLines({ outcome, desired, changes }: PlanNode): readonly string[] {
+  if (desired === null) return [];
+  const shares = changes.some(({ path }) => path.startsWith('vm_shares')) ? [] : desired.spec.shares;
+  return [...(outcome === 'create' ? forwardLines(desired.ports) : []), ...shares.map(describeShare)];
+}
+
+function forwardLines(ports: readonly PortForward[]): readonly string[] {
+  return ports.length === 0 ? [] : [`forwards ${collapsePortRanges(formatForwards(ports)).join(', ')}`];
 }
 
 function describeVmEffect({ outcome, committed, effects, settled, desired }: PlanNode): string | null {
@@ -248,6 +265,8 @@ function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nod
       const { reason, message } = describeFailure(failure);
       return { reason, message };
     }),
+    ...(desired !== null && desired.ports.length > 0 && { ports: formatForwards(desired.ports) }),
+    ...(desired !== null && desired.spec.shares.length > 0 && { shares: desired.spec.shares }),
     specHash: desired?.specHash ?? null,
     settled,
     leaves,
@@ -265,7 +284,9 @@ export function validateText(manifest: ValidateDocument): string {
     `${sourceName(source)}: valid, ${String(nodes.length)} ${nodes.length === 1 ? 'node' : 'nodes'}`,
     ...nodes.flatMap((node) => [
       row(node, `${describeSpec(node)}${node.protect ? ', protected' : ''}`),
-      ...node.disks.map((disk) => row({ name: '', address: '' }, describeDataDisk(disk))),
+      ...[...node.disks.map(describeDataDisk), ...forwardLines(node.ports), ...node.shares.map(describeShare)].map(
+        (detail) => row({ name: '', address: '' }, detail),
+      ),
     ]),
     ...skipped.map((node) => row(node, 'skipped')),
     ...missingImages.map(missingImageLine),

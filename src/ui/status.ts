@@ -13,7 +13,7 @@ import { compareAddresses } from '../core/spec/units.ts';
 import type { RetainedDisk } from '../core/state/model.ts';
 import { type OrphanedNode, describeOrphanedDisk, describeOrphanedNode } from '../core/state/orphans.ts';
 import { type InvocationOptions, formatCommand, failureJson } from './errors.ts';
-import { collapsePortRanges, fitTable, formatTable, wrap } from './format.ts';
+import { collapsePortRanges, describeShare, formatTable } from './format.ts';
 import { networkLines } from './network.ts';
 import { warningMessages, warningsJson } from './warnings.ts';
 
@@ -21,22 +21,22 @@ import { warningMessages, warningsJson } from './warnings.ts';
 export function statusText(report: StatusReport, options: InvocationOptions): string {
   const nodes = report.nodes.toSorted((a, b) => compareAddresses(a.address, b.address));
   return [
-    ...(report.note === null ? [] : [wrap(`note: ${report.note}`)]),
+    ...(report.note === null ? [] : [`note: ${report.note}`]),
     ...labHeader(report),
     ...nodeTable(nodes),
-    ...acceleratorLines(nodes).map(wrap),
+    ...acceleratorLines(nodes),
     ...nodes.flatMap((node) => nodeDetails(node, options)),
     ...(report.network === undefined ? [] : networkLines(report.network, options)),
-    ...report.retained.map(retainedDiskLine).map(wrap),
-    ...report.unregistered.map(orphanLine).map(wrap),
-    ...report.unregisteredDisks.map((disk) => wrap(`orphaned disk: ${describeOrphanedDisk(disk)}`)),
+    ...report.retained.map(retainedDiskLine),
+    ...report.unregistered.map(orphanLine),
+    ...report.unregisteredDisks.map((disk) => `orphaned disk: ${describeOrphanedDisk(disk)}`),
   ].join('\n');
 }
 
 function labHeader({ deployment: lab, nodes }: StatusReport): readonly string[] {
   if (lab === null) return nodes.length === 0 ? ['the lab has no nodes'] : [];
   const control = lab.control === null ? '' : `, control node ${lab.control}`;
-  return [`lab ${lab.id}`, wrap(`subnet ${lab.subnet}, user ${lab.user}${control}`)];
+  return [`lab ${lab.id}`, `subnet ${lab.subnet}, user ${lab.user}${control}`];
 }
 
 function nodeTable(nodes: readonly NodeStatus[]): readonly string[] {
@@ -51,17 +51,18 @@ function nodeTable(nodes: readonly NodeStatus[]): readonly string[] {
     String(node.pid ?? '-'),
     node.image,
   ]);
-  return fitTable(['NODE', 'ADDRESS', 'STATE', 'CPU', 'MEMORY', 'SSH', 'PID', 'IMAGE'], rows);
+  return formatTable(['NODE', 'ADDRESS', 'STATE', 'CPU', 'MEMORY', 'SSH', 'PID', 'IMAGE'], rows);
 }
 
 function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly string[] {
-  const { name, observed, recorded, reason, ports, resize, guest } = node;
-  const detail = (text: string): string => wrap(`${name}: ${text}`);
-  const warning = (text: string): string => wrap(`warning: ${name}: ${text}`);
+  const { name, observed, recorded, reason, ports, shares, resize, guest } = node;
+  const detail = (text: string): string => `${name}: ${text}`;
+  const warning = (text: string): string => `warning: ${name}: ${text}`;
   const lines: string[] = [];
   if (observed !== recorded) lines.push(detail(`${observed} (recorded ${recorded})`));
   if (reason !== null) lines.push(detail(reason));
   if (ports.length > 0) lines.push(detail(`forwards ${collapsePortRanges(ports).join(', ')}`));
+  lines.push(...shares.map(describeShare).map(detail));
   if (resize !== null) lines.push(detail(describeResize(resize)), `  next: ${formatCommand(resize.next, options)}`);
   if (guest?.answers === true)
     lines.push(
@@ -127,9 +128,9 @@ export function operationText(command: string, report: OperationReport, options:
   const header = ['NODE', 'ACTION', 'STATE', 'READY', 'ADDRESS', 'SSH'];
   return [
     ...(nodes.length === 0 ? [] : formatTable(header, nodes.map(operationRow))),
-    ...acceleratorLines(nodes),
+    ...acceleratorLines(nodes.filter(({ name }) => hasStartedVm(report, name))),
     ...nodes.flatMap(({ name, ports }) =>
-      ports === undefined ? [] : [wrap(`${name}: forwards ${collapsePortRanges(ports).join(', ')}`)],
+      ports === undefined ? [] : [`${name}: forwards ${collapsePortRanges(ports).join(', ')}`],
     ),
     ...nodes.flatMap(({ name, warnings }) =>
       warningMessages(warnings, options).map((warning) => `warning: ${name}: ${warning}`),
@@ -138,6 +139,10 @@ export function operationText(command: string, report: OperationReport, options:
     ...retained.map(retainedDiskLine),
     operationSummary(command, report),
   ].join('\n');
+}
+
+function hasStartedVm({ steps }: OperationReport, name: string): boolean {
+  return steps.some(({ node, kind, state }) => node === name && kind === 'start_vm' && state === 'complete');
 }
 
 function operationRow({ name, action, state, ready, address, ssh }: NodeReport): readonly string[] {

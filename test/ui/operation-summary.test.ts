@@ -25,7 +25,17 @@ function report(over: Partial<OperationReport>): OperationReport {
   return { operationId: 'op' as Uuid, status: 'complete', nodes: [], steps: [], failures: [], retained: [], ...over };
 }
 
+const started = (...names: string[]) => names.map((name) => ({ node: name, kind: 'start_vm', state: 'complete' }));
+
 describe('operation summary', () => {
+  it.each([
+    ['stop_vm', 'complete'],
+    ['start_vm', 'pending'],
+  ])('omits the accelerator if the step %s is %s', (kind, state) => {
+    const steps = [{ node: 'meta', kind, state }];
+    expect(operationText('restart', report({ nodes: [node('meta')], steps }))).not.toContain('tcg');
+  });
+
   it('prints an aligned row for each node, then the totals', () => {
     const nodes = [
       node('meta'),
@@ -35,7 +45,7 @@ describe('operation summary', () => {
         warnings: [{ reason: 'guest_setup_limited', detail: 'clock is off' }],
       }),
     ];
-    expect(operationText('up', report({ nodes })).split('\n')).toEqual([
+    expect(operationText('up', report({ nodes, steps: started('meta') })).split('\n')).toEqual([
       'NODE    ACTION     STATE    READY  ADDRESS      SSH',
       'meta    created    running  yes    10.10.10.10  dba@127.0.0.1:40022',
       'node-1  unchanged  running  yes    10.10.10.11  dba@127.0.0.1:40022',
@@ -85,7 +95,7 @@ describe('operation summary', () => {
 
   it('lists the nodes by accelerator if they differ', () => {
     const nodes = [node('a'), node('b', { accelerator: { name: 'kvm', reason: 'works' } })];
-    const text = operationText('up', report({ nodes }));
+    const text = operationText('up', report({ nodes, steps: started('a', 'b') }));
     expect(text).toContain('accelerator: tcg (/dev/kvm never finished): a');
     expect(text).toContain('accelerator: kvm (works): b');
   });

@@ -54,9 +54,7 @@ describe('plan text', () => {
   test('reports a running or interrupted operation and where to find details', () => {
     const note = 'recreate (operation o) has not finished, at meta/stop_vm';
     const plan = planOf(lab, converged(lab));
-    expect(planText(plan, { ...plain, note })).toContain(
-      `note: ${note}; for details, run\n  paddock recover --dry-run\n`,
-    );
+    expect(planText(plan, { ...plain, note })).toContain(`note: ${note}; for details, run paddock recover --dry-run\n`);
     expect(planJson(plan, { ...plain, note }).note).toBe(note);
   });
 

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Instant, NodeName, Uuid } from '../../src/core/base/primitives.ts';
 import type { NodeStatus, StatusReport } from '../../src/core/report/reports.ts';
 import { statusText } from '../../src/ui/status.ts';
+import { onTerminal } from './terminal.ts';
 
 const gone = { kind: 'not_running', why: 'process_gone', qmp: 'no_listener', process: 'absent' } as const;
 
@@ -20,6 +21,7 @@ function node(over: Partial<NodeStatus> = {}): NodeStatus {
     image: 'local-mini:stable',
     ssh: { host: '127.0.0.1', port: 40022, user: 'dba' },
     ports: [],
+    shares: [],
     pid: 4711,
     resize: null,
     guest: null,
@@ -82,7 +84,7 @@ describe('status text', () => {
         warnings: [{ reason: 'guest_setup_limited', detail: long }],
       }),
     ];
-    const text = statusText(report({ note: long, nodes }), carried);
+    const text = onTerminal(statusText(report({ note: long, nodes }), carried));
     expect(text.split('\n').filter((line) => line.length > 80)).toEqual([]);
     for (const value of [name, image, '4194304', ':40022', '127.0.0.1:8000-8049:80-129']) expect(text).toContain(value);
   });
@@ -123,7 +125,7 @@ describe('status text', () => {
       { path: 'vm_mem', asked: '2GiB', seen: '2GiB' },
     ] as const;
     const text = statusText(report({ nodes: [node({ resize: { sizes, next: ['resize', 'meta'] } })] }), carried);
-    expect(text.split('\n').slice(-3)).toEqual([
+    expect(onTerminal(text).split('\n').slice(-3)).toEqual([
       'meta: resize is partly applied: vm_cpu 3 requested, 3 observed; vm_mem 2GiB',
       '  requested, 2GiB observed; the sizes match, but the resize did not finish',
       '  next: paddock --home /srv/lab resize meta',

@@ -129,30 +129,32 @@ export const setupCommand: Command = {
 
 export const explainCommand: Command = {
   name: 'explain',
-  summary: 'Explain an error reason code or a manifest variable',
+  summary: 'Explain a reason code, manifest variable or plan outcome',
   arguments: [
     {
       name: 'name',
       required: false,
       variadic: false,
-      description: 'Reason code or variable; omit it to list all names',
+      description: 'Reason code, variable or outcome; omit it to list all names',
     },
   ],
   options: [],
-  examples: ['paddock explain', 'paddock explain nodes_removed', 'paddock explain vm_mem'],
+  examples: ['paddock explain', 'paddock explain nodes_removed', 'paddock explain vm_mem', 'paddock explain missing'],
   async run(invocation): Promise<CommandResult> {
     const { explain, listTopics, nearestTopic } = await import('../../core/report/explain.ts');
     const { explainText } = await import('../../ui/listings.ts');
     const [name] = invocation.arguments;
     if (name === undefined) {
       const all = listTopics();
-      const text = ['variables:', ...all.variables, '', 'reasons:', ...all.reasons].join('\n');
+      const text = Object.entries(all)
+        .map(([kind, names]) => [`${kind}:`, ...names].join('\n'))
+        .join('\n\n');
       return success({ document: all, text });
     }
     const found = explain(name);
     if (found !== null) return success({ document: found, text: explainText(found) });
     const nearest = nearestTopic(name);
-    const problem = `unknown reason code or variable ${JSON.stringify(name)}${nearest === null ? '; run paddock explain to list all names' : `, did you mean ${nearest}`}`;
+    const problem = `unknown reason code, variable or outcome ${JSON.stringify(name)}${nearest === null ? '; run paddock explain to list all names' : `, did you mean ${nearest}`}`;
     return usageError(problem);
   },
 };
@@ -189,7 +191,7 @@ export function completionCommand(commands: () => readonly Command[]): Command {
       }
       const { completionTable, shellScript } = await import('../completion.ts');
       const script = shellScript(shell, completionTable(commands()));
-      return success({ document: { shell, script }, text: script });
+      return success({ document: { shell, script }, text: script, verbatim: true });
     },
   };
 }

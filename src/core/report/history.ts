@@ -208,11 +208,12 @@ export function recreateWarnings(
 
 /** Summarizes an operation for the history list. */
 export function pastOperation(operation: Operation): PastOperation {
-  const { id, command, status, startedAt, endedAt, scope, steps } = operation;
+  const { id, command, status, startedAt, endedAt, scope, steps, asked } = operation;
   const complete = steps.filter((step) => step.state === 'complete').length;
   return {
     id,
     command,
+    ...(asked?.snapshot !== undefined && { snapshot: asked.snapshot }),
     status,
     startedAt,
     endedAt,
@@ -256,13 +257,20 @@ function originalOptions({ asked, steps }: Operation): readonly CommandOption[] 
   return steps.some(({ action }) => action.kind === 'stop_vm' && action.force) ? ['--force'] : [];
 }
 
+type LockOwnerIdentity = NonNullable<StateDocument['fence']['owner']>['identity'];
+
 /** Describes the running or interrupted operation, if any. */
-export function operationNote(document: Pick<StateDocument, 'operation'> | null): string | null {
+export function operationNote(
+  document: Pick<StateDocument, 'operation' | 'fence'> | null,
+  processes?: { checkLiveness(owner: LockOwnerIdentity): 'alive' | 'gone' | 'unverifiable' },
+): string | null {
   const operation = document?.operation ?? null;
   if (operation === null) return null;
   const steps = operation.steps.filter((step) => step.state === 'running').map((step) => step.id);
   const at = steps.length === 0 ? '' : `, at ${steps.join(', ')}`;
-  return `${operation.command} (operation ${operation.id}) has not finished${at}`;
+  const owner = document?.fence.owner ?? null;
+  const isRunning = owner !== null && processes?.checkLiveness(owner.identity) === 'alive';
+  return `${operation.command} (operation ${operation.id}) ${isRunning ? 'is running' : 'has not finished'}${at}`;
 }
 
 /** Warns about an unfinished destroy. */

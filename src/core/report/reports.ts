@@ -7,6 +7,7 @@ import type { Outcome } from '../plan/model.ts';
 import type { Evidence, StepEvidence } from '../recovery/evidence.ts';
 import type { Verdict } from '../recovery/verdicts.ts';
 import type { NeededTool } from '../spec/host-tools.ts';
+import type { ShareSpec } from '../spec/spec.ts';
 import type { VmExitKind } from '../spec/vm.ts';
 import type { FailedCommand, OperationStatus, RetainedDisk, StepState } from '../state/model.ts';
 import type { NetworkFault } from '../state/network-faults.ts';
@@ -72,6 +73,7 @@ export interface NodeStatus {
   readonly ssh: { readonly host: string; readonly port: number; readonly user: string } | null;
   /** Forwards of the running VM, `ADDRESS:HOSTPORT:GUESTPORT`. */
   readonly ports: readonly string[];
+  readonly shares: readonly ShareSpec[];
   readonly pid: number | null;
   /** An unfinished resize and the command that resumes it. */
   readonly resize: { readonly sizes: readonly SizeProgress[]; readonly next: NextCommand } | null;
@@ -157,6 +159,8 @@ export interface HistoryReport {
 export interface PastOperation {
   readonly id: Uuid;
   readonly command: string;
+  /** The snapshot that a `snapshot` command saved, restored or deleted. Absent for other commands. */
+  readonly snapshot?: string;
   readonly status: OperationStatus;
   readonly startedAt: Instant;
   /** Null if the operation is still open or was killed. */

@@ -24,8 +24,8 @@ const validatedNode = nodeSpecSchema.omit({ control: true }).extend({
       hostAddress: z.string(),
       hostPort: z.int(),
       guestPort: z.int(),
-      guestAddress: z.string().optional().describe('Absent for the management address'),
-      protocol: z.literal('udp').optional().describe('Absent for TCP'),
+      guestAddress: z.string().exactOptional().describe('Absent for the management address'),
+      protocol: z.literal('udp').exactOptional().describe('Absent for TCP'),
     }),
   ),
 });
@@ -257,6 +257,11 @@ const node = z.strictObject({
   obstacles: z
     .array(z.strictObject({ reason: z.string(), message: z.string() }))
     .describe('Reasons why the command that brings the node up to date would be refused'),
+  ports: z
+    .array(z.string())
+    .optional()
+    .describe('Requested port forwards, in the format of status; absent when there are none'),
+  shares: nodeSpecSchema.shape.shares.optional().describe('Requested shares; absent when there are none'),
   specHash: hash.nullable().describe('Hash of the requested configuration; null if the outcome is missing'),
   settled: z.boolean().describe('True if up would change neither the node nor its entry in the state'),
   leaves: z.array(z.string()).describe('Changed fields that the next command leaves for a later up to apply'),

@@ -78,7 +78,7 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   const network = await inspectNetwork(ports, document);
   return ok({
     deployment: labStatus(document?.deployment ?? null, state.value),
-    note: note ?? operationNote(document) ?? orphanNote(orphans.value.found),
+    note: note ?? operationNote(document, ports.processes) ?? orphanNote(orphans.value.found),
     nodes,
     ...(network !== null && { network }),
     retained: document?.retained ?? [],
@@ -195,6 +195,7 @@ async function nodeStatus(
     image: spec.image,
     ssh: hasSsh ? { host: '127.0.0.1', port: sshPort, user: record.madeFor.envelope.user } : null,
     ports: evidence.kind === 'running' ? activeForwards(instance) : [],
+    shares: spec.shares,
     pid: evidence.kind === 'running' ? evidence.pid : null,
     resize: pendingResize(record),
     guest,

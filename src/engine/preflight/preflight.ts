@@ -60,7 +60,7 @@ async function probeHost(ports: EnginePorts, needs: PreflightRequest): Promise<R
   if (!accelerator.ok) return fail(...network, ...accelerator.failures);
   if (network.length > 0) return fail(...network);
   // The other causes may be permanent, so only doctor warns about them.
-  if (accelerator.value.kvmProblem === 'denied') {
+  if (accelerator.value.kvmProblem === 'denied' && specsToLaunch(needs).length > 0) {
     ports.events.emit({
       kind: 'warning',
       node: null,

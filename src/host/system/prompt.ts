@@ -1,11 +1,12 @@
 // Asks the user to confirm an action on the terminal.
 import { createInterface } from 'node:readline';
+import { fitToTerminal, type TextDestination } from '../../core/base/wrap.ts';
 import type { Approver } from '../../ports/host.ts';
 import { addAbortListener } from './exec.ts';
 
 export interface Terminal {
   readonly input: NodeJS.ReadableStream & { readonly isTTY?: boolean };
-  readonly output: NodeJS.WritableStream & { readonly isTTY?: boolean };
+  readonly output: NodeJS.WritableStream & TextDestination;
   /** Aborting, for example by Ctrl-C, declines an open prompt. */
   readonly signal: AbortSignal;
 }
@@ -15,9 +16,9 @@ export function createTerminalApprover({ input, output, signal }: Terminal): App
   return {
     async confirm({ lines, expected }) {
       // Print this even without a terminal, so that the user sees what needs confirmation.
-      output.write(`${lines.join('\n')}\n`);
+      output.write(fitToTerminal(`${lines.join('\n')}\n`, output));
       if (input.isTTY !== true || output.isTTY !== true) return { kind: 'no_terminal' };
-      output.write(`Type ${expected} to confirm: `);
+      output.write(fitToTerminal(`Type ${expected} to confirm: `, output));
       const typed = await readLine(input, signal);
       // The user did not press Enter, so end the prompt's line.
       if (typed === null) output.write('\n');
@@ -28,7 +29,7 @@ export function createTerminalApprover({ input, output, signal }: Terminal): App
 
 /** Asks a question whose default is yes. Returns null for any other answer, the end of input or an interrupt. */
 export async function askYesOrNo({ input, output, signal }: Terminal, question: string): Promise<boolean | null> {
-  output.write(`${question} [Y/n] `);
+  output.write(fitToTerminal(`${question} [Y/n] `, output));
   const typed = await readLine(input, signal);
   if (typed === null) {
     output.write('\n');

@@ -6,6 +6,7 @@ import { doctorJson, doctorText } from '../../../src/ui/listings.ts';
 import { modelPackages } from '../../fakes/model-packages.ts';
 import { modelFeatures } from '../../fakes/model-hypervisor.ts';
 import { bringUp, lab, twoNodes } from '../lab.ts';
+import { onTerminal } from '../../ui/terminal.ts';
 
 const drawn = { commandOptions: { file: null, home: null }, color: 'plain' } as const;
 
@@ -105,7 +106,7 @@ test('an existing lab is summarized', async () => {
 test.each([[[]], [['ssh', 'qemu-img', 'mcopy', 'mmdebstrap']]])(
   'the report fits 80 columns without %j',
   async (tools) => {
-    const lines = doctorText(await look(tools), drawn).split('\n');
+    const lines = onTerminal(doctorText(await look(tools), drawn)).split('\n');
     expect(lines.filter((line) => line.length > 80)).toEqual([]);
   },
 );

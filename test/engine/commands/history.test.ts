@@ -4,6 +4,7 @@ import { stop } from '../../../src/engine/commands/lifecycle.ts';
 import { converge } from '../../../src/engine/commands/apply.ts';
 import { historyText, operationHistoryText } from '../../../src/ui/history.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { onTerminal } from '../../ui/terminal.ts';
 
 const carried = { file: null, home: null };
 
@@ -68,7 +69,7 @@ test.each([6, 25, 63])('history fits 80 columns with a node name of %i character
   const { operationId } = await bringUp(fixture, twoNodes.replace('node-1', name));
   const list = historyText(valueOf(await history(fixture.ports)));
   const details = operationHistoryText(valueOf(await operationDetails(fixture.ports, String(operationId))), carried);
-  for (const text of [list, details]) {
+  for (const text of [list, details].map((each) => onTerminal(each))) {
     expect(text).toContain(name);
     expect(text.split('\n').filter((line) => line.length > 80 && !line.startsWith('rerun: '))).toEqual([]);
   }

@@ -7,11 +7,12 @@ import { planDocumentSchema } from '../../../src/core/report/schemas.ts';
 import type { NodeRecord, StateDocument } from '../../../src/core/state/model.ts';
 import { planJson, planText } from '../../../src/ui/plan.ts';
 import { converged, planOf, sha256, withRecord } from '../../core/plan/model-lab.ts';
+import { onTerminal } from '../../ui/terminal.ts';
 
 /**
  * Each scenario is a directory with optional inputs: `before.yml` is the applied, running lab, `lives.json` describes
  * its incomplete instances, and `paddock.yml` is the new manifest (by default, the applied specs). `plan.txt` and
- * `plan.json` hold the exact expected output.
+ * `plan.json` hold the exact expected output, on a terminal of 80 columns.
  */
 const here = new URL('.', import.meta.url);
 const names = readdirSync(here, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? [entry.name] : []));
@@ -56,7 +57,7 @@ describe('plan scenarios', () => {
     const view = { probed: null, commandOptions: { file: null, home: null }, note: null };
     const document = planJson(plan, view);
     expect(planDocumentSchema.parse(document)).toEqual(document);
-    const told = { text: `${planText(plan, { ...view, color: 'plain' })}\n`, document: JSON.stringify(document, null, 2) };
+    const told = { text: `${onTerminal(planText(plan, { ...view, color: 'plain' }))}\n`, document: JSON.stringify(document, null, 2) };
     expect(told.text).toBe(readFileSync(new URL('plan.txt', folder), 'utf8'));
     expect(`${told.document}\n`).toBe(readFileSync(new URL('plan.json', folder), 'utf8'));
   });
