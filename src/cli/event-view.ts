@@ -1,6 +1,7 @@
 // Shows engine events as progress while a command runs.
 import type { Streams } from '../api/environment.ts';
 import { oneLine } from '../core/base/text.ts';
+import { fitToTerminal } from '../core/base/wrap.ts';
 import type { DisplayEvent } from '../core/events.ts';
 import { eventLine } from '../ui/progress.ts';
 import type { Invocation } from './command.ts';
@@ -25,9 +26,32 @@ const progressLineIntervalMs = 5_000;
 const interruptNoticeDelayMs = 500;
 
 export async function openEventView(options: EventViewOptions): Promise<EventView> {
-  if (!supportsLiveView(options)) return lineView(options);
+  const lines = lineView(options);
+  return withoutRepeatedWarnings(supportsLiveView(options) ? await liveView(options, lines) : lines);
+}
+
+async function liveView({ stderr }: EventViewOptions, lines: EventView): Promise<EventView> {
   const { openLiveView } = await import('../ui/tui/live-view.tsx');
-  return openLiveView(options.stderr as unknown as NodeJS.WriteStream);
+  return openLiveView(stderr as unknown as NodeJS.WriteStream, lines);
+}
+
+/** The preflight checks run again after a prompt, a download or a wait for the lock, and repeat their warnings. */
+function withoutRepeatedWarnings(view: EventView): EventView {
+  const shown = new Set<string>();
+  return {
+    emit(event) {
+      if (event.kind === 'warning' && event.node === null) {
+        // The available memory differs from one check to the next.
+        const key = event.reason === 'memory_overcommitted' ? event.reason : event.text;
+        if (shown.has(key)) return;
+        shown.add(key);
+      }
+      view.emit(event);
+    },
+    close() {
+      view.close();
+    },
+  };
 }
 
 /** Adds a notice to the view if the command does not stop promptly after an interrupt. */
@@ -68,7 +92,7 @@ function lineView({ stderr, verbose }: EventViewOptions): EventView {
         nextProgressMs = performance.now() + progressLineIntervalMs;
       }
       const line = eventLine(event, verbose ? 'verbose' : 'normal');
-      if (line !== null) stderr.write(`${oneLine(line)}\n`);
+      if (line !== null) stderr.write(fitToTerminal(`${oneLine(line)}\n`, stderr));
     },
     close: () => undefined,
   };

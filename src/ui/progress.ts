@@ -22,7 +22,7 @@ export interface LiveRow {
   /** Monotonic time of the first event for the node. */
   readonly startedMs: number;
   readonly endedMs: number | null;
-  readonly result: 'working' | 'good' | 'bad';
+  readonly result: 'queued' | 'working' | 'good' | 'bad';
 }
 
 export const emptyLiveModel: LiveModel = { title: '', rows: [], messages: [], download: null };
@@ -41,10 +41,13 @@ export function nextLiveModel(model: LiveModel, event: DisplayEvent, atMs: numbe
       if (event.node === null) return addMessage(model, `waiting for ${event.what}`);
       return updateRow(model, { node: event.node, atMs, stage: `waiting for ${event.what}` });
     case 'operation_opened':
-      return event.nodes.reduce((next, node) => updateRow(next, { node, atMs, stage: 'waiting for its turn' }), {
-        ...model,
-        title: event.command,
-      });
+      return event.nodes.reduce(
+        (next, node) => updateRow(next, { node, atMs, stage: 'waiting for its turn', result: 'queued' }),
+        {
+          ...model,
+          title: event.command,
+        },
+      );
     case 'step_changed':
       if (event.state !== 'running') return model;
       return updateRow(model, { node: event.node, atMs, stage: stepKinds[event.action].label });
@@ -57,10 +60,20 @@ export function nextLiveModel(model: LiveModel, event: DisplayEvent, atMs: numbe
       });
     case 'node_failed':
       return updateRow(model, { node: event.node, atMs, stage: describeFailure(event.failure).message, result: 'bad' });
-    case 'checked':
     case 'operation_closed':
+      if (event.status !== 'complete') return model;
+      // Some steps report no result of their own.
+      return model.rows
+        .filter(({ result }) => result === 'working')
+        .reduce((next, { node }) => updateRow(next, { node, atMs, stage: 'done', result: 'good' }), model);
+    case 'checked':
       return model;
   }
+}
+
+/** The frame that stays on the screen. Nodes that had nothing to do or did not finish are left to the report. */
+export function finalLiveModel(model: LiveModel): LiveModel {
+  return { ...model, download: null, rows: model.rows.filter(({ endedMs }) => endedMs !== null) };
 }
 
 function addMessage(model: LiveModel, text: string): LiveModel {
@@ -71,18 +84,18 @@ interface RowChange {
   readonly node: string;
   readonly atMs: number;
   readonly stage: string;
-  readonly result?: 'good' | 'bad';
+  readonly result?: LiveRow['result'];
 }
 
-function updateRow(model: LiveModel, { node: nodeName, atMs, stage, result }: RowChange): LiveModel {
+function updateRow(model: LiveModel, { node: nodeName, atMs, stage, result = 'working' }: RowChange): LiveModel {
   const node = nodeLabel(nodeName);
   const before = model.rows.find((row) => row.node === node);
   const row: LiveRow = {
     node,
     stage,
     startedMs: before?.startedMs ?? atMs,
-    endedMs: result === undefined ? null : atMs,
-    result: result ?? 'working',
+    endedMs: result === 'good' || result === 'bad' ? atMs : null,
+    result,
   };
   const rows =
     before === undefined ? [...model.rows, row] : model.rows.map((each) => (each.node === node ? row : each));

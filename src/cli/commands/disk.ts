@@ -42,6 +42,7 @@ const diskRestoreCommand: Command = {
   arguments: [...diskArguments, snapshotArgument],
   options: [yesOption],
   examples: ['paddock disk restore meta /data paddock-reset-20260101T120000Z'],
+  showsProgress: true,
   run: withPorts(async (ports, invocation) => {
     const { restoreDisk } = await import('../../engine/commands/disk.ts');
     const result = await restoreDisk(ports, diskRequest(invocation));
@@ -80,6 +81,7 @@ const diskDeleteSnapshotCommand: Command = {
   arguments: [...diskArguments, snapshotArgument],
   options: [yesOption],
   examples: ['paddock disk delete-snapshot meta /data paddock-reset-20260101T120000Z'],
+  showsProgress: true,
   run: withPorts(async (ports, invocation) => {
     const { deleteDiskSnapshot } = await import('../../engine/commands/disk.ts');
     const result = await deleteDiskSnapshot(ports, diskRequest(invocation));
@@ -93,6 +95,7 @@ const diskDeleteCommand: Command = {
   arguments: diskArguments,
   options: [yesOption],
   examples: ['paddock disk delete meta /data'],
+  showsProgress: true,
   run: withPorts(async (ports, invocation) => {
     const { deleteRetainedDisk } = await import('../../engine/commands/disk.ts');
     const result = await deleteRetainedDisk(ports, diskRequest(invocation));

@@ -21,7 +21,7 @@ describe('LiveRows', () => {
       [1000, { kind: 'step_changed', node: meta, action: 'start_vm', disk: null, state: 'running' }],
       [3000, { kind: 'node_finished', node: node1, result: 'ready', detail: null }],
     ]);
-    const { lastFrame, unmount } = render(<LiveRows model={model} nowMs={9500} height={24} />);
+    const { lastFrame, unmount } = render(<LiveRows model={model} nowMs={9500} height={24} columns={80} />);
     expect(lastFrame()?.split('\n')).toEqual(['… meta     9 s starting QEMU', '✓ node-1   3 s ready']);
     unmount();
   });
@@ -31,14 +31,14 @@ describe('LiveRows', () => {
       [0, opened],
       [2000, { kind: 'node_finished', node: meta, result: 'error', detail: 'QEMU ended' }],
     ]);
-    const { lastFrame, unmount } = render(<LiveRows model={model} nowMs={60_000} height={24} />);
+    const { lastFrame, unmount } = render(<LiveRows model={model} nowMs={60_000} height={24} columns={80} />);
     expect(lastFrame()).toContain('✗ meta     2 s error (QEMU ended)');
     unmount();
   });
 
   it('neutralizes control characters from a guest', () => {
     const model = after([[0, { kind: 'note', text: '\u001b[2Jgone' }]]);
-    const { lastFrame, unmount } = render(<LiveRows model={model} nowMs={0} height={24} />);
+    const { lastFrame, unmount } = render(<LiveRows model={model} nowMs={0} height={24} columns={80} />);
     expect(lastFrame()).toContain('\\x1b[2Jgone');
     unmount();
   });
@@ -49,7 +49,7 @@ describe('LiveRows', () => {
       0,
       { kind: 'node_finished', node, result: node === 'n29' ? 'error' : 'ready', detail: null },
     ]);
-    const { lastFrame, unmount } = render(<LiveRows model={after(events)} nowMs={0} height={10} />);
+    const { lastFrame, unmount } = render(<LiveRows model={after(events)} nowMs={0} height={10} columns={80} />);
     const lines = lastFrame()?.split('\n') ?? [];
     expect(lines.length).toBeLessThanOrEqual(10);
     expect(lines.join('\n')).toContain('✗ n29');
@@ -60,7 +60,9 @@ describe('LiveRows', () => {
   it('prints every message in full above the rows', () => {
     const told = Array.from({ length: 8 }, (_, index) => `remark ${String(index)}: ${'word '.repeat(40).trim()}`);
     const notes = told.map((text): [number, Event] => [0, { kind: 'note', text }]);
-    const { lastFrame, unmount } = render(<LiveRows model={after([...notes, [0, opened]])} nowMs={0} height={10} />);
+    const { lastFrame, unmount } = render(
+      <LiveRows model={after([...notes, [0, opened]])} nowMs={0} height={10} columns={80} />,
+    );
     const words = lastFrame()?.replaceAll(/\s+/gu, ' ') ?? '';
     expect(words).toContain(`${told.join(' ')} … meta`);
     unmount();
