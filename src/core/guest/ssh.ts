@@ -73,7 +73,10 @@ export function sshControlArgv(socket: string, request: 'check' | 'exit'): reado
   return ['-F', 'none', '-S', socket, '-O', request, '127.0.0.1'];
 }
 
-/** The ssh_config options that pin the host key and isolate the connection from the user's settings. */
+/**
+ * The ssh_config options that pin the host key and isolate the connection from the user's settings. Every build of
+ * OpenSSH must support them: it warns about an option that was not compiled in, even in the block of another host.
+ */
 export function sshOptions(connection: SshConnection, files: SshFiles): readonly (readonly [string, string])[] {
   return [
     ['IdentityFile', files.loginKey],
@@ -89,7 +92,6 @@ export function sshOptions(connection: SshConnection, files: SshFiles): readonly
     ['IdentitiesOnly', 'yes'],
     ['IdentityAgent', 'none'],
     ['PreferredAuthentications', 'publickey'],
-    ['GSSAPIAuthentication', 'no'],
     ['BatchMode', 'yes'],
     ['ControlMaster', 'no'],
     ['ControlPath', 'none'],

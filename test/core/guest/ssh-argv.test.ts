@@ -13,7 +13,7 @@ describe('sshArgv', () => {
         '-o HostKeyAlias=0b9c1c7e-1111-4222-8333-444455556666 -o HostKeyAlgorithms=ssh-ed25519 ' +
         '-o StrictHostKeyChecking=yes -o UpdateHostKeys=no -o VerifyHostKeyDNS=no -o CheckHostIP=no ' +
         '-o IdentitiesOnly=yes -o IdentityAgent=none -o PreferredAuthentications=publickey ' +
-        '-o GSSAPIAuthentication=no -o BatchMode=yes -o ControlMaster=no -o ControlPath=none -o ForwardAgent=no ' +
+        '-o BatchMode=yes -o ControlMaster=no -o ControlPath=none -o ForwardAgent=no ' +
         '-o ForwardX11=no -o LogLevel=ERROR -o ConnectTimeout=10 -o ServerAliveInterval=15 -o ServerAliveCountMax=4 ' +
         "-T -l dba -p 2222 -- 127.0.0.1 'ls' '-l'",
     );

@@ -31,7 +31,6 @@ Host meta pg.lab 10.10.10.10
   CheckHostIP no
   IdentitiesOnly yes
   PreferredAuthentications publickey
-  GSSAPIAuthentication no
   ControlPath none
   ForwardAgent no
   AddKeysToAgent no
