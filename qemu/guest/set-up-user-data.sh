@@ -23,10 +23,10 @@ stage_user_data() {
 }
 
 # Prints `STAGE: ERROR` for each error. The first error of a stage includes the failed program's last output line.
-# Python is available because cloud-init depends on it.
+# The program must run on Python 3.6, whose default encoding in the C locale is ASCII.
 cloud_init_errors() {
-  python3 - <<'PYTHON'
-import json, re
+  run_python - <<'PYTHON'
+import json, re, sys
 
 # Maps the stage names in status.json to those in the output log.
 names = {'init-local': 'init-local', 'init': 'init', 'modules-config': 'modules:config', 'modules-final': 'modules:final'}
@@ -37,7 +37,7 @@ log_line = re.compile(r'^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+ - \S+\[([A-Z]+)\]: '
 def last_output(name):
     last, inside, failed = '', False, False
     try:
-        for line in open('/var/log/cloud-init-output.log', errors='replace'):
+        for line in open('/var/log/cloud-init-output.log', encoding='utf-8', errors='replace'):
             begin, logged = begins.match(line), log_line.match(line)
             if begin:
                 inside, failed = begin.group(1) == names.get(name, '-'), False
@@ -57,12 +57,23 @@ def summarize(error):
     details = [line for line in lines if re.match(r'(Exit code|Stderr): [^-]', line)]
     return ' '.join([lines[0]] + details) if details else lines[-1] if lines else 'failed with no message'
 
-stages = json.load(open('/run/cloud-init/status.json'))['v1']
+stages = json.load(open('/run/cloud-init/status.json', encoding='utf-8'))['v1']
 for name, stage in stages.items():
     if not isinstance(stage, dict):
         continue
     for index, error in enumerate(stage.get('errors', [])):
         output = last_output(name) if index == 0 else ''
-        print(f"{name}: {summarize(error)}"[:150] + (f'; its last output: {output}' if output else '')[:130])
+        text = f"{name}: {summarize(error)}"[:150] + (f'; its last output: {output}' if output else '')[:130]
+        sys.stdout.buffer.write(text.encode('utf-8', 'replace') + b'\n')
 PYTHON
+}
+
+# Runs the interpreter in cloud-init's first line. It need not be on PATH: EL8 has only /usr/libexec/platform-python.
+run_python() {
+  shebang=$(sed -n '1s/^#!//p' "$(command -v cloud-init)")
+  # shellcheck disable=SC2086 # The line may hold an argument, as in `/usr/bin/env python3`.
+  case $shebang in
+    *python*) $shebang "$@" ;;
+    *) python3 "$@" ;;
+  esac
 }

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -97,6 +97,21 @@ describe.skipIf(!present)('user data', () => {
   it('reports failures without output or with an unknown stage', () => {
     expect(setUp({ 'modules-final': [scripts] }, null)).toEqual(warned(`modules-final: ${scripts}`));
     expect(setUp({ odd: ['boom'] }, ['outside', begin('modules:final'), 'inside'])).toEqual(warned('odd: boom'));
+  });
+
+  it.each(['PYTHON', ' PYTHON -s', '/usr/bin/env PYTHON'])('is read without python3 if cloud-init has #!%s', (line) => {
+    const python = spawnSync('python3', ['-c', 'import sys; print(sys.executable)'], { encoding: 'utf8' }).stdout;
+    symlinkSync(python.trim(), join(root, 'platform-python'));
+    writeFileSync(join(root, 'bin', 'cloud-init'), `#!${line.replace('PYTHON', `${root}/platform-python`)}\n`);
+    writeFileSync(join(root, 'bin', 'python3'), '#!/bin/sh\nexit 127\n', { mode: 0o755 });
+    expect(setUp({ init: ['boom'] }, null)).toEqual(warned('init: boom'));
+  });
+
+  it('keeps text outside ASCII with the default encoding of Python 3.6', () => {
+    writeFileSync(join(root, 'bin', 'cloud-init'), '#!/usr/bin/env PYTHONUTF8=0 PYTHONCOERCECLOCALE=0 python3\n');
+    expect(setUp({ init: ['d\u00e9faut'] }, [begin('init'), 'gr\u00fc\u00dfe'])).toEqual(
+      warned('init: d\u00e9faut; its last output: gr\u00fc\u00dfe'),
+    );
   });
 
   it('has long output truncated to one line', () => {
