@@ -29,10 +29,13 @@ permissions=$(stat -c '%a %u:%g' "$path") || refuse "the mount point cannot be i
 # A program may have opened the disk while the checker ran.
 ! is_in_use || refuse "its disk is in use by $held_by"
 if make_filesystem damaged; then
-  # Mount it only to set its permissions. The next setup mounts it at PATH.
+  # Mount it only to set its permissions and label. The next setup mounts it at PATH.
   mkdir -p "$work/probe"
   if mount -t "$type" "$device" "$work/probe"; then
     inherit_permissions "$work/probe"
+    # The policy defines the label for PATH, so copy it from the mount point.
+    relabel "$path"
+    if has_selinux; then chcon --reference="$path" "$work/probe"; fi
     umount "$work/probe"
   fi 2>/dev/null
   printf 'reset %s\n' "$type"

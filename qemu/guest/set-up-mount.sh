@@ -14,6 +14,8 @@ format_disk() {
     warn "$path: its disk could not be formatted ($(last_error))"
   elif mount_disk "$type"; then
     inherit_permissions "$path"
+    # A new file system has no SELinux label, which denies access to confined services.
+    relabel "$path"
     printf 'formatted %s %s\n' "$serial" "$type"
   else
     warn "$path: its disk was formatted but not mounted ($(last_error))"

@@ -85,6 +85,11 @@ write_file() {
   if [ "$2" = 755 ]; then chmod 755 "$1.paddock-new" || return 1; fi
   mv -f "$1.paddock-new" "$1" || return 1
   # SELinux labels a file by the name that it was created with, and a rename keeps the label.
+  relabel "$1"
+}
+
+# relabel PATH: gives one file or directory the SELinux label that the policy defines for its path.
+relabel() {
   if has_selinux; then restorecon "$1" 2>/dev/null || :; fi
 }
 

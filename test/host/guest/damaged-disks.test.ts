@@ -63,6 +63,14 @@ describe.skipIf(!present)('a damaged file system', () => {
     expect(it.formats()).toBe(1);
   }, 60_000);
 
+  it('gets the SELinux label of its path when it is reformatted', () => {
+    const it = damagedExt4();
+    it.enableSelinux();
+    expect(it.reset(proofIn(it.setUp({ blank: false })))).toBe('reset ext4');
+    expect(it.setUp({ blank: false })).toEqual(['done disks ok digest']);
+    expect([it.isMounted(), it.label()]).toEqual([true, `policy:${it.path}`]);
+  }, 60_000);
+
   it.each([
     ['before it wrote anything', 'echo no room; exit 1', 'begun mkfs.ext4 failed (no room)'],
     ['after its work', 'PATH=${PATH#*:} mkfs.ext4 "$@"; exit 1', 'begun mkfs.ext4 failed (exit status 1)'],

@@ -56,6 +56,10 @@ export interface DiskFixture {
   /** Makes the scripts run without this program. */
   readonly hide: (name: string) => void;
   readonly loseDevice: () => void;
+  /** Simulates SELinux, in which the policy's label for a path is `policy:PATH`. */
+  readonly enableSelinux: () => void;
+  /** The label of the directory that is now at the mount point, or null. */
+  readonly label: () => string | null;
   /** Shortens the checker timeout and the lock timeout of the boot mount to one second. */
   readonly hurry: () => void;
   readonly digest: () => string;
@@ -94,6 +98,9 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
   for (const name of ['mkfs.ext4', 'mkfs.xfs']) {
     wrap(name, `echo "$0 $*" >>${root}/formats\nPATH=\${PATH#*:} exec ${name} "$@"`);
   }
+  // A label is a file in its directory, so it stays with the file system, as an extended attribute does.
+  wrap('restorecon', '[ $# = 1 ] && [ -d "$1" ] && printf %s "policy:$1" >"$1/.label"');
+  wrap('chcon', 'mv "${1#--reference=}/.label" "$2/.label"');
   const unmount = () => void spawnSync('umount', [path]);
   let system = '/usr/sbin:/usr/bin:/sbin:/bin';
   const run = (args: readonly string[], input: string) => {
@@ -150,6 +157,10 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
     hurry: () => {
       writeFileSync(join(root, 'limit'), '1');
     },
+    enableSelinux: () => {
+      writeFileSync(join(root, 'enforce'), '1');
+    },
+    label: () => (existsSync(join(path, '.label')) ? readFileSync(join(path, '.label'), 'utf8') : null),
     loseDevice: () => {
       rmSync(join(root, 'device'));
     },
@@ -182,6 +193,7 @@ count_sectors() {
   return [...texts, find, main]
     .join('\n')
     .replace('\nfor pair in', `\ndisk_of() { basename "$(cat ${root}/device)"; }\nfor pair in`)
+    .replaceAll('/sys/fs/selinux/enforce', `${root}/enforce`)
     .replaceAll('/etc/fstab', `${root}/etc/fstab`)
     .replaceAll('/sbin/mount.paddock', `${root}/mount.paddock`)
     .replaceAll('/run/paddock', `${root}/run-paddock`)

@@ -65,6 +65,22 @@ describe.skipIf(!present)('a data disk', () => {
     expect([mode & 0o7777, uid, gid]).toEqual([0o1777, 1234, 1235]);
   });
 
+  it('gets the SELinux label of its path when it is formatted, and not when it is mounted again', () => {
+    bench.enableSelinux();
+    expect(bench.setUp()).toEqual([`formatted serial ext4`, done('ok')]);
+    expect(bench.label()).toBe(`policy:${bench.path}`);
+    writeFileSync(join(bench.path, '.label'), 'custom');
+    bench.unmount();
+    expect(bench.label()).toBeNull();
+    expect(bench.setUp({ blank: false })).toEqual([done('ok')]);
+    expect(bench.label()).toBe('custom');
+  });
+
+  it('gets no label without SELinux', () => {
+    expect(bench.setUp()).toEqual([`formatted serial ext4`, done('ok')]);
+    expect(bench.label()).toBeNull();
+  });
+
   it('that looks empty to the guest but has been written to is not modified', () => {
     expect(bench.setUp({ blank: false })).toEqual(
       warned(
