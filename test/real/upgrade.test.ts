@@ -1,13 +1,7 @@
-import { appendFileSync, cpSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { buildCommand } from './lab/build-command.ts';
-import { buildRelease } from './lab/build-release.ts';
-import { openLab } from './lab/open-lab.ts';
-import { spawnCommand } from './lab/run-command.ts';
+import { appendFileSync, writeFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { openUpgradeLab } from './lab/upgrade-lab.ts';
 
-const timeoutMs = 10 * 60_000;
 const names = ['running', 'stopped'];
 
 const manifest = `all:
@@ -17,30 +11,8 @@ const manifest = `all:
     10.10.10.11: { nodename: stopped, vm_disks: [{ path: /data, size: 64MiB, persistent: true }] }
 `;
 
-test('a lab created by the release has no drift and keeps its data', { timeout: 2 * timeoutMs }, async () => {
-  const release = buildRelease();
-  buildCommand();
-  const cache = temporaryDirectory('paddock-upgrade-');
-  cpSync(release.images, join(cache, 'images'), { recursive: true });
-  const lab = openLab({ manifest, cache });
-  onTestFinished(() => lab.close());
-  const released = async (...args: string[]) => {
-    const options = { cwd: lab.folder, env: lab.env, timeoutMs };
-    const { exit, stderr } = await spawnCommand([process.execPath, release.program, ...args], options).finished;
-    expect(exit, stderr).toBe(0);
-  };
-  const current = async (...args: string[]) => {
-    const { exit, stdout, stderr } = await lab.run(args, { timeoutMs });
-    expect(exit, stdout + stderr).toBe(0);
-    return stdout;
-  };
-  const expectNoDrift = async () => {
-    expect(JSON.parse(await current('plan', '--json'))).toMatchObject({
-      envelope: { drift: [] },
-      blocked: [],
-      nodes: names.map((name) => ({ name, outcome: 'unchanged', changes: [], obstacles: [] })),
-    });
-  };
+test('a lab created by 0.1 has no drift and keeps its data', { timeout: 20 * 60_000 }, async () => {
+  const { lab, released, current, expectNoDrift } = openUpgradeLab('0.1.0', manifest);
   const expectData = async (name: string) => {
     const script = 'grep -q " /data " /proc/mounts && cat /marker /data/marker';
     expect(await current('exec', name, '--', 'sudo', 'sh', '-c', script)).toBe(`${name}\n${name}\n`);
@@ -53,7 +25,7 @@ test('a lab created by the release has no drift and keeps its data', { timeout: 
   const [state, vms] = [lab.document(), lab.vms()];
   expect(vms).toMatchObject([{ name: 'running' }]);
 
-  await expectNoDrift();
+  await expectNoDrift(names);
   await current('status');
   await expectData('running');
   expect(lab.document()).toEqual(state);
@@ -71,7 +43,7 @@ test('a lab created by the release has no drift and keeps its data', { timeout: 
   await current('exec', 'stopped', '--', 'ping', '-c', '1', '-W', '20', '10.10.10.10');
   await current('restart', 'running');
   for (const name of names) await expectData(name);
-  await expectNoDrift();
+  await expectNoDrift(names);
 
   const transport = async () => JSON.parse(await current('status', '--json')).network.transport;
   expect(await transport()).toBe('multicast');
