@@ -231,7 +231,11 @@ describe.skipIf(!present)('a data disk', () => {
 
   it('with a different file system type is used with a warning', () => {
     execFileSync('mkfs.ext4', ['-q', bench.file]);
-    expect(bench.setUp({ fs: 'xfs' })).toEqual(warned('its disk holds ext4, not xfs, and is used as it is'));
+    expect(bench.setUp({ fs: 'xfs' })).toEqual([
+      'warning disks /data: its disk holds ext4, not xfs, and is used as it is',
+      'usable /data',
+      done('limited'),
+    ]);
     expect([bench.formats(), bench.isMounted()]).toEqual([0, true]);
   });
 
