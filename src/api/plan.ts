@@ -7,11 +7,13 @@ import { blockedBy } from '../core/plan/planner.ts';
 import type { Plan } from '../core/plan/model.ts';
 import { isOutdatedState } from '../core/recovery/adopt.ts';
 import { operationNote } from '../core/report/history.ts';
+import { cacheNotices, lockNotices, type SharingNode } from '../core/spec/share-semantics.ts';
 import type { StateDocument } from '../core/state/model.ts';
 import { describeWarning } from '../core/warnings/catalog.ts';
 import { addFileBlockers } from '../engine/commands/apply-assess.ts';
 import { computePlan } from '../engine/commands/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
+import { selectShareTransport } from '../engine/inspect/shares.ts';
 import { checkPlanImages } from '../engine/preflight/images.ts';
 import { checkShareTransport } from '../engine/preflight/share-transport.ts';
 import type { ReadOnlyPorts } from './environment.ts';
@@ -76,7 +78,30 @@ export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: Plan
           },
         ],
   );
-  return ok({ ...withImages, note: operationNote(document), notices: [...(deployment?.notices ?? []), ...warnings] });
+  const limits = await shareLimitNotices(ports, deployment?.nodes ?? [], checked, document);
+  const notices = [...(deployment?.notices ?? []), ...warnings, ...limits];
+  return ok({ ...withImages, note: operationNote(document), notices });
+}
+
+async function shareLimitNotices(
+  ports: ReadOnlyPorts,
+  desired: readonly Omit<SharingNode, 'record'>[],
+  plan: Plan,
+  document: StateDocument | null,
+): Promise<readonly Notice[]> {
+  const replaced = new Set(plan.nodes.filter(({ outcome }) => outcome === 'recreate').map(({ name }) => name));
+  const nodes = desired
+    .filter(({ spec }) => spec.shares.length > 0)
+    .map(({ spec, at }) => ({
+      spec,
+      at,
+      record: replaced.has(spec.name) ? null : (document?.nodes[spec.name] ?? null),
+    }));
+  if (nodes.length === 0) return [];
+  const { hypervisor } = await ports.inspection();
+  const transport = selectShareTransport(await hypervisor.shareServer(), null, null);
+  const server = transport.ok && transport.value.kind === 'virtiofs' ? transport.value.server : null;
+  return [...lockNotices(nodes), ...(server === null ? [] : cacheNotices(nodes, server))];
 }
 
 async function checkPlannedBridge(ports: ReadOnlyPorts, { runtime, nodes }: Plan): Promise<readonly Failure[]> {

@@ -141,10 +141,17 @@ export interface Processes {
   findByArguments(args: readonly string[]): readonly PresentProcess[];
   /** The regular files that a process has open, with their current paths. Null if access is denied. */
   openFiles(pid: number): readonly OpenFile[] | null;
+  /** How many file descriptors a process holds, and its limit. Null if the host does not reveal them. */
+  descriptorUsage(pid: number): DescriptorUsage | null;
   /** The process that keeps an IPv4 address and port from being bound. Null if this user cannot see it. */
   findPortHolder(address: string, port: number, protocol: Protocol): PortHolder | null;
   /** Checks for a lock without opening the file. Where locks are not listed, a writer counts as holding a lock. */
   checkFileLock(path: string): ImageLock;
+}
+
+export interface DescriptorUsage {
+  readonly open: number;
+  readonly limit: number;
 }
 
 export interface OpenFile {

@@ -29,6 +29,7 @@ export function createFakeProcesses(selfPid = 1000): FakeProcesses {
     checkLiveness: (recorded) => verdicts.get(recorded.pid) ?? 'alive',
     findByArguments: () => [],
     openFiles: () => null,
+    descriptorUsage: () => null,
     checkFileLock: () => 'unknown',
     findPortHolder: () => null,
   };

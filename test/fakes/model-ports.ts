@@ -78,7 +78,13 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
       stopIfUnused: async () => ok(undefined),
     },
     hostNetwork: {
-      inspect: async () => ok({ owner: { uid: 501, home: modelLayout.home, mac: '02:00:00:00:01:f5' }, links: [], routes: [], canOpenTun: true }),
+      inspect: async () =>
+        ok({
+          owner: { uid: 501, home: modelLayout.home, mac: '02:00:00:00:01:f5' },
+          links: [],
+          routes: [],
+          canOpenTun: true,
+        }),
     },
     logs: { tail: () => Promise.resolve(ok(null)) },
     guest: modelGuest(host),
@@ -108,6 +114,7 @@ function modelProcesses(host: ModelHost, pid: number): EnginePorts['processes'] 
     self: () => modelIdentity(pid),
     findByArguments: () => [],
     openFiles: () => null,
+    descriptorUsage: () => null,
     checkFileLock: () => 'unknown',
     findPortHolder: (_address, port) => {
       const vm = [...host.vms.values()].find(({ ports }) => ports.includes(port));

@@ -26,6 +26,8 @@ export function modelShares(
           executable: '/usr/lib/qemu/virtiofsd',
           kind: 'rust',
           supportsReadonly: false,
+          supportsUncachedMmap: true,
+          supportsFileHandles: false,
           asRoot: true,
           mapping: { kind: 'translate' },
         } as const),

@@ -1,5 +1,6 @@
 // The Linux facilities that virtiofsd needs: the socket table, and user namespaces in which a guest's login user has the
 // IDs of the host user.
+import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import type { HostId, HostIds, LoginIds } from '../../core/spec/shares.ts';
@@ -87,6 +88,26 @@ async function readSubordinateIds(file: string): Promise<HostId['subordinate']> 
   } catch {
     // The file or the user's account entry is missing.
     return null;
+  }
+}
+
+/** Ubuntu 24.04 and later grant user namespaces only to programs whose AppArmor profile allows them. */
+export function isRestrictedByAppArmor(): boolean {
+  return readKernelFile('/proc/sys/kernel/apparmor_restrict_unprivileged_userns').trim() === '1';
+}
+
+/** Opening a file by its handle needs CAP_DAC_READ_SEARCH, which root often lacks in a container. */
+export function canOpenFileHandles(): boolean {
+  const capDacReadSearch = 1n << 2n;
+  const effective = /^CapEff:\s*([0-9a-f]+)$/mu.exec(readKernelFile('/proc/self/status'))?.[1] ?? '0';
+  return (BigInt(`0x${effective}`) & capDacReadSearch) !== 0n;
+}
+
+function readKernelFile(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
   }
 }
 

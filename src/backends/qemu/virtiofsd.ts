@@ -3,11 +3,11 @@
 import { once } from 'node:events';
 import { chmodSync, renameSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { basename } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { firstOrdinaryIds, type LoginIds, type ShareProcess, type ShareServer } from '../../core/spec/shares.ts';
+import { firstOrdinaryIds, type ShareProcess, type ShareServer } from '../../core/spec/shares.ts';
 import type { ProcessIdentity } from '../../core/state/model.ts';
 import type { PresentProcess, Processes } from '../../ports/host.ts';
 import { findTool } from './capabilities.ts';
@@ -15,18 +15,21 @@ import { ensureSocketDirectory, type QemuHost } from './files.ts';
 import { type DetachedProcess, failedCommand, spawnDetached, type SpawnedProgram } from './launch.ts';
 import {
   asNamespaceRoot,
-  bashCommand,
+  canOpenFileHandles,
   type CommandLine,
-  idCount,
   isListening,
+  isRestrictedByAppArmor,
   readHostIds,
   withMappedIds,
 } from './linux.ts';
 import { sendSignal, waitForProcessExit } from './stop.ts';
+import { sandboxOptions, serverTitle, shareCommand, socketArgument } from './virtiofsd-args.ts';
 
 const launchTimeoutMs = 30_000;
 const signalTimeoutMs = 5_000;
 const pollMs = 20;
+/** The Rust server logs this line only after it has entered its sandbox. */
+const readyMessage = 'Waiting for vhost-user socket connection';
 
 /** Starts a server and waits until it listens. The socket must not have a server already. */
 export async function launchShareServer(
@@ -39,13 +42,13 @@ export async function launchShareServer(
   const spawned = program.inheritsSocket ? await spawnWithSocket(program, share.socket) : spawnDetached(program);
   if (!spawned.ok) return spawned;
   const child = spawned.value;
-  const listening = await waitUntilReady(child, async () =>
+  const listening = await waitUntilReady(child, async () => {
     // An inherited socket is listening before the server has started.
-    program.inheritsSocket
-      ? child.stderr().includes('Waiting for vhost-user socket connection')
-      : findShareProcesses(share.socket, processes).some(({ identity }) => identity.pid === child.pid) &&
-        (await isListening(share.socket)),
-  );
+    if (program.inheritsSocket) return child.stderr().includes(readyMessage);
+    if (share.server.kind === 'rust' && !child.stderr().includes(readyMessage)) return false;
+    const isRunning = findShareProcesses(share.socket, processes).some(({ identity }) => identity.pid === child.pid);
+    return isRunning && (await isListening(share.socket));
+  });
   const observed = processes.inspect(child.pid);
   if (listening && observed.kind === 'present') {
     child.release();
@@ -143,14 +146,35 @@ export async function findShareServer(host: QemuHost): Promise<Result<ShareServe
 
 type InstalledServer = Pick<ShareServer, 'executable' | 'asRoot'>;
 
-/** Detects the implementation and its read-only support from `virtiofsd --help`. */
+/** Detects the implementation and its optional features from `virtiofsd --help`. */
 export function readShareServer(found: InstalledServer, help: string): Omit<ShareServer, 'mapping'> {
   const kind = help.includes('--shared-dir') ? 'rust' : 'c';
-  return { ...found, kind, supportsReadonly: /(?:^|\s)--readonly\b/mu.test(help) };
+  return {
+    ...found,
+    kind,
+    supportsReadonly: /(?:^|\s)--readonly\b/mu.test(help),
+    supportsUncachedMmap: help.includes('--allow-mmap'),
+    supportsFileHandles: help.includes('--inode-file-handles') && found.asRoot && canOpenFileHandles(),
+  };
 }
 
+/**
+ * Prefers the server's own sandbox, because AppArmor may grant user namespaces to virtiofsd but not to unshare. That
+ * sandbox mounts /proc, which many containers forbid, so unshare remains as a fallback.
+ */
 async function probeTranslation(host: QemuHost, server: Omit<ShareServer, 'mapping'>): Promise<Result<ShareServer>> {
-  const confined = server.asRoot ? ok('') : await probeConfined(host, server, asNamespaceRoot);
+  if (server.asRoot) return ok({ ...server, mapping: { kind: 'translate' } });
+  const user = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
+  // The server enters its sandbox and then exits, because its standard input is not a listening socket.
+  const direct = await host.programs.run({
+    executable: server.executable,
+    arguments: ['--fd=0', `--shared-dir=${dirname(server.executable)}`, '--readonly', ...sandboxOptions(user)],
+    accept: [0, 1],
+    timeoutMs: probeTimeoutMs,
+  });
+  if (direct.ok && direct.value.stderr.includes(readyMessage))
+    return ok({ ...server, mapping: { kind: 'translate', ownNamespace: user } });
+  const confined = await probeConfined(host, server, asNamespaceRoot);
   return confined.ok ? ok({ ...server, mapping: { kind: 'translate' } }) : confined;
 }
 
@@ -169,7 +193,7 @@ async function probeNamespace(host: QemuHost, server: InstalledServer): Promise<
 /** Also creates a mount namespace, because AppArmor may allow a user namespace but deny its capabilities. */
 async function probeConfined(
   host: QemuHost,
-  { executable: server }: InstalledServer,
+  { executable: server, asRoot }: InstalledServer,
   confine: (command: CommandLine) => CommandLine,
 ): Promise<Result<string>> {
   const help = await probe(host, confine({ executable: 'unshare', argv: ['--mount', server, '--help'] }));
@@ -179,74 +203,11 @@ async function probeConfined(
       ? each.command.stderr.trim().split('\n')[0]
       : describeFailure(each).message,
   );
-  return fail(failure('share_needs_root', { server, problem: problems.join('; ') }));
+  const appArmor = !asRoot && isRestrictedByAppArmor();
+  return fail(failure('share_needs_root', { server, problem: problems.join('; '), appArmor }));
 }
 
 async function probe({ programs }: QemuHost, { executable, argv }: CommandLine): Promise<Result<string>> {
   const result = await programs.run({ executable, arguments: argv, timeoutMs: probeTimeoutMs });
   return result.ok ? ok(result.value.stdout) : result;
-}
-
-interface ShareCommand extends CommandLine {
-  /** The command expects a listening socket as its standard input, instead of creating the socket. */
-  readonly inheritsSocket?: true;
-}
-
-/** Builds the server's command line. The server exits by itself when its VM does. */
-export function shareCommand(share: ShareProcess): ShareCommand {
-  const { server, login, socket } = share;
-  const { executable, mapping, asRoot } = server;
-  const serverCommand = (options: readonly string[]): CommandLine =>
-    enforceReadOnly(share, { executable, argv: serverArgv(share, socketArgument(socket), options) });
-  if (login === null || mapping.kind === 'none') return serverCommand(asRoot ? [] : ['--sandbox=none']);
-  const chroot = server.kind === 'c' ? ['-o', 'sandbox=chroot'] : ['--sandbox=chroot'];
-  if (mapping.kind === 'translate') {
-    const options = translateOptions(server, login);
-    return asRoot ? serverCommand(options) : asNamespaceRoot(serverCommand([...chroot, ...options]));
-  }
-  // A socket created inside the namespace would belong to another user, and the C version would need to write to /run.
-  const argv = [serverTitle(socket), executable, ...serverArgv(share, '--fd=3', chroot)];
-  const serve = bashCommand('exec -a "$@" 3<&0 4<&- </dev/null', argv);
-  // As root, mount before entering the user namespace. `mount` is setuid, and inside the namespace its owner (root)
-  // maps to the login user.
-  const command = asRoot
-    ? enforceReadOnly(share, withMappedIds(serve, mapping.ids, login))
-    : withMappedIds(enforceReadOnly(share, serve), mapping.ids, login);
-  return { ...command, inheritsSocket: true };
-}
-
-/** This argument is unique to a share, so it identifies the server in the process table. */
-function socketArgument(socket: string): string {
-  return `--socket-path=${socket}`;
-}
-
-/** The first argument of a server that inherits its socket, and therefore has no socket argument. */
-function serverTitle(socket: string): string {
-  return `virtiofsd ${socketArgument(socket)}`;
-}
-
-function serverArgv({ server, source, readonly }: ShareProcess, listen: string, options: readonly string[]): string[] {
-  // Commas separate the options of -o, and a backslash escapes the next character.
-  if (server.kind === 'c') return ['-f', listen, '-o', `source=${source.replaceAll(/[\\,]/gu, '\\$&')}`, ...options];
-  return [listen, `--shared-dir=${source}`, ...options, ...(readonly && server.supportsReadonly ? ['--readonly'] : [])];
-}
-
-/** The server sees the host user as ID 0. An ordinary user has no other ID, so every guest user writes as that ID. */
-function translateOptions({ asRoot }: ShareServer, login: LoginIds): readonly string[] {
-  return (['uid', 'gid'] as const).flatMap((kind) => {
-    const id = String(login[kind]);
-    const rules = asRoot ? [`map:${id}:0:1`] : [`squash-guest:0:0:${String(idCount)}`, `host:0:${id}:1`];
-    return rules.map((rule) => `--translate-${kind}=${rule}`);
-  });
-}
-
-/** Uses a read-only mount on the host if the server has no read-only mode, because a guest can remount a share. */
-function enforceReadOnly({ source, readonly, server }: ShareProcess, command: CommandLine): CommandLine {
-  if (!readonly || server.supportsReadonly) return command;
-  const { executable, argv } = command;
-  const script = 'mount --bind "$1" "$1" && mount -o remount,bind,ro "$1" && shift && exec "$@"';
-  return {
-    executable: '/usr/bin/unshare',
-    argv: ['--mount', '--propagation', 'private', '/bin/sh', '-c', script, 'sh', source, executable, ...argv],
-  };
 }

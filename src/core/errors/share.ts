@@ -3,8 +3,8 @@ import type { NodeName } from '../base/primitives.ts';
 import type { FailureTexts, NextCommand } from './classes.ts';
 
 export interface ShareFailures {
-  /** `problem` says why virtiofsd cannot run in a user namespace. */
-  share_needs_root: { readonly server: string; readonly problem: string };
+  /** `problem` says why virtiofsd cannot run in a user namespace. `appArmor` means that AppArmor restricts them. */
+  share_needs_root: { readonly server: string; readonly problem: string; readonly appArmor?: boolean };
   /** Neither share transport is available. `next` installs virtiofsd. */
   share_no_way: {
     readonly node: NodeName;
@@ -23,13 +23,17 @@ export interface ShareFailures {
   };
 }
 
+const appArmorRemedy =
+  '. AppArmor restricts user namespaces on this host (kernel.apparmor_restrict_unprivileged_userns is 1). Use virtiofsd 1.13 or newer with an AppArmor profile that allows userns, or set that sysctl to 0';
+
 export const shareTexts = {
   share_needs_root: {
     class: 'capability',
     left: 'nothing',
-    message: (f) => `vm_shares: ${f.server} needs a user namespace to map IDs, but none is available: ${f.problem}`,
+    message: (f) =>
+      `vm_shares: ${f.server} needs a user namespace to map IDs, but none is available: ${f.problem}${f.appArmor === true ? appArmorRemedy : ''}`,
     explanation:
-      'Without root, virtiofsd needs user namespaces. Before version 1.13 it also needs subordinate IDs: see usermod --add-subuids and --add-subgids.',
+      'Without root, virtiofsd needs user namespaces. Before version 1.13 it also needs subordinate IDs: see usermod --add-subuids and --add-subgids. On Ubuntu, AppArmor can deny the namespaces.',
   },
   share_no_way: {
     class: 'capability',

@@ -16,6 +16,8 @@ export interface ShareProcess {
   readonly readonly: boolean;
   /** The guest IDs that stand for the host user. Null passes IDs through unchanged. */
   readonly login: LoginIds | null;
+  /** Bypasses the guest's cache. Applies only to a server with `supportsUncachedMmap`. */
+  readonly uncached: boolean;
   readonly socket: string;
   readonly logFile: string;
 }
@@ -82,13 +84,18 @@ export interface ShareServer {
   readonly kind: 'c' | 'rust';
   /** Supports read-only mode. Otherwise the server needs a read-only mount. */
   readonly supportsReadonly: boolean;
+  /** Can disable the guest's cache and still allow shared mmap, if the guest kernel supports that too. */
+  readonly supportsUncachedMmap: boolean;
+  /** Can track files without holding a descriptor for each. */
+  readonly supportsFileHandles: boolean;
   readonly asRoot: boolean;
   readonly mapping: IdMapping;
 }
 
 /** How guest IDs become host IDs: by the server's own translation, by a user namespace, or not at all. */
 type IdMapping =
-  | { readonly kind: 'translate' }
+  /** With `ownNamespace`, which holds the host user's IDs, the server creates its user namespace itself. */
+  | { readonly kind: 'translate'; readonly ownNamespace?: LoginIds }
   | { readonly kind: 'namespace'; readonly ids: HostIds }
   | { readonly kind: 'none'; readonly failures: readonly Failure[] };
 

@@ -1,6 +1,7 @@
 // Read-only checks of shared directories: their transport, their sources on the host and their servers.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { canMapUncached } from '../../core/spec/share-semantics.ts';
 import {
   hasUnmappedShares,
   loginIds,
@@ -46,6 +47,41 @@ export function staleMappingWarnings(record: NodeRecord): readonly Warning[] {
   const { uid, gid } = loginIds(record);
   if (uid === loginUid && gid === loginGid) return [];
   return [warning('share_ids_not_mapped', { node: record.name, uid, gid })];
+}
+
+/** Warns if the guest reports another kernel than the cache mode of the running servers was chosen for. */
+export function cacheModeWarnings(record: NodeRecord): readonly Warning[] {
+  const { uncached = null } = resourceOutputs(record, 'shares');
+  const { kernel = null } = resourceOutputs(record, 'guest');
+  if (record.spec.shares.length === 0 || recordedShareTransport(record) === '9p') return [];
+  if (uncached === null || kernel === null || uncached === canMapUncached(record.spec, record)) return [];
+  return [warning(uncached ? 'share_mmap_unavailable' : 'share_cache_unneeded', { node: record.name, kernel })];
+}
+
+/** The Rust server keeps about this many descriptors for itself, and refuses the guest before it reaches its limit. */
+const reservedDescriptors = 640;
+
+/** Warns about each share whose server is close to its open-file limit. */
+export function openFileWarnings(
+  { processes }: Pick<EnginePorts, 'processes'>,
+  record: NodeRecord,
+): readonly Warning[] {
+  if (recordedShareTransport(record) === '9p') return [];
+  const warnings: Warning[] = [];
+  for (const [index, { host, guest }] of record.spec.shares.entries()) {
+    const recorded = recordedServer(record, index);
+    if (recorded === null || processes.checkLiveness(recorded) !== 'alive') continue;
+    const server = processes.inspect(recorded.pid);
+    if (server.kind !== 'present') continue;
+    // A server in a sandbox works in a child process, which has the same arguments.
+    const usage = processes
+      .findByArguments(server.argv)
+      .map(({ identity }) => processes.descriptorUsage(identity.pid))
+      .find((each) => each !== null && each.open > Math.max(each.limit / 4, each.limit * 0.9 - reservedDescriptors));
+    if (usage === undefined || usage === null) continue;
+    warnings.push(warning('share_open_file_limit', { node: record.name, host, guest, ...usage }));
+  }
+  return warnings;
 }
 
 export interface SourcePorts {

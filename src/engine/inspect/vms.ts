@@ -11,7 +11,13 @@ import type { StateStore } from '../../ports/state.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { findDeletedDisks, deletedDiskWarnings } from './disks.ts';
-import { replacedSourceWarnings, shareServerWarnings, staleMappingWarnings } from './shares.ts';
+import {
+  cacheModeWarnings,
+  openFileWarnings,
+  replacedSourceWarnings,
+  shareServerWarnings,
+  staleMappingWarnings,
+} from './shares.ts';
 
 const maxParallelProbes = 4;
 const maxProbeAttempts = 3;
@@ -80,7 +86,12 @@ export async function shareWarnings(ports: EnginePorts, record: NodeRecord): Pro
   // An exited server is the more serious problem, and the same restart fixes both.
   return serverWarnings.length > 0
     ? serverWarnings
-    : [...(await replacedSourceWarnings(ports, record)), ...staleMappingWarnings(record)];
+    : [
+        ...(await replacedSourceWarnings(ports, record)),
+        ...staleMappingWarnings(record),
+        ...cacheModeWarnings(record),
+        ...openFileWarnings(ports, record),
+      ];
 }
 
 /** Emits a warning if the evidence shows that the VM's monitor is unavailable. */

@@ -3,6 +3,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { ShareTransport } from '../../core/spec/devices.ts';
+import { canMapUncached } from '../../core/spec/share-semantics.ts';
 import { hasUnmappedShares, loginIds, serverOutput, type ShareServer, sourceOutput } from '../../core/spec/shares.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -65,6 +66,7 @@ async function startShareServers(
   const keepsGuestIds = server.mapping.kind === 'none' || (server.asRoot && hasUnmappedShares(getNodeRecord(context)));
   const login = keepsGuestIds ? null : loginIds(getNodeRecord(context));
   const mapped = login === null ? {} : { loginUid: login.uid, loginGid: login.gid };
+  const uncached = server.supportsUncachedMmap ? canMapUncached(spec, getNodeRecord(context)) : null;
   for (const [index, share] of spec.shares.entries()) {
     const source = await requireSameSource(context, share, context.host?.shareSources.get(share.host));
     if (!source.ok) return source;
@@ -73,6 +75,7 @@ async function startShareServers(
       login,
       source: share.host,
       readonly: share.readonly,
+      uncached: uncached === true,
       socket: sockets[index] ?? '',
       logFile: layout.absolute(labPaths.qemuLog(folder)),
     });
@@ -83,6 +86,7 @@ async function startShareServers(
     const recorded = await record({
       outputs: {
         ...mapped,
+        uncached,
         [serverOutput(index)]: JSON.stringify(launched.value),
         [sourceOutput(index)]: served.value,
       },

@@ -41,6 +41,8 @@ function createProcesses(): Processes {
         return argv === null ? [] : [describeProcess(row, argv, getSelf())];
       }),
     openFiles,
+    // macOS does not reveal the limits of another process.
+    descriptorUsage: () => null,
     findPortHolder,
     // macOS does not list locks, and lsof omits other users' processes, so a lock can never be ruled out.
     checkFileLock: (path) => (listFiles(['--', path]).some((file) => file.isWritable) ? 'held' : 'unknown'),

@@ -5,7 +5,7 @@ import type { PortHolder } from '../../core/errors/hints.ts';
 import type { ImageLock } from '../../core/recovery/evidence.ts';
 import type { Protocol } from '../../core/spec/spec.ts';
 import type { ProcessIdentity } from '../../core/state/model.ts';
-import type { OpenFile, Processes, ProcessObservation } from '../../ports/host.ts';
+import type { DescriptorUsage, OpenFile, Processes, ProcessObservation } from '../../ports/host.ts';
 import { checkLiveness, type PidScope, probeWithSignal } from './process-identity.ts';
 import type { SystemAdapter } from './system-adapter.ts';
 
@@ -46,6 +46,7 @@ export function createProcesses(sources: ProcessSources = defaultSources): Proce
         .filter((observed) => observed.kind === 'present')
         .filter((observed) => containsSequence(observed.argv, args)),
     openFiles: (pid) => openFiles(`${sources.proc}/${String(pid)}/fd`),
+    descriptorUsage: (pid) => descriptorUsage(`${sources.proc}/${String(pid)}`),
     findPortHolder: (address, port, protocol) => findPortHolder(sources.proc, address, port, protocol),
     checkFileLock: (path) => checkFileLock(sources.proc, path),
   };
@@ -125,6 +126,18 @@ function containsSequence(argv: readonly string[], args: readonly string[]): boo
 
 function openFiles(fdDirectory: string): readonly OpenFile[] | null {
   return listDirectory(fdDirectory)?.flatMap((name) => describeOpenFile(`${fdDirectory}/${name}`)) ?? null;
+}
+
+/** Since Linux 6.2 the size of the fd directory is the count, which is visible even if the listing is not. */
+function descriptorUsage(directory: string): DescriptorUsage | null {
+  const limit = /^Max open files +(\d+)/mu.exec(readText(`${directory}/limits`) ?? '')?.[1];
+  if (limit === undefined) return null;
+  try {
+    const { size } = statSync(`${directory}/fd`);
+    return { open: size > 0 ? size : readdirSync(`${directory}/fd`).length, limit: Number(limit) };
+  } catch {
+    return null;
+  }
 }
 
 function describeOpenFile(link: string): readonly OpenFile[] {

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { readShareServer, shareCommand } from '../../../src/backends/qemu/virtiofsd.ts';
+import { shareCommand } from '../../../src/backends/qemu/virtiofsd-args.ts';
+import { readShareServer } from '../../../src/backends/qemu/virtiofsd.ts';
 import type { ShareProcess } from '../../../src/core/spec/shares.ts';
 
 const inC = readShareServer(
@@ -31,7 +32,7 @@ it('detects both virtiofsd implementations and their capabilities', () => {
 it('keeps a comma and a backslash in a path', () => {
   expect(shareCommand(share({ source: '/srv/a,b\\c' }))).toEqual({
     executable: '/usr/lib/qemu/virtiofsd',
-    argv: ['-f', '--socket-path=/run/p/x.fs0', '-o', 'source=/srv/a\\,b\\\\c'],
+    argv: ['-f', '--socket-path=/run/p/x.fs0', '-o', 'source=/srv/a\\,b\\\\c', '-o', 'timeout=0,no_readdirplus'],
   });
 });
 
@@ -47,6 +48,8 @@ it('uses a read-only mount if virtiofsd lacks a read-only mode, passing the path
     '--socket-path=/run/p/x.fs0',
     '-o',
     'source=/srv/$(a) b',
+    '-o',
+    'timeout=0,no_readdirplus',
   ]);
 });
 
@@ -61,4 +64,14 @@ it('uses the native read-only mode without requiring a namespace', () => {
     '--socket-path=/run/p/x.fs0',
     '--shared-dir=/srv/a',
   ]);
+});
+
+it.each([
+  [{ uncached: true, supportsFileHandles: true, kind: 'translate' }, ['--cache=never', '--allow-mmap']],
+  [{ uncached: false, supportsFileHandles: true, kind: 'translate' }, ['--inode-file-handles=prefer']],
+  [{ uncached: false, supportsFileHandles: true, kind: 'namespace' }, []],
+  [{ uncached: false, supportsFileHandles: false, kind: 'translate' }, []],
+])('selects the cache options of the Rust server for %j', ({ uncached, supportsFileHandles, kind }, options) => {
+  const server = { ...inRust, asRoot: true, supportsFileHandles, mapping: { kind } };
+  expect(shareCommand(share({ server, uncached })).argv.slice(2)).toEqual(options);
 });

@@ -96,7 +96,15 @@ export function shareContract(kind: string, make: () => BackendFixture): void {
 
       const running = runningStep({ kind: 'start_shares' });
       const server = must(await hypervisor.shareServer());
-      const share = { server, socket, source: folder, readonly: false, login: null, logFile: spec.logFile };
+      const share = {
+        server,
+        socket,
+        source: folder,
+        readonly: false,
+        login: null,
+        uncached: false,
+        logFile: spec.logFile,
+      };
       must(await hypervisor.launchShare(running, share));
       try {
         expect(hypervisor.servedShares([socket])).toEqual([socket]);

@@ -48,6 +48,8 @@ withRealQemu(() => {
 
     const up = await run('up', '--json');
     expect(up.exit, up.stdout + up.stderr).toBe(0);
+    // The standalone server needs one restart to adapt to a guest kernel older than Linux 6.6.
+    if (qemu10) expect((await run('restart')).exit).toBe(0);
     expect(JSON.parse((await run('status', '--json')).stdout)).toMatchObject({ nodes: [{ warnings: [] }] });
     const edited = await inGuest(
       'cd /src; echo guest >>notes; mkdir bin; echo "echo ran" >new; mv new bin/run; chmod +x bin/run; bin/run; sudo touch by-root; stat -c %U:%G notes; cat /reference/private',

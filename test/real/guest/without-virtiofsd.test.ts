@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
 import { buildChangedMini, fullKernel } from '../lab/build-changed-mini.ts';
+import { expectFreshReads } from '../lab/fresh-reads.ts';
 import { type Lab, openLab } from '../lab/open-lab.ts';
 import { oneNode } from '../lab/two-nodes.ts';
 
@@ -85,12 +86,13 @@ withRealQemu(() => {
   );
 
   test.runIf(isFull)(
-    'shares fall back to 9p, enforce read-only for root and survive a restart',
+    'shares fall back to 9p, show host edits, enforce read-only for root and survive a restart',
     async () => {
       const env = await buildChangedMini(lab, { name: 'whole', changes: fullKernel });
       writeFileSync(lab.manifest, manifest('local-whole', '/mnt/read'));
       const up = await run(['up', '--json'], env);
       expect(up.exit, up.stderr).toBe(0);
+      await expectFreshReads(lab, join(lab.folder, 'write'), '/mnt/w rite');
       for (const words of [[], ['restart', '--json']]) {
         if (words.length > 0) expect((await run(words, env)).exit).toBe(0);
         const seen = await lab.run(['status', '--json'], { env });

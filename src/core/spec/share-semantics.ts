@@ -1,0 +1,67 @@
+// Decides when a guest may cache the files of a share, and describes where shares differ from a local file system.
+import { findCatalogImage } from '../image/catalog.ts';
+import type { Notice } from '../manifest/diagnostics.ts';
+import type { NodeRecord } from '../state/model.ts';
+import { resourceOutputs } from '../state/queries.ts';
+import type { ShareServer } from './shares.ts';
+import type { NodeSpec } from './spec.ts';
+
+/** The catalog's families whose kernel is older than Linux 6.6. */
+const oldKernelFamilies: ReadonlySet<string> = new Set(['u22', 'd12', 'el8', 'el9', 'alma9']);
+
+/**
+ * Whether shared mmap works on an uncached share, which needs Linux 6.6. Until the guest reports its kernel, a new node
+ * is assumed to have a current kernel, because a failed mmap is visible and a truncated read is not.
+ */
+export function canMapUncached(spec: Pick<NodeSpec, 'image'>, record: NodeRecord | null): boolean {
+  const { kernel = null, instanceId = null } = record === null ? {} : resourceOutputs(record, 'guest');
+  if (kernel !== null) {
+    const [major = 0, minor = 0] = kernel.split('.').map(Number);
+    return major > 6 || (major === 6 && minor >= 6);
+  }
+  const family = findCatalogImage(spec.image)?.family.name;
+  // A guest that an earlier release set up may already rely on shared mmap.
+  return family === undefined ? instanceId === null : !oldKernelFamilies.has(family);
+}
+
+export interface SharingNode {
+  readonly spec: Pick<NodeSpec, 'name' | 'image' | 'shares'>;
+  readonly at: Notice['at'];
+  /** Null if the plan gives the node a new guest. */
+  readonly record: NodeRecord | null;
+}
+
+/** Notes each directory that several nodes write to. No transport passes file locks to the host. */
+export function lockNotices(nodes: readonly SharingNode[]): readonly Notice[] {
+  const writers = new Map<string, readonly SharingNode[]>();
+  for (const node of nodes) {
+    for (const { host, readonly } of node.spec.shares) {
+      if (!readonly) writers.set(host, [...(writers.get(host) ?? []), node]);
+    }
+  }
+  const notices: Notice[] = [];
+  for (const [directory, all] of writers) {
+    const [, second] = all;
+    if (second === undefined) continue;
+    const message = `${listNames(all)} write to ${directory}, but a file lock on a share applies only inside its own node. It excludes neither the other nodes nor the host`;
+    notices.push({ level: 'note', reason: 'share_locks_local', at: second.at, message });
+  }
+  return notices;
+}
+
+/** Notes the nodes that keep their cache, because this server could not disable it without breaking shared mmap. */
+export function cacheNotices(nodes: readonly SharingNode[], server: ShareServer): readonly Notice[] {
+  if (server.kind === 'c') return [];
+  const cached = nodes.filter(({ spec, record }) => !(server.supportsUncachedMmap && canMapUncached(spec, record)));
+  const [first] = cached;
+  if (first === undefined) return [];
+  const remedy = server.supportsUncachedMmap ? 'an image with Linux 6.6 or newer' : 'a newer virtiofsd';
+  const message = `for one second after a host edit, ${listNames(cached)} can read a shared file at its old length. To prevent that, use ${remedy}`;
+  return [{ level: 'note', reason: 'share_cached', at: first.at, message }];
+}
+
+function listNames(nodes: readonly SharingNode[]): string {
+  const shown = nodes.slice(0, 5).map(({ spec }) => spec.name);
+  const more = nodes.length - shown.length;
+  return `${shown.join(', ')}${more > 0 ? ` and ${String(more)} more` : ''}`;
+}

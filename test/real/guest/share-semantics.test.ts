@@ -1,0 +1,122 @@
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { expectFreshReads } from '../lab/fresh-reads.ts';
+import { imageCache } from '../lab/mini-image.ts';
+import { type Lab, openLab } from '../lab/open-lab.ts';
+import type { HostOptions } from '../lab/test-host.ts';
+import { oneNode } from '../lab/two-nodes.ts';
+
+const setupTimeoutMs = 15 * 60_000;
+const openFileLimit = 2048;
+const fileCount = 2500;
+
+/** Writes through a shared, writable mapping, with amd64 system calls: mmap, read and msync. */
+const mmapScript = `open F, "+<", "mapped" or die $!; my $at = syscall 9, 0, 4096, 3, 1, fileno F, 0;
+die "mmap: $!" if $at == -1; syscall 0, 0, $at, 5; syscall(26, $at, 4096, 4) == 0 or die $!`;
+/** Takes a flock lock and a POSIX write lock (F_SETLKW), both with blocking requests. */
+const lockScript = `open F, ">", "locked" or die $!; flock F, 2 or die "flock: $!";
+my $lock = pack "ssx4qqix4", 1, 0, 0, 0, 0; fcntl F, 7, $lock or die "fcntl: $!"`;
+/** Runs the copy of the host's Perl that is in the share. */
+const perl = ['bin/ld-linux-x86-64.so.2', '--library-path', 'bin', 'bin/perl', '-e'];
+
+/** The guest has Linux 6.1 with `bookworm`, and 6.12 with `trixie`. */
+async function startLab(host: HostOptions, suite: 'bookworm' | 'trixie'): Promise<Lab> {
+  const shares = 'vm_shares: [{ host: src, guest: /src, readonly: false }]';
+  const manifest = oneNode
+    .replace('local-mini', `local-${suite}`)
+    .replace('nodename: meta', `nodename: meta, ${shares}`);
+  const lab = openLab({ manifest, ...host });
+  const source = join(lab.folder, 'src');
+  for (const name of ['bin', 'many']) mkdirSync(join(source, name), { recursive: true });
+  for (let index = 0; index < fileCount; index += 1) writeFileSync(join(source, 'many', String(index)), '');
+  const libraries = execFileSync('ldd', ['/usr/bin/perl'], { encoding: 'utf8' }).match(/\/\S+/gu) ?? [];
+  for (const file of ['/usr/bin/perl', ...libraries]) copyFileSync(file, join(source, 'bin', basename(file)));
+  writeFileSync(join(source, 'mapped'), '.....');
+  execFileSync('chown', ['-R', `${String(lab.uid)}:${String(lab.uid)}`, source]);
+  const image = join(dirname(imageCache), `mini-${suite}.qcow2`);
+  execFileSync('sh', [join(import.meta.dirname, '../lab/build-debian-mini.sh'), suite, image]);
+  copyFileSync(image, join(lab.folder, 'image'));
+  expect(await lab.run(['image', 'import', 'image', '--name', suite])).toMatchObject({ exit: 0 });
+  return lab;
+}
+
+/** Without CAP_SYS_RESOURCE, even root's server cannot raise its limit. */
+function runLimited(lab: Lab, command: string) {
+  const dropCapability = lab.uid === 0 ? ['setpriv', '--bounding-set=-sys_resource'] : [];
+  return lab.run([command], { under: ['prlimit', `--nofile=${String(openFileLimit)}`, ...dropCapability] });
+}
+
+const inShare = (lab: Lab, words: readonly string[], stdin = '') =>
+  lab.run(['exec', 'meta', '--', 'sh', '-c', 'cd /src && exec "$@"', 'sh', ...words], { stdin });
+
+const walk = (lab: Lab) => inShare(lab, ['sh', '-c', 'find many -type f | wc -l; echo x >new']);
+
+async function warningReasons(lab: Lab): Promise<readonly string[]> {
+  const { nodes } = JSON.parse((await lab.run(['status', '--check', '--json'])).stdout);
+  return nodes[0].warningDetails.map(({ reason }) => reason);
+}
+
+async function expectSharedMmap(lab: Lab): Promise<void> {
+  const mapped = await inShare(lab, [...perl, mmapScript], 'guest');
+  expect(mapped.exit, mapped.stderr).toBe(0);
+  expect(readFileSync(join(lab.folder, 'src', 'mapped'), 'utf8')).toBe('guest');
+}
+
+withRealQemu(() => {
+  describe.runIf(process.getuid?.() === 0).each([
+    { name: 'the host QEMU', host: { ordinaryUser: true } },
+    { name: 'virtiofsd 1.13 and Linux 6.12', host: { qemu10: true, ordinaryUser: true } },
+  ] as const)('a share with $name', ({ host }) => {
+    let lab: Lab;
+    beforeAll(async () => {
+      lab = await startLab(host, 'trixie');
+      const up = await runLimited(lab, 'up');
+      expect(up.exit, up.stderr).toBe(0);
+    }, setupTimeoutMs);
+    afterAll(() => lab.close());
+
+    test('shows a host edit at the next open', () => expectFreshReads(lab, join(lab.folder, 'src'), '/src'));
+
+    test('supports shared mmap', () => expectSharedMmap(lab));
+
+    test('grants blocking locks, and they exclude other processes of the node', async () => {
+      const locked = await inShare(lab, [...perl, `${lockScript}; open G, "<", "locked"; exit(flock(G, 6) ? 9 : 0)`]);
+      expect(locked.exit, locked.stderr).toBe(0);
+    });
+
+    test('can hold more files than its server may open', async () => {
+      expect(await walk(lab)).toMatchObject({ exit: 0, stdout: `${String(fileCount)}\n`, stderr: '' });
+      expect(await warningReasons(lab)).toEqual([]);
+    });
+  });
+
+  describe.runIf(process.getuid?.() === 0).each([
+    { name: 'an ordinary user', ordinaryUser: true },
+    { name: 'root', ordinaryUser: false },
+  ])('a share of $name with virtiofsd 1.13 and a guest older than Linux 6.6', ({ ordinaryUser }) => {
+    let lab: Lab;
+    beforeAll(async () => {
+      lab = await startLab({ qemu10: true, ordinaryUser }, 'bookworm');
+      const up = await runLimited(lab, 'up');
+      expect(up.exit, up.stderr).toBe(0);
+    }, setupTimeoutMs);
+    afterAll(() => lab.close());
+
+    test('gets shared mmap from the restart that status suggests, and plan names the cost', async () => {
+      expect(await warningReasons(lab)).toEqual(['share_mmap_unavailable']);
+      expect(await runLimited(lab, 'restart')).toMatchObject({ exit: 0 });
+      expect(await warningReasons(lab)).toEqual([]);
+      await expectSharedMmap(lab);
+      expect((await lab.run(['plan', '--json'])).stdout).toContain('"share_cached"');
+    });
+
+    test(ordinaryUser ? 'status reports the open-file limit' : 'file handles avoid the open-file limit', async () => {
+      const walked = await walk(lab);
+      expect(walked.stdout === `${String(fileCount)}\n`).toBe(!ordinaryUser);
+      expect(await warningReasons(lab)).toEqual(ordinaryUser ? ['share_open_file_limit'] : []);
+    });
+  });
+});
