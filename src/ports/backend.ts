@@ -25,6 +25,11 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   cachedAccelerator(arch: 'amd64' | 'arm64'): Promise<AcceleratorReport | null>;
   /** How far a VM of this size could grow without a restart. Has no side effects. */
   hotplugLimits(request: HotplugRequest): HotplugLimits;
+  /**
+   * Returns the host's name server that guests use, or null if there is none. Fails with `name_server_unusable` if only
+   * another of the host's servers answers. Takes at most a few seconds.
+   */
+  checkNameServer(): Promise<Result<string | null>>;
   /** The VMs of all labs on this host. Omits processes that cannot be read. */
   listVms(): readonly ListedVm[];
   /** Reads an image's metadata without locking it. */
@@ -62,7 +67,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   ): Promise<Result<CreatedDisk>>;
   /**
    * Launches the VM paused, in its own session, and verifies its identity. Fails with `qemu_exited` within a second if
-   * QEMU dies. A process that cannot be identified is killed if `mayKill` allows it.
+   * QEMU dies, and with `port_taken` if a TCP forward stays busy. After a failure, a remaining process is killed if
+   * `mayKill` allows it.
    */
   launch(
     running: Running<ActionOf<'start_vm'>>,
@@ -144,11 +150,11 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    * port stays busy for several seconds; other forwards may have changed by then.
    */
   forwardPorts(
-    running: Running<ActionOf<'forward_ports'>>,
+    running: Running<ActionOf<'forward_ports' | 'start_vm'>>,
     target: VmTarget,
     forwards: { readonly sshPort: number; readonly ports: readonly PortForward[] },
   ): Promise<Result<void>>;
-  /** Queries the port forwards of a running VM, except the one for SSH. */
+  /** Queries the working port forwards of a running VM, except the one for SSH. */
   listForwards(target: VmTarget, sshPort: number): Promise<Result<readonly PortForward[]>>;
   /** Determines whether a VM is running. Takes at most 10 s and does not block other commands. */
   observe(target: VmTarget): Promise<Evidence>;
@@ -181,6 +187,8 @@ export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares'>, HotplugLim
   readonly privateNetwork: { readonly mac: string } & PrivateTransport;
   /** The VM cannot run until `loadMemory` has succeeded. */
   readonly awaitsMemory?: true;
+  /** Set for memory that was saved with the default interrupt controller of the machine type. */
+  readonly usesDefaultIrqchip?: boolean;
   readonly serialLog: string;
   /** Receives the output of the VM process. */
   readonly logFile: string;
@@ -239,6 +247,8 @@ export interface HostFeatures {
   readonly networkUser: boolean;
   /** Whether guests can return unused memory to the host. */
   readonly freePageReporting: boolean;
+  /** Whether monitors can be created with `-object`. */
+  readonly monitorObjects: boolean;
   /** The installed UEFI firmware. New nodes use the first. */
   readonly firmwares: readonly FirmwareFiles[];
   readonly firmwarePackage: PackageAdvice;

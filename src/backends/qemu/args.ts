@@ -1,10 +1,10 @@
 // Builds the QEMU command line of a VM. Pure: the same configuration always gives the same arguments.
 import type { Uuid } from '../../core/base/primitives.ts';
 import { rootSerial, seedSerial } from '../../core/spec/devices.ts';
-import type { VmSockets } from '../../core/spec/vm.ts';
+import { relaySockets, type VmSockets } from '../../core/spec/vm.ts';
 import type { HotplugLimits, HotplugRequest, PrivateTransport, VmConfig, VmShare } from '../../ports/backend.ts';
-import { hasTcgThreadRace, type MachineProfile, machineProfiles } from './features.ts';
-import { forwardRule, shutdownEvent } from './replies.ts';
+import { acceleratorOption, hasTcgThreadRace, type MachineProfile, machineProfiles } from './features.ts';
+import { forwardRule, isTcp, relayChardev, shutdownEvent } from './replies.ts';
 
 /** The command that runs a VM, and the identity and files that the launcher needs. */
 export interface ProcessSpec {
@@ -20,17 +20,17 @@ export interface ProcessSpec {
 }
 
 const mib = 1024 * 1024;
-/** virtio-mem grows and shrinks in blocks of this size. */
-const memoryBlockBytes = 2 * mib;
+/** The headroom must be a multiple of virtio-mem's block size, which reaches this on hosts with 64 KiB pages. */
+const headroomStepBytes = 512 * mib;
 /** A VM can grow to this many CPUs even on a smaller host, because CPUs can be overcommitted. */
 const minCpuLimit = 4;
 /** Guests below this do not boot with a virtio-mem device (seen with Debian kernels). */
 const minHotplugGuestBytes = 512 * mib;
 
-export function vmProcess(config: VmConfig): ProcessSpec {
+export function vmProcess(config: VmConfig, searchDomains: readonly string[] = []): ProcessSpec {
   return {
     executable: config.features.emulator,
-    argv: vmArgv(config, machineProfiles[config.machine.arch]),
+    argv: vmArgv(config, machineProfiles[config.machine.arch], searchDomains),
     uuid: config.uuid,
     name: config.name,
     sockets: config.sockets,
@@ -40,7 +40,11 @@ export function vmProcess(config: VmConfig): ProcessSpec {
 }
 
 /** The VM starts paused (`-S`), so that it can be identified before it executes any guest code. */
-export function vmArgv(config: VmConfig, profile: MachineProfile): readonly string[] {
+export function vmArgv(
+  config: VmConfig,
+  profile: MachineProfile,
+  searchDomains: readonly string[] = [],
+): readonly string[] {
   return [
     ...['-name', config.name],
     // The process table is searched for exactly these two arguments.
@@ -52,7 +56,7 @@ export function vmArgv(config: VmConfig, profile: MachineProfile): readonly stri
     ...machineArgv(config, profile),
     ...socketArgv(config),
     // PCI slots follow this order. Devices whose number can grow come last, so adding one moves no other.
-    ...networkArgv(config),
+    ...networkArgv(config, searchDomains),
     ...jsonOption('-object', { 'qom-type': 'rng-builtin', id: 'entropy' }),
     ...rngAndBalloonArgv(config),
     ...memoryDeviceArgv(config),
@@ -70,7 +74,7 @@ export function hotplugLimits(request: HotplugRequest): HotplugLimits {
   const maxCpus = profile.cpuHotplug ? Math.max(request.cpus, cpuLimit) : request.cpus;
   const canGrow = profile.memoryHotplug && request.features.virtioMem && request.memoryBytes >= minHotplugGuestBytes;
   const headroomBytes = canGrow ? Math.max(0, request.hostMemoryBytes - request.memoryBytes) : 0;
-  return { maxCpus, hotplugMemoryBytes: headroomBytes - (headroomBytes % memoryBlockBytes) };
+  return { maxCpus, hotplugMemoryBytes: headroomBytes - (headroomBytes % headroomStepBytes) };
 }
 
 function machineArgv(config: VmConfig, profile: MachineProfile): readonly string[] {
@@ -81,12 +85,20 @@ function machineArgv(config: VmConfig, profile: MachineProfile): readonly string
   return [
     ...firmwareArgv(config.firmware),
     ...['-machine', `${type},${profile.machineOptions[accelerator]}${pflash}${sharedMemory}`],
-    ...['-accel', needsSingleThread(config) ? 'tcg,thread=single' : accelerator],
+    ...['-accel', acceleratorValue(config, profile)],
     ...['-cpu', profile.cpuModels[accelerator]],
     // With one socket and one thread per core, hot-plugged CPUs differ only in core-id.
     ...['-smp', `cpus=${String(config.cpus)},maxcpus=${maxCpus},sockets=1,cores=${maxCpus},threads=1`],
     ...memoryArgv(config),
   ];
+}
+
+function acceleratorValue(config: VmConfig, profile: MachineProfile): string {
+  if (needsSingleThread(config)) return 'tcg,thread=single';
+  const { accelerator } = config.machine;
+  return config.usesDefaultIrqchip === true
+    ? accelerator
+    : acceleratorOption(accelerator, profile, config.features.version);
 }
 
 function needsSingleThread({ machine, features, maxCpus }: VmConfig): boolean {
@@ -149,20 +161,27 @@ function memoryDeviceArgv(config: VmConfig): readonly string[] {
   return jsonOption('-device', { driver: 'virtio-mem-pci', id: 'memory', memdev: 'growth', 'requested-size': 0 });
 }
 
-/** The serial console and two QMP monitors. A monitor serves one client, so queries get their own (`probe`). */
+/** The serial console and the QMP monitors. A monitor serves one client, so queries and the relay get their own. */
 function socketArgv(config: VmConfig): readonly string[] {
   // The console is logged even with no client attached. Appending preserves the output of earlier boots.
   const log = `,logfile=${escapeOption(config.serialLog)},logappend=on`;
   return [
     // QEMU replaces existing sockets before it locks its disks. The pid file lock stops a duplicate earlier.
     ...['-pidfile', config.sockets.lock],
-    ...['-chardev', serverChardev('monitor', config.sockets.monitor)],
-    ...['-mon', 'chardev=monitor,mode=control'],
-    ...['-chardev', serverChardev('probe', config.sockets.probe)],
-    ...['-mon', 'chardev=probe,mode=control'],
+    ...monitorArgv(config, 'monitor', config.sockets.monitor),
+    ...monitorArgv(config, 'probe', config.sockets.probe),
+    ...monitorArgv(config, relayChardev, relaySockets(config.sockets).monitor),
     ...['-chardev', serverChardev('console', config.sockets.console) + log],
     ...['-serial', 'chardev:console'],
   ];
+}
+
+/** QEMU 11.1 deprecates `-mon` in favor of monitor objects. */
+function monitorArgv({ features }: VmConfig, id: string, path: string): readonly string[] {
+  const monitor = features.monitorObjects
+    ? ['-object', `monitor-qmp,id=qmp-${id},chardev=${id}`]
+    : ['-mon', `chardev=${id},mode=control`];
+  return ['-chardev', serverChardev(id, path), ...monitor];
 }
 
 function serverChardev(id: string, path: string): string {
@@ -170,12 +189,15 @@ function serverChardev(id: string, path: string): string {
 }
 
 /** Both NICs: management through QEMU's user network, private through the lab's transport. */
-function networkArgv(config: VmConfig): readonly string[] {
+function networkArgv(config: VmConfig, searchDomains: readonly string[]): readonly string[] {
   const { management, privateNetwork } = config;
   const ssh = { hostAddress: '127.0.0.1', hostPort: management.sshPort, guestPort: 22 };
-  const hostfwd = [ssh, ...management.forwards].map((forward) => ({ str: forwardRule(forward) }));
+  // The relay serves the user's TCP forwards.
+  const udp = management.forwards.filter((forward) => !isTcp(forward));
+  const hostfwd = [ssh, ...udp].map((forward) => ({ str: forwardRule(forward) }));
+  const search = searchDomains.length === 0 ? {} : { dnssearch: searchDomains.map((str) => ({ str })) };
   return [
-    ...jsonOption('-netdev', { type: 'user', id: 'management', hostfwd }),
+    ...jsonOption('-netdev', { type: 'user', id: 'management', hostfwd, ...search }),
     ...nicArgv('management', management.mac),
     ...jsonOption('-netdev', privateNetdev(privateNetwork)),
     ...nicArgv('private', privateNetwork.mac),

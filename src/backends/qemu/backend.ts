@@ -1,16 +1,18 @@
 // Assembles the QEMU backend. The contract of each method is documented in ports/backend.ts.
 import { runIfLockHeld } from '../../core/state/permits.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
-import { hotplugLimits, vmProcess } from './args.ts';
+import { hotplugLimits } from './args.ts';
 import { detectFeatures, probeAccelerator, readCachedAccelerator } from './capabilities.ts';
-import { resumeVm, forwardPorts, listForwards, plugCpus, setMemory } from './control.ts';
+import { resumeVm, plugCpus, setMemory } from './control.ts';
 import type { QemuHost } from './files.ts';
-import { discardVm, launchVm } from './launch.ts';
+import { forwardPorts, listForwards } from './forwards.ts';
+import { discardVm } from './launch.ts';
+import { launchWithRelay, stopWithRelay } from './life-cycle.ts';
+import { checkNameServer, readResolverConfig } from './name-servers.ts';
 import { inspectVm, observeVm, findReplacedDisks, readVmExit } from './observe.ts';
 import { listVms } from './process-table.ts';
 import { savedVmMethods } from './saved-vms.ts';
 import { deleteSnapshot, exportImage, restoreSnapshot, takeSnapshot } from './snapshots.ts';
-import { stopVm } from './stop.ts';
 import { findShareProcesses, findShareServer, launchShareServer, stopShareServers } from './virtiofsd.ts';
 import {
   convertImage,
@@ -33,6 +35,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     probeAccelerator: (request) => probeAccelerator(request, host),
     cachedAccelerator: (arch) => readCachedAccelerator(arch, host),
     hotplugLimits,
+    checkNameServer: () => checkNameServer(readResolverConfig()),
     listVms: () => listVms(host.processes),
     inspectImage: (file) => inspectImage(file, host),
     isBlank: isBlankImage,
@@ -43,8 +46,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     setBackingFile: (running, overlay) => runIfLockHeld(running, () => setBackingFile(overlay, host)),
     createFirmwareVars: (running, file, source) => convertImage({ file, source, lock: running }, host),
     createDisk: (running, disk) => createImage({ ...disk, base: null, lock: running }, host),
-    launch: (running, config, canKill) =>
-      launchVm(vmProcess(config), { lock: running, canKill, processes: host.processes }),
+    launch: (running, config, canKill) => launchWithRelay(config, { lock: running, canKill }, host),
     discard: (_running, target) => discardVm(target, host.processes),
     shareServer: () => findShareServer(host),
     launchShare: (running, share) => runIfLockHeld(running, () => launchShareServer(share, host)),
@@ -60,8 +62,9 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     deleteSnapshot: (running, disk) =>
       runIfLockHeld(running, () => deleteSnapshot({ ...disk, snapshot: running.snapshot }, host)),
     exportImage: (request) => exportImage(request, host),
-    stop: (running, target, options) => stopVm(target, { ...running, ...options }, host),
-    forwardPorts: (running, target, forwards) => runIfLockHeld(running, () => forwardPorts(target, forwards)),
+    stop: (running, target, options) => stopWithRelay(target, { ...running, ...options }, host),
+    forwardPorts: (running, target, forwards) =>
+      runIfLockHeld(running, () => forwardPorts(target, forwards, running, host)),
     observe: (target) => observeVm(target, host),
     inspectVm,
     listForwards,

@@ -58,6 +58,7 @@ const featureCacheSchema = z.lazy(() =>
     virtioMem: z.boolean(),
     nineP: z.boolean(),
     freePageReporting: z.boolean(),
+    monitorObjects: z.boolean(),
     networkUser: z.boolean(),
     dataFolders: z.array(z.string()),
   }),
@@ -267,7 +268,8 @@ async function runProbeGuest(
   } catch (error) {
     return { problem: `the probe cannot be written (${errorCode(error)})` };
   }
-  const run = { probe: acceleratorProbes[arch], profile: machineProfiles[arch], accelerator, machine, image };
+  const { version } = features;
+  const run = { probe: acceleratorProbes[arch], profile: machineProfiles[arch], accelerator, machine, version, image };
   const exit = await runAcceleratorProbe(features.emulator, probeArgv(run), probeTimeoutMs);
   return { problem: describeProbeFailure(exit, run, probeTimeoutMs), timedOut: exit.timedOut };
 }

@@ -1,22 +1,12 @@
-// Changes a running VM over QMP: resumes it, adds CPUs, resizes its memory and updates its port forwards.
+// Changes a running VM over QMP: resumes it, adds CPUs and resizes its memory.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { PortForward } from '../../core/spec/spec.ts';
 import { ioError } from '../../core/spec/vm.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { QemuHost } from './files.ts';
 import { type Monitor, queryRunState, refused, withMonitor } from './monitor.ts';
 import { queryDiskStall } from './observe.ts';
-import {
-  type CpuSlot,
-  forwardRule,
-  hostEndpoint,
-  type MemoryDevice,
-  readCpuSlots,
-  readForwards,
-  readMemoryBytes,
-  readMemoryDevice,
-} from './replies.ts';
+import { type CpuSlot, type MemoryDevice, readCpuSlots, readMemoryBytes, readMemoryDevice } from './replies.ts';
 
 const qmpTimeoutMs = 10_000;
 const pollMs = 100;
@@ -29,9 +19,6 @@ const memoryDeviceId = 'memory';
 const memoryTimeoutMs = 300_000;
 /** A resize ends after this long without progress. Under TCG, a gigabyte takes several seconds. */
 const memoryIdleTimeoutMs = 20_000;
-const forwardTimeoutMs = 5_000;
-const forwardRetries = 20;
-const forwardRetryMs = 250;
 
 /** Resumes a VM and confirms that it is running. Idempotent. */
 export function resumeVm(target: VmTarget): Promise<Result<void>> {
@@ -162,65 +149,4 @@ export async function queryMemory(
   const memoryBytes = readMemoryBytes(summary.value);
   if (memoryBytes === null) return refused(monitor, 'qom-set', 'malformed QMP reply');
   return ok({ memoryBytes, device: readMemoryDevice(devices.value, memoryDeviceId) });
-}
-
-/** Removes and adds forwards until the VM has exactly `ports` and its SSH forward. Idempotent. */
-export function forwardPorts(
-  target: VmTarget,
-  { sshPort, ports }: { readonly sshPort: number; readonly ports: readonly PortForward[] },
-): Promise<Result<void>> {
-  return withMonitor(target, forwardTimeoutMs, async (monitor) => {
-    const listed = await queryForwards(monitor, sshPort);
-    if (!listed.ok) return listed;
-    const current = listed.value;
-    for (const obsolete of current.filter((forward) => !includesForward(ports, forward))) {
-      const removed = await runHmpCommand(monitor, `hostfwd_remove management ${hostEndpoint(obsolete)}`);
-      if (!removed.ok) return removed;
-    }
-    for (const missing of ports.filter((forward) => !includesForward(current, forward))) {
-      const added = await addForward(monitor, missing, target);
-      if (!added.ok) return added;
-    }
-    return ok(undefined);
-  });
-}
-
-/** Lists the VM's forwards, except the one for SSH. */
-export function listForwards(target: VmTarget, sshPort: number): Promise<Result<readonly PortForward[]>> {
-  return withMonitor(target, forwardTimeoutMs, (monitor) => queryForwards(monitor, sshPort));
-}
-
-async function queryForwards(monitor: Monitor, sshPort: number): Promise<Result<readonly PortForward[]>> {
-  const info = await runHmpCommand(monitor, 'info usernet');
-  if (!info.ok) return info;
-  return ok(readForwards(info.value).filter(({ protocol, hostPort }) => protocol === 'udp' || hostPort !== sshPort));
-}
-
-/** Retries briefly, because another node of the lab may be about to release the port. */
-async function addForward(monitor: Monitor, forward: PortForward, { name: node }: VmTarget): Promise<Result<void>> {
-  for (let attempt = 0; attempt <= forwardRetries; attempt += 1) {
-    if (attempt > 0) await sleep(forwardRetryMs);
-    const output = await runHmpCommand(monitor, `hostfwd_add management ${forwardRule(forward)}`);
-    if (!output.ok) return output;
-    // hostfwd_add prints nothing on success.
-    if (output.value.trim() === '') return ok(undefined);
-  }
-  return fail(failure('port_taken', { node, address: forward.hostAddress, port: forward.hostPort, holder: null }));
-}
-
-function includesForward(forwards: readonly PortForward[], wanted: PortForward): boolean {
-  return forwards.some(
-    (forward) =>
-      forward.hostAddress === wanted.hostAddress &&
-      forward.hostPort === wanted.hostPort &&
-      forward.protocol === wanted.protocol &&
-      forward.guestAddress === wanted.guestAddress &&
-      forward.guestPort === wanted.guestPort,
-  );
-}
-
-/** Port forwards have no QMP commands, so they go through the human monitor. */
-async function runHmpCommand(monitor: Monitor, line: string): Promise<Result<string>> {
-  const reply = await monitor.run('human-monitor-command', { 'command-line': line });
-  return reply.ok ? ok(typeof reply.value === 'string' ? reply.value : '') : reply;
 }

@@ -42,6 +42,7 @@ export interface QmpFeatures {
   /** Whether QEMU has the virtio-9p device for shared directories. */
   readonly nineP: boolean;
   readonly freePageReporting: boolean;
+  readonly monitorObjects: boolean;
 }
 
 /** The stdin for `qemu -M none -qmp stdio`. Replies are matched by `id`. */
@@ -52,6 +53,7 @@ export const featureQueries: string = [
   { execute: 'qom-list-types', arguments: { implements: 'accel', abstract: false }, id: 'accelerators' },
   { execute: 'qom-list-types', arguments: { implements: 'virtio-mem-pci', abstract: false }, id: 'virtioMem' },
   { execute: 'qom-list-types', arguments: { implements: 'virtio-9p-pci', abstract: false }, id: 'nineP' },
+  { execute: 'qom-list-types', arguments: { implements: 'monitor-qmp', abstract: false }, id: 'monitors' },
   { execute: 'device-list-properties', arguments: { typename: 'virtio-balloon-pci' }, id: 'balloon' },
   { execute: 'quit', id: 'quit' },
 ]
@@ -74,6 +76,7 @@ export function parseFeatureReplies(transcript: string, machineFamily: string): 
   if (accelerators === undefined) return 'qom-list-types';
   const virtioMem = nameListReply.safeParse(replies.get('virtioMem')).data ?? [];
   const nineP = nameListReply.safeParse(replies.get('nineP')).data ?? [];
+  const monitors = nameListReply.safeParse(replies.get('monitors')).data ?? [];
   const balloon = nameListReply.safeParse(replies.get('balloon')).data ?? [];
   const supported = (['kvm', 'hvf', 'tcg'] as const).filter((name) =>
     accelerators.some((type) => type.name === `${name}-accel`),
@@ -85,6 +88,7 @@ export function parseFeatureReplies(transcript: string, machineFamily: string): 
     virtioMem: virtioMem.some((type) => type.name.startsWith('virtio-mem-pci')),
     nineP: nineP.some((type) => type.name.startsWith('virtio-9p-pci')),
     freePageReporting: balloon.some(({ name }) => name === 'free-page-reporting'),
+    monitorObjects: monitors.some(({ name }) => name === 'monitor-qmp'),
   };
 }
 
@@ -126,6 +130,18 @@ export function hasTcgThreadRace(version: string): boolean {
   return versionRank(version) < versionRank('8.1');
 }
 
+export const emulatedIrqchipAccelerator = 'hvf,kernel-irqchip=off';
+
+/**
+ * The value of `-accel`. Since QEMU 11.1, arm64 guests under HVF get Apple's interrupt controller by default, which
+ * needs macOS 15.
+ */
+export function acceleratorOption(accelerator: Accelerator, profile: MachineProfile, version: string): string {
+  const hasAppleIrqchip =
+    accelerator === 'hvf' && profile.arch === 'arm64' && versionRank(version) >= versionRank('11.1');
+  return hasAppleIrqchip ? emulatedIrqchipAccelerator : accelerator;
+}
+
 function versionRank(text: string): number {
   const [, major = 0, minor = 0] = /(\d+)\.(\d+)/.exec(text) ?? [];
   return Number(major) * 1000 + Number(minor);
@@ -164,6 +180,8 @@ interface ProbeRun {
   readonly profile: MachineProfile;
   readonly accelerator: Accelerator;
   readonly machine: string;
+  /** The version of QEMU. */
+  readonly version: string;
   /** The path of the probe's firmware image. */
   readonly image: string;
 }
@@ -173,7 +191,8 @@ export function probeArgv(run: ProbeRun): readonly string[] {
   return [
     ...['-nodefaults', '-no-user-config', '-display', 'none'],
     ...['-machine', `${run.machine},${run.profile.machineOptions[run.accelerator]}`],
-    ...['-accel', run.accelerator, '-cpu', run.profile.cpuModels[run.accelerator]],
+    ...['-accel', acceleratorOption(run.accelerator, run.profile, run.version)],
+    ...['-cpu', run.profile.cpuModels[run.accelerator]],
     ...['-m', 'size=64M', '-bios', run.image],
     ...run.probe.devices,
   ];

@@ -20,9 +20,10 @@ export function withMonitor<T>(
   target: VmTarget,
   timeoutMs: number,
   use: (monitor: Monitor) => Promise<Result<T>>,
+  socket = target.sockets.monitor,
 ): Promise<Result<T>> {
   const node = target.name;
-  return withVm(target, target.sockets.monitor, {
+  return withVm(target, socket, {
     timeoutMs,
     then: (client) =>
       use({

@@ -10,6 +10,7 @@ import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { Evidence } from '../../core/recovery/evidence.ts';
 import { awaitingMemory } from '../../core/spec/vm.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { runIfLockHeld } from '../../core/state/permits.ts';
@@ -24,13 +25,14 @@ import type {
 } from '../../ports/backend.ts';
 import { plugCpus, queryMemory, resumeVm } from './control.ts';
 import { errorCode, type QemuHost, readLogTail, syncPath } from './files.ts';
+import { stopWithRelay } from './life-cycle.ts';
 import { cancelMigration, type Monitor, queryRunState, refused, waitForMigration, withMonitor } from './monitor.ts';
+import { emulatedIrqchipAccelerator } from './features.ts';
 import { observeVm } from './observe.ts';
 import { connectSocket, hasReleasedDisks } from './qmp.ts';
-import { launchMarker } from './replies.ts';
+import { parseLoadError } from './replies.ts';
 import { compareWithSnapshot } from './snapshot-table.ts';
 import { applySnapshot, deleteSnapshot, takeSnapshot } from './snapshots.ts';
-import { stopVm } from './stop.ts';
 import { detectFormat } from './volumes.ts';
 
 /** Pausing a VM flushes its disks. */
@@ -41,7 +43,7 @@ export function savedVmMethods(host: QemuHost): SavedVms<VmTarget> {
     memoryBlockers: (target) => withMonitor(target, qmpTimeoutMs, queryBlockers),
     pause: (running, target) => runIfLockHeld(running, () => pauseVm(target)),
     saveVm: (running, target, request) => runIfLockHeld(running, () => saveVm(target, request, host)),
-    terminate: ({ stillOwned }, target) => stopVm(target, { stillOwned, force: true }, host),
+    terminate: ({ stillOwned }, target) => stopWithRelay(target, { stillOwned, force: true }, host),
     inspectSavedVm,
     revertDisks: (running, files) => runIfLockHeld(running, () => revertDisks(files, host)),
     loadMemory: (running, target, request) => runIfLockHeld(running, () => loadMemory(target, request)),
@@ -69,7 +71,8 @@ async function reclaimDisks(target: VmTarget): Promise<Result<void>> {
 /** The disks come first, because QEMU releases them once the memory is saved. */
 async function saveVm(target: VmTarget, request: SaveRequest, host: QemuHost): Promise<Result<SavedVm>> {
   const { tag, directory } = request;
-  const isLaunched = (await observeVm(target, host)).kind !== 'not_running';
+  const evidence = await observeVm(target, host);
+  const isLaunched = evidence.kind !== 'not_running';
   const paused = isLaunched ? await pauseVm(target) : ok(undefined);
   const cleared = paused.ok ? await deleteSavedVm(target, request, host) : paused;
   if (!cleared.ok) return cleared;
@@ -82,7 +85,15 @@ async function saveVm(target: VmTarget, request: SaveRequest, host: QemuHost): P
   if (!copied.ok) return copied;
   if (!isLaunched || request.contents === 'disks') return ok({ tag, memory: null });
   const memory = await withMonitor(target, qmpTimeoutMs, (monitor) => saveMemory(monitor, target, request));
-  return memory.ok ? ok({ tag, memory: memory.value }) : memory;
+  if (!memory.ok) return memory;
+  const hardware = { ...memory.value.hardware, ...(emulatesIrqchip(evidence, host) && { emulatedIrqchip: true }) };
+  return ok({ tag, memory: { ...memory.value, hardware } });
+}
+
+/** QMP cannot report the options of an accelerator, so this reads the command line. */
+function emulatesIrqchip(evidence: Evidence, { processes }: QemuHost): boolean {
+  const vm = evidence.kind === 'running' && evidence.pid !== null ? processes.inspect(evidence.pid) : null;
+  return vm?.kind === 'present' && vm.argv.includes(emulatedIrqchipAccelerator);
 }
 
 const versionReply = z.object({ qemu: z.object({ major: z.number(), minor: z.number(), micro: z.number() }) });
@@ -163,8 +174,7 @@ async function loadMemory(target: VmTarget, request: LoadRequest): Promise<Resul
   const file = labPaths.savedMemory(request.directory, request.tag);
   const loaded = await withMonitor(target, qmpTimeoutMs, (monitor) => migrateIn(monitor, target, file));
   if (loaded.ok) return loaded;
-  const output = (readLogTail(request.logFile) ?? '').split(launchMarker).at(-1) ?? '';
-  const cause = output.split('\n').find((line) => line.trim() !== '' && !line.includes('warning:'));
+  const cause = parseLoadError(readLogTail(request.logFile));
   const problem = `QEMU ${qemuVersion} saved it, and the installed QEMU failed to load it (${cause ?? 'no message'})`;
   return fail(failure('saved_memory_unusable', { node: target.name, problem }));
 }

@@ -31,12 +31,12 @@ const qmpTimeoutMs = 5_000;
 const observePollMs = 200;
 const processPollMs = 50;
 
-interface StopOptions extends LockCheck, ShutdownOptions {
+export interface StopOptions extends LockCheck, ShutdownOptions {
   /** Skips the guest's own shutdown, and permits signals to a QEMU that does not answer. */
   readonly force: boolean;
 }
 
-type StopResult = { readonly how: 'already_gone' | 'powerdown' | 'quit' | 'signal' };
+export type StopResult = { readonly how: 'already_gone' | 'powerdown' | 'quit' | 'signal' };
 
 /** How the VM stopped or, if it has not, the monitor's last answer, which decides whether signals are allowed. */
 type StopAttempt = StopResult | { readonly how: null; readonly answer: IdentityAnswer };

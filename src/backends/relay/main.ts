@@ -34,5 +34,5 @@ function exitWith(problem: string): never {
 
 const [flag, control, monitor] = process.argv.slice(2);
 if (flag !== relayFlag || control === undefined || monitor === undefined)
-  exitWith(`expected ${relayFlag} CONTROL MONITOR UUID`);
+  exitWith(`expected ${relayFlag} CONTROL MONITOR`);
 void serve(control, monitor);

@@ -6,7 +6,7 @@ import { portForwardSchema } from '../../core/spec/spec.ts';
 /** The relay's bundle, which is beside Paddock's own. */
 export const relayScript = 'relay.cjs';
 
-/** Precedes the control socket, the monitor socket and the VM's UUID on the relay's command line. */
+/** Precedes the control socket on the relay's command line. The pair identifies the process. */
 export const relayFlag = '--paddock-relay';
 
 /** A request with `forwards` replaces the configuration. Every reply lists the forwards whose ports are open. */

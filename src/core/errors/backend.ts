@@ -53,6 +53,9 @@ export interface QemuFailures {
   };
   vm_outcome_unknown: { readonly node: string; readonly command: string; readonly detail: string };
   switch_left: { readonly pid: number };
+  /** Guests use `server`, which is null if the host has no IPv4 name server. The host falls back to `working`. */
+  name_server_unusable: { readonly server: string | null; readonly working: string };
+  relay_left: { readonly node: string; readonly pid: number };
   faults_need_switch: { readonly transport: 'multicast' | 'bridge' };
   console_busy: { readonly node: string };
   image_unreadable: { readonly file: string; readonly problem: string };
@@ -179,6 +182,22 @@ export const qemuTexts = {
     message: (f) =>
       `the network switch (pid ${String(f.pid)}) did not exit. Terminate it, then run the same command again`,
     explanation: "The lab's network switch did not exit. The error names its process.",
+  },
+  name_server_unusable: {
+    class: 'capability',
+    left: 'nothing',
+    message: (f) =>
+      `guests cannot resolve names: they use only the first IPv4 name server in /etc/resolv.conf, and ${
+        f.server === null ? 'there is none' : `${f.server} does not answer`
+      }. The host falls back to ${f.working}. List a working IPv4 server first, or use a local resolver such as systemd-resolved`,
+    explanation: "Guests use only the host's first IPv4 name server, which is absent or does not answer.",
+  },
+  relay_left: {
+    class: 'runtime',
+    left: 'known',
+    message: (f) =>
+      `node ${f.node}: the port relay (pid ${String(f.pid)}) did not exit. Terminate it, then run the same command again`,
+    explanation: "The process that serves a node's port forwards did not exit. The error names it.",
   },
   faults_need_switch: {
     class: 'conflict',

@@ -240,7 +240,7 @@ export interface HotplugLimits {
   readonly bootMemoryBytes: number;
   /** The most CPUs that both QEMU and the guest kernel accept; null if neither limit was recorded. */
   readonly maxCpus: number | null;
-  /** Headroom above boot memory: 0 without hot-plug, null if not recorded. */
+  /** Headroom above boot memory: 0 if QEMU or the guest lacks hot-plug, null if not recorded. */
   readonly hotplugMemoryBytes: number | null;
 }
 
@@ -273,14 +273,13 @@ function memoryResizeMode(from: number, to: number, limits: HotplugLimits): Resi
 /** Reads the limits recorded at the last start. */
 export function hotplugLimits(record: NodeRecord): HotplugLimits {
   const outputs = resourceOutputs(record, 'vm');
+  const guest = resourceOutputs(record, 'guest');
   // Under TCG, recent kernels ignore QEMU's spare CPU slots.
-  const cpuLimits = [outputs.maxCpus ?? null, resourceOutputs(record, 'guest').possibleCpus ?? null].filter(
-    (limit) => limit !== null,
-  );
+  const cpuLimits = [outputs.maxCpus ?? null, guest.possibleCpus ?? null].filter((limit) => limit !== null);
   return {
     bootMemoryBytes: outputs.bootMemoryBytes ?? record.spec.memoryBytes,
     // The guest's limit can date from an earlier boot with fewer CPUs.
     maxCpus: cpuLimits.length === 0 ? null : Math.max(record.spec.cpus, Math.min(...cpuLimits)),
-    hotplugMemoryBytes: outputs.hotplugMemoryBytes ?? null,
+    hotplugMemoryBytes: guest.hasMemoryDriver === false ? 0 : (outputs.hotplugMemoryBytes ?? null),
   };
 }

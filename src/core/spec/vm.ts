@@ -12,6 +12,11 @@ export interface VmSockets {
   readonly lock: string;
 }
 
+/** The sockets of a VM's port relay. They are no longer than its other socket paths, which preflight has checked. */
+export function relaySockets({ monitor }: VmSockets): { readonly control: string; readonly monitor: string } {
+  return { control: `${monitor}.c`, monitor: `${monitor}.r` };
+}
+
 /** Prefers BIOS, which every amd64 host has. arm64 supports only UEFI. */
 export function chooseFirmware(arch: 'amd64' | 'arm64', boot: 'bios' | 'uefi' | 'both'): 'bios' | 'uefi' {
   if (arch === 'arm64') return 'uefi';

@@ -28,6 +28,8 @@ const vmHardwareSchema = z.strictObject({
   memoryBytes: positiveInt,
   hotplugMemoryBytes: nonNegativeInt,
   balloon: flag,
+  /** QEMU was told to emulate the interrupt controller. Absent if it used the default of the machine type. */
+  emulatedIrqchip: flag.exactOptional(),
 });
 
 export type SavedMemory = Infer<typeof savedMemorySchema>;

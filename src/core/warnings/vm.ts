@@ -13,6 +13,10 @@ export const vmWarningTexts = {
   stopped_by_quit: () => 'the guest did not shut down, so QEMU was told to quit. Unwritten data is lost',
   ssh_port_moved: (f: { from: number; to: number; holder: PortHolder | null }) =>
     `SSH port ${String(f.from)} is in use by ${describeProgram(f.holder)}, so SSH moved to port ${String(f.to)}. Regenerate any saved connection inventory`,
+  forwards_closed: (f: OnNode & { forwards: readonly string[] }, run: CommandFormatter) =>
+    `${String(f.forwards.length)} of its port forwards accept no connections. To reopen them, run ${run(['up', f.node])}`,
+  no_memory_headroom: (f: { output: string }) =>
+    `QEMU started only without memory headroom, so a change of vm_mem will restart the node. The first attempt failed with: ${f.output || 'no message'}`,
   machine_type_replaced: (f: { from: string; to: string }) =>
     `the installed QEMU has no machine type ${f.from}, so the node now uses ${f.to}`,
 

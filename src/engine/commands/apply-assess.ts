@@ -27,6 +27,7 @@ import { beginResize, isStartDue, observedSpec } from '../../core/state/resize.t
 import { withShares } from '../../core/state/nodes.ts';
 import type { Warning } from '../../core/warnings/catalog.ts';
 import { type FilePorts, findUnresumableReplacements } from '../inspect/disks.ts';
+import { closedForwards } from '../inspect/forwards.ts';
 import { checkGuest, prefetchGuestProbes, type GuestProbes } from '../inspect/guests.ts';
 import type { SourcePorts } from '../inspect/shares.ts';
 import { observeNodes, runningVmWarnings, warnIfMonitorUnavailable } from '../inspect/vms.ts';
@@ -128,7 +129,7 @@ export async function assessPlan(
       const keepsProcess = launched === 'own' && grant.kind !== 'restart' && grant.kind !== 'recreate';
       const warnings = keepsProcess && record !== null ? await runningVmWarnings(ports, record) : [];
       warnIfMonitorUnavailable(ports, node.name, observed);
-      const forwards = compareForwards({ ...node, vm });
+      const forwards = await compareForwards(ports, { ...node, vm });
       const need = await decideNeed(ports, { ...node, vm, forwards }, reviewed.plan, { ...context, probes });
       if (need.ok) return [{ ...node, vm, launched, forwards, warnings, ...need.value }];
       failures.push(...need.failures);
@@ -174,9 +175,13 @@ function needsUnapprovedRestart({ grant, record, desired }: PlannedNode): boolea
   return chooseResizeMode(observedSpec(record), desired.spec, hotplugLimits(record)) === 'restart';
 }
 
-function compareForwards({ record, desired, grant, vm }: PlannedNode & Pick<NodeNeed, 'vm'>): NodeNeed['forwards'] {
+async function compareForwards(
+  ports: EnginePorts,
+  { record, desired, grant, vm }: PlannedNode & Pick<NodeNeed, 'vm'>,
+): Promise<NodeNeed['forwards']> {
   if (record?.life !== 'committed' || vm === 'not_running' || grant.kind !== 'converge') return 'agree';
-  return formatForwards(desired.ports).join() === activeForwards(record).join() ? 'agree' : 'differ';
+  if (formatForwards(desired.ports).join() !== activeForwards(record).join()) return 'differ';
+  return (await closedForwards(ports, record)).length > 0 ? 'differ' : 'agree';
 }
 
 async function decideNeed(

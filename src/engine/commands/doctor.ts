@@ -56,6 +56,7 @@ const hostChecks: readonly HostCheck[] = [
     required: false,
     run: checkShares,
   },
+  { name: 'DNS', needs: 'a first IPv4 name server that answers', required: false, run: checkNameServer },
   { name: 'memory', needs: 'at least 256MiB per node', required: false, run: checkMemory },
   { name: 'disk space', needs: '1GiB free, plus space for guest data', required: true, run: checkDiskSpace },
   { name: 'sockets', needs: "socket paths within the kernel's length limit", required: true, run: checkSocketPaths },
@@ -98,6 +99,11 @@ async function checkShares({ hypervisor }: DoctorPorts): Promise<Result<string>>
   if (!server.ok) return server;
   const { executable, mapping } = server.value;
   return mapping.kind === 'none' ? fail(...mapping.failures) : ok(executable);
+}
+
+async function checkNameServer({ hypervisor }: DoctorPorts): Promise<Result<string>> {
+  const server = await hypervisor.checkNameServer();
+  return server.ok ? ok(server.value === null ? 'no IPv4 name server' : `guests use ${server.value}`) : server;
 }
 
 function checkMemory({ resources }: DoctorPorts): Result<string> {

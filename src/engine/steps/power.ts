@@ -5,6 +5,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
+import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import { shutdownTimeoutPolicy } from '../../core/state/disks.ts';
 import type { NodeRecord, ProcessIdentity, StateDocument } from '../../core/state/model.ts';
 import { updateInstance, updateNode, promoteReplacement } from '../../core/state/nodes.ts';
@@ -29,9 +30,10 @@ import type { RecordUpdate } from '../runtime/step-runner.ts';
 import { attachBaseImage } from './base-images.ts';
 import { inspectDisks } from './disks.ts';
 import { withVmWatchdog } from './guest-session.ts';
+import { launchVm } from './launch.ts';
 import { moveBusySshPort, replaceRemovedMachineType } from './reconfigure.ts';
 import { discardUnloadedVm, terminateSuspendedVm, endSuspension, requireLoadableMemory } from './saved-vm.ts';
-import { buildVmConfig } from './vm-config.ts';
+import { buildVmConfig, selectAccelerator } from './vm-config.ts';
 
 /** The time allowed to log in, flush the guest's buffers and begin the shutdown. */
 const shutdownRequestTimeoutMs = 60_000;
@@ -51,6 +53,8 @@ const clearedGuestOutputs = { guestCpus: null, guestReservedBytes: null };
  */
 const startVm: Effect<'start_vm'> = async (context, running, record) => {
   if (context.portConflicts !== undefined) return fail(...context.portConflicts);
+  // Selected now, because loading the memory ends the suspension on which the choice depends.
+  const accelerator = selectAccelerator(context, getNodeRecord(context));
   const started = await findOrLaunch(context, running, record);
   if (!started.ok) return started;
   const { identity, launchOutputs, from } = started.value;
@@ -79,7 +83,8 @@ const startVm: Effect<'start_vm'> = async (context, running, record) => {
   const at = context.ports.clock.now();
   return ok({
     outputs: { power: 'running', leaving: null },
-    change: (document) => promoteReplacement(updateInstance(running, markCommitted(context))(document), running, at),
+    change: (document) =>
+      promoteReplacement(updateInstance(running, markCommitted(accelerator))(document), running, at),
   });
 };
 
@@ -105,7 +110,7 @@ async function findOrLaunch(
   if (!remaining.ok) return remaining;
   const evidence = remaining.value;
   if (evidence.kind === 'unknown') return fail(unknownVmFailure(context.name, evidence));
-  if (evidence.kind === 'running') return adopt(context, evidence.pid);
+  if (evidence.kind === 'running') return adopt(context, running, evidence);
   const usable = disks.ok ? await requireLoadableMemory(context) : disks;
   if (!usable.ok) return usable;
   const attached = await attachBaseImage(context, running);
@@ -116,14 +121,12 @@ async function findOrLaunch(
   if (!moved.ok) return moved;
   const config = await buildVmConfig(context, getNodeRecord(context));
   if (!config.ok) return config;
-  const forwards = formatForwards(context.forwards).join(' ');
-  const { hypervisor, store } = context.ports;
-  const mayTerminate = async (child: ProcessIdentity) => !(await isRecordedProcess(store, running, child));
-  const launched = await hypervisor.launch(running, config.value, mayTerminate);
+  const launched = await launchVm(context, running, config.value);
   if (!launched.ok) return launched;
-  const { cpus, memoryBytes, maxCpus, hotplugMemoryBytes } = config.value;
+  const forwards = formatForwards(context.forwards).join(' ');
+  const { cpus, memoryBytes, maxCpus, hotplugMemoryBytes } = launched.value.config;
   const launchOutputs = { cpus, memoryBytes, maxCpus, bootMemoryBytes: memoryBytes, hotplugMemoryBytes, forwards };
-  return ok({ from: 'launched', identity: launched.value, launchOutputs });
+  return ok({ from: 'launched', identity: launched.value.identity, launchOutputs });
 }
 
 /**
@@ -153,9 +156,16 @@ export async function observeBeforeStart(
 }
 
 /** Takes over a running QEMU process. Any launch outputs that are already in the state remain valid. */
-function adopt(context: NodeContext, pid: number | null): Result<StartedVm> {
+async function adopt(
+  context: NodeContext,
+  running: Running<ActionOf<'start_vm'>>,
+  { pid, paused }: Extract<Evidence, { kind: 'running' }>,
+): Promise<Result<StartedVm>> {
   const process = pid === null ? null : context.ports.processes.inspect(pid);
-  if (process?.kind === 'present') return ok({ from: 'adopted', identity: process.identity, launchOutputs: {} });
+  if (process?.kind === 'present') {
+    const finished = paused ? await finishForwards(context, running) : ok({});
+    return finished.ok ? ok({ from: 'adopted', identity: process.identity, launchOutputs: finished.value }) : finished;
+  }
   return fail(
     failure('evidence_unknown', {
       node: context.name,
@@ -164,6 +174,20 @@ function adopt(context: NodeContext, pid: number | null): Result<StartedVm> {
       remedy: 'status',
     }),
   );
+}
+
+/** A launch opens the forwards after QEMU has started, so an interrupted launch may have left them closed. */
+async function finishForwards(
+  context: NodeContext,
+  running: Running<ActionOf<'start_vm'>>,
+): Promise<Result<StartedVm['launchOutputs']>> {
+  const { hypervisor, layout } = context.ports;
+  const record = getNodeRecord(context);
+  const { sshPort } = record;
+  const hasRun = resourceOutputs(record, 'vm').power === 'running';
+  if (hasRun || sshPort === null || context.forwards.length === 0) return ok({});
+  const opened = await hypervisor.forwardPorts(running, vmTarget(layout, record), { sshPort, ports: context.forwards });
+  return opened.ok ? ok({ forwards: formatForwards(context.forwards).join(' ') }) : opened;
 }
 
 /**
@@ -203,8 +227,7 @@ function isUnreachable(result: Result<void>): boolean {
   return !result.ok && result.failures.some(({ reason }) => reason === 'vm_unreachable');
 }
 
-function markCommitted(context: NodeContext): (record: NodeRecord) => NodeRecord {
-  const accelerator = context.host?.accelerator;
+function markCommitted(accelerator: AcceleratorReport | undefined): (record: NodeRecord) => NodeRecord {
   return (record) => ({
     ...record,
     // Once the guest has run, the instance is never rolled back.

@@ -1,6 +1,7 @@
 // Steps that delete a node's files, retain its persistent disks and erase the lab directory.
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
+import { relaySockets } from '../../core/spec/vm.ts';
 import { retainDisk } from '../../core/state/disks.ts';
 import { removeInstance, markDestroyed } from '../../core/state/nodes.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -25,8 +26,10 @@ const removeRuntime: Effect<'remove_runtime'> = async (context, running) => {
     switchMembers(context.ports, context.session.document),
   );
   if (!switchStopped.ok) return switchStopped;
-  const { monitor, probe, console, network, lock } = layout.sockets(running.uuid);
-  const sockets = [monitor, probe, console, network, ...shares];
+  const vmSockets = layout.sockets(running.uuid);
+  const { monitor, probe, console, network, lock } = vmSockets;
+  const relay = relaySockets(vmSockets);
+  const sockets = [monitor, probe, console, network, relay.control, relay.monitor, ...shares];
   const removed = await nodeFiles.removeSockets(running, { sockets, lock });
   return removed.ok ? done : removed;
 };

@@ -3,6 +3,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { tapName } from '../../core/network/bridge.ts';
 import { diskSerial, macAddress, multicastGroup } from '../../core/spec/devices.ts';
 import { shareTag, recordedShareTransport } from '../../core/spec/shares.ts';
+import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { requestedSpec } from '../../core/state/resize.ts';
@@ -19,7 +20,8 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
       failure('image_chain_broken', { node: context.name, problem: 'has no recorded machine', remedy: null }),
     );
   }
-  const { features, accelerator } = context.host;
+  const { features } = context.host;
+  const accelerator = selectAccelerator(context, record) ?? context.host.accelerator;
   const { layout, identifiers, hypervisor, resources } = context.ports;
   const spec = requestedSpec(record);
   const hostSize = { hostCpus: resources.cpus(), hostMemoryBytes: resources.memory().totalBytes };
@@ -57,10 +59,22 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
   });
 }
 
+/**
+ * The accelerator that works on this host now, or undefined before preflight. An upgrade can make HVF work where an
+ * arm64 guest was emulated, and memory that was saved without HVF does not load with it.
+ */
+export function selectAccelerator({ host }: NodeContext, record: NodeRecord): AcceleratorReport | undefined {
+  const { machine, suspended } = record;
+  const wasEmulated = machine?.accelerator === 'tcg' && suspended?.memory.hardware.emulatedIrqchip !== true;
+  if (suspended === undefined || !wasEmulated || host?.accelerator.accelerator !== 'hvf') return host?.accelerator;
+  return { accelerator: 'tcg', reason: 'its memory was saved under software emulation' };
+}
+
 /** A suspended node gets the hardware that it was saved with, whatever this host would choose for a new VM. */
 function savedHardware({ suspended }: NodeRecord, features: VmConfig['features']): Partial<VmConfig> {
   if (suspended === undefined) return {};
-  const { bootCpus, maxCpus, bootMemoryBytes, hotplugMemoryBytes, balloon } = suspended.memory.hardware;
+  const { bootCpus, maxCpus, bootMemoryBytes, hotplugMemoryBytes, balloon, emulatedIrqchip } =
+    suspended.memory.hardware;
   const savedFeatures = { ...features, freePageReporting: balloon };
   return {
     cpus: bootCpus,
@@ -68,6 +82,7 @@ function savedHardware({ suspended }: NodeRecord, features: VmConfig['features']
     memoryBytes: bootMemoryBytes,
     hotplugMemoryBytes,
     features: savedFeatures,
+    usesDefaultIrqchip: emulatedIrqchip !== true,
     awaitsMemory: true,
   };
 }

@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest';
-import { machineProfiles } from '../../../src/backends/qemu/features.ts';
+import {
+  acceleratorProbes,
+  featureQueries,
+  machineProfiles,
+  parseFeatureReplies,
+  probeArgv,
+} from '../../../src/backends/qemu/features.ts';
 import { vmArgv, vmProcess } from '../../../src/backends/qemu/args.ts';
 import type { VmConfig } from '../../../src/ports/backend.ts';
 import { sampleVm } from './sample-vm.ts';
@@ -32,6 +38,8 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
     '-mon chardev=monitor,mode=control',
     '-chardev socket,id=probe,path=/run/p/8f14e45f/p,server=on,wait=off',
     '-mon chardev=probe,mode=control',
+    '-chardev socket,id=relay,path=/run/p/8f14e45f/m.r,server=on,wait=off',
+    '-mon chardev=relay,mode=control',
     '-chardev socket,id=console,path=/run/p/8f14e45f/c,server=on,wait=off,logfile=/lab/nodes/node-1-8f14e45f/serial.log,logappend=on',
     '-serial chardev:console',
     '-netdev {"type":"user","id":"management","hostfwd":[{"str":"tcp:127.0.0.1:40122-:22"}]}',
@@ -85,6 +93,8 @@ test('builds the exact arguments for an arm64 node with AAVMF and memory headroo
     '-mon chardev=monitor,mode=control',
     '-chardev socket,id=probe,path=/run/p/8f14e45f/p,server=on,wait=off',
     '-mon chardev=probe,mode=control',
+    '-chardev socket,id=relay,path=/run/p/8f14e45f/m.r,server=on,wait=off',
+    '-mon chardev=relay,mode=control',
     '-chardev socket,id=console,path=/run/p/8f14e45f/c,server=on,wait=off,logfile=/lab/nodes/node-1-8f14e45f/serial.log,logappend=on',
     '-serial chardev:console',
     '-netdev {"type":"user","id":"management","hostfwd":[{"str":"tcp:127.0.0.1:40122-:22"}]}',
@@ -136,12 +146,15 @@ test('preserves paths with commas, spaces, quotes and non-ASCII characters', () 
   );
 });
 
-test('forwards follow the ssh port', () => {
-  const forwards = [{ hostAddress: '127.0.0.1', hostPort: 8080, guestPort: 80 }];
+test('QEMU listens for SSH and UDP, and leaves TCP forwards to the relay', () => {
+  const forwards = [
+    { hostAddress: '127.0.0.1', hostPort: 8080, guestPort: 80 },
+    { hostAddress: '127.0.0.1', hostPort: 5353, guestPort: 53, protocol: 'udp' },
+  ];
   const vm: VmConfig = { ...sampleVm, management: { ...sampleVm.management, forwards } };
   const [netdev] = vmArgv(vm, machineProfiles.amd64).filter((word) => word.includes('hostfwd'));
   expect(JSON.parse(netdev ?? '{}')).toMatchObject({
-    hostfwd: [{ str: 'tcp:127.0.0.1:40122-:22' }, { str: 'tcp:127.0.0.1:8080-:80' }],
+    hostfwd: [{ str: 'tcp:127.0.0.1:40122-:22' }, { str: 'udp:127.0.0.1:5353-:53' }],
   });
 });
 
@@ -174,4 +187,36 @@ test.each([
   const machine = { ...sampleVm.machine, arch, accelerator };
   const vm = { ...sampleVm, cpus: 1, maxCpus, machine, features: { ...sampleVm.features, version } };
   expect(lines(vmProcess(vm).argv)).toContain(`-accel ${expected}`);
+});
+
+test.each([
+  ['11.1.0', 'arm64', 'hvf', 'hvf,kernel-irqchip=off'],
+  ['12.0.0', 'arm64', 'hvf', 'hvf,kernel-irqchip=off'],
+  ['11.0.2', 'arm64', 'hvf', 'hvf'],
+  ['11.1.0', 'amd64', 'hvf', 'hvf'],
+  ['11.1.0', 'arm64', 'kvm', 'kvm'],
+] as const)('QEMU %s for %s with %s gets -accel %s in the VM and in the probe', (...row) => {
+  const [version, arch, accelerator, expected] = row;
+  const vm = { ...sampleVm, machine: { ...sampleVm.machine, arch, accelerator }, features: { version } };
+  const probe = { probe: acceleratorProbes[arch], profile: machineProfiles[arch], machine: 'm', image: 'i' };
+  expect(lines(vmProcess(vm).argv)).toContain(`-accel ${expected}`);
+  expect(lines(probeArgv({ ...probe, accelerator, version }))).toContain(`-accel ${expected}`);
+  expect(lines(vmProcess({ ...vm, usesDefaultIrqchip: true }).argv)).toContain(`-accel ${accelerator}`);
+});
+
+test.each([
+  [[{ name: 'monitor-qmp' }], '-object monitor-qmp,id=qmp-probe,chardev=probe', 0],
+  [[], '-mon chardev=probe,mode=control', 3],
+])('a QEMU that lists the monitor types %j gets %s', (types, expected, legacyOptions) => {
+  const { id } = JSON.parse(featureQueries.split('\n').find((query) => query.includes('monitor-qmp')) ?? '');
+  const replies = [
+    { id: 'version', return: { qemu: { major: 11, minor: 1, micro: 0 } } },
+    { id: 'machines', return: [] },
+    { id: 'accelerators', return: [] },
+    { id, return: types },
+  ];
+  const features = parseFeatureReplies(replies.map((reply) => JSON.stringify(reply)).join('\n'), 'pc-q35-');
+  const { argv } = vmProcess({ ...sampleVm, features });
+  expect(lines(argv)).toContain(expected);
+  expect(argv.filter((word) => word === '-mon')).toHaveLength(legacyOptions);
 });

@@ -1,6 +1,12 @@
 import { expect, test } from 'vitest';
 import type { VmExitKind } from '../../../src/core/spec/vm.ts';
-import { launchMarker, type ExitEvidence, readDiskStall, parseExitCause } from '../../../src/backends/qemu/replies.ts';
+import {
+  launchMarker,
+  type ExitEvidence,
+  readDiskStall,
+  parseExitCause,
+  parseLoadError,
+} from '../../../src/backends/qemu/replies.ts';
 
 const request = (reason: number): string => `qemu_system_shutdown_request reason=${String(reason)}\n`;
 
@@ -47,4 +53,16 @@ test('identifies the disk that stalled a VM and whether it ran out of space', ()
   expect(readDiskStall([disk('/root', 'ok'), disk('/data', 'nospace')])).toEqual({ file: '/data', noSpace: true });
   expect(readDiskStall([disk('/root', 'failed')])).toEqual({ file: '/root', noSpace: false });
   expect([readDiskStall([disk('/root', 'ok'), disk('/seed')]), readDiskStall('odd')]).toEqual([null, null]);
+});
+
+test.each([
+  "qemu-system-x86_64: -mon chardev=probe,mode=control: warning: '-mon' is deprecated\n",
+  'qemu-system-aarch64: warning: File lock requested but OFD locking syscall is unavailable, falling back to POSIX file locks\nDue to the implementation, locks can be lost unexpectedly.\n',
+])('a warning is neither the last output of a killed VM nor the cause of a failed load: %j', (warning) => {
+  const log = `${launchMarker}\n${warning}`;
+  expect(parseExitCause({ log, sockets: 'there' })).toEqual({ kind: 'killed', output: null });
+  expect(parseLoadError(log)).toBeNull();
+  expect(parseLoadError(`${log}qemu: Unknown ramblock\nqemu: load of migration failed\n`)).toBe(
+    'qemu: Unknown ramblock',
+  );
 });

@@ -14,7 +14,8 @@ const request: HotplugRequest = {
 };
 
 test.each<[string, Partial<HotplugRequest>, { maxCpus: number; hotplugMemoryBytes: number }]>([
-  ['up to what the host has, in blocks of 2 MiB', {}, { maxCpus: 8, hotplugMemoryBytes: 15_360 * mib }],
+  ['up to what the host has, in blocks of 512 MiB', {}, { maxCpus: 8, hotplugMemoryBytes: 15_360 * mib }],
+  ['no partial block', { memoryBytes: 1100 * mib }, { maxCpus: 8, hotplugMemoryBytes: 14_848 * mib }],
   ['never fewer CPUs than asked for', { cpus: 12 }, { maxCpus: 12, hotplugMemoryBytes: 15_360 * mib }],
   ['never more CPUs than the machine has', { hostCpus: 400 }, { maxCpus: 255, hotplugMemoryBytes: 15_360 * mib }],
   ['no memory device below 512 MiB', { memoryBytes: 510 * mib }, { maxCpus: 8, hotplugMemoryBytes: 0 }],

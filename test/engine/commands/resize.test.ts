@@ -100,6 +100,21 @@ describe('a running node', () => {
     expect(vm()).toMatchObject({ cpus });
   });
 
+  test.each([
+    [true, 'set_memory'],
+    [false, 'stop_vm'],
+  ])('whose guest reports a memory driver as %s gets more memory by %s', async (hasMemoryDriver, kind) => {
+    const awaitReady: typeof fixture.ports.guest.awaitReady = async (...args) => {
+      const ready = valueOf(await fixture.ports.guest.awaitReady(...args));
+      return ok({ ...ready, info: { ...ready.info, hasMemoryDriver } });
+    };
+    valueOf(await stop(fixture.ports, stateRequest()));
+    valueOf(await start({ ...fixture.ports, guest: { ...fixture.ports.guest, awaitReady } }, stateRequest()));
+    const report = valueOf(await resize(base.replace(/vm_mem: \w+/u, 'vm_mem: 2GiB')));
+    expect(report.steps[0]).toMatchObject({ kind });
+    expect(vm()).toMatchObject({ memoryBytes: 2048 * mib });
+  });
+
   test('restarts on the second attempt if the first discovered the CPU limit of its kernel', async () => {
     const runScript = () => Promise.resolve(ok({ exitStatus: 0, stdout: 'cpus 1\npossible 1\n', stderr: '' }));
     const manifest = base.replace('vm_cpu: 1', 'vm_cpu: 2');

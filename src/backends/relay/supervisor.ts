@@ -1,0 +1,98 @@
+// Starts, configures and stops the relay of a VM.
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { PortForward } from '../../core/spec/spec.ts';
+import { relaySockets } from '../../core/spec/vm.ts';
+import { labPaths } from '../../core/state/paths.ts';
+import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
+import type { VmTarget } from '../../ports/backend.ts';
+import { poll, sendRequest } from '../control-socket.ts';
+import type { QemuHost } from '../qemu/files.ts';
+import { failedCommand, spawnDetached } from '../qemu/launch.ts';
+import { sendSignal, waitForProcessExit } from '../qemu/stop.ts';
+import { parseRelayMessage, relayFlag, type RelayMessage, relayScript } from './protocol.ts';
+
+const launchTimeoutMs = 30_000;
+const replyTimeoutMs = 5_000;
+const exitTimeoutMs = 5_000;
+
+/** The forwards that the relay serves. Empty if it is absent or unresponsive. */
+export async function relayedForwards(target: VmTarget): Promise<readonly PortForward[]> {
+  return (await request(target, {})) ?? [];
+}
+
+/**
+ * Makes the relay serve exactly these forwards, and returns those whose ports it could open. Replaces a dead or
+ * unresponsive relay. A VM without forwards has no relay.
+ */
+export async function configureRelay(
+  target: VmTarget,
+  forwards: readonly PortForward[],
+  lock: LockCheck,
+  host: QemuHost,
+): Promise<Result<readonly PortForward[]>> {
+  const served = forwards.length === 0 ? null : await request(target, { forwards });
+  if (served !== null) return ok(served);
+  const stopped = await killRelays(target, lock, host);
+  if (!stopped.ok) return stopped;
+  return forwards.length === 0 ? ok([]) : runIfLockHeld(lock, () => launchRelay(target, forwards));
+}
+
+/** A relay exits with its VM, but the next launch needs its ports at once. The VM must be proven gone. */
+export async function stopRelay(target: VmTarget, lock: LockCheck, host: QemuHost): Promise<Result<void>> {
+  return existsSync(relaySockets(target.sockets).control) ? killRelays(target, lock, host) : ok(undefined);
+}
+
+async function launchRelay(
+  target: VmTarget,
+  forwards: readonly PortForward[],
+): Promise<Result<readonly PortForward[]>> {
+  const { control, monitor } = relaySockets(target.sockets);
+  const program = {
+    executable: process.execPath,
+    argv: [join(import.meta.dirname, relayScript), relayFlag, control, monitor],
+    logFile: labPaths.qemuLog(dirname(target.rootDisk)),
+  };
+  const spawned = spawnDetached(program);
+  if (!spawned.ok) return spawned;
+  const child = spawned.value;
+  try {
+    await poll(
+      () => request(target, {}),
+      launchTimeoutMs,
+      () => child.exit() === null,
+    );
+    const served = await request(target, { forwards });
+    if (served !== null) return ok(served);
+    child.kill();
+    return fail(failure('command_failed', { command: { ...failedCommand(program, child), name: 'port relay' } }));
+  } finally {
+    child.release();
+  }
+}
+
+async function killRelays(target: VmTarget, lock: LockCheck, { processes }: QemuHost): Promise<Result<void>> {
+  const { control } = relaySockets(target.sockets);
+  const found = processes
+    .findByArguments([relayFlag, control])
+    .filter(({ argv }) => argv.some((arg) => basename(arg) === relayScript));
+  // Holding the lock after the search proves that a later lock owner did not start these processes.
+  const owned = await lock.stillOwned();
+  if (!owned.ok) return owned;
+  for (const { identity } of found) {
+    // The relay has nothing to save, and a suspended process would not act on SIGTERM.
+    if (processes.checkLiveness(identity) === 'alive') sendSignal(identity.pid, 'SIGKILL');
+    if (!(await waitForProcessExit(identity, processes, exitTimeoutMs)))
+      return fail(failure('relay_left', { node: target.name, pid: identity.pid }));
+  }
+  // A socket that cannot be deleted matters only to the next launch, which reports it.
+  await rm(control).catch(() => undefined);
+  return ok(undefined);
+}
+
+async function request(target: VmTarget, message: RelayMessage): Promise<readonly PortForward[] | null> {
+  const reply = await sendRequest(relaySockets(target.sockets).control, message, replyTimeoutMs);
+  return parseRelayMessage(reply)?.forwards ?? null;
+}

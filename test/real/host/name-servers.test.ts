@@ -1,0 +1,55 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { type Lab, openLab } from '../lab/open-lab.ts';
+import { oneNode } from '../lab/two-nodes.ts';
+
+const [working, dead, alsoDead] = ['127.0.0.2', '127.0.0.3', '127.0.0.4'];
+let lab: Lab;
+let server: ChildProcess;
+
+/** Runs a command in the lab's network namespace, with a private resolv.conf. */
+function runWith(lines: readonly string[], words: readonly string[]) {
+  const file = join(lab.folder, 'resolv.conf');
+  writeFileSync(file, `${lines.join('\n')}\n`);
+  const under = ['unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/resolv.conf && exec "$@"', file];
+  return lab.run(words, { under, timeoutMs: 280_000 });
+}
+
+withRealQemu(() => {
+  beforeAll(async () => {
+    lab = openLab({ manifest: oneNode, isolateNetwork: true });
+    const source = readFileSync(join(import.meta.dirname, '../lab/name-server.program.ts'), 'utf8');
+    const [program = '', ...args] = [...lab.enterNetwork, process.execPath, '--input-type=module', '-e', source];
+    const child = spawn(program, [...args, working], { stdio: ['ignore', 'pipe', 'inherit'] });
+    server = child;
+    await once(child.stdout, 'data');
+  });
+
+  afterAll(async () => {
+    server.kill();
+    await lab.close();
+  });
+
+  test.each([
+    [[dead, working], [{ reason: 'name_server_unusable', server: dead, working }]],
+    [[working, dead], []],
+    [['::1', working], []],
+    [[dead, alsoDead], []],
+  ])('doctor with the name servers %j reports %j', async (servers, failures) => {
+    const lines = servers.map((address) => `nameserver ${address}`);
+    const { findings } = JSON.parse((await runWith(lines, ['doctor', '--json'])).stdout);
+    const state = failures.length > 0 ? 'limited' : 'ok';
+    expect(findings.find(({ name }: { name: string }) => name === 'DNS')).toMatchObject({ state, failures });
+  });
+
+  test("a guest resolves a short name through the host's search list", async () => {
+    const up = await runWith([`nameserver ${working}`, 'search other.test corp.test.'], ['up']);
+    expect(up.exit, up.stderr).toBe(0);
+    const ping = await lab.run(['exec', 'meta', '--', 'sudo', 'ping', '-c', '1', '-W', '1', 'db']);
+    expect(ping.stdout + ping.stderr).toContain('(192.0.2.7)');
+  });
+});
