@@ -6,6 +6,7 @@
 #   spec-hash HASH
 #   user NAME
 #   sum COMMAND          prints a checksum of the managed files, given the login user's HOME
+#   seed TEXT            optional; reseeds the random number generator first, and prints `unseeded` if that fails
 #   keep STAGE DIGEST    a completed stage, which is copied to the marker
 #   stage STAGE DIGEST   a stage to run; the lines up to the next `stage` are its input
 # Prints `warning STAGE TEXT` and `repair STAGE TEXT` during a stage, and `done STAGE ok|limited DIGEST` after it.
@@ -19,7 +20,7 @@ read_input() {
   read -r first
   [ "$first" = 'paddock-set-up 1' ] || return 1
   into=/dev/null
-  kept=''
+  kept='' seed=''
   : >"$work/stages"
   while read -r word rest; do
     case $word in
@@ -27,6 +28,7 @@ read_input() {
       spec-hash) spec_hash=$rest ;;
       user) user=$rest ;;
       sum) sum=$rest ;;
+      seed) seed=$rest ;;
       keep) kept="${kept}stage $rest ok$nl" ;;
       stage)
         printf '%s\n' "$rest" >>"$work/stages"
@@ -71,6 +73,7 @@ read_input || {
   echo 'the setup input has an invalid header' >&2
   exit 1
 }
+[ -z "$seed" ] || reseed_kernel "$seed" || echo unseeded
 run_stages
 write_marker 2>"$work/output" || {
   echo "the marker $marker cannot be written ($(last_error))" >&2

@@ -66,6 +66,16 @@ export interface ApprovalOptions extends CallOptions {
     | undefined;
 }
 
+export interface ClockOptions {
+  /** Leaves the guests' clocks at the time when their memory was saved. Later calls do not set them either. */
+  readonly keepClock?: boolean | undefined;
+}
+
+export interface ResumeOptions extends NodeOptions, ClockOptions {
+  /** Sets clocks that were kept, also on running nodes. */
+  readonly setClock?: boolean | undefined;
+}
+
 export interface Lab extends AsyncDisposable {
   /** The lab directory, for `paddock --home`. */
   readonly home: string;
@@ -79,14 +89,14 @@ export interface Lab extends AsyncDisposable {
   stop(options?: NodeOptions & { readonly force?: boolean }): Promise<Operation>;
   restart(options?: NodeOptions): Promise<Operation>;
   suspend(options?: NodeOptions): Promise<Operation>;
-  resume(options?: NodeOptions): Promise<Operation>;
+  resume(options?: ResumeOptions): Promise<Operation>;
   destroy(options?: NodeOptions & ApprovalOptions): Promise<Operation>;
   purge(options?: ApprovalOptions): Promise<Operation>;
   node(name: string): LabNode;
   readonly snapshots: {
     save(name: string, options?: NodeOptions & { readonly diskOnly?: boolean }): Promise<Operation>;
     list(options?: CallOptions): Promise<readonly Snapshot[]>;
-    restore(name: string, options?: ApprovalOptions): Promise<Operation>;
+    restore(name: string, options?: ApprovalOptions & ClockOptions): Promise<Operation>;
     delete(name: string, options?: ApprovalOptions): Promise<Operation>;
   };
   /** Each method returns all active faults. */

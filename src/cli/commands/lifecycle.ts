@@ -80,13 +80,21 @@ export const resumeCommand: Command = {
   summary: 'Continue suspended nodes',
   details: 'Stopped nodes stay stopped. To boot a suspended node afresh, run stop --force and then start.',
   arguments: [nodesArgument],
-  options: [ignoredYesOption],
-  examples: ['paddock resume', 'paddock resume node-1'],
+  options: [
+    { flags: '--keep-clock', description: "Do not set the guests' clocks, now or in later commands" },
+    { flags: '--set-clock', description: 'Set clocks that were kept, also on running nodes' },
+    ignoredYesOption,
+  ],
+  examples: ['paddock resume', 'paddock resume node-1 --keep-clock', 'paddock resume --set-clock'],
   changesLab: true,
   showsProgress: true,
   run: withPorts(async (ports, invocation) => {
+    const { keepClock, setClock } = invocation.options;
+    if (keepClock === true && setClock === true) return usageError('--keep-clock cannot be used with --set-clock');
+    const kept = keepClock === true ? 'keep' : undefined;
+    const clock = setClock === true ? 'set' : kept;
     const { resume } = await import('../../engine/commands/lifecycle.ts');
-    return operationOutcome('resume', await resume(ports, stateRequest(invocation)), invocation);
+    return operationOutcome('resume', await resume(ports, stateRequest(invocation), clock), invocation);
   }),
 };
 

@@ -47,14 +47,18 @@ const restoreCommand: Command = {
   summary: 'Return nodes to a snapshot',
   details: 'Discards all later changes to the restored nodes, including their persistent disks. Asks for confirmation.',
   arguments: [nameArgument, { ...nodesArgument, description: 'Node names (default: all nodes of the snapshot)' }],
-  options: [yesOption],
+  options: [
+    { flags: '--keep-clock', description: "Leave the guests' clocks at the time of the save, also in later commands" },
+    yesOption,
+  ],
   examples: ['paddock snapshot restore installed', 'paddock snapshot restore installed node-1 --yes'],
   changesLab: true,
   showsProgress: true,
   run: withPorts(async (ports, invocation) => {
     const { restoreSnapshot } = await import('../../engine/commands/snapshot-restore.ts');
     const nodes = invocation.arguments.slice(1);
-    const request = { ...snapshotRequest(invocation), scope: nodes.length === 0 ? null : nodes };
+    const keepClock = invocation.options['keepClock'] === true;
+    const request = { ...snapshotRequest(invocation), scope: nodes.length === 0 ? null : nodes, keepClock };
     return operationOutcome('snapshot restore', await restoreSnapshot(ports, request), invocation);
   }),
 };

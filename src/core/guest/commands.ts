@@ -46,11 +46,13 @@ const printKernel = '{ read -r k </proc/sys/kernel/osrelease && echo "paddock-ke
 const printLoginIds =
   '{ while read -r k v _; do case $k in Uid:) u=$v ;; Gid:) echo "paddock-login $u $v"; break ;; esac; done </proc/self/status; } 2>/dev/null';
 
+const printBootId = '{ read -r b </proc/sys/kernel/random/boot_id && echo "paddock-boot $b"; } 2>/dev/null';
+
 /** Without a marker every stage runs, so there is no checksum to compare. */
 const printChecksum = `if [ -e ${markerFile} ]; then printf %s '${checksumPrefix}'; ${filesChecksumCommand} || echo; fi`;
 
 /** Starts few programs, because every `up` runs this and they are slow in an emulated guest. */
-const printGuestInfo = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; cat /proc/mounts ${markerFile} 2>/dev/null`;
+const printGuestInfo = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printBootId}; cat /proc/mounts ${markerFile} 2>/dev/null`;
 
 /** Prefers the shell's own clock, because starting `date` takes tens of milliseconds in an emulated guest. */
 const printTime = 'case $EPOCHREALTIME in [1-9]*) echo "${EPOCHREALTIME%[.,]*}" ;; *) date +%s ;; esac';
@@ -58,7 +60,7 @@ const printTime = 'case $EPOCHREALTIME in [1-9]*) echo "${EPOCHREALTIME%[.,]*}" 
 /** Writes its output at once, because the SSH server encrypts and sends each write separately. */
 export const guestCheckScript = `read -r id <${instanceIdFile} || [ -n "$id" ] || exit 1; report() { ${printGuestInfo}; ${printTime}; }; text=$(report) && printf '%s\\n' "$id" "$text"`;
 
-/** Prints the instance id, file checksum, mounts, CPU limit, marker and time. Runs as the login user. */
+/** Prints the instance id, file checksum, mounts, CPU limit, boot ID, marker and time. Runs as the login user. */
 export const guestCheckCommand: readonly string[] = ['sh', '-c', guestCheckScript];
 
 interface GuestCheck extends Omit<ObservedGuest, 'clockAheadSeconds'> {
@@ -78,6 +80,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
   const kernel = /^paddock-kernel (\d{1,3}\.\d{1,3})/mu.exec(stdout)?.[1];
   const lastCpu = /^paddock-cpus (?:0-)?(\d+)$/mu.exec(stdout)?.[1];
   const memoryDriver = /^paddock-memory (yes|no)$/mu.exec(stdout)?.[1];
+  const bootId = /^paddock-boot ([0-9a-f-]{36})$/mu.exec(stdout)?.[1];
   return {
     instanceId: instanceId.trim(),
     files: files?.slice(checksumPrefix.length) ?? null,
@@ -88,6 +91,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
     ...(kernel === undefined ? {} : { kernel }),
     ...(lastCpu === undefined ? {} : { possibleCpus: Number(lastCpu) + 1 }),
     ...(memoryDriver === undefined ? {} : { hasMemoryDriver: memoryDriver === 'yes' }),
+    ...(bootId === undefined ? {} : { bootId }),
   };
 }
 
@@ -146,10 +150,12 @@ export const guestScripts = {
   'online-memory': ['online-memory'],
   'grow-disks': ['grow-disks'],
   'step-clock': ['clock', 'step-clock'],
+  reseed: ['entropy', 'reseed'],
   'shut-down': ['shut-down'],
   'set-up': [
     'set-up-report',
     'clock',
+    'entropy',
     'set-up-names',
     'set-up-control',
     'set-up-look',

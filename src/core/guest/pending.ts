@@ -1,12 +1,14 @@
-// Determines from the state alone which SSH key updates `up` still has to make in a guest.
+// Determines from the state alone which updates `up` still has to make in a guest.
 import type { NodeRecord, StateDocument } from '../state/model.ts';
 import { resourceOutputs } from '../state/queries.ts';
+import { isReseedDue } from './wake.ts';
 
 /**
  * `control_revoke`: the guest may still accept the key of a previous control node.
  * `peer_keys`: the guest is the control node and may lack the host key of a peer.
+ * `reseed`: the guest runs from saved memory and may repeat random numbers.
  */
-export type PendingUpdate = 'control_revoke' | 'peer_keys';
+export type PendingUpdate = 'control_revoke' | 'peer_keys' | 'reseed';
 
 /** Compares keys instead of timestamps, because a clock that was set back would hide an update. */
 export function pendingGuestUpdates(
@@ -19,6 +21,7 @@ export function pendingGuestUpdates(
   if (guest.controlKey !== null && guest.controlKey !== deployment.controlKey) pending.push('control_revoke');
   const peers = Object.values(nodes).filter((node) => node.name !== name && node.life === 'committed');
   if (deployment.control === name && peers.some((peer) => !knowsPeer(record, peer))) pending.push('peer_keys');
+  if (isReseedDue(record)) pending.push('reseed');
   return pending;
 }
 

@@ -41,6 +41,8 @@ export interface ObservedGuest {
   /** The version of the running kernel, such as `6.12`. */
   readonly kernel?: string;
   readonly login?: { readonly loginUid: number; readonly loginGid: number };
+  /** Changes whenever the guest's kernel boots. */
+  readonly bootId?: string;
 }
 
 /** The file in which cloud-init, and the mini test guest, store the instance id. */
@@ -123,6 +125,8 @@ export interface SetupResult {
   readonly mounted: readonly string[];
   /** The mount points of the disks and shares that were mounted despite a warning. */
   readonly usable: readonly string[];
+  /** Present if the guest received a seed, but has no way to make its kernel use it at once. */
+  readonly unseeded?: true;
 }
 
 interface StageNote {
@@ -156,6 +160,7 @@ export function parseSetupResult(stdout: string): SetupResult {
     damaged,
     mounted,
     usable,
+    ...(lines.some(([keyword]) => keyword === 'unseeded') && { unseeded: true }),
   };
 }
 

@@ -209,6 +209,8 @@ interface RuntimeInputs {
   readonly controlKey: { readonly privateBase64: string; readonly publicKey: string } | null;
   /** Mount points of data disks that have never been written to. */
   readonly blankDisks: readonly string[];
+  /** Fresh entropy for the guest's kernel, if it needs a reseed. */
+  readonly seed?: string | undefined;
 }
 
 interface StageSelection {
@@ -225,6 +227,7 @@ export function renderSetupInput(desired: DesiredSetup, stages: StageSelection, 
     `spec-hash ${desired.specHash}`,
     `user ${inputs.user}`,
     `sum ${filesChecksumCommand}`,
+    ...(inputs.seed === undefined ? [] : [`seed ${inputs.seed}`]),
     ...stages.keep.map((stage) => `keep ${stage} ${desired.stages[stage].digest}`),
     ...stages.run.flatMap((stage) => [
       `stage ${stage} ${desired.stages[stage].digest}`,

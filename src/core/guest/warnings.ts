@@ -2,10 +2,16 @@
 import { diskPath, reformatSnapshots } from '../spec/disks.ts';
 import type { GuestStage, NodeRecord, Resource, StateDocument } from '../state/model.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
-import { pendingGuestUpdates } from './pending.ts';
+import { type PendingUpdate, pendingGuestUpdates } from './pending.ts';
 
-/** A stage, or `setup` for a failure of the setup as a whole. */
-type SetupPart = GuestStage | 'setup';
+/** A stage, the reseed that precedes the stages, or `setup` for a failure of the setup as a whole. */
+type SetupPart = GuestStage | 'reseed' | 'setup';
+
+const pendingReasons = {
+  control_revoke: 'control_key_outdated',
+  peer_keys: 'peer_keys_outdated',
+  reseed: 'reseed_pending',
+} as const satisfies { readonly [U in PendingUpdate]: Warning['reason'] };
 
 /** The state stores each setup warning as `PART: TEXT`. The text of a disk or share starts with `MOUNT_POINT: `. */
 export function storedWarning(part: SetupPart, text: string): string {
@@ -27,9 +33,7 @@ export function guestWarnings(
       ? warning('guest_setup_failed', { node, detail })
       : warning('guest_setup_limited', { detail }),
   );
-  const pending = pendingGuestUpdates(record, state).map((update) =>
-    warning(update === 'control_revoke' ? 'control_key_outdated' : 'peer_keys_outdated', { node }),
-  );
+  const pending = pendingGuestUpdates(record, state).map((update) => warning(pendingReasons[update], { node }));
   return [...setup, ...diskWarnings(record), ...pending];
 }
 

@@ -105,6 +105,12 @@ const guestOutputs = {
   names: text,
   /** Identifies the peer host keys that the control node was given. */
   peers: text,
+  /** Saved memory was loaded, and the kernel's random number generator has not been reseeded since. */
+  reseedDue: flag,
+  /** The user asked Paddock not to set the guest's clock. */
+  keepClock: flag,
+  /** The boot of the guest to which `keepClock` applies. Unknown until setup has seen the guest. */
+  clockBootId: text,
 };
 
 type OutputFields = typeof outputFields;

@@ -18,6 +18,8 @@ export const guestWarningTexts = {
     `key removal pending: the guest still has a previous control key. To remove it, run ${run(['up', f.node])}`,
   peer_keys_outdated: (f: OnNode, run: CommandFormatter) =>
     `host key update pending: the guest lacks the host key of a peer. To add it, run ${run(['up', f.node])}`,
+  reseed_pending: (f: OnNode, run: CommandFormatter) =>
+    `reseed pending: the guest runs from saved memory and may repeat random numbers. To reseed it, run ${run(['up', f.node])}`,
   peer_keys_not_sent: (f: { problem: string }) =>
     `could not update peer host keys: ${f.problem}. The next up will retry`,
   control_node_stopped: (f: { peers: readonly string[] }) =>

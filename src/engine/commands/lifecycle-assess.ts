@@ -1,6 +1,7 @@
 // Inspects the VMs, the host and the lab directory to decide what a lifecycle command must do for each node. Read-only.
 import type { Uuid } from '../../core/base/primitives.ts';
 import { fail, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { isReseedDue } from '../../core/guest/wake.ts';
 import type { Authorized, Grant } from '../../core/plan/actions.ts';
 import type { StateCommand } from '../../core/plan/authorize-state.ts';
 import {
@@ -108,7 +109,7 @@ async function assessNode(
   const vm = needsTakeover ? 'not_running' : (observed?.kind ?? 'unknown');
   const guest = isStart && vm === 'running' ? await awaitProbe(probe) : 'not_asked';
   const launched = launchedInstance({ own: record, others }, evidence);
-  return {
+  const assessed: LifecycleNeed = {
     ...node,
     vm,
     guest,
@@ -116,6 +117,7 @@ async function assessNode(
     monitorWarnings: monitorWarnings(observed),
     need: decideNeed(node, evidence, guest),
   };
+  return isReseedDue(record) ? withForcedSetup(assessed) : assessed;
 }
 
 /** A guest that is not recorded as running has no probe. It counts as silent, so the command waits for it. */
@@ -152,6 +154,11 @@ function needsStop(node: GrantedNode, evidence: ReadonlyMap<Uuid, Evidence>): bo
 /** Unlike `start`, `resume` boots no guest. */
 export function withoutColdBoot(node: LifecycleNeed): LifecycleNeed {
   return node.launched !== 'own' && node.record.suspended === undefined ? { ...node, need: 'nothing' } : node;
+}
+
+/** Sets up a guest even if it is ready. Setup reseeds it and corrects its clock. */
+export function withForcedSetup(node: LifecycleNeed): LifecycleNeed {
+  return node.guest === 'ready' ? { ...node, need: 'set_up', guest: 'silent' } : node;
 }
 
 /** Checks that the memory of every node that will be suspended can be saved. */

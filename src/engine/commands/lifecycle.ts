@@ -2,6 +2,7 @@
 import type { NodeName } from '../../core/base/primitives.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { withKeptClock } from '../../core/guest/wake.ts';
 import type { Authorized, Grant } from '../../core/plan/actions.ts';
 import { authorizeState, type StateCommand } from '../../core/plan/authorize-state.ts';
 import { type Destruction, planDestruction } from '../../core/plan/destroy.ts';
@@ -33,6 +34,7 @@ import {
   preflightStarts,
   preflightSuspends,
   type LifecycleNeed,
+  withForcedSetup,
   withoutColdBoot,
 } from './lifecycle-assess.ts';
 import { withSwitchRepair } from './network.ts';
@@ -40,9 +42,13 @@ import { withSwitchRepair } from './network.ts';
 interface LifecycleChange {
   readonly command: StateCommand;
   readonly request: StateRequest;
+  readonly clock?: ClockChoice | undefined;
   /** Builds the confirmation prompt. Null if the command never prompts. */
   readonly confirm: ((reviewed: ReviewedLifecycleChange) => Promise<Confirmation | null>) | null;
 }
+
+/** `keep` leaves the clocks of the resumed guests alone from now on. `set` ends that, also for running guests. */
+type ClockChoice = 'keep' | 'set';
 
 export interface ReviewedLifecycleChange {
   readonly document: StateDocument;
@@ -120,8 +126,12 @@ export function suspend(ports: EnginePorts, request: StateRequest): Promise<Resu
 }
 
 /** Continues suspended and paused nodes. Stopped nodes stay stopped. */
-export function resume(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
-  return runLifecycleCommand(ports, { command: 'resume', request, confirm: null });
+export function resume(
+  ports: EnginePorts,
+  request: StateRequest,
+  clock?: ClockChoice,
+): Promise<Result<OperationReport>> {
+  return runLifecycleCommand(ports, { command: 'resume', request, clock, confirm: null });
 }
 
 /** Users need these commands to free space, so they may delete old state versions in order to run. */
@@ -198,7 +208,8 @@ async function prepare(
   if (!checked.ok) return checked;
   const assessed = await assessLifecycleNeeds(ports, grants, document);
   if (!assessed.ok) return assessed;
-  const needs = change.command === 'resume' ? assessed.value.map(withoutColdBoot) : assessed.value;
+  const selected = change.command === 'resume' ? assessed.value.map(withoutColdBoot) : assessed.value;
+  const needs = change.clock === 'set' ? selected.map(withForcedSetup) : selected;
   const savable = await preflightSuspends(ports, needs);
   if (!savable.ok) return savable;
   const tools = needs.some((node) => node.need === 'set_up') ? ports.guest.requireTools() : ok(undefined);
@@ -240,7 +251,7 @@ async function execute(
 function runOperation(
   ports: EnginePorts,
   session: StateSession,
-  { command, request }: LifecycleChange,
+  { command, request, clock }: LifecycleChange,
   { needs, grants, findings, planHash, portConflicts }: PreparedLifecycleChange,
 ): Promise<Result<OperationOutcome>> {
   const { deployment, retained } = session.document;
@@ -264,6 +275,7 @@ function runOperation(
   // Step IDs are assigned in one call so that they stay unique when two retained disks have the same path.
   const labWide = createSteps(labActions).map((step) => nodeWork(step.action.node, [step]));
   const toDestroy = needs.filter(({ need }) => need === 'destroy').map(({ record }) => record);
+  const asked = requestedOptions(request);
   return executeOperation(ports, session, {
     operation: newOperation({
       id: ports.identifiers.uuid(),
@@ -272,19 +284,33 @@ function runOperation(
       manifest: null,
       planHash,
       scope: needs.map(({ record }) => record.name),
-      asked: requestedOptions(request),
+      asked: clock === undefined ? asked : { ...asked, options: [...asked.options, `--${clock}-clock`] },
       steps: [...nodes, ...labWide].flatMap((node) => node.steps),
     }),
     deployment: null,
     created: [],
     // Mark nodes before the first step, so that a partly destroyed node cannot be started.
-    onOpen: (document) => toDestroy.reduce((state, { name }) => markDestroying(state, name), document),
+    onOpen: (document) =>
+      toDestroy.reduce((state, { name }) => markDestroying(state, name), recordClockChoice(document, needs, clock)),
     savedManifest: null,
     nodes,
     labWide,
     onClose: (document, runs) => unmarkIntactNodes(document, toDestroy, runs),
     signal,
   });
+}
+
+/** The choice is committed before any memory is loaded, so that it binds whichever command finishes the resume. */
+function recordClockChoice(
+  document: StateDocument,
+  needs: readonly LifecycleNeed[],
+  clock: ClockChoice | undefined,
+): StateDocument {
+  if (clock === undefined) return document;
+  const choose = (record: NodeRecord): NodeRecord => withKeptClock(record, clock === 'keep');
+  return needs
+    .filter(({ need }) => need !== 'nothing')
+    .reduce((state, { record }) => updateNode(record.name, choose)(state), document);
 }
 
 function isLabGrant(

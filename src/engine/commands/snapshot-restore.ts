@@ -44,7 +44,7 @@ interface PreparedRestore {
 
 /** Prompts, then returns the selected nodes to their saved state. Other nodes are not affected. */
 export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequest): Promise<Result<OperationReport>> {
-  const { name, scope = null, signal } = request;
+  const { name, scope = null, keepClock = false, signal } = request;
   const mutation: Mutation<ReviewedRestore, PreparedRestore> = {
     command,
     lock: { command, signal, whenFull: 'fail' },
@@ -65,7 +65,7 @@ export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequ
       }
       return executePhases(ports, session, {
         command,
-        asked: { whole: scope === null, options: [], snapshot: name },
+        asked: { whole: scope === null, options: keepClock ? ['--keep-clock'] : [], snapshot: name },
         scope: grants.map(({ record }) => record.name),
         phases: restoreActions(grants, starting),
         host: findings?.host,

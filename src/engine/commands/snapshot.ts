@@ -32,6 +32,8 @@ export interface SnapshotRequest {
 export interface RestoreSnapshotRequest extends SnapshotRequest {
   /** Defaults to every node of the snapshot. */
   readonly scope?: readonly string[] | null;
+  /** Leaves the clocks of guests with saved memory at the time of the save. */
+  readonly keepClock?: boolean;
 }
 
 /** Lists the lab's snapshots from the state. Takes no lock. */

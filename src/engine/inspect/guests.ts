@@ -13,6 +13,7 @@ import {
   missingMounts,
   type LabView,
 } from '../../core/guest/setup.ts';
+import { ignoreKeptClock, isClockKept, isReseedDue } from '../../core/guest/wake.ts';
 import type { GuestAnswer } from '../../core/report/reports.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
@@ -23,7 +24,7 @@ import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 const maxParallelLogins = 4;
-const clockStepTimeoutMs = 30_000;
+const correctionTimeoutMs = 30_000;
 const minuteMs = 60_000;
 /** A file system check may take 45 s, and the mount follows it. */
 const perDiskTimeoutMs = minuteMs;
@@ -34,7 +35,10 @@ export interface GuestProbeOptions {
   readonly signal: AbortSignal;
 }
 
-/** Logs in to each guest once. Corrects a skewed clock, as after a pause, and changes nothing else. */
+/**
+ * Checks each guest. Corrects a skewed clock, as after a pause, performs a pending reseed, and changes nothing else.
+ * Without the lock the reseed cannot be recorded, so the next setup repeats it.
+ */
 export async function probeGuests(
   ports: Pick<EnginePorts, 'guest' | 'identifiers'>,
   request: GuestProbeOptions & { readonly document: StateDocument | null; readonly running: readonly NodeRecord[] },
@@ -57,18 +61,28 @@ async function probeGuest(
   if (!target.ok) return unreachable(target.failures);
   const observed = await guest.check(target.value);
   if (!observed.ok) return unreachable(observed.failures);
+  const limits = { timeoutMs: correctionTimeoutMs, signal };
+  if (isReseedDue(record)) {
+    const stdin = `${newSeed(ports)}\n`;
+    await guest.runScript(target.value, { script: 'reseed', arguments: [], stdin, ...limits });
+  }
   const { clockAheadSeconds } = observed.value;
   const drift = describeDrift(ports, record, document, observed.value);
   // In the report, `answers` means reachable, `clockMoved` means corrected, and `undone` lists the drift since setup.
   const answer = { answers: true, problem: null, clockAheadSeconds, clockMoved: false, undone: drift };
+  if (isClockKept(record, observed.value)) return { ...answer, clockKept: true };
   if (!isClockOff(observed.value)) return answer;
   const stepped = await guest.runScript(target.value, {
     script: 'step-clock',
     arguments: [String(-clockAheadSeconds)],
-    timeoutMs: clockStepTimeoutMs,
-    signal,
+    ...limits,
   });
   return { ...answer, clockMoved: stepped.ok && stepped.value.exitStatus === 0 };
+}
+
+/** Returns more than 256 random bits for a guest's kernel. A seed is a secret: send it on stdin, and never store it. */
+export function newSeed({ identifiers }: Pick<EnginePorts, 'identifiers'>): string {
+  return identifiers.token() + identifiers.token() + identifiers.token();
 }
 
 /** Describes changes in the guest since setup. Skips missing mounts that a stored warning already explains. */
@@ -115,7 +129,8 @@ export async function checkGuest(
     return fail(failure('guest_spec_unexplained', { node, guest: marker.specHash, wanted: desired.specHash }));
   }
   const isStateCurrent = record.guest !== null && pendingGuestUpdates(record, query.document).length === 0;
-  return ok(isStateCurrent && isSetupComplete(desired, observed.value) ? 'nothing' : 'set_up');
+  const isComplete = isSetupComplete(desired, ignoreKeptClock(record, observed.value));
+  return ok(isStateCurrent && isComplete ? 'nothing' : 'set_up');
 }
 
 export type GuestProbe = Promise<Result<GuestInfo>>;

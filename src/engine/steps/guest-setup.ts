@@ -20,6 +20,7 @@ import {
   unfinishedStages,
   fileOnlyStages,
 } from '../../core/guest/setup.ts';
+import { ignoreKeptClock, isReseedDue, keptClockOutputs } from '../../core/guest/wake.ts';
 import { isWarningOf, storedWarning } from '../../core/guest/warnings.ts';
 import {
   type GuestRecord,
@@ -32,7 +33,7 @@ import {
 import { updateNode } from '../../core/state/nodes.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, ScriptResult } from '../../ports/guest.ts';
-import { hostKeyEntries, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
+import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { shareServerWarnings } from '../inspect/shares.ts';
 import { observeNodes } from '../inspect/vms.ts';
 import { getDeployment, type Effect, guestTarget, type NodeContext, getNodeRecord } from '../runtime/context.ts';
@@ -49,6 +50,11 @@ const fatalReasons: ReadonlySet<Failure['reason']> = new Set(['interrupted', 'gu
 
 const rewrittenFilesNote =
   "names: rewrote modified settings (the host name, Paddock's lines in /etc/hosts or /etc/fstab, or the control SSH files)";
+
+const unseededWarning = storedWarning(
+  'reseed',
+  'the kernel was not reseeded, so random numbers may repeat for a few minutes. Install perl or python3 in the guest',
+);
 
 interface SetupOutcome {
   readonly stages: { readonly [S in GuestStage]?: 'ok' | 'limited' };
@@ -84,6 +90,8 @@ const setUpGuest: Effect<'set_up_guest'> = async (context) => {
   const result = await job.finish(ready.value);
   if (!result.ok) return result;
   const { desired, outcome } = result.value;
+  // The script reseeds first. If it did not run to its end, the reseed stays due.
+  const isSeedDelivered = isReseedDue(record) && ready.value.scriptResult?.ok === true;
   const { instanceId, possibleCpus, hasMemoryDriver, kernel, login } = ready.value.info;
   return ok({
     outputs: {
@@ -93,6 +101,8 @@ const setUpGuest: Effect<'set_up_guest'> = async (context) => {
       ...(possibleCpus === undefined ? {} : { possibleCpus }),
       ...(hasMemoryDriver === undefined ? {} : { hasMemoryDriver }),
       ...setupOutputs(desired, outcome.stages),
+      ...keptClockOutputs(record, ready.value.info),
+      ...(isSeedDelivered && { reseedDue: null }),
     },
     change: updateNode(context.name, recordSetup(context, result.value)),
   });
@@ -153,7 +163,12 @@ function createSetupJob(context: NodeContext, user: string): SetupJob {
         const { document } = context.session;
         const lab = context.lab ?? appliedLab(document);
         const desired = desiredSetup(record, { document, lab, sha256: identifiers.sha256 });
-        prepared = { readyAt, desired, ...(await prepareSetup(context, user, { desired, guestInfo }, guestStages)) };
+        const seed = isReseedDue(record) ? newSeed(context.ports) : undefined;
+        prepared = {
+          readyAt,
+          desired,
+          ...(await prepareSetup(context, user, { desired, guestInfo, seed }, guestStages)),
+        };
         return prepared.input;
       },
     },
@@ -173,19 +188,27 @@ interface PreparedSetup {
   readonly baseline: SetupOutcome;
 }
 
+interface SetupRequest {
+  readonly desired: DesiredSetup;
+  readonly guestInfo: GuestInfo;
+  /** With a seed, the script runs even if no stage is unfinished. */
+  readonly seed?: string | undefined;
+}
+
 /** Builds the script input for the requested stages that are unfinished according to the guest's status. */
 async function prepareSetup(
   context: NodeContext,
   user: string,
-  { desired, guestInfo }: { readonly desired: DesiredSetup; readonly guestInfo: GuestInfo },
+  { desired, guestInfo, seed }: SetupRequest,
   requested: readonly GuestStage[],
 ): Promise<PreparedSetup> {
-  const unfinished = unfinishedStages(desired, guestInfo);
+  const observed = ignoreKeptClock(getNodeRecord(context), guestInfo);
+  const unfinished = unfinishedStages(desired, observed);
   const done = guestStages.filter((stage) => !unfinished.includes(stage));
   const completedStages: SetupOutcome['stages'] = Object.fromEntries(done.map((stage) => [stage, 'ok'] as const));
   const unchanged = { stages: completedStages, markerWritten: true, warnings: [], repairs: [], disks: null };
   const pending = unfinished.filter((stage) => requested.includes(stage));
-  if (pending.length === 0 && guestInfo.marker?.specHash === desired.specHash)
+  if (pending.length === 0 && seed === undefined && guestInfo.marker?.specHash === desired.specHash)
     return { input: null, baseline: unchanged };
   const key = await loadControlKey(context, desired);
   // Accessing a share whose server has exited blocks forever, so skip that stage until the VM is restarted.
@@ -200,7 +223,8 @@ async function prepareSetup(
     { run, keep: done },
     {
       user,
-      clockAheadSeconds: guestInfo.clockAheadSeconds,
+      seed,
+      clockAheadSeconds: observed.clockAheadSeconds,
       controlKey: key.kind === 'loaded' ? encodeKey(key.key) : null,
       blankDisks: run.includes('disks') ? await findBlankDisks(context) : [],
     },
@@ -273,7 +297,11 @@ async function parseOutcome(
   return ok({
     stages: { ...completedStages, ...stages },
     markerWritten: exitStatus === 0,
-    warnings: [...warnings.map(({ stage, text }) => storedWarning(stage, text)), ...exitWarnings],
+    warnings: [
+      ...warnings.map(({ stage, text }) => storedWarning(stage, text)),
+      ...exitWarnings,
+      ...(output.unseeded ? [unseededWarning] : []),
+    ],
     usable: output.usable,
     repairs: [...(filesRewritten ? expectedRepairs : []), ...repairs.map(({ stage, text }) => `${stage}: ${text}`)],
     disks: stages.disks === undefined ? null : await evaluateGuestDisks(context, output),

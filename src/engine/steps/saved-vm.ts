@@ -1,5 +1,6 @@
 // Saves a node and loads its saved memory. Snapshots and suspension share these functions.
 import { fail, type Failure, failure, ok, type Result } from '../../core/errors/result.ts';
+import { withColdBoot, withReseedDue } from '../../core/guest/wake.ts';
 import type { Action, ActionOf } from '../../core/plan/actions.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
 import { awaitingMemory } from '../../core/spec/vm.ts';
@@ -129,7 +130,8 @@ export async function requireLoadableMemory(context: NodeContext): Promise<Resul
 
 /**
  * Loads the memory of a suspended node into its new QEMU. An adopted QEMU has the memory already. The suspension ends
- * before the guest runs, so that the memory is never loaded over later writes.
+ * before the guest runs, so that the memory is never loaded over later writes. The same commit records that the
+ * guest needs a reseed. A guest that boots instead needs no reseed, and no longer keeps its clock.
  */
 export async function endSuspension(
   context: NodeContext,
@@ -139,7 +141,10 @@ export async function endSuspension(
 ): Promise<Result<unknown>> {
   const { hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
-  if (record.suspended === undefined) return ok(undefined);
+  if (record.suspended === undefined) {
+    const hasStaleMarks = origin === 'launched' && withColdBoot(record) !== record;
+    return hasStaleMarks ? recordUpdate({ change: updateInstance(running, withColdBoot) }) : ok(undefined);
+  }
   const { tag, memory } = record.suspended;
   const target = vmTarget(layout, record);
   const logFile = layout.absolute(labPaths.qemuLog(record.folder));
@@ -151,6 +156,6 @@ export async function endSuspension(
   }
   return recordUpdate({
     outputs: { cpus: memory.hardware.cpus, memoryBytes: memory.hardware.memoryBytes },
-    change: updateInstance(running, (instance) => withSuspension(instance, null)),
+    change: updateInstance(running, (instance) => withReseedDue(withSuspension(instance, null))),
   });
 }

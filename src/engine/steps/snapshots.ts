@@ -1,7 +1,9 @@
 // Steps that save, revert and delete one node's part of a lab snapshot.
 import { ok, type Result } from '../../core/errors/result.ts';
+import { withKeptClock } from '../../core/guest/wake.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import type { StateDocument } from '../../core/state/model.ts';
+import { updateInstance } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { type LabSnapshot, snapshotTag } from '../../core/state/saved-vm.ts';
 import {
@@ -58,9 +60,11 @@ const revertDisks: Effect<'revert_disks'> = async (context, running, record) => 
   const files = savedFiles(layout, getNodeRecord(context), snapshotTag(snapshot.name));
   const reverted = await hypervisor.revertDisks(running, files);
   if (!reverted.ok) return reverted;
+  const keepsClock = saved.memory !== null && operation.asked?.options.includes('--keep-clock') === true;
+  const recordClock = updateInstance(running, (instance) => withKeptClock(instance, keepsClock));
   return ok({
     change: (document) => {
-      const next = revertNode(document, saved, identifiers.sha256);
+      const next = revertNode(recordClock(document), saved, identifiers.sha256);
       return countUnfinishedReverts(document) === 1 ? finishRestore(next, snapshot, operation.scope) : next;
     },
   });

@@ -1,0 +1,53 @@
+// Tracks the consequences of loading a guest's saved memory: its random number generator repeats itself until it is
+// reseeded, and its clock is behind until it is set. The user can choose to keep that clock.
+import type { NodeRecord, Resource } from '../state/model.ts';
+import { resourceOutputs } from '../state/queries.ts';
+import type { ObservedGuest } from './results.ts';
+
+/** Commit this before the guest runs. Only setup clears the mark. */
+export function withReseedDue(record: NodeRecord): NodeRecord {
+  return withGuestOutputs(record, { reseedDue: true });
+}
+
+/** True if the VM runs from loaded memory, and no reseed has been recorded since. */
+export function isReseedDue(record: NodeRecord): boolean {
+  return resourceOutputs(record, 'guest').reseedDue === true && resourceOutputs(record, 'vm').power !== 'stopped';
+}
+
+/** Starts or stops keeping the guest's clock. The next setup ties a kept clock to the guest's current boot. */
+export function withKeptClock(record: NodeRecord, isKept: boolean): NodeRecord {
+  if (!isKept && resourceOutputs(record, 'guest').keepClock !== true) return record;
+  return withGuestOutputs(record, { keepClock: isKept ? true : null, clockBootId: null });
+}
+
+/** A reboot from inside the guest ends a kept clock without Paddock's involvement, so the boot IDs must match. */
+export function isClockKept(record: NodeRecord, { bootId }: Pick<ObservedGuest, 'bootId'>): boolean {
+  const { keepClock, clockBootId = null } = resourceOutputs(record, 'guest');
+  return keepClock === true && (clockBootId === null || clockBootId === bootId);
+}
+
+/** Hides the offset of a kept clock, so that setup neither counts it as drift nor corrects it. */
+export function ignoreKeptClock(record: NodeRecord, observed: ObservedGuest): ObservedGuest {
+  return isClockKept(record, observed) ? { ...observed, clockAheadSeconds: 0 } : observed;
+}
+
+/** The outputs with which setup ties a kept clock to this boot, or ends it after a reboot. */
+export function keptClockOutputs(record: NodeRecord, observed: ObservedGuest): Resource['outputs'] {
+  if (resourceOutputs(record, 'guest').keepClock !== true) return {};
+  return isClockKept(record, observed)
+    ? { clockBootId: observed.bootId ?? null }
+    : { keepClock: null, clockBootId: null };
+}
+
+/** Returns the record itself if a boot has nothing to clear. */
+export function withColdBoot(record: NodeRecord): NodeRecord {
+  const { reseedDue } = resourceOutputs(record, 'guest');
+  return withKeptClock(reseedDue === true ? withGuestOutputs(record, { reseedDue: null }) : record, false);
+}
+
+function withGuestOutputs(record: NodeRecord, outputs: Resource['outputs']): NodeRecord {
+  const parts = record.parts.map((part) =>
+    part.kind === 'guest' ? { ...part, outputs: { ...part.outputs, ...outputs } } : part,
+  );
+  return { ...record, parts };
+}
