@@ -253,7 +253,7 @@ export const proxyCommand: Command = {
     const port = textOption(invocation, 'port') ?? '1080';
     if (!/^\d+$/u.test(port) || Number(port) > 65_535)
       return usageError(`--port ${JSON.stringify(port)}: expected a number from 0 to 65535`);
-    const { serveProxy } = await import('../../engine/commands/access.ts');
+    const { serveProxy } = await import('../../engine/commands/proxy.ts');
     const { openChannel } = await import('../streaming.ts');
     const output = openChannel<OutputChunk>();
     const served = serveProxy(ports, {
