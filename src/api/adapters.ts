@@ -38,7 +38,10 @@ export function createAdapters(
   { env, signal, approver, streams: { stdin, stdout, stderr } }: Environment,
   { layout, processes }: Pick<LabPorts, 'layout' | 'processes'>,
   host: HostInfo,
-): Omit<LabPorts, 'version' | 'discardGuard' | 'events' | 'layout' | 'identifiers' | 'processes' | 'store'> {
+): Omit<
+  LabPorts,
+  'version' | 'discardGuard' | 'events' | 'layout' | 'identifiers' | 'processes' | 'store' | 'otherLabs'
+> {
   const programs = createPrograms();
   const clock = createClock();
   const assets = join(packageRoot(), 'qemu');

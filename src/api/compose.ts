@@ -15,6 +15,7 @@ import { createIdentifiers } from '../host/system/clock-ids.ts';
 import { createPrograms, isExecutable, searchPath } from '../host/system/exec.ts';
 import { system } from '../host/system/platform.ts';
 import type { Approver, ManifestFiles, NewFiles } from '../ports/host.ts';
+import type { OtherLabs } from '../ports/labs.ts';
 import type { Layout } from '../ports/state.ts';
 import type { HostInfo } from './adapters.ts';
 import {
@@ -41,7 +42,27 @@ export async function compose(environment: Environment): Promise<Result<LabPorts
     const { requireOwnData } = await import('./discard-guard.ts');
     return requireOwnData({ store: state.value.store, directories, labRegistry }, environment, { document, discarded });
   };
-  return ok({ version, events, ...state.value, ...adapters, manifests, approver, discardGuard });
+  return ok({
+    version,
+    events,
+    ...state.value,
+    ...adapters,
+    manifests,
+    approver,
+    discardGuard,
+    otherLabs: otherLabs(environment),
+  });
+}
+
+function otherLabs({ env, cwd }: LabLocation): OtherLabs {
+  return {
+    async read(home) {
+      const ports = composeState({ env, cwd, home });
+      if (!ports.ok) return null;
+      const state = await ports.value.store.read();
+      return state.ok && state.value !== null ? { name: ports.value.layout.name ?? null, state: state.value } : null;
+    },
+  };
 }
 
 export function composeReadOnly(environment: Environment): Result<ReadOnlyPorts> {

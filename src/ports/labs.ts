@@ -1,5 +1,6 @@
 // The registry of the user's labs, and the directory queries that select a lab.
 import type { Result } from '../core/errors/result.ts';
+import type { StateDocument } from '../core/state/model.ts';
 
 type Env = { readonly [name: string]: string | undefined };
 
@@ -25,6 +26,12 @@ export interface LabRegistry {
   /** `data`: the directory has nodes or disks. `state`: it has a state but neither of those. */
   readonly contents: (home: string) => Promise<'data' | 'state' | 'nothing'>;
   readonly diskUsageBytes: (home: string) => Promise<number>;
+}
+
+/** Read-only access to labs other than the selected lab. */
+export interface OtherLabs {
+  /** Returns null if the directory has no state that this user can read. An unregistered lab has no name. */
+  readonly read: (home: string) => Promise<{ readonly name: string | null; readonly state: StateDocument } | null>;
 }
 
 export interface Directories {

@@ -33,6 +33,8 @@ export interface HostFailures {
     readonly address: string;
     readonly protocol?: 'udp';
     readonly holder: NodeName | null;
+    /** The holder's lab, if it is another lab. A lab that was selected by its directory has no name. */
+    readonly holderLab?: { readonly name: string | null; readonly home: string };
     readonly program?: PortHolder | null;
     /** The node that needs the port. */
     readonly node?: string;
@@ -113,11 +115,7 @@ export const hostTexts = {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
-      `${f.node === undefined ? '' : `node ${f.node}: `}${f.protocol === 'udp' ? 'UDP ' : ''}port ${f.address}:${String(f.port)} is in use by ${
-        f.holder === null
-          ? `${describeProgram(f.program ?? null)}. Free the port and retry${f.node === undefined ? '' : ', or change vm_ports and run up'}`
-          : `the VM of node ${f.holder}. Choose another port, or remove it from ${f.holder} first`
-      }`,
+      `${f.node === undefined ? '' : `node ${f.node}: `}${f.protocol === 'udp' ? 'UDP ' : ''}port ${f.address}:${String(f.port)} is in use by ${describePortUser(f)}`,
     explanation: 'Another program or node uses a required host port. Free it, or choose another port.',
   },
   port_unusable: {
@@ -219,4 +217,13 @@ function describeDirectoryProblem(problem: LabDirectoryProblem): string {
     default:
       return unreachable(problem);
   }
+}
+
+function describePortUser({ node, holder, holderLab, program = null }: HostFailures['port_taken']): string {
+  if (holder === null)
+    return `${describeProgram(program)}. Free the port and retry${node === undefined ? '' : ', or change vm_ports and run up'}`;
+  if (holderLab === undefined)
+    return `the VM of node ${holder}. Choose another port, or remove it from ${holder} first`;
+  const lab = holderLab.name === null ? `the lab in ${holderLab.home}` : `lab ${holderLab.name}`;
+  return `node ${holder} of ${lab}. Change vm_ports and run up, or stop ${holder} in that lab and retry`;
 }

@@ -2,10 +2,10 @@
 import type { NodeName } from '../../core/base/primitives.ts';
 import { failure, type Failure } from '../../core/errors/result.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
-import { listLabVms } from '../inspect/orphans.ts';
+import { type PortOwnerPorts, portOwnerLookup } from '../inspect/port-owners.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
-type ForwardPorts = Pick<EnginePorts, 'resources' | 'processes' | 'hypervisor' | 'layout'>;
+type ForwardPorts = PortOwnerPorts & Pick<EnginePorts, 'resources'>;
 
 /** A node that the command will change, and the forwards whose host ports must be free. */
 export interface ForwardRequest {
@@ -55,20 +55,21 @@ async function checkForwards(ports: ForwardPorts, { node, forwards }: ForwardReq
       return problem === null ? [] : [{ address, port, protocol, problem }];
     }),
   );
-  return problems
-    .flat()
-    .slice(0, maxConflictsPerNode)
-    .map(({ address, port, protocol, problem }) => {
-      if (problem !== 'taken') return failure('port_unusable', { address, port, problem });
-      const program = ports.processes.findPortHolder(address, port, protocol ?? 'tcp');
-      const holder = listLabVms(ports).find(({ pid }) => pid === program?.pid)?.name ?? null;
-      return failure('port_taken', {
-        node,
-        address,
-        port,
-        holder,
-        program,
-        ...(protocol === 'udp' ? { protocol } : {}),
-      });
+  const conflicts = problems.flat().slice(0, maxConflictsPerNode);
+  if (conflicts.length === 0) return [];
+  const findOwner = await portOwnerLookup(ports);
+  return conflicts.map(({ address, port, protocol, problem }) => {
+    if (problem !== 'taken') return failure('port_unusable', { address, port, problem });
+    const program = ports.processes.findPortHolder(address, port, protocol ?? 'tcp');
+    const owner = findOwner({ address, port, protocol: protocol ?? 'tcp' });
+    return failure('port_taken', {
+      node,
+      address,
+      port,
+      holder: owner?.node ?? null,
+      ...(owner?.lab !== undefined && { holderLab: owner.lab }),
+      program,
+      ...(protocol === 'udp' ? { protocol } : {}),
     });
+  });
 }

@@ -9,6 +9,7 @@ import type { Guest } from '../../ports/guest.ts';
 import type { Approver, Clock, EventSink, HostResources, Identifiers, LogFiles, Processes } from '../../ports/host.ts';
 import type { HostNetwork, LabSwitch } from '../../ports/network.ts';
 import type { ImageStore } from '../../ports/images.ts';
+import type { OtherLabs } from '../../ports/labs.ts';
 import type { LabDirectory, Layout, NodeFiles, StateStore, LockQueue } from '../../ports/state.ts';
 
 /** All of the engine's dependencies. The CLI builds them once per command. */
@@ -24,6 +25,7 @@ export interface EnginePorts {
   readonly nodeFiles: NodeFiles;
   readonly logs: Pick<LogFiles, 'tail'>;
   readonly home: LabDirectory;
+  readonly otherLabs: OtherLabs;
   readonly hypervisor: Hypervisor;
   readonly labSwitch: LabSwitch;
   readonly hostNetwork: HostNetwork;
