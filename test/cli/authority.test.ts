@@ -132,13 +132,13 @@ test.each(['up', 'stop', 'start', 'restart', 'reload', 'resize --all'])(
 );
 
 describe('changes that a manifest alone cannot authorize', () => {
-  test('a new node with an address in use gets a suggestion to remove the current owner first', async () => {
+  test('a new node with an address in use is created only after the user destroys the current owner', async () => {
     const cli = await copyOf(whole);
     cli.manifests.set('paddock.yml', manifest.replace('nodename: node-1', 'nodename: renamed'));
     const refused = await cli.run('up');
     expect(reasonsIn(refused.answer)).toEqual(['nodes_removed', 'address_taken']);
-    expect(refused).toMatchObject({ exit: 4, answer: { next: ['paddock destroy node-1'] } });
-    await runAdvice(cli, refused.answer.next ?? []);
+    expect(refused).toMatchObject({ exit: 4, answer: { next: [] } });
+    await runAdvice(cli, ['paddock destroy node-1']);
     expect((await cli.run('up')).exit).toBe(0);
     expect(cli.document()?.nodes['renamed']?.address).toBe('10.10.10.11');
   });

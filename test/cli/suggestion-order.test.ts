@@ -111,7 +111,10 @@ async function follow(cli: ModelCli, lines: readonly string[], made: Set<Uuid>):
   }
 }
 
-describe.each(Object.entries(edits))('%s', (_name, text) => {
+/** The old names of renamed nodes. Their deletion is the user's decision, so no suggested command includes it. */
+const renamed = { renamed: 'node-1', 'all renamed': 'meta node-1 node-2', 'every outcome at once': 'node-2' };
+
+describe.each(Object.entries(edits))('%s', (name, text) => {
   test.each(['up', 'resize --all', 'reload', 'recreate --yes'])(
     '%s: the suggested commands converge in order without destroying a new instance',
     async (command) => {
@@ -122,8 +125,10 @@ describe.each(Object.entries(edits))('%s', (_name, text) => {
         const ended = await cli.run(command);
         if (ended.exit === 0) break;
         expect(ended).toMatchObject({ exit: 4 });
-        expect(ended.answer.next).not.toEqual([]);
-        await follow(cli, ended.answer.next ?? [], made);
+        const decided = refusals === 0 && name in renamed ? [`paddock destroy ${renamed[name]}`] : [];
+        const lines = [...decided, ...ended.answer.next];
+        expect(lines).not.toEqual([]);
+        await follow(cli, lines, made);
       }
       await cli.run('up');
       expect((await cli.run('plan --exit-code')).exit).toBe(0);

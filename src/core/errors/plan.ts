@@ -35,7 +35,7 @@ export interface PlanFailures {
       readonly shrunkDisks: { readonly [node: string]: readonly string[] };
     };
   /** `owner` is the lab's project directory, if the manifest belongs to another project. */
-  nodes_removed: StartOffer & AffectedNodes & { readonly owner?: string };
+  nodes_removed: StartOffer & AffectedNodes & { readonly owner?: string; readonly renames?: readonly TakenAddress[] };
   /** The lab-wide settings (the envelope) changed. `paths` names the changed settings. */
   envelope_changed: StartOffer & JointRecreate & { readonly paths: readonly string[] };
   whole_recreate_required: JointRecreate;
@@ -93,13 +93,10 @@ export const planTexts = {
   nodes_removed: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) =>
-      `${f.nodes.join(', ')}: in the lab, but missing or skipped in the manifest. ${f.owner === undefined ? 'Restore the manifest entry, use --lab for a separate lab' : `The lab belongs to ${f.owner}. Use --lab for a separate lab`}, or destroy the node${
-        f.blocked.length === 0 ? '' : `. Destroy is blocked for ${f.blocked.join(', ')}`
-      }`,
-    next: (f) => suggestUnlessBlocked('destroy', f),
+    message: describeRemovedNodes,
+    next: (f) => suggestUnlessBlocked('destroy', { nodes: withoutRenamed(f), blocked: f.blocked }),
     explanation:
-      'An existing node is missing or skipped in the manifest. Restore its entry, or destroy it, which deletes all but its persistent disks.',
+      'An existing node is missing, renamed or skipped in the manifest. Restore its entry and name, or destroy it, which deletes all but its persistent disks.',
     commands: ['destroy <node>'],
   },
   envelope_changed: {
@@ -250,7 +247,32 @@ export const planTexts = {
   },
 } satisfies FailureTexts<PlanFailures>;
 
-function describeAddressHolder({ node, holder, freedBy, next }: PlanFailures['address_taken']): string {
+function describeRemovedNodes(f: PlanFailures['nodes_removed']): string {
+  const absent = (nodes: readonly NodeName[]): string =>
+    `${nodes.join(', ')}: in the lab, but missing or skipped in the manifest`;
+  const blocked = f.blocked.length === 0 ? '' : `. Destroy is blocked for ${f.blocked.join(', ')}`;
+  if (f.owner !== undefined)
+    return `${absent(f.nodes)}. The lab belongs to ${f.owner}. Use --lab for a separate lab, or destroy the node${blocked}`;
+  const renamed = (f.renames ?? []).map(
+    ({ node, holder, address }) =>
+      `${holder}: the host ${address} is now named ${node} in the manifest. To keep the node, set nodename: ${holder} for that host`,
+  );
+  const removed = withoutRenamed(f);
+  const advice =
+    removed.length === 0
+      ? 'Otherwise use --lab for a separate lab'
+      : `${absent(removed)}. Restore the manifest entry, use --lab for a separate lab`;
+  return `${[...renamed, advice].join('. ')}, or destroy the node${blocked}`;
+}
+
+function withoutRenamed({ nodes, renames = [] }: PlanFailures['nodes_removed']): readonly NodeName[] {
+  return nodes.filter((name) => !renames.some(({ holder }) => holder === name));
+}
+
+function describeAddressHolder({ node, holder, freedBy, isRename, next }: PlanFailures['address_taken']): string {
+  if (isRename === true) {
+    return `belongs to ${holder}, and a node cannot be renamed. To keep ${holder}, set nodename: ${holder} for that host. To replace it with an empty node, destroy ${holder} first`;
+  }
   if (freedBy === 'change_own_address') {
     return `now belongs to ${holder}. Give ${node} another address in the manifest and recreate it`;
   }

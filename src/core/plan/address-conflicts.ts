@@ -15,7 +15,11 @@ export function heldAddresses(
 ): readonly HeldAddress[] {
   return desiredNodes.flatMap(({ spec: { name: node, address } }): readonly HeldAddress[] => {
     const holder = holderOf({ node, address }, nodes);
-    return holder === undefined ? [] : [{ node, address, holder: holder.name, freedBy: freedBy(holder, desiredNodes) }];
+    if (holder === undefined) return [];
+    const held = { node, address, holder: holder.name, freedBy: freedBy(holder, desiredNodes) };
+    const isNew = (nodes[node]?.life ?? 'destroyed') === 'destroyed';
+    const isRename = isNew && held.freedBy === 'destroy' && holder.life === 'committed';
+    return [isRename ? { ...held, isRename } : held];
   });
 }
 
@@ -51,12 +55,13 @@ export function takenAddresses(held: readonly HeldAddress[], context: AddressCon
 }
 
 function freeingCommand(
-  { holder, freedBy }: HeldAddress,
+  { holder, freedBy, isRename }: HeldAddress,
   { drift, blocked, outdatedNodes, held }: AddressContext & { readonly held: readonly HeldAddress[] },
 ): TakenAddress['next'] {
   const unlessBlocked = (command: string, names: readonly NodeName[]) =>
     names.some((name) => blocked.includes(name)) ? null : [command, ...names];
-  if (freedBy === 'change_own_address') return null;
+  // Restoring the name keeps the holder's data, and is an edit instead of a command.
+  if (freedBy === 'change_own_address' || isRename === true) return null;
   if (freedBy === 'destroy') return unlessBlocked('destroy', [holder]);
   if (drift === 'drift' && outdatedNodes.length === 0) return blocked.length > 0 ? null : ['recreate'];
   return unlessBlocked('recreate', withHolders([holder, ...outdatedNodes], held));

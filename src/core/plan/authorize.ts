@@ -183,9 +183,14 @@ function refusalFailure(reason: Refusal, nodes: readonly NodeName[], plan: LabPl
         ...recreateCauses(nodes, plan),
       });
     }
-    case 'not_created':
-    case 'nodes_removed':
-      return failure(reason, { nodes, blocked: nodes.filter(hasBlocker) });
+    case 'not_created': {
+      const isNewName = (name: NodeName): boolean => plan.renames.some(({ node }) => node === name);
+      return failure(reason, { nodes, blocked: nodes.filter((name) => hasBlocker(name) || isNewName(name)) });
+    }
+    case 'nodes_removed': {
+      const renames = plan.renames.filter(({ holder }) => nodes.includes(holder));
+      return failure(reason, { nodes, blocked: nodes.filter(hasBlocker), ...(renames.length > 0 && { renames }) });
+    }
   }
 }
 

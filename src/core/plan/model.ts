@@ -100,7 +100,9 @@ export interface TakenAddress {
   readonly holder: NodeName;
   /** `destroy` and `recreate` act on the holder. With `change_own_address`, the holder keeps it and `node` must move. */
   readonly freedBy: 'destroy' | 'recreate' | 'change_own_address';
-  /** Arguments of the command that frees the address. Null if it is blocked. */
+  /** Set if the manifest has replaced the holder's name with the new name `node`, which is often a misspelling. */
+  readonly isRename?: true;
+  /** Arguments of the command that frees the address. Null if it is blocked, and for a rename. */
   readonly next: readonly string[] | null;
 }
 
@@ -145,6 +147,8 @@ export interface LabPlan {
   /** In manifest order, then the missing ones in the order of their addresses. */
   readonly nodes: readonly PlanNode[];
   readonly takenAddresses: readonly TakenAddress[];
+  /** The renames among the taken addresses, regardless of scope. */
+  readonly renames: readonly TakenAddress[];
   readonly heldNames: readonly HeldName[];
   /**
    * Nodes that must be recreated together to resolve drift, regardless of scope: those with outdated settings and the

@@ -130,6 +130,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
     }),
     heldNames: names.filter(({ node }) => inScope.some(({ name }) => name === node)),
     takenAddresses: taken.filter(({ node }) => inScope.some(({ name }) => name === node)),
+    renames: taken.filter(({ isRename }) => isRename === true),
     ...driftGroup,
   };
 }
@@ -398,7 +399,7 @@ function nextCommand(node: Omit<PlanNode, 'next'>, context: NextContext): readon
     case 'recreate':
       return taken === undefined ? ['recreate', name] : taken.next;
     case 'missing':
-      return ['destroy', name];
+      return context.takenAddresses.some((each) => each.holder === name && each.isRename) ? null : ['destroy', name];
     case 'envelope-drift':
       return context.driftCommand;
     default:

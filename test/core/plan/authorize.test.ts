@@ -221,9 +221,9 @@ describe('addresses', () => {
 
   test('a new node is blocked until the owner of its address is destroyed', () => {
     const plan = planOf(renamed, document, { scope: ['node-x'] });
-    expect(plan.nodes[0]?.next).toEqual(['destroy', 'node-1']);
+    expect(plan.nodes[0]?.next).toBeNull();
     expect(authorize({ command: 'up', plan })).toMatchObject({
-      failures: [{ reason: 'address_taken', node: 'node-x', address: '10.10.10.11', holder: 'node-1' }],
+      failures: [{ reason: 'address_taken', node: 'node-x', address: '10.10.10.11', holder: 'node-1', isRename: true }],
     });
     expect(
       authorize({ command: 'up', plan: planOf(renamed, withRecord(document, 'node-1', { life: 'destroyed' })) }).ok,

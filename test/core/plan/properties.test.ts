@@ -137,11 +137,15 @@ function withoutAliases(document: StateDocument): StateDocument {
   return JSON.parse(JSON.stringify(document).replaceAll(/"aliases":\[[^\]]*\]/gu, '"aliases":[]')) as StateDocument;
 }
 
-/** Runs suggested commands until the plan is empty. Removals run first because they block other changes. */
+/**
+ * Runs suggested commands until the plan is empty, as a user whose renames are intended. Removals run first because
+ * they block other changes.
+ */
 function follow(host: ModelHost, desired: ResolvedLab): Plan {
   for (let round = 0; round < 40; round += 1) {
     const plan = planOf(desired, host.document);
     const advised = plan.nodes.flatMap(({ next }) => (next === null ? [] : [next]));
+    advised.push(...plan.renames.map(({ holder }) => ['destroy', holder]));
     const next = advised.find(([command]) => command === 'destroy') ?? advised[0];
     if (next === undefined) return plan;
     host.run(next, desired);
