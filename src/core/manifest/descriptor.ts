@@ -4,7 +4,7 @@ import type { NodeSizes, NodeSpec } from '../spec/spec.ts';
 import { bytesPerUnit, formatSize } from '../spec/units.ts';
 import { readChoice, type ReadContext, readSize, readBoolean, readInteger, type SizeRule } from './value-readers.ts';
 import type { ValueSchemas } from './value-schemas.ts';
-import type { YamlNode } from './yaml-tree.ts';
+import { isNull, type YamlNode } from './yaml-tree.ts';
 
 /** Describes a manifest variable. The compiler checks the default and the field against the reader's result. */
 export function variable<T, const O extends Options<T> & Binding<T>>(type: ValueType<T>, options: O): ValueType<T> & O {
@@ -94,8 +94,11 @@ export function choice<const C extends string>(
   };
 }
 
-/** For variables that belong to another tool: every value is accepted. */
-export const anyText: ValueType<string> = {
-  read: (node) => (node.kind === 'scalar' ? node.text : ''),
+/** For variables that belong to another tool: every value is accepted. A null or blank value is null. */
+export const anyText: ValueType<string | null> = {
+  read(node) {
+    if (node.kind !== 'scalar') return '';
+    return isNull(node) || node.text.trim() === '' ? null : node.text;
+  },
   schema: (s) => s.any,
 };
