@@ -33,9 +33,18 @@ interface ManifestFileFailures {
   };
 }
 
+export interface LookAlikeCharacter {
+  readonly code: number;
+  readonly name: string;
+  /** The ASCII text that was probably meant. Empty if the character should be removed, null if it is unknown. */
+  readonly ascii: string | null;
+}
+
 interface ManifestYamlFailures {
   yaml_syntax: { readonly at: Position; readonly problem: string };
   control_character: { readonly at: Position; readonly code: number };
+  look_alike_character: { readonly at: Position } & LookAlikeCharacter;
+  markdown_fence: { readonly at: Position; readonly fence: string };
   tab_character: { readonly at: Position };
   merge_conflict_marker: { readonly at: Position };
   several_documents: { readonly at: Position };
@@ -242,10 +251,17 @@ const manifestYamlTexts = {
     explanation: 'The file is not valid YAML. Check the indentation and quoting at the reported position.',
   },
   control_character: {
-    ...positionedError(
-      (f) => `control character U+${f.code.toString(16).toUpperCase().padStart(4, '0')} is not allowed. Remove it`,
-    ),
+    ...positionedError((f) => `control character ${formatCodePoint(f.code)} is not allowed. Remove it`),
     explanation: 'The file contains a control character that YAML forbids. Remove it.',
+  },
+  look_alike_character: {
+    ...positionedError((f) => describeLookAlike(f)),
+    explanation:
+      'A character is invisible or only looks like ASCII, as in text pasted from a web page or a document. Retype it.',
+  },
+  markdown_fence: {
+    ...positionedError((f) => `${f.fence} is a Markdown code fence, not YAML. Delete this line`),
+    explanation: 'The file contains the fence of a Markdown code block. Keep only the text between the fences.',
   },
   tab_character: {
     ...positionedError(() => 'tabs are not allowed in indentation. Use spaces'),
@@ -562,6 +578,18 @@ export const manifestTexts = {
 /** A usage error with the prefix `FILE:LINE:COLUMN`. */
 function positionedError<F extends { readonly at: Position }>(problem: (fields: F) => string): UnexplainedText<F> {
   return { class: 'usage', left: 'nothing', message: (f) => `${formatPosition(f.at)}: ${problem(f)}` };
+}
+
+export function describeLookAlike({ code, name, ascii }: LookAlikeCharacter): string {
+  const character = `${name} (${formatCodePoint(code)})`;
+  if (ascii === '') return `unexpected ${character}. Remove it`;
+  const replacement =
+    ascii === null ? 'the Latin letter' : ascii === ' ' ? 'an ordinary space' : `the ASCII character ${ascii}`;
+  return `unexpected ${character}. Replace it with ${replacement}`;
+}
+
+function formatCodePoint(code: number): string {
+  return `U+${code.toString(16).toUpperCase().padStart(4, '0')}`;
 }
 
 /** A positioned error that also shows the node, the variable and the value as written. */

@@ -4,6 +4,7 @@ import { nearestName } from '../base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { ipv4Octets } from '../spec/units.ts';
 import { collectErrors, collectNotices, type Notice } from './diagnostics.ts';
+import { explainWithLookAlikes, type LookAlike } from './look-alikes.ts';
 import { containsTemplate, isNodeName, type ReadContext, shortTag, showNode, showText } from './value-readers.ts';
 import {
   documentedVariables,
@@ -34,6 +35,7 @@ export interface Manifest {
   /** Errors so far. The manifest is still resolved, so that all errors are reported together. */
   readonly errors: readonly Failure[];
   readonly notices: readonly Notice[];
+  readonly lookAlikes: readonly LookAlike[];
 }
 
 export interface Group {
@@ -98,21 +100,16 @@ export function parseManifest(text: string, file: string): Result<Manifest> {
   const isMapping = yaml.ok && yaml.value.root?.kind === 'map';
   if (!isMapping && looksLikeIni(text)) return fail(failure('manifest_is_ini', { at: start }));
   if (!yaml.ok) return yaml;
-  const { root, locate } = yaml.value;
+  const { root, locate, lookAlikes } = yaml.value;
   if (root === null) return fail(failure('manifest_empty', { at: start }));
   if (root.kind !== 'map') {
     const example = 'all: { hosts: { 10.10.10.10: } }';
-    return fail(
-      failure('not_a_mapping', {
-        at: locate(root.offset),
-        what: 'the manifest',
-        shown: 'a list or a single value',
-        example,
-      }),
-    );
+    const about = { at: locate(root.offset), what: 'the manifest', shown: 'a list or a single value', example };
+    return fail(...explainWithLookAlikes([failure('not_a_mapping', about)], lookAlikes));
   }
   const { value, errors } = collectErrors([], (report) => readInventory(root, { locate, report, notify }));
-  return value === null ? fail(...errors) : ok({ file, ...value, errors, notices: notices() });
+  if (value === null) return fail(...explainWithLookAlikes(errors, lookAlikes));
+  return ok({ file, ...value, errors, notices: notices(), lookAlikes });
 }
 
 /** A section header, a host with `name=value` or a bare dotted host, before any line that looks like YAML. */

@@ -8,6 +8,7 @@ import { collectErrors, collectNotices } from './diagnostics.ts';
 import { groupMembers } from './groups.ts';
 import { checkConnection, type Host, type HostVariables, resolveHosts } from './hosts.ts';
 import type { AssignmentOf, Manifest } from './inventory.ts';
+import { explainWithLookAlikes } from './look-alikes.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
 import { checkAddresses, checkMounts, checkRootDiskSize, checkUnique } from './validate.ts';
 import {
@@ -27,10 +28,11 @@ type Report = (failure: Failure) => void;
 export function resolveManifest(manifest: Manifest): Result<ResolvedLab> {
   const { value, errors } = collectErrors(manifest.errors, (report) => resolveLab(manifest, report));
   // Invalid hosts have their own errors, so `no_managed_hosts` would only mislead.
-  if (errors.length > 0) return fail(...errors);
+  if (errors.length > 0) return fail(...explainWithLookAlikes(errors, manifest.lookAlikes));
   if (value !== null) return ok(value);
   const skipped = new Set(manifest.hosts.map(({ key }) => key)).size;
-  return fail(failure('no_managed_hosts', { at: { file: manifest.file, line: 1, column: 1 }, skipped }));
+  const noHosts = failure('no_managed_hosts', { at: { file: manifest.file, line: 1, column: 1 }, skipped });
+  return fail(...explainWithLookAlikes([noHosts], manifest.lookAlikes));
 }
 
 /** Returns null if no host is managed. The result is valid only if no error was reported. */

@@ -2,6 +2,7 @@
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { collectErrors, collectNotices } from './diagnostics.ts';
 import { type Assignment, type FileContext, type Manifest, readVars } from './inventory.ts';
+import type { LookAlike } from './look-alikes.ts';
 import { readYaml } from './yaml.ts';
 import { mergedEntries } from './yaml-tree.ts';
 
@@ -30,21 +31,24 @@ export function withVarsFiles(manifest: Manifest, files: readonly VarsFile[]): R
   const { value, errors } = collectErrors(manifest.errors, (report) => {
     const groups = new Map(manifest.groups);
     const hosts = [...manifest.hosts];
+    const lookAlikes = [...manifest.lookAlikes];
     for (const source of files) {
       const { directory, owner, file } = source;
-      const vars = parseVarsFile(source, { report, notify });
+      const vars = parseVarsFile(source, { report, notify }, lookAlikes);
       const group = groups.get(owner);
       if (directory === 'host_vars') hosts.push({ key: owner, group: 'all', at: { file, line: 1, column: 1 }, vars });
       else if (group !== undefined) groups.set(owner, { ...group, vars: [...group.vars, ...vars] });
     }
-    return { groups, hosts };
+    return { groups, hosts, lookAlikes };
   });
   return value === null ? fail(...errors) : ok({ ...manifest, ...value, errors, notices: notices() });
 }
 
+/** Adds the look-alike characters of the file to `lookAlikes`. */
 function parseVarsFile(
   { directory, owner, file, text }: VarsFile,
   { report, notify }: Omit<FileContext, 'locate'>,
+  lookAlikes: LookAlike[],
 ): readonly Assignment[] {
   const at = { file, line: 1, column: 1 };
   if (text.startsWith('$ANSIBLE_VAULT;')) {
@@ -58,6 +62,7 @@ function parseVarsFile(
     return [];
   }
   const { root, locate } = yaml.value;
+  lookAlikes.push(...yaml.value.lookAlikes);
   if (root === null || (root.kind === 'list' && root.items.length === 0)) return [];
   if (root.kind !== 'map') {
     report(failure('not_a_mapping', { at, what: 'the file', shown: 'a list or a single value', example: 'vm_cpu: 2' }));

@@ -13,8 +13,10 @@ import {
   Parser,
   type YAMLError,
 } from 'yaml';
+import { describeLookAlike } from '../errors/manifest.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { collectErrors, type Notify } from './diagnostics.ts';
+import { explainWithLookAlikes, findFences, findLookAlikes, type LookAlike } from './look-alikes.ts';
 import {
   isNull,
   type PositionResolver,
@@ -31,6 +33,8 @@ interface YamlFile {
   /** Null for an empty document. */
   readonly root: YamlNode | null;
   readonly locate: PositionResolver;
+  /** Possible causes of errors that later stages find. */
+  readonly lookAlikes: readonly LookAlike[];
 }
 
 /** Reads a YAML file into a tree with positions and resolved aliases. */
@@ -40,12 +44,19 @@ export function readYaml(source: string, file: string, notify: Notify): Result<Y
   const textErrors = checkText(text, locate);
   if (textErrors.length > 0) return fail(...textErrors);
   const document = parseDocument(text, locate);
-  if (!document.ok) return document;
+  const lookAlikes = findLookAlikes(text, locate);
+  if (!document.ok) {
+    const fences = findFences(text, locate);
+    return fail(...(fences.length > 0 ? fences : explainWithLookAlikes(document.failures, lookAlikes)));
+  }
+  for (const found of lookAlikes.filter(({ isStructural }) => isStructural)) {
+    notify({ level: 'warning', reason: 'look_alike_character', at: found.at, message: describeLookAlike(found) });
+  }
   const root = document.value === null ? ok(null) : convert(document.value, locate);
-  if (!root.ok) return root;
-  if (root.value === null || isNull(root.value)) return ok({ root: null, locate });
+  if (!root.ok) return fail(...explainWithLookAlikes(root.failures, lookAlikes));
+  if (root.value === null || isNull(root.value)) return ok({ root: null, locate, lookAlikes });
   const repeated = checkKeys(root.value, locate, notify);
-  return repeated.length > 0 ? fail(...repeated) : ok({ root: root.value, locate });
+  return repeated.length > 0 ? fail(...repeated) : ok({ root: root.value, locate, lookAlikes });
 }
 
 /** Finds control characters and merge conflict markers before parsing. */
