@@ -134,6 +134,17 @@ describe('deletion', () => {
     },
   );
 
+  test('the retained disk of a destroyed node is found although a group now has its name', async () => {
+    const disk = 'nodename: meta, vm_disks: [{ path: /data, size: 1GiB, persistent: true }]';
+    const lab = await runningLab({ text: manifest.replace('nodename: meta', disk) });
+    await lab.succeed('destroy meta --yes');
+    lab.manifests.set('paddock.yml', manifest.replace('nodename: meta', 'nodename: admin'));
+    await lab.succeed('up');
+    expect(await lab.names('status meta')).toBe('db-1');
+    await lab.succeed('disk delete meta /data --yes');
+    expect(lab.document().retained).toEqual([]);
+  });
+
   test('a repeated destroy of a node does not reach the group of the same name', async () => {
     const lab = await runningLab();
     await lab.succeed('destroy meta --yes');
