@@ -334,6 +334,8 @@ export interface VmTarget {
   readonly process: ProcessIdentity | null;
   /** The lock on this file is evidence that the VM is running. */
   readonly rootDisk: string;
+  /** The console's log and QEMU's, which show whether the guest has halted. */
+  readonly logs?: { readonly serial: string; readonly qemu: string };
 }
 
 export interface VmInfo {
@@ -370,7 +372,7 @@ export interface SavedVms<Target> {
    * no memory to save. A failure leaves no memory file; `deleteSavedVm` deletes the rest.
    */
   saveVm(running: Running<Action>, target: Target, request: SaveRequest): Promise<Result<SavedVm>>;
-  /** Ends QEMU without running the guest, whose memory must be saved. Succeeds once the process is proven gone. */
+  /** Ends QEMU without running the guest, which must be saved or halted. Succeeds once the process is proven gone. */
   terminate(running: Running<Action>, target: Target): Promise<Result<unknown>>;
   /** Checks that the saved data is complete, and whether the disks have changed since. Starts no process. */
   inspectSavedVm(files: SavedFiles, memory: SavedMemory | null): Promise<Result<SavedVmCondition>>;

@@ -44,7 +44,7 @@ function nodeTable(nodes: readonly NodeStatus[]): readonly string[] {
   const rows = nodes.map((node) => [
     node.name,
     node.address,
-    node.observed,
+    stateLabel(node),
     String(node.cpus),
     displaySize(node.memoryBytes),
     node.ssh === null ? '-' : `${node.ssh.host === '127.0.0.1' ? '' : node.ssh.host}:${String(node.ssh.port)}`,
@@ -54,12 +54,17 @@ function nodeTable(nodes: readonly NodeStatus[]): readonly string[] {
   return formatTable(['NODE', 'ADDRESS', 'STATE', 'CPU', 'MEMORY', 'SSH', 'PID', 'IMAGE'], rows);
 }
 
+/** JSON reports a halted guest as `paused`, because programs know no other state with a live VM process. */
+function stateLabel({ observed, evidence }: NodeStatus): string {
+  return evidence.kind === 'running' && evidence.halt !== undefined ? 'halted' : observed;
+}
+
 function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly string[] {
   const { name, observed, recorded, reason, ports, shares, resize, guest } = node;
   const detail = (text: string): string => `${name}: ${text}`;
   const warning = (text: string): string => `warning: ${name}: ${text}`;
   const lines: string[] = [];
-  if (observed !== recorded) lines.push(detail(`${observed} (recorded ${recorded})`));
+  if (observed !== recorded) lines.push(detail(`${stateLabel(node)} (recorded ${recorded})`));
   if (reason !== null) lines.push(detail(reason));
   if (ports.length > 0) lines.push(detail(`forwards ${collapsePortRanges(ports).join(', ')}`));
   lines.push(...shares.map(describeShare).map(detail));

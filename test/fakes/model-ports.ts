@@ -86,7 +86,6 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
           canOpenTun: true,
         }),
     },
-    logs: { tail: () => Promise.resolve(ok(null)) },
     guest: modelGuest(host),
     images: modelImages(),
     events: { emit: (event) => void seen.push(event) },

@@ -11,6 +11,7 @@ import type { VmTarget } from '../../ports/backend.ts';
 import type { Processes } from '../../ports/host.ts';
 import type { ProcessSpec } from './args.ts';
 import { appendPrivateLog, ensureSocketDirectory, openPrivateLog, touchPrivateLog } from './files.ts';
+import { closeHaltedLog } from './halt.ts';
 import { queryIdentity, type IdentityAnswer } from './qmp.ts';
 import { launchMarker } from './replies.ts';
 import { waitForProcessExit, signalVm } from './stop.ts';
@@ -43,7 +44,8 @@ export async function launchVm(spec: ProcessSpec, options: LaunchOptions): Promi
   const owned = await options.lock.stillOwned();
   if (!owned.ok) return owned;
   const marked = appendPrivateLog(spec.logFile, `${launchMarker}\n`);
-  if (!marked.ok) return marked;
+  const closed = marked.ok ? closeHaltedLog(spec.serialLog) : marked;
+  if (!closed.ok) return closed;
   const launched = spawnDetached(spec);
   if (!launched.ok) return launched;
   const child = launched.value;

@@ -18,6 +18,7 @@ import type { VmInfo, VmTarget } from '../../ports/backend.ts';
 import type { PresentProcess, Processes, Programs } from '../../ports/host.ts';
 import { findTool } from './capabilities.ts';
 import { lockedImage, type QemuHost, readLogTail } from './files.ts';
+import { findHalt } from './halt.ts';
 import { diskFiles, hasUuidArgument, isVmProcess } from './process-table.ts';
 import { queryIdentity, type QmpClient, runQmpCommand, withVm } from './qmp.ts';
 import { readCpuCount, readDiskStall, parseExitCause, readMemoryBytes, readStatus } from './replies.ts';
@@ -41,7 +42,12 @@ export async function observeVm(target: VmTarget, host: QemuHost, timeoutMs = qm
     imageLock: 'not_asked',
   };
   const hasProcess = isVerified || search.kind === 'found' || search.kind === 'other_home';
-  if (hasProcess || answer.qmp !== 'no_listener') return evaluateEvidence(observations);
+  if (hasProcess || answer.qmp !== 'no_listener') {
+    const evidence = evaluateEvidence(observations);
+    if (evidence.kind !== 'running' || answer.qmp !== 'ours') return evidence;
+    const halt = findHalt(target, answer.detail);
+    return halt === null ? evidence : { ...evidence, halt };
+  }
   const qemuImg = findTool('qemu-img', host);
   const lock = await checkImageLock(target.rootDisk, {
     ...host,

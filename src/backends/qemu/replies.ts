@@ -255,7 +255,7 @@ const virtiofsdLine = /^(?:(?:virtio|fv|lo|fuse|stop_all_queues)(?:_\w+)?:|\[\d{
 const warningLine = /warning:|locks can be lost unexpectedly/u;
 
 /** The lines that the most recently launched QEMU wrote to its log, without its warnings. */
-function lastRunLines(log: string | null): readonly string[] {
+export function lastRunLines(log: string | null): readonly string[] {
   const lines = (log ?? '').split('\n').map((line) => line.trim());
   return lines
     .slice(lines.lastIndexOf(launchMarker) + 1)
@@ -275,7 +275,6 @@ export function parseExitCause({ log, sockets }: ExitEvidence): VmExit {
   const event = lastRun.findLast((line) => line.includes(shutdownEvent));
   const kind = shutdownCauses[/reason=(\d+)/u.exec(event ?? '')?.[1] ?? ''];
   if (kind !== undefined) return { kind, output: null };
-  if (sockets === 'there')
-    return { kind: 'killed', output: lastRun.at(-1) ?? null };
+  if (sockets === 'there') return { kind: 'killed', output: lastRun.at(-1) ?? null };
   return { kind: 'unexplained', output: null };
 }

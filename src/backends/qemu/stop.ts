@@ -17,6 +17,7 @@ import type { ShutdownOptions, VmTarget } from '../../ports/backend.ts';
 import type { Processes } from '../../ports/host.ts';
 import { resumeVm } from './control.ts';
 import type { QemuHost } from './files.ts';
+import { findHalt } from './halt.ts';
 import { queryDiskStall, observeVm, inspectRecordedProcess } from './observe.ts';
 import { identityFromError, identify, type IdentityAnswer, openQmp, withVm } from './qmp.ts';
 import { migratedState, pausedState, readStatus } from './replies.ts';
@@ -77,17 +78,24 @@ async function stopGracefully(target: VmTarget, options: StopOptions, host: Qemu
   if (answer.qmp !== 'ours') return shutDownOverSsh(target, answer, options, host);
   // `onTimeout` is the caller's policy for a guest that does not shut down in time: keep it running, or terminate QEMU.
   const protectWrites = !options.force && options.onTimeout === 'keep_running';
-  // A paused guest cannot react to the power button.
-  const waitMs = options.force || answer.paused ? 0 : (host.powerdownTimeoutMs ?? shutdownTimeoutMs);
+  // A paused or halted guest cannot react to the power button.
+  const waitMs =
+    options.force || answer.paused || findHalt(target, answer.detail) !== null
+      ? 0
+      : (host.powerdownTimeoutMs ?? shutdownTimeoutMs);
   if (waitMs > 0) {
     const exited = await waitForShutdown(target, waitMs, options, host);
     if (!exited.ok) return exited;
     if (exited.value) return ok({ how: 'powerdown' });
-    // A guest that paused during its shutdown will never finish it.
-    if (protectWrites && !(await isPaused(target, host))) return shutdownTimedOut(target, waitMs);
+    // A guest that paused or halted during its shutdown will never finish it.
+    if (protectWrites && !(await isFrozen(target, host))) return shutdownTimedOut(target, waitMs);
   }
   const flushed = protectWrites ? await checkNoStalledWrites(target, answer) : ok(undefined);
-  return flushed.ok ? quitQemu(target, options, host) : flushed;
+  if (!flushed.ok) return flushed;
+  const hasShutDown = findHalt(target, answer.detail)?.cause === 'guest';
+  const quit = await quitQemu(target, options, host);
+  // A guest that halted by itself has written its data.
+  return hasShutDown && quit.ok && quit.value.how === 'quit' ? ok({ how: 'powerdown' }) : quit;
 }
 
 /**
@@ -103,7 +111,7 @@ async function pressPowerButton(
   if (!first.ok || !isResumable(first.value) || options.force) return first;
   const resumed = await runIfLockHeld(options, async () => ok(await resumeVm(target)));
   if (!resumed.ok) return resumed;
-  return (await isPaused(target, host)) ? first : sendCommand(target, 'system_powerdown', options);
+  return (await isFrozen(target, host)) ? first : sendCommand(target, 'system_powerdown', options);
 }
 
 function isResumable({ paused, detail }: IdentityAnswer): boolean {
@@ -129,7 +137,7 @@ async function waitForShutdown(
     if (remainingMs <= intervalMs) return ok(false);
     const pressed = await sendCommand(target, 'system_powerdown', options);
     if (!pressed.ok) return pressed;
-    if (pressed.value.paused) return ok(false);
+    if (pressed.value.paused || findHalt(target, pressed.value.detail) !== null) return ok(false);
   }
 }
 
@@ -305,7 +313,8 @@ async function isStopped(target: VmTarget, host: QemuHost): Promise<boolean> {
   return (await observeVm(target, host)).kind === 'not_running';
 }
 
-async function isPaused(target: VmTarget, host: QemuHost): Promise<boolean> {
+/** True if the guest is paused or has halted. */
+async function isFrozen(target: VmTarget, host: QemuHost): Promise<boolean> {
   const evidence = await observeVm(target, host);
-  return evidence.kind === 'running' && evidence.paused;
+  return evidence.kind === 'running' && (evidence.paused || evidence.halt !== undefined);
 }

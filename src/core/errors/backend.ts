@@ -1,5 +1,5 @@
 // Errors from QEMU and qemu-img: the fields and the message of each reason code.
-import { stallCause, describeStall } from '../spec/vm.ts';
+import { stallCause, describeStall, describeHalt, type Halt } from '../spec/vm.ts';
 import type { UnfinishedChange } from '../plan/model.ts';
 import type { FailedCommand, RegistrationStatus } from '../state/model.ts';
 import type { FailureTexts } from './classes.ts';
@@ -42,6 +42,7 @@ export interface QemuFailures {
     /** True if the guest received the shutdown request and will power off when it resumes. */
     readonly shutdownRequested: boolean;
   };
+  vm_halted: { readonly node: string; readonly halt: Halt };
   vm_hangs: { readonly node: string; readonly pid: number | null; readonly silentMs: number };
   vm_refused: { readonly node: string; readonly command: string; readonly detail: string };
   /** The VM is paused by a disk I/O error. QEMU retries the write when the VM resumes. */
@@ -134,6 +135,18 @@ export const qemuTexts = {
       `node ${f.node}: its VM ${stallCause(f)}. Fix that and run stop again, or use stop --force, which loses unwritten data`,
     explanation:
       "A disk error paused the VM, so it cannot shut down. Fix the host's storage and stop again; stop --force loses unwritten data.",
+  },
+  vm_halted: {
+    class: 'conflict',
+    left: 'known',
+    message: (f) =>
+      `node ${f.node}: ${describeHalt(f.halt)}. ${f.halt.cause === 'accelerator' ? 'Restart the node. If this happens again, set vm_accel: tcg' : 'Restart the node'}`,
+    next: (f) => [
+      ['logs', f.node, ...(f.halt.cause === 'accelerator' ? ['--source', 'qemu'] : [])],
+      ['restart', f.node],
+    ],
+    explanation: 'QEMU is still running, but the guest has halted, has panicked or was stopped by the accelerator.',
+    commands: ['logs <node>', 'restart <node>'],
   },
   vm_hangs: {
     class: 'runtime',

@@ -9,6 +9,8 @@ import {
   type VmExit,
   describeMonitorProblem,
   type MonitorProblem,
+  describeHalt,
+  type Halt,
 } from '../spec/vm.ts';
 import type { NodeRecord, Resource, ProcessIdentity } from '../state/model.ts';
 import { resourceOutputs } from '../state/queries.ts';
@@ -24,6 +26,8 @@ export type Evidence =
       readonly pid: number | null;
       /** The original path of the lab directory, if it was moved after the VM started. */
       readonly movedFrom?: string | undefined;
+      /** Set if the guest will never run again in this process. */
+      readonly halt?: Halt;
     }
   | {
       readonly kind: 'not_running';
@@ -299,7 +303,7 @@ type ObservedState = 'running' | 'paused' | 'stopped' | 'unknown';
 export function observedState(evidence: Evidence): ObservedState {
   switch (evidence.kind) {
     case 'running':
-      return evidence.paused ? 'paused' : 'running';
+      return evidence.paused || evidence.halt !== undefined ? 'paused' : 'running';
     case 'not_running':
       return 'stopped';
     case 'unknown':
@@ -337,6 +341,10 @@ export function describeDiscrepancy(record: NodeRecord, evidence: Evidence, deta
   // Prefer `start`, because the manifest may need more space than is free. Only `up` can finish a creation.
   const resumeCommand = startCommand === 'up' && record.life !== 'creating' ? 'start' : startCommand;
   if (evidence.kind === 'running') {
+    if (evidence.halt !== undefined) {
+      const remedy = needsReboot(evidence) ? startCommand : 'restart';
+      return `${describeHalt(evidence.halt)}. To boot it again, run ${remedy}`;
+    }
     if (evidence.paused) return describePause(live, resumeCommand);
     const problem = findMonitorProblem(evidence);
     return problem === null ? null : describeMonitorProblem(problem);
@@ -362,6 +370,17 @@ function describePause(live: VmDetails['live'], command: 'start' | 'up' | 'resiz
   if (live?.status === ioError) return `its VM ${describeStall(live.stall ?? { file: null, noSpace: false }, command)}`;
   if (live?.status === 'prelaunch') return `its VM was launched but has not booted. To continue, run ${command}`;
   return `its VM is paused. To resume it, run ${command}`;
+}
+
+/** True if a start must replace the VM's process. A kernel panic is reported instead, so that it can be examined. */
+export function needsReboot(evidence: Evidence | undefined): evidence is Evidence & { readonly halt: Halt } {
+  return evidence?.kind === 'running' && evidence.halt !== undefined && evidence.halt.cause !== 'panic';
+}
+
+/** Refuses a halted VM, for commands that need a guest that can run. */
+export function haltFailures(node: string, evidence: Evidence | undefined): readonly Failure[] {
+  const halt = evidence?.kind === 'running' ? evidence.halt : undefined;
+  return halt === undefined ? [] : [failure('vm_halted', { node, halt })];
 }
 
 /** Returns null unless the VM is running and its monitor is unusable. */

@@ -112,6 +112,9 @@ const unknownWhy = z.enum(['probe_unavailable', 'identity_unverifiable', 'confli
 const vm = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('running'),
+    halt: z
+      .strictObject({ cause: z.enum(['guest', 'panic', 'accelerator']), detail: z.string().nullable() })
+      .optional(),
     qmp,
     process,
     paused: z.boolean(),

@@ -41,6 +41,22 @@ export function describeKvmProblem(problem: KvmProblem, detail: string): string 
   return `guests use slow software emulation: ${detail}. ${kvmRemedies[problem]}`;
 }
 
+/** Why a guest has stopped for good while its QEMU process lives on: `halt`, a kernel panic or a failure of KVM or HVF. */
+export interface Halt {
+  readonly cause: 'guest' | 'panic' | 'accelerator';
+  /** The kernel's reason for the panic, or QEMU's message. */
+  readonly detail: string | null;
+}
+
+export function describeHalt({ cause, detail }: Halt): string {
+  const summaries = {
+    guest: 'the guest has halted without powering off',
+    panic: 'the guest halted with a kernel panic',
+    accelerator: 'the accelerator has stopped the guest',
+  };
+  return detail === null ? summaries[cause] : `${summaries[cause]} (${detail})`;
+}
+
 /** Why the monitor of a running VM is unusable. */
 export interface MonitorProblem {
   /** False if the monitor exists but does not answer. */

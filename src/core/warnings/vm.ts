@@ -1,11 +1,12 @@
 // Warnings about a VM's process, its power state and its saved memory.
 import type { CommandFormatter } from '../errors/classes.ts';
 import { describeProgram, type PortHolder } from '../errors/hints.ts';
-import { describeMonitorProblem, type MonitorProblem } from '../spec/vm.ts';
+import { describeMonitorProblem, type MonitorProblem, describeHalt, type Halt } from '../spec/vm.ts';
 import { type Caused, describeCauses, type OnNode } from './fields.ts';
 
 export const vmWarningTexts = {
   monitor_unavailable: (f: MonitorProblem) => describeMonitorProblem(f),
+  halted_vm_restarted: (f: Halt) => `${describeHalt(f)}, so the node boots again`,
   vm_not_in_state: (f: OnNode & { pid: number }, run: CommandFormatter) =>
     `its VM is running as pid ${String(f.pid)} but is not in the state. To stop it, run: ${run(['stop', f.node])}`,
   stopped_by_signal: () =>

@@ -5,7 +5,7 @@ import { all, fail, failure, type Failure, ok, type Result } from '../../core/er
 import { renderSshConfig, type SshConfigHost } from '../../core/guest/ssh.ts';
 import { findUnfinishedChange, notRunning } from '../../core/plan/blockers.ts';
 import { selectNodes, sortedNodeRecords } from '../../core/plan/desired.ts';
-import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
+import { type Evidence, unknownVmFailure, haltFailures } from '../../core/recovery/evidence.ts';
 import type { Deployment, NodeRecord, RegistrationStatus, StateDocument } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { VmTarget } from '../../ports/backend.ts';
@@ -38,18 +38,15 @@ interface FoundNode {
 
 interface FoundVm extends FoundNode {
   readonly target: VmTarget;
-  readonly paused: boolean;
+  readonly evidence: Evidence;
 }
 
 /** Returns the SSH target of a node. Fails like `findVm`, and also if the VM is paused. */
 export async function findGuest(ports: EnginePorts, query: NodeQuery): Promise<Result<GuestTarget>> {
   const found = await findVm(ports, query);
   if (!found.ok) return found;
-  const { document, record, paused, registration } = found.value;
-  if (!paused) return guestTarget(record);
-  return fail(
-    failure('vm_paused', { node: record.name, unfinished: findUnfinishedChange(document, record), registration }),
-  );
+  const failures = connectionFailures(found.value, found.value.evidence);
+  return failures.length > 0 ? fail(...failures) : guestTarget(found.value.record);
 }
 
 /**
@@ -66,7 +63,7 @@ export async function findVm(ports: EnginePorts, query: NodeQuery): Promise<Resu
   if (evidence.kind === 'unknown' && evidence.why === 'other_home')
     return fail(unknownVmFailure(record.name, evidence));
   warnIfMonitorUnavailable(ports, record.name, evidence);
-  return ok({ ...found.value, target, paused: evidence.kind === 'running' && evidence.paused });
+  return ok({ ...found.value, target, evidence });
 }
 
 /** Finds an existing node, whether or not it is running. */
@@ -98,7 +95,12 @@ export async function findGuests(
   const records = nodes.filter(({ name }) => selected.value?.includes(name) ?? true);
   const evidence = await observeNodes(ports, records);
   for (const { name, uuid } of records) warnIfMonitorUnavailable(ports, name, evidence.get(uuid));
-  const failures = records.flatMap((record) => connectionFailures(lab.value, record, evidence.get(record.uuid)));
+  const failures = records.flatMap((record) =>
+    connectionFailures(
+      { ...lab.value, record, registration: registrationStatus(lab.value, record.name) },
+      evidence.get(record.uuid),
+    ),
+  );
   return failures.length > 0 ? fail(...failures) : all(records.map(guestTarget));
 }
 
@@ -119,13 +121,15 @@ function existingNodes(document: StateDocument | null): readonly NodeRecord[] {
   return sortedNodeRecords(document).filter((record) => record.life !== 'destroyed');
 }
 
-function connectionFailures(state: BestEffortState, record: NodeRecord, vm: Evidence | undefined): readonly Failure[] {
-  const registration = registrationStatus(state, record.name);
-  if (vm?.kind === 'not_running') return [notRunning(state.document, record, registration)];
+function connectionFailures(
+  { document, record, registration }: FoundNode,
+  vm: Evidence | undefined,
+): readonly Failure[] {
+  if (vm?.kind === 'not_running') return [notRunning(document, record, registration)];
   if (vm?.kind === 'unknown' && vm.why === 'other_home') return [unknownVmFailure(record.name, vm)];
-  if (vm?.kind !== 'running' || !vm.paused) return [];
+  if (vm?.kind !== 'running' || !vm.paused || vm.halt !== undefined) return haltFailures(record.name, vm);
   return [
-    failure('vm_paused', { node: record.name, unfinished: findUnfinishedChange(state.document, record), registration }),
+    failure('vm_paused', { node: record.name, unfinished: findUnfinishedChange(document, record), registration }),
   ];
 }
 

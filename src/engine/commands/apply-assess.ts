@@ -17,7 +17,7 @@ import {
   needsPowerReconciliation,
 } from '../../core/plan/step-sequences.ts';
 import type { StepGrant } from '../../core/plan/steps.ts';
-import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
+import { type Evidence, unknownVmFailure, needsReboot } from '../../core/recovery/evidence.ts';
 import { launchedInstance, type LaunchedInstance } from '../../core/recovery/verdicts.ts';
 import { type NodeSpec, sizesOf } from '../../core/spec/spec.ts';
 import { reattachableDisks } from '../../core/state/disks.ts';
@@ -65,7 +65,7 @@ export interface NodeNeed {
   readonly others: OtherInstances;
   /** `finish` means that the guest is ready and only the leftovers of a recreate must be removed. */
   readonly need: 'create' | 'start' | 'set_up' | 'forward' | 'restart' | 'resize' | 'replace' | 'finish' | 'nothing';
-  /** A paused or unrecorded VM counts as `not_running`, because the start step takes it over. */
+  /** A paused, halted or unrecorded VM counts as `not_running`, because the start step takes it over. */
   readonly vm: 'running' | 'not_running';
   /** The instance that has a QEMU process: the current one (`own`), one left by a recreate (`other`), or `none`. */
   readonly launched: LaunchedInstance;
@@ -124,7 +124,10 @@ export async function assessPlan(
       const { grant, record, others } = node;
       const observed = evidenceFor(record, evidence);
       const isUnrecorded = grant.kind === 'converge' && record !== null && needsPowerReconciliation(record);
-      const vm = observed?.kind === 'running' && !observed.paused && !isUnrecorded ? 'running' : 'not_running';
+      const vm =
+        observed?.kind === 'running' && !observed.paused && !isUnrecorded && !needsReboot(observed)
+          ? 'running'
+          : 'not_running';
       const launched = launchedInstance({ own: record, others }, evidence);
       const keepsProcess = launched === 'own' && grant.kind !== 'restart' && grant.kind !== 'recreate';
       const warnings = keepsProcess && record !== null ? await runningVmWarnings(ports, record) : [];

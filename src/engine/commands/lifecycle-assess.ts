@@ -11,7 +11,13 @@ import {
   needsPowerReconciliation,
   recordedStopped,
 } from '../../core/plan/step-sequences.ts';
-import { type Evidence, isOutOfReach, unknownVmFailure } from '../../core/recovery/evidence.ts';
+import {
+  type Evidence,
+  isOutOfReach,
+  unknownVmFailure,
+  haltFailures,
+  needsReboot,
+} from '../../core/recovery/evidence.ts';
 import { launchedInstance, type LaunchedInstance } from '../../core/recovery/verdicts.ts';
 import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
 import { allInstances, resourceOutputs } from '../../core/state/queries.ts';
@@ -44,6 +50,8 @@ export interface LifecycleNeed extends GrantedNode {
   readonly vm: Evidence['kind'];
   /** The result of the SSH probe. Only `start` probes a guest, and only if its VM is running. */
   readonly guest: 'ready' | 'silent' | 'not_asked';
+  /** `vm_halted` if the guest has halted. */
+  readonly haltFailures: readonly Failure[];
   readonly monitorWarnings: readonly Warning[];
   /** The instance that has a QEMU process: the current one (`own`), one left by a recreate (`other`), or `none`. */
   readonly launched: LaunchedInstance;
@@ -103,9 +111,10 @@ async function assessNode(
   const { grant, record, others } = node;
   const observed = evidence.get(record.uuid);
   const isStart = grant.kind === 'start';
-  // A paused or unrecorded VM counts as not running, because the start step takes it over.
+  // A paused, halted or unrecorded VM counts as not running, because the start step takes it over.
   const needsTakeover =
-    observed?.kind === 'running' && (observed.paused || (isStart && needsPowerReconciliation(record)));
+    observed?.kind === 'running' &&
+    (observed.paused || needsReboot(observed) || (isStart && needsPowerReconciliation(record)));
   const vm = needsTakeover ? 'not_running' : (observed?.kind ?? 'unknown');
   const guest = isStart && vm === 'running' ? await awaitProbe(probe) : 'not_asked';
   const launched = launchedInstance({ own: record, others }, evidence);
@@ -114,6 +123,7 @@ async function assessNode(
     vm,
     guest,
     launched,
+    haltFailures: haltFailures(record.name, observed),
     monitorWarnings: monitorWarnings(observed),
     need: decideNeed(node, evidence, guest),
   };

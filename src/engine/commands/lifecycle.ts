@@ -210,6 +210,9 @@ async function prepare(
   if (!assessed.ok) return assessed;
   const selected = change.command === 'resume' ? assessed.value.map(withoutColdBoot) : assessed.value;
   const needs = change.clock === 'set' ? selected.map(withForcedSetup) : selected;
+  const keepsMemory = change.command === 'suspend' || change.command === 'resume';
+  const halted = keepsMemory ? needs.flatMap(({ haltFailures }) => haltFailures) : [];
+  if (halted.length > 0) return fail(...halted);
   const savable = await preflightSuspends(ports, needs);
   if (!savable.ok) return savable;
   const tools = needs.some((node) => node.need === 'set_up') ? ports.guest.requireTools() : ok(undefined);

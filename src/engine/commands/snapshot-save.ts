@@ -6,6 +6,7 @@ import {
   snapshotActions,
   type SnapshotGrant,
 } from '../../core/plan/authorize-snapshot.ts';
+import { haltFailures } from '../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { diskPath } from '../../core/spec/disks.ts';
 import { isDiskResource } from '../../core/state/model.ts';
@@ -64,6 +65,8 @@ async function prepare(
   const affected = [...grants, ...leftovers];
   const evidence = await observeVms(ports, affected);
   if (!evidence.ok) return evidence;
+  const halted = grants.flatMap(({ record }) => haltFailures(record.name, evidence.value.get(record.uuid)));
+  if (halted.length > 0) return fail(...halted);
   const running = grants.filter(({ record }) => evidence.value.get(record.uuid)?.kind === 'running');
   const inspected = await Promise.all(
     grants.map((grant) =>

@@ -82,6 +82,10 @@ export function vmTarget(layout: Layout, record: NodeRecord): VmTarget {
     sockets: layout.sockets(record.uuid),
     process: resourceOutputs(record, 'vm').power === 'stopped' ? null : record.process,
     rootDisk: layout.absolute(labPaths.rootDisk(record.folder)),
+    logs: {
+      serial: layout.absolute(labPaths.serialLog(record.folder)),
+      qemu: layout.absolute(labPaths.qemuLog(record.folder)),
+    },
   };
 }
 

@@ -6,7 +6,7 @@ import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { StateDocument } from '../../core/state/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
-import type { Approver, Clock, EventSink, HostResources, Identifiers, LogFiles, Processes } from '../../ports/host.ts';
+import type { Approver, Clock, EventSink, HostResources, Identifiers, Processes } from '../../ports/host.ts';
 import type { HostNetwork, LabSwitch } from '../../ports/network.ts';
 import type { ImageStore } from '../../ports/images.ts';
 import type { OtherLabs } from '../../ports/labs.ts';
@@ -23,7 +23,6 @@ export interface EnginePorts {
   readonly store: StateStore;
   readonly lockQueue: LockQueue;
   readonly nodeFiles: NodeFiles;
-  readonly logs: Pick<LogFiles, 'tail'>;
   readonly home: LabDirectory;
   readonly otherLabs: OtherLabs;
   readonly hypervisor: Hypervisor;

@@ -1,9 +1,9 @@
-// Runs work in a guest under a watchdog, which aborts the work early if the VM hangs, stalls or panics.
+// Runs work in a guest under a watchdog, which aborts the work early if the VM hangs, stalls or halts.
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { GuestScript } from '../../core/guest/commands.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
-import { labPaths } from '../../core/state/paths.ts';
+import type { Halt } from '../../core/spec/vm.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
 import { runWhenReady } from '../commands/access.ts';
@@ -16,8 +16,6 @@ const probeIntervalMs = 5_000;
 const maxUnansweredProbes = 4;
 /** Consecutive probes. The user may free space and resume the VM in between. */
 const maxStalledProbes = 2;
-/** Linux prints this line last, and only if it is not going to reboot by itself. */
-const haltedPanicLine = /---\[ end Kernel panic - not syncing: (.*?)(?: \]---)?\s*$/;
 
 /** Waits for the guest, runs a bundled script and returns its standard output. A nonzero exit status is a failure. */
 export async function runInGuest(
@@ -57,8 +55,8 @@ export async function waitForGuestWithWatchdog(
 
 /**
  * Runs `work` under the watchdog. Fails with `vm_hangs` if QEMU responds on neither monitor, since it then delivers no
- * packets to the guest either. Fails with `vm_disk_stalled` if a disk write error has paused the VM, and with
- * `guest_not_ready` if the guest has halted in a kernel panic.
+ * packets to the guest either. Fails with `vm_disk_stalled` if a disk write error has paused the VM, with
+ * `guest_not_ready` after a kernel panic, and with `vm_halted` after any other halt.
  */
 export async function withVmWatchdog<T>(
   context: NodeContext,
@@ -82,17 +80,16 @@ export async function withVmWatchdog<T>(
   return problem === null ? result : fail(problem);
 }
 
-/** Probes the VM until it hangs, stalls or panics. Returns null if aborted. */
+/** Probes the VM until it hangs, stalls or halts. Returns null if aborted. */
 async function watchVm(context: NodeContext, signal: AbortSignal): Promise<Failure | null> {
   const { clock, hypervisor, layout } = context.ports;
   const target = vmTarget(layout, getNodeRecord(context));
   for (let unanswered = 0, stalled = 0, sinceMs = clock.monotonicMs(); ; ) {
     await clock.sleep(probeIntervalMs, signal);
     if (signal.aborted) return null;
-    const panic = await findKernelPanic(context, target);
-    if (panic !== null) return panic;
     if (unanswered === 0) sinceMs = clock.monotonicMs();
     const evidence = await hypervisor.observe(target);
+    if (evidence.kind === 'running' && evidence.halt !== undefined) return haltFailure(context.name, evidence.halt);
     unanswered = isUnresponsive(evidence) ? unanswered + 1 : 0;
     const stall = evidence.kind === 'running' && evidence.paused ? await findDiskStall(context, target) : null;
     stalled = stall === null ? 0 : stalled + 1;
@@ -121,16 +118,7 @@ async function findDiskStall(context: NodeContext, target: VmTarget): Promise<Fa
     : null;
 }
 
-async function findKernelPanic(context: NodeContext, { sockets }: VmTarget): Promise<Failure | null> {
-  const { layout, logs, nodeFiles } = context.ports;
-  const serialLog = layout.absolute(labPaths.serialLog(getNodeRecord(context).folder));
-  // The log spans boots. If it has not changed since QEMU wrote its pid file, it describes an earlier boot.
-  const written = await nodeFiles.lastWritten([serialLog, sockets.lock]);
-  const [loggedAt, launchedAt] = [written.get(serialLog), written.get(sockets.lock)];
-  if (loggedAt === undefined || launchedAt === undefined || loggedAt <= launchedAt) return null;
-  const lastLine = await logs.tail(serialLog, 1);
-  const reason = lastLine.ok ? haltedPanicLine.exec(lastLine.value ?? '')?.[1] : undefined;
-  if (reason === undefined) return null;
-  const panic = sanitizeGuestMessage(reason);
-  return failure('guest_not_ready', { node: context.name, waitedMs: null, lastError: 'kernel panic', panic });
+function haltFailure(node: string, halt: Halt): Failure {
+  if (halt.cause !== 'panic') return failure('vm_halted', { node, halt });
+  return failure('guest_not_ready', { node, waitedMs: null, lastError: 'kernel panic', panic: halt.detail ?? '' });
 }

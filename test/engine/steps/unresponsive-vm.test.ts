@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import type { Instant } from '../../../src/core/base/primitives.ts';
 import type { Evidence } from '../../../src/core/recovery/evidence.ts';
 import { fail, failure, type Failure, ok } from '../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../src/core/errors/catalog.ts';
 import { destroy } from '../../../src/engine/commands/destroy.ts';
 import { findGuest, findGuests } from '../../../src/engine/commands/access.ts';
-import { restart, start, stop } from '../../../src/engine/commands/lifecycle.ts';
+import { restart, resume, start, stop, suspend } from '../../../src/engine/commands/lifecycle.ts';
+import { saveSnapshot } from '../../../src/engine/commands/snapshot-save.ts';
 import { status } from '../../../src/engine/commands/status.ts';
 import { converge } from '../../../src/engine/commands/apply.ts';
 import { createManualClock } from '../../fakes/manual-clock.ts';
@@ -127,6 +127,53 @@ test('guest access warns about an unresponsive monitor first', async () => {
   expect(fixture.ports.seen.filter(({ kind }) => kind === 'warning')).toEqual([warning, warning]);
 });
 
+/** A host on which the VM with this pid has halted, or every VM. */
+function withHalt({ ports }, cause, pid) {
+  const observe = async (target) => {
+    const seen = await ports.hypervisor.observe(target);
+    const isHalted = seen.kind === 'running' && (pid === null || seen.pid === pid);
+    return isHalted ? { ...seen, halt: { cause, detail: 'the cause' } } : seen;
+  };
+  return { ...ports, hypervisor: { ...ports.hypervisor, observe } };
+}
+
+describe.each(['guest', 'accelerator'])('a VM that was halted by its %s', (cause) => {
+  async function halted() {
+    const fixture = lab();
+    await bringUp(fixture, oneNode);
+    const pids = () => [...fixture.host.vms.values()].map(({ identity }) => identity.pid);
+    return { ports: withHalt(fixture, cause, pids()[0]), pids };
+  }
+
+  test('does not count as running', async () => {
+    const { ports } = await halted();
+    expect(valueOf(await status(ports, { scope: null })).nodes).toMatchObject([
+      { observed: 'paused', evidence: { halt: { cause } } },
+    ]);
+    const refused = [
+      await findGuest(ports, { node: 'meta', command: 'ssh' }),
+      await findGuests(ports, { scope: null, command: 'exec' }),
+      await suspend(ports, stateRequest()),
+      await resume(ports, stateRequest()),
+      await saveSnapshot(ports, { ...stateRequest(), name: 's', diskOnly: false }),
+    ];
+    expect(refused.map(reasonsOf)).toEqual(Array(5).fill(['vm_halted']));
+  });
+
+  test.each([
+    ['up', (ports) => converge(ports, upRequest(oneNode))],
+    ['start', (ports) => start(ports, stateRequest())],
+  ])('boots again with %s', async (_, run) => {
+    const { ports, pids } = await halted();
+    const [before] = pids();
+    expect(valueOf(await run(ports)).nodes).toMatchObject([{ action: 'started', ready: true }]);
+    expect(pids().map((pid) => pid === before)).toEqual([false]);
+    expect(ports.seen.filter(({ kind }) => kind === 'warning')).toMatchObject([
+      { warning: { reason: 'halted_vm_restarted', cause } },
+    ]);
+  });
+});
+
 function hangingGuest({ ports: { guest } }: Lab): Lab['ports']['guest'] {
   const silent = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'no answer' }));
   return { ...guest, check: () => Promise.resolve(silent), awaitReady: () => Promise.resolve(silent) };
@@ -166,29 +213,13 @@ describe('while waiting for a guest', () => {
     expect(valueOf(await converge(fixture.ports, upRequest(oneNode)))).toMatchObject({ nodes: [{ ready: true }] });
   });
 
-  const halted = '[    8.357496] ---[ end Kernel panic - not syncing: Fatal exception ]---\r\n';
-  const panicked = { reason: 'guest_not_ready', panic: 'Fatal exception' };
-
   test.each([
-    ['reports a panic that halted this boot', halted, '10:00:09', panicked],
-    ['reports a panic of an older kernel', halted.replace(' ]---', ''), '10:00:09', panicked],
-    ['ignores a panic from an earlier boot', halted, '09:59:00', { reason: 'vm_hangs' }],
-    ['ignores a panic that reboots the guest', 'Rebooting in 10 seconds..\r\n', '10:00:09', { reason: 'vm_hangs' }],
-  ])('up %s', async (_, lastLine, loggedAt, expected) => {
+    ['panic', { reason: 'guest_not_ready', panic: 'the cause' }],
+    ['guest', { reason: 'vm_halted', halt: { cause: 'guest' } }],
+    ['accelerator', { reason: 'vm_halted', halt: { cause: 'accelerator', detail: 'the cause' } }],
+  ])('up fails as soon as a booting guest halts: %s', async (cause, expected) => {
     const fixture = lab();
-    await bringUp(fixture, oneNode);
-    const modifiedAt = (file: string) =>
-      `2026-01-01T${file.endsWith('serial.log') ? loggedAt : '10:00:00'}.000Z` as Instant;
-    const lastWritten = (files: readonly string[]) =>
-      Promise.resolve(new Map(files.map((file) => [file, modifiedAt(file)])));
-    // The silent monitor ends the wait if no panic does so first.
-    const ports = {
-      ...hostWith(fixture, { qmp: 'silent' }),
-      clock: createManualClock(),
-      guest: waitedFor(fixture),
-      logs: { tail: () => Promise.resolve(ok(lastLine)) },
-      nodeFiles: { ...fixture.ports.nodeFiles, lastWritten },
-    };
+    const ports = { ...withHalt(fixture, cause, null), clock: createManualClock(), guest: waitedFor(fixture) };
     expect(valueOf(await converge(ports, upRequest(oneNode))).failures).toMatchObject([{ failure: expected }]);
   });
 
