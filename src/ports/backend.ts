@@ -86,7 +86,10 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    * Starts a share's server in its own session and waits until it listens, or fails with `command_failed`. The socket
    * must not have a server already.
    */
-  launchShare(running: Running<ActionOf<'start_shares'>>, share: ShareProcess): Promise<Result<ProcessIdentity>>;
+  launchShare(
+    running: Running<ActionOf<'start_shares' | 'start_vm'>>,
+    share: ShareProcess,
+  ): Promise<Result<ProcessIdentity>>;
   /** Terminates all servers of these sockets. Fails if any remains. */
   stopShares(
     running: Running<ActionOf<'start_shares' | 'start_vm' | 'stop_vm' | 'suspend_vm' | 'remove_runtime'>>,

@@ -27,6 +27,7 @@ import type { Warning } from '../../core/warnings/catalog.ts';
 import type { VmInfo } from '../../ports/backend.ts';
 import { diskFileWarnings } from '../inspect/disks.ts';
 import { probeGuests, type GuestProbeOptions } from '../inspect/guests.ts';
+import { forwardWarnings } from '../inspect/forwards.ts';
 import { inspectNetwork } from '../inspect/network.ts';
 import { readStateOrLastValid, scanNodeDirectories, findOrphanedDisks, findOrphanedNodes } from '../inspect/orphans.ts';
 import { readBestEffortState, type BestEffortState } from '../inspect/state.ts';
@@ -249,6 +250,7 @@ async function nodeWarnings(
       ? []
       : [...destructionWarnings(record), ...recreateWarnings(document, record.name)]),
     ...(evidence.kind === 'running' ? await shareWarnings(ports, instance) : []),
+    ...(evidence.kind === 'running' && document?.operation === null ? await forwardWarnings(ports, instance) : []),
   ];
 }
 

@@ -8,7 +8,10 @@ import type { EnginePorts } from '../runtime/ports.ts';
 type ForwardPorts = Pick<EnginePorts, 'hypervisor' | 'layout'>;
 
 /** Empty if the VM cannot be asked, because its forwards could not be repaired either. */
-export async function closedForwards({ hypervisor, layout }: ForwardPorts, record: NodeRecord): Promise<readonly string[]> {
+export async function closedForwards(
+  { hypervisor, layout }: ForwardPorts,
+  record: NodeRecord,
+): Promise<readonly string[]> {
   const recorded = activeForwards(record);
   if (recorded.length === 0 || record.sshPort === null) return [];
   const listed = await hypervisor.listForwards(vmTarget(layout, record), record.sshPort);

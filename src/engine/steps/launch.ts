@@ -7,6 +7,7 @@ import { warning } from '../../core/warnings/catalog.ts';
 import type { VmConfig } from '../../ports/backend.ts';
 import { isRecordedProcess } from '../inspect/vms.ts';
 import type { NodeContext } from '../runtime/context.ts';
+import { restartShareServers } from './shares.ts';
 
 interface LaunchedVm {
   readonly identity: ProcessIdentity;
@@ -33,7 +34,9 @@ export async function launchVm(
   if (first.ok || config.hotplugMemoryBytes === 0 || config.awaitsMemory === true) return first;
   const exited = first.failures.find((each) => each.reason === 'qemu_exited');
   if (exited === undefined || exited.command.timedOut || context.signal.aborted) return first;
-  const second = await launch({ ...config, hotplugMemoryBytes: 0 });
+  const hasServers = config.shares.some(({ transport }) => transport === 'virtiofs');
+  const served = hasServers ? await restartShareServers(context, running) : ok(undefined);
+  const second = served.ok ? await launch({ ...config, hotplugMemoryBytes: 0 }) : first;
   if (second.ok) {
     const output = exited.command.stderr.trim().split('\n').at(-1) ?? '';
     events.emit({ kind: 'warning', node: context.name, warning: warning('no_memory_headroom', { output }) });

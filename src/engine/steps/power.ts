@@ -4,14 +4,13 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
-import { type Evidence, needsReboot, unknownVmFailure } from '../../core/recovery/evidence.ts';
-import type { AcceleratorReport, Halt } from '../../core/spec/vm.ts';
+import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
+import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import { shutdownTimeoutPolicy } from '../../core/state/disks.ts';
 import type { NodeRecord, ProcessIdentity, StateDocument } from '../../core/state/model.ts';
 import { updateInstance, updateNode, promoteReplacement } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { formatForwards, resourceOutputs } from '../../core/state/queries.ts';
-import { warning } from '../../core/warnings/catalog.ts';
 import type { VmConfig, VmTarget } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
@@ -34,13 +33,11 @@ import { withVmWatchdog } from './guest-session.ts';
 import { launchVm } from './launch.ts';
 import { moveBusySshPort, replaceRemovedMachineType } from './reconfigure.ts';
 import { discardUnloadedVm, terminateSuspendedVm, endSuspension, requireLoadableMemory } from './saved-vm.ts';
+import { observeBeforeStart } from './unfinished-shutdown.ts';
 import { buildVmConfig, selectAccelerator } from './vm-config.ts';
 
 /** The time allowed to log in, flush the guest's buffers and begin the shutdown. */
 const shutdownRequestTimeoutMs = 60_000;
-/** How long a start waits for an unfinished shutdown. Matches the timeout of a stop. */
-const shutdownTimeoutMs = 90_000;
-const shutdownPollMs = 1_000;
 const resumeRetryMs = 2_000;
 /** Enough for the watchdog to detect a hang. Also limits the wait for a monitor that another client holds. */
 const maxResumeAttempts = 30;
@@ -128,51 +125,6 @@ async function findOrLaunch(
   const { cpus, memoryBytes, maxCpus, hotplugMemoryBytes } = launched.value.config;
   const launchOutputs = { cpus, memoryBytes, maxCpus, bootMemoryBytes: memoryBytes, hotplugMemoryBytes, forwards };
   return ok({ from: 'launched', identity: launched.value.identity, launchOutputs });
-}
-
-/**
- * Probes a VM that is about to start. If an earlier stop timed out, waits for that shutdown and resumes the VM if it
- * is paused. A VM that outlasts the wait is assumed to have missed the request, and counts as running. A VM whose
- * guest has halted is ended.
- */
-export async function observeBeforeStart(
-  context: NodeContext,
-  running: Running<ActionOf<'start_vm' | 'start_shares'>>,
-): Promise<Result<Evidence>> {
-  const { clock, events, hypervisor, layout } = context.ports;
-  const record = getNodeRecord(context);
-  const isShuttingDown = resourceOutputs(record, 'vm').leaving === true;
-  const deadlineMs = clock.monotonicMs() + shutdownTimeoutMs;
-  for (let probes = 0; ; probes += 1) {
-    const evidence = await hypervisor.observe(vmTarget(layout, record));
-    if (needsReboot(evidence)) return endHaltedVm(context, running, evidence.halt);
-    // A different PID belongs to a later launch, which received no shutdown request.
-    if (!isShuttingDown || evidence.kind !== 'running' || evidence.pid !== record.process?.pid) return ok(evidence);
-    if (clock.monotonicMs() >= deadlineMs || context.signal.aborted) return ok(evidence);
-    const resumed = evidence.paused ? await hypervisor.cont(running, vmTarget(layout, record)) : ok(undefined);
-    // Any other failure probably means that the VM has just exited, which the next probe shows.
-    if (!resumed.ok && resumed.failures.some(({ reason }) => reason === 'vm_disk_stalled')) return resumed;
-    const what = 'the guest to finish shutting down';
-    if (probes === 0) events.emit({ kind: 'waiting', node: context.name, what, timeoutMs: shutdownTimeoutMs });
-    await clock.sleep(shutdownPollMs, context.signal);
-  }
-}
-
-async function endHaltedVm(
-  context: NodeContext,
-  running: Running<ActionOf<'start_vm' | 'start_shares'>>,
-  halt: Halt,
-): Promise<Result<Evidence>> {
-  const { events, guest, hypervisor, layout } = context.ports;
-  const record = getNodeRecord(context);
-  const safeToEnd = requireNoDiskLoss(context.ports, record, 'all');
-  if (!safeToEnd.ok) return safeToEnd;
-  events.emit({ kind: 'warning', node: context.name, warning: warning('halted_vm_restarted', halt) });
-  const target = vmTarget(layout, record);
-  const ended = await hypervisor.terminate(running, target);
-  if (!ended.ok) return ended;
-  await guest.disconnect(running.uuid);
-  return ok(await hypervisor.observe(target));
 }
 
 /** Takes over a running QEMU process. Any launch outputs that are already in the state remain valid. */

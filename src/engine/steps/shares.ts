@@ -11,8 +11,8 @@ import type { Running } from '../../core/state/permits.ts';
 import { identifyShareSource, selectShareTransport } from '../inspect/shares.ts';
 import { type Effect, getNodeRecord, type NodeContext, shareSockets } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
-import { observeBeforeStart } from './power.ts';
 import { setShares } from './reconfigure.ts';
+import { observeBeforeStart } from './unfinished-shutdown.ts';
 
 /**
  * Prepares the shares of a stopped VM: starts one virtiofsd per share, or selects 9p. If a server fails to start, the
@@ -42,6 +42,18 @@ const startShares: Effect<'start_shares'> = async (context, running, record) => 
   return started.ok ? ok({ outputs: { way: transport.value.kind } }) : started;
 };
 
+/** A server exits with the QEMU that connected to it, so a second launch needs new servers with the same settings. */
+export async function restartShareServers(
+  context: NodeContext,
+  running: Running<ActionOf<'start_vm'>>,
+): Promise<Result<void>> {
+  const { hypervisor, layout } = context.ports;
+  const stopped = await hypervisor.stopShares(running, shareSockets(layout, getNodeRecord(context)));
+  const server = stopped.ok ? await hypervisor.shareServer() : stopped;
+  // This step cannot write the outputs of the shares. The new servers are found by their sockets.
+  return server.ok ? startShareServers(context, running, () => Promise.resolve(ok(undefined)), server.value) : server;
+}
+
 /** QEMU serves 9p shares itself, so their sources are only checked and recorded. */
 async function check9pSources(context: NodeContext, transport: ShareTransport): Promise<Result<StepUpdate>> {
   const sources: Record<string, string> = {};
@@ -55,7 +67,7 @@ async function check9pSources(context: NodeContext, transport: ShareTransport): 
 
 async function startShareServers(
   context: NodeContext,
-  running: Running<ActionOf<'start_shares'>>,
+  running: Running<ActionOf<'start_shares' | 'start_vm'>>,
   record: RecordUpdate,
   server: ShareServer,
 ): Promise<Result<void>> {

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { ok } from '../../../src/core/errors/result.ts';
 import { converge } from '../../../src/engine/commands/apply.ts';
 import { restart, start, suspend } from '../../../src/engine/commands/lifecycle.ts';
+import { status } from '../../../src/engine/commands/status.ts';
 import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const withHeadroom = oneNode.replace('256MiB', '512MiB');
@@ -71,10 +72,12 @@ test('memory that was saved under emulation is loaded under emulation once HVF w
   expect(vmOf(fixture).config.machine.accelerator).toBe('hvf');
 });
 
-test('up reopens forwards that have stopped working, without a restart', async () => {
+test('status reports forwards that have stopped working, and up reopens them without a restart', async () => {
   const fixture = lab();
   await bringUp(fixture, withForward);
   vmOf(fixture).forwards = [];
+  const [node] = valueOf(await status(fixture.ports, { scope: null })).nodes;
+  expect(node?.warnings).toMatchObject([{ reason: 'forwards_closed', forwards: ['127.0.0.1:8080:80'] }]);
   expect((await bringUp(fixture, withForward)).steps).toMatchObject([{ kind: 'forward_ports', state: 'complete' }]);
   expect((await bringUp(fixture, withForward)).operationId).toBeNull();
 });
