@@ -80,7 +80,7 @@ export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: Plan
   );
   const limits = await shareLimitNotices(ports, deployment?.nodes ?? [], checked, document);
   const notices = [...(deployment?.notices ?? []), ...warnings, ...limits];
-  return ok({ ...withImages, note: operationNote(document), notices });
+  return ok({ ...withImages, note: operationNote(document, ports.processes), notices });
 }
 
 async function shareLimitNotices(

@@ -262,14 +262,14 @@ type LockOwnerIdentity = NonNullable<StateDocument['fence']['owner']>['identity'
 /** Describes the running or interrupted operation, if any. */
 export function operationNote(
   document: Pick<StateDocument, 'operation' | 'fence'> | null,
-  processes?: { checkLiveness(owner: LockOwnerIdentity): 'alive' | 'gone' | 'unverifiable' },
+  processes: { checkLiveness(owner: LockOwnerIdentity): 'alive' | 'gone' | 'unverifiable' },
 ): string | null {
   const operation = document?.operation ?? null;
   if (operation === null) return null;
   const steps = operation.steps.filter((step) => step.state === 'running').map((step) => step.id);
   const at = steps.length === 0 ? '' : `, at ${steps.join(', ')}`;
   const owner = document?.fence.owner ?? null;
-  const isRunning = owner !== null && processes?.checkLiveness(owner.identity) === 'alive';
+  const isRunning = owner !== null && processes.checkLiveness(owner.identity) === 'alive';
   return `${operation.command} (operation ${operation.id}) ${isRunning ? 'is running' : 'has not finished'}${at}`;
 }
 
