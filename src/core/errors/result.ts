@@ -71,7 +71,7 @@ export type FailureOf<R extends Reason> = { readonly reason: R } & FailureFields
 
 /** Overrides the reason's default `left` when the failure occurred earlier or later in a command than usual. */
 interface LeftOverride {
-  readonly left?: 'nothing' | 'known';
+  readonly left?: 'nothing' | 'known' | 'unknown';
 }
 
 export type Failure = { readonly [R in Reason]: FailureOf<R> & LeftOverride }[Reason];
