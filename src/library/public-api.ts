@@ -18,6 +18,8 @@ export interface Failure {
   readonly reason: string;
   readonly message: string;
   readonly nodes: readonly string[];
+  /** The changes that the call left behind. `unknown` after `exec` means that the command may have run. */
+  readonly left?: 'nothing' | 'known' | 'unknown';
 }
 
 export interface OpenOptions {

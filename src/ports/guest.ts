@@ -123,7 +123,12 @@ export interface CaptureRequest {
   readonly command: readonly string[];
   readonly signal: AbortSignal;
   readonly onOutput: (output: GuestOutput) => Promise<void>;
+  /** Called if exit status 255 is known to come from ssh. Not every connection can tell. */
+  readonly onConnectionFailure?: (kind: ConnectionFailure) => void;
 }
+
+/** After `no_login` the command has not run. After `lost` it may have. */
+export type ConnectionFailure = 'no_login' | 'lost';
 
 export interface ProxyRequest {
   readonly port: number;

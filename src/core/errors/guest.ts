@@ -10,6 +10,8 @@ export interface GuestFailures {
     readonly lastError: string;
     /** The kernel's reason, if the guest halted in a panic. */
     readonly panic?: string;
+    /** Present if the connection ended during a user's command. */
+    readonly connectionLost?: true;
   };
   guest_script_refused: { readonly node: string; readonly script: string; readonly detail: string };
   guest_script_late: { readonly node: string; readonly script: string; readonly timeoutMs: number };
@@ -50,16 +52,21 @@ const hostKeyAdvice =
   '. If the key was changed in the guest, restart a local-mini node to restore it. For other images, recreate the node, which erases the root disk and non-persistent data disks';
 const instanceIdAdvice = '. Check whether its disk was replaced, or whether another VM uses its SSH port';
 
+function describeNotReady(f: GuestFailures['guest_not_ready']): string {
+  if (f.panic !== undefined) return `node ${f.node}: the guest halted with a kernel panic (${f.panic})`;
+  if (f.connectionLost)
+    return `node ${f.node}: the connection was lost, and the command may have run. Check its effects before repeating it`;
+  return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})`;
+}
+
 export const guestTexts = {
   guest_not_ready: {
     class: 'runtime',
     left: 'known',
-    message: (f) =>
-      f.panic === undefined
-        ? `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})`
-        : `node ${f.node}: the guest halted with a kernel panic (${f.panic})`,
+    message: describeNotReady,
     next: (f) => [['logs', f.node], ...(f.panic === undefined ? [] : [['stop', '--force', f.node]])],
-    explanation: 'The guest did not accept an SSH login. Check its boot log.',
+    explanation:
+      'The guest did not accept an SSH login, or the connection was lost during a command, which may then have run. Check its boot log.',
     commands: ['logs <node>'],
   },
   guest_script_refused: {

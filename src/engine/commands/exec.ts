@@ -1,10 +1,10 @@
 // Runs the user's commands and scripts on one or several nodes. Nothing here takes the lock.
 import pLimit from 'p-limit';
 import type { NodeName } from '../../core/base/primitives.ts';
-import { failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ProvisionCommand } from '../../core/guest/commands.ts';
 import type { ProvisionedNode, ProvisionReport } from '../../core/report/reports.ts';
-import type { CaptureRequest, GuestOutput, GuestTarget } from '../../ports/guest.ts';
+import type { CaptureRequest, ConnectionFailure, GuestOutput, GuestTarget } from '../../ports/guest.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { findGuests } from './access.ts';
 
@@ -144,15 +144,25 @@ export async function captureCommand(
   return exit.ok ? ok({ node: target.name, argv, exitStatus: exit.value, ...tail.finish() }) : exit;
 }
 
+/** Tells a command's own exit status 255 from a failed login and from a connection that was lost on the way. */
 async function runCommand(
   { guest }: Pick<EnginePorts, 'guest'>,
   target: GuestTarget,
   request: CaptureRequest,
 ): Promise<Result<number>> {
-  const exit = await guest.capture(target, request);
+  const reported = new Set<ConnectionFailure>();
+  const exit = await guest.capture(target, { ...request, onConnectionFailure: (kind) => reported.add(kind) });
   if (!exit.ok || exit.value !== sshErrorStatus) return exit;
+  if (reported.has('lost')) return connectionLost(target, 'the connection ended');
   const reachable = await guest.check(target);
-  return reachable.ok ? exit : reachable;
+  if (reachable.ok) return exit;
+  const silent = reachable.failures.find((each) => each.reason === 'guest_not_ready');
+  return silent === undefined || reported.has('no_login') ? reachable : connectionLost(target, silent.lastError);
+}
+
+function connectionLost({ name: node }: GuestTarget, lastError: string): Result<never> {
+  const lost = failure('guest_not_ready', { node, waitedMs: null, lastError, connectionLost: true });
+  return fail({ ...lost, left: 'unknown' });
 }
 
 /** Keeps the last `maxLength` characters of each output stream. */

@@ -10,7 +10,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { guestCheckScript } from '../../core/guest/commands.ts';
 import { splitLoginFiles, withLoginFiles } from '../../core/guest/login-files.ts';
 import { type SshConnection, sshControlArgv } from '../../core/guest/ssh.ts';
-import type { GuestInfo, GuestTarget } from '../../ports/guest.ts';
+import type { ConnectionFailure, GuestInfo, GuestTarget } from '../../ports/guest.ts';
 import type { ProgramOutput } from '../../ports/host.ts';
 import { addAbortListener, exitStatusAfterAbort } from '../system/exec.ts';
 import {
@@ -55,7 +55,7 @@ interface PooledCommand {
   /** `inherited` streams outlive this process, and an abort then yields an exit status instead of a failure. */
   readonly streams: 'inherited' | 'piped';
   /** Receives the connection errors that ssh would have printed. */
-  readonly onError: (text: string) => unknown;
+  readonly onError: (text: string, kind: ConnectionFailure) => unknown;
   readonly run: (target: GuestTarget & SshConnection) => Promise<Result<number>>;
 }
 
@@ -85,7 +85,7 @@ export async function runPooled(
   if (signal.aborted && command.streams === 'inherited') return ok(exitStatusAfterAbort(signal));
   // A guest that accepts the login but cannot run the probe gets a plain connection.
   if (!result.ok || result.value.exitStatus !== sshErrorStatus) return command.run(target);
-  await command.onError(`${result.value.stderr.trimEnd()}\n`);
+  await command.onError(`${result.value.stderr.trimEnd()}\n`, 'no_login');
   return ok(sshErrorStatus);
 }
 
@@ -140,7 +140,7 @@ async function runOnSocket(
     command.streams === 'inherited' ? closeIfKilled(deps, socket, commandResult) : null,
   ]);
   if (exit.ok && exit.value === sshErrorStatus && !(await sendControl(deps, socket, 'check')))
-    await command.onError(`The connection to ${target.name} was lost.\n`);
+    await command.onError(`The connection to ${target.name} was lost.\n`, 'lost');
   return exit;
 }
 

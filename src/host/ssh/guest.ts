@@ -34,7 +34,10 @@ export function createGuest(deps: ConnectionDependencies): Guest {
       runPooled(deps, target, {
         signal: run.signal,
         streams: 'piped',
-        onError: (text) => run.onOutput({ from: 'stderr', text }),
+        onError: (text, kind) => {
+          run.onConnectionFailure?.(kind);
+          return run.onOutput({ from: 'stderr', text });
+        },
         run: (connected) => captureInGuest(deps, connected, run),
       }),
     disconnect: (uuid) => disconnect(deps, uuid),

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { NodeName } from '../../../src/core/base/primitives.ts';
-import { fail } from '../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../src/core/errors/result.ts';
 import { captureCommand } from '../../../src/engine/commands/exec.ts';
 import { uuidOf } from '../../core/plan/model-lab.ts';
 import { twoNodes } from '../../engine/lab.ts';
@@ -37,8 +37,25 @@ test('exec reports an unreachable guest as a failure, not as a guest exit status
   const target = { name: 'meta' as NodeName, uuid: uuidOf('meta'), user: 'dba', port: 1 };
   const run = (status: string) =>
     captureCommand({ guest }, target, { argv: ['exit', status], signal: new AbortController().signal });
-  expect(await run('255')).toEqual(lost);
+  expect(await run('255')).toMatchObject({
+    failures: [{ reason: 'guest_not_ready', connectionLost: true, left: 'unknown' }],
+  });
   expect(await run('254')).toMatchObject({ ok: true, value: { exitStatus: 254 } });
+});
+
+test.each([
+  ['no_login', false, 'known'],
+  ['lost', false, 'unknown'],
+  ['lost', true, 'unknown'],
+])('exec after %s, with a reachable guest: %s, leaves %s changes', async (kind, isReachable, left) => {
+  const cli = await running();
+  cli.ports.guest.capture = async (_target, { onConnectionFailure }) => {
+    onConnectionFailure(kind);
+    return ok(255);
+  };
+  const silent = failure('guest_not_ready', { node: 'meta', waitedMs: null, lastError: 'connection refused' });
+  if (!isReachable) cli.ports.guest.check = async () => fail(silent);
+  expect((await cli.run('exec meta -- true')).answer).toMatchObject({ reason: 'guest_not_ready', left });
 });
 
 test.each([
