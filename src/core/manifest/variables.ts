@@ -220,7 +220,7 @@ export const variables = {
 
 type Variables = typeof variables;
 export type VariableName = keyof Variables;
-export type VariableValues = { readonly [V in VariableName]: NonNullable<ReturnType<Variables[V]['read']>> };
+export type VariableValues = { readonly [V in VariableName]: Exclude<ReturnType<Variables[V]['read']>, undefined> };
 
 export const variableNames = Object.keys(variables) as readonly VariableName[];
 
