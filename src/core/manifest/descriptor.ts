@@ -94,11 +94,12 @@ export function choice<const C extends string>(
   };
 }
 
-/** For variables that belong to another tool: every value is accepted. A null or blank value is null. */
+/** For variables that belong to another tool: every value is accepted. A blank value is null. */
 export const anyText: ValueType<string | null> = {
   read(node) {
     if (node.kind !== 'scalar') return '';
-    return isNull(node) || node.text.trim() === '' ? null : node.text;
+    // `null` has always given a valid node name, such as `null-1`, which existing labs keep.
+    return (isNull(node) && node.text !== 'null') || node.text.trim() === '' ? null : node.text;
   },
   schema: (s) => s.any,
 };
