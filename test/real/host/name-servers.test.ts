@@ -35,15 +35,15 @@ withRealQemu(() => {
   });
 
   test.each([
-    [[dead, working], [{ reason: 'name_server_unusable', server: dead, working }]],
+    [[dead, working], [{ reason: 'name_server_unusable', message: expect.stringContaining(dead) }]],
     [[working, dead], []],
     [['::1', working], []],
     [[dead, alsoDead], []],
-  ])('doctor with the name servers %j reports %j', async (servers, failures) => {
+  ])('doctor checks the name servers %j', async (servers, problems) => {
     const lines = servers.map((address) => `nameserver ${address}`);
-    const { findings } = JSON.parse((await runWith(lines, ['doctor', '--json'])).stdout);
-    const state = failures.length > 0 ? 'limited' : 'ok';
-    expect(findings.find(({ name }: { name: string }) => name === 'DNS')).toMatchObject({ state, failures });
+    const { checks } = JSON.parse((await runWith(lines, ['doctor', '--json'])).stdout);
+    const state = problems.length > 0 ? 'limited' : 'ok';
+    expect(checks.find(({ name }: { name: string }) => name === 'DNS')).toMatchObject({ state, problems });
   });
 
   test("a guest resolves a short name through the host's search list", async () => {
