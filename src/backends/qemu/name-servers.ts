@@ -57,7 +57,8 @@ export async function checkNameServer({ servers }: ResolverConfig): Promise<Resu
 }
 
 async function answers(server: string): Promise<boolean> {
-  const { Resolver } = await import('node:dns/promises');
+  // Loaded on demand, because every launch imports this module and only `doctor` sends queries.
+  const { Resolver } = process.getBuiltinModule('node:dns/promises');
   const resolver = new Resolver({ timeout: queryTimeoutMs, tries: 1 });
   try {
     resolver.setServers([server]);
