@@ -1,11 +1,11 @@
 // The types and helpers for defining a CLI command.
 import type { Environment, LabPorts, ReadOnlyPorts } from '../api/environment.ts';
+import type { NodeName } from '../core/base/primitives.ts';
 import { fail, type Failed, failure, type Failure, type Result } from '../core/errors/result.ts';
 import type { SshConfigPorts } from '../engine/commands/access.ts';
 import type { NewFiles } from '../ports/host.ts';
 import type { InvocationOptions } from '../ui/errors.ts';
 import type { ColorMode } from '../ui/format.ts';
-import { resolveNodeArguments, type SelectedGroup } from './node-arguments.ts';
 
 /** A command definition. The parser, the help, shell completion and docs/commands.md are derived from it. */
 export interface Command {
@@ -78,6 +78,12 @@ export interface Invocation {
   readonly ports: () => Promise<Result<LabPorts>>;
 }
 
+export interface SelectedGroup {
+  readonly name: string;
+  /** Never empty. */
+  readonly nodes: readonly NodeName[];
+}
+
 export interface GlobalOptions {
   readonly format: OutputFormat;
   readonly verbose: boolean;
@@ -131,12 +137,6 @@ export interface FailedReport extends Output {
   readonly retry?: string | null;
   /** The node on which each of the outcome's failures occurred, in the same order. */
   readonly failureNodes?: readonly (string | null)[];
-}
-
-export async function runCommand(command: Command, invocation: Invocation): Promise<CommandOutcome> {
-  const resolved = await resolveNodeArguments(command, invocation);
-  const result = resolved.ok ? await command.run(resolved.value) : resolved;
-  return 'kind' in result ? result : { kind: 'failed', failures: result.failures, report: null };
 }
 
 /** Wraps a handler that needs every port. */

@@ -1,21 +1,21 @@
-// Resolves the group names among a command's arguments before the command runs.
+// Runs a command after resolving the group names among its arguments.
 import type { NodeName } from '../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { expandGroups, findGroup } from '../core/manifest/groups.ts';
 import { existingNodeNames, restrictGroups } from '../core/state/groups.ts';
-import type { ArgumentSpec, Command, Invocation } from './command.ts';
+import type { ArgumentSpec, Command, Invocation, CommandOutcome, SelectedGroup } from './command.ts';
 
-export interface SelectedGroup {
-  readonly name: string;
-  /** Never empty. */
-  readonly nodes: readonly NodeName[];
+export async function runCommand(command: Command, invocation: Invocation): Promise<CommandOutcome> {
+  const resolved = await resolveNodeArguments(command, invocation);
+  const result = resolved.ok ? await command.run(resolved.value) : resolved;
+  return 'kind' in result ? result : { kind: 'failed', failures: result.failures, report: null };
 }
 
 /**
  * Replaces group names with node names, as the `selects` of the command's argument specifies. Unknown names and an
  * unusable lab are left for the command to report.
  */
-export async function resolveNodeArguments(command: Command, invocation: Invocation): Promise<Result<Invocation>> {
+async function resolveNodeArguments(command: Command, invocation: Invocation): Promise<Result<Invocation>> {
   const start = command.arguments.findIndex(({ selects }) => selects !== undefined);
   const spec = command.arguments[start];
   // With --all, the first argument of `exec` is the guest command.

@@ -16,13 +16,13 @@ import {
   type GlobalOptions,
   type Invocation,
   type OutputFormat,
-  runCommand,
   success,
 } from './command.ts';
 import { userSshConfig } from './commands/connections.ts';
 import { versionCommand } from './commands/setup.ts';
 import { type EventView, openEventView, withInterruptNotice } from './event-view.ts';
 import { chooseLab, type LabChoice, splitQualifiedNode, withLabDetails } from './lab-choice.ts';
+import { runCommand } from './node-arguments.ts';
 import { suggestionOptionsAfter } from './outcomes.ts';
 import { present, type Presentation, writeAll } from './output.ts';
 import {

@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
 import { PassThrough } from 'node:stream';
+import { runCommand } from '../../src/cli/node-arguments.ts';
 import { suggestionOptionsAfter } from '../../src/cli/outcomes.ts';
 import type { LabPorts } from '../../src/api/environment.ts';
-import { type Command, type Invocation, runCommand } from '../../src/cli/command.ts';
+import type { Command, Invocation } from '../../src/cli/command.ts';
 import { commands } from '../../src/cli/command-table.ts';
 import { present } from '../../src/cli/output.ts';
 import { parseCommandLine } from '../../src/cli/parse.ts';
