@@ -18,7 +18,8 @@ async function failingRecreate(): Promise<ModelCli> {
   return cli;
 }
 
-const served = ({ host }: ModelCli) => [...host.files].filter(([file]) => /\.fs\d$/u.test(file)).map(([, source]) => source);
+const served = ({ host }: ModelCli) =>
+  [...host.files].filter(([file]) => /\.fs\d$/u.test(file)).map(([, source]) => source);
 const running = ({ host }: ModelCli) => [...host.vms].filter(([, vm]) => vm.state === 'running').map(([uuid]) => uuid);
 
 it.each(['', ' --no-wait'])('a failed recreate%s restarts the old node with its share', async (option) => {

@@ -160,7 +160,7 @@ export function readShareServer(found: InstalledServer, help: string): Omit<Shar
 
 /**
  * Prefers the server's own sandbox, because AppArmor may grant user namespaces to virtiofsd but not to unshare. That
- * sandbox mounts /proc, which many containers forbid, so unshare remains as a fallback.
+ * sandbox mounts procfs, which many containers forbid, so unshare remains as a fallback.
  */
 async function probeTranslation(host: QemuHost, server: Omit<ShareServer, 'mapping'>): Promise<Result<ShareServer>> {
   if (server.asRoot) return ok({ ...server, mapping: { kind: 'translate' } });

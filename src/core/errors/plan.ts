@@ -208,7 +208,7 @@ export const planTexts = {
     left: 'nothing',
     message: (f) => `unknown node ${JSON.stringify(f.name)}${didYouMean(f.nearest)}`,
     explanation:
-      'No node or group has the given name. Check its spelling and the selected lab. A lab learns its groups from up.',
+      'No node or group has the given name. Check its spelling and the selected lab, or run up to record a new group.',
     commands: ['status', 'groups'],
   },
   group_ambiguous: {

@@ -33,7 +33,7 @@ export const shareTexts = {
     message: (f) =>
       `vm_shares: ${f.server} needs a user namespace to map IDs, but none is available: ${f.problem}${f.appArmor === true ? appArmorRemedy : ''}`,
     explanation:
-      'Without root, virtiofsd needs user namespaces. Before version 1.13 it also needs subordinate IDs: see usermod --add-subuids and --add-subgids. On Ubuntu, AppArmor can deny the namespaces.',
+      'Without root, virtiofsd needs user namespaces, which AppArmor can deny on Ubuntu. Before version 1.13 it also needs subordinate IDs: see usermod --add-subuids and --add-subgids.',
   },
   share_no_way: {
     class: 'capability',

@@ -17,7 +17,9 @@ test('resize reports port changes before and after it runs, and up applies them'
   expect(planned.answer.nodes).toMatchObject([{ next: 'paddock resize meta', leaves: ['vm_ports'] }]);
   const resized = await cli.run('resize meta');
   expect(resized).toMatchObject({ exit: 0, answer: { nodes: [{ action: 'resized' }] } });
-  expect(JSON.stringify(resized.answer.nodes)).toContain('vm_ports: not changed. To apply the manifest, run up meta');
+  expect(JSON.stringify(resized.answer.nodes)).toContain(
+    'vm_ports: not changed. To apply the manifest, run paddock up meta',
+  );
   expect((await cli.run('plan')).answer.nodes).toMatchObject([{ next: 'paddock up meta', leaves: [] }]);
   expect((await cli.run('up meta')).exit).toBe(0);
   expect((await cli.run('plan')).answer.nodes).toMatchObject([{ settled: true, next: null }]);

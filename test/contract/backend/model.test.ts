@@ -9,7 +9,8 @@ function createModelFixture(): BackendFixture {
   const fixture = createBackendFixture({}, () => modelHypervisor(host));
   host.pinned.add(fixture.uuid);
   // The model logs each creation and removal of a file.
-  const fileId = (file: string) => host.effects.filter((each) => [`create ${file}`, `remove ${file}`].includes(each)).length;
+  const fileId = (file: string) =>
+    host.effects.filter((each) => [`create ${file}`, `remove ${file}`].includes(each)).length;
   return { ...fixture, fileId };
 }
 

@@ -74,8 +74,8 @@ test('guest configuration lost since setup is reported but not repaired', async 
     await status({ ...ports, guest: { ...ports.guest, check } }, { scope: ['meta'], guestProbe: { signal } }),
   );
   expect(report.nodes[0]?.guest?.undone).toEqual([
-    expect.stringContaining('/data is not mounted. To mount it'),
-    expect.stringContaining('was modified. To repair it, run paddock up meta'),
+    { reason: 'mount_missing', node: 'meta', path: '/data' },
+    { reason: 'guest_files_modified', node: 'meta' },
   ]);
 });
 
@@ -91,7 +91,7 @@ test.each([
     const result = valueOf(ready.scriptResult);
     return ok({ ...ready, scriptResult: ok({ ...result, stdout: `${lines}\n${result.stdout}` }) });
   };
-  await bringUp({ ...fixture, ports: { ...ports, guest: { ...ports.guest, awaitReady } } }, oneNode);
+  await bringUp({ ...fixture, ports: { ...ports, guest: { ...ports.guest, awaitReady } } }, twoNodes);
   const check: Guest['check'] = async (target) => {
     const seen = await fixture.ports.guest.check(target);
     return seen.ok ? ok({ ...seen.value, mounts: {} }) : seen;

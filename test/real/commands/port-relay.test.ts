@@ -150,7 +150,10 @@ withRealQemu(() => {
     const second = `        10.10.10.11: { nodename: other, vm_ports: ["${String(ports.count)}:22"] }\n`;
     writeFileSync(lab.manifest, manifest(['burst']) + second);
     const refused = await lab.run(['up', 'other', '--json']);
-    expect(JSON.parse(refused.stdout)).toMatchObject({ reason: 'port_taken', message: expect.stringContaining('meta') });
+    expect(JSON.parse(refused.stdout)).toMatchObject({
+      reason: 'port_taken',
+      message: expect.stringContaining('meta'),
+    });
     writeFileSync(lab.manifest, manifest(services));
   });
 
