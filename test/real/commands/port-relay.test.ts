@@ -30,9 +30,11 @@ async function run(...words: string[]) {
   return result.stdout;
 }
 
+/** Omits the guest setup, which `up` also runs if the restore has left the guest's clock slightly off. */
 async function upSteps(forwarded: readonly Service[]) {
   writeFileSync(lab.manifest, manifest(forwarded));
-  return JSON.parse(await run('up', '--json')).steps.map(({ kind }: { kind: string }) => kind);
+  const { steps } = JSON.parse(await run('up', '--json'));
+  return steps.map(({ kind }: { kind: string }) => kind).filter((kind: string) => kind !== 'set_up_guest');
 }
 
 /** BusyBox servers have a backlog of 9, so the guest gets a copy of the host's Perl. */
