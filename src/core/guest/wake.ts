@@ -15,7 +15,7 @@ export function isReseedDue(record: NodeRecord): boolean {
 }
 
 /** Starts or stops keeping the guest's clock. The next setup ties a kept clock to the guest's current boot. */
-export function withKeptClock(record: NodeRecord, isKept: boolean): NodeRecord {
+export function withKeptClock(record: NodeRecord, { isKept }: { readonly isKept: boolean }): NodeRecord {
   if (!isKept && resourceOutputs(record, 'guest').keepClock !== true) return record;
   return withGuestOutputs(record, { keepClock: isKept ? true : null, clockBootId: null });
 }
@@ -42,7 +42,7 @@ export function keptClockOutputs(record: NodeRecord, observed: ObservedGuest): R
 /** Returns the record itself if a boot has nothing to clear. */
 export function withColdBoot(record: NodeRecord): NodeRecord {
   const { reseedDue } = resourceOutputs(record, 'guest');
-  return withKeptClock(reseedDue === true ? withGuestOutputs(record, { reseedDue: null }) : record, false);
+  return withKeptClock(reseedDue === true ? withGuestOutputs(record, { reseedDue: null }) : record, { isKept: false });
 }
 
 function withGuestOutputs(record: NodeRecord, outputs: Resource['outputs']): NodeRecord {

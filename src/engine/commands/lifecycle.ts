@@ -310,7 +310,7 @@ function recordClockChoice(
   clock: ClockChoice | undefined,
 ): StateDocument {
   if (clock === undefined) return document;
-  const choose = (record: NodeRecord): NodeRecord => withKeptClock(record, clock === 'keep');
+  const choose = (record: NodeRecord): NodeRecord => withKeptClock(record, { isKept: clock === 'keep' });
   return needs
     .filter(({ need }) => need !== 'nothing')
     .reduce((state, { record }) => updateNode(record.name, choose)(state), document);

@@ -60,8 +60,8 @@ const revertDisks: Effect<'revert_disks'> = async (context, running, record) => 
   const files = savedFiles(layout, getNodeRecord(context), snapshotTag(snapshot.name));
   const reverted = await hypervisor.revertDisks(running, files);
   if (!reverted.ok) return reverted;
-  const keepsClock = saved.memory !== null && operation.asked?.options.includes('--keep-clock') === true;
-  const recordClock = updateInstance(running, (instance) => withKeptClock(instance, keepsClock));
+  const isKept = saved.memory !== null && operation.asked?.options.includes('--keep-clock') === true;
+  const recordClock = updateInstance(running, (instance) => withKeptClock(instance, { isKept }));
   return ok({
     change: (document) => {
       const next = revertNode(recordClock(document), saved, identifiers.sha256);
