@@ -26,6 +26,7 @@ beforeAll(() => {
 describe('the built command', () => {
   it('consists of a small launcher, the program, its code cache and lazy chunks', () => {
     const files = [
+      'THIRD-PARTY-NOTICES.txt',
       'http.mjs',
       'library.cjs',
       'library.d.cts',

@@ -136,7 +136,7 @@ function nameHost(
   vars.checkConflict('pg_cluster', host.address);
   vars.checkConflict('pg_seq', host.address);
   if (cluster.value === null || seq.value === null) return { name: fallback, isValid: true, at: host.at };
-  const derived = `${cluster.value}-${seq.value}`;
+  const derived = `${cluster.value ?? ''}-${seq.value ?? ''}`;
   if (isNodeName(derived) && !derived.endsWith('-')) return { name: derived, isValid: true, at: seq.at };
   const rule = `this is the default node name, but ${nodeNameRule(derived)}; set nodename`;
   report(

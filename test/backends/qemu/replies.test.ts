@@ -24,6 +24,7 @@ test('features: versions compare as numbers, aliases and other families are left
   expect(parseFeatureReplies(conversation(), 'pc-q35-')).toEqual({
     version: '10.0.3',
     machines: ['pc-q35-10.0', 'pc-q35-rhel9.6.0', 'pc-q35-9.2'],
+    monitorObjects: false,
     accelerators: ['kvm', 'tcg'],
     virtioMem: true,
     nineP: true,
