@@ -68,6 +68,8 @@ export interface Invocation {
   readonly signal: AbortSignal;
   /** The options that suggested commands must repeat. */
   readonly commandOptions: InvocationOptions;
+  /** Set if the lab belongs to another project. `remedy` is the command line that creates a separate lab. */
+  readonly otherProject?: { readonly owner: string; readonly remedy: string };
   /** Whether stdout may use color. */
   readonly color: ColorMode;
   /** For commands that open several labs. */

@@ -201,6 +201,7 @@ function createInvocation(
     ...shared,
     global,
     commandOptions,
+    ...(choice.ok && choice.value.conflict !== null && { otherProject: choice.value.conflict }),
     color,
     environment,
     newFiles: composeNewFiles,

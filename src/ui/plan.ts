@@ -19,6 +19,8 @@ import { collapsePortRanges, colorize, type ColorMode, describeShare, type Style
 import { missingImageLine } from './images.ts';
 
 interface PlanView {
+  /** Set if the lab belongs to another project. `remedy` is the command line that creates a separate lab. */
+  readonly otherProject?: { readonly owner: string; readonly remedy: string } | undefined;
   /** The cached result of the accelerator probe, or null if it has never run. */
   readonly probed: AcceleratorReport | null;
   readonly missingImages?: readonly MissingImage[];
@@ -29,7 +31,7 @@ interface PlanView {
 
 /** Renders a plan as a diff, followed by its blockers, the commands that apply it, and a one-line summary. */
 export function planText(plan: Plan, view: PlanView & { readonly color: ColorMode }): string {
-  const { color, commandOptions: options } = view;
+  const { color } = view;
   const section = (title: string, lines: readonly string[]): readonly string[] =>
     lines.length === 0 ? [] : [colorize(title, 'bold', color), ...lines];
   return [
@@ -44,12 +46,21 @@ export function planText(plan: Plan, view: PlanView & { readonly color: ColorMod
       plan.blocked.map(({ reason, message }) => `  ${reason}: ${message}`),
     ),
     planNotes(plan, view),
-    suggestedCommands(plan).map((command) => `next: ${formatCommand(command, options)}`),
+    nextLines(plan, view),
     [colorize(`Plan: ${summarize(plan.nodes)}`, 'bold', color)],
   ]
     .filter((lines) => lines.length > 0)
     .map((lines) => lines.join('\n'))
     .join('\n\n');
+}
+
+/** In another project's lab, the plan's own commands would change that project's nodes. */
+function nextLines(plan: Plan, { commandOptions, otherProject }: PlanView): readonly string[] {
+  const commands = suggestedCommands(plan).map((command) => formatCommand(command, commandOptions));
+  if (otherProject === undefined) return commands.map((command) => `next: ${command}`);
+  const alternatives = commands.map((command) => `  ${command}`);
+  const heading = alternatives.length === 0 ? [] : [`or, to change the lab of ${otherProject.owner}:`];
+  return [`next: ${otherProject.remedy}`, ...heading, ...alternatives];
 }
 
 function headerLines({ source, scope, envelope, runtime, control }: Plan, { probed }: PlanView): readonly string[] {

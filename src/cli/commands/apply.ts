@@ -73,8 +73,8 @@ export const planCommand: Command = {
     if (!planned.ok) return planned;
     const { plan, missingImages, note, notices } = planned.value;
     const probed = await ports.value.cachedAccelerator(plan.envelope.arch);
-    const { commandOptions, color } = invocation;
-    const view = { probed, commandOptions, note, missingImages };
+    const { commandOptions, color, otherProject } = invocation;
+    const view = { probed, commandOptions, note, missingImages, otherProject };
     const isUpToDate = plan.nodes.every((node) => node.settled);
     return withNotices(
       {

@@ -132,6 +132,7 @@ describe('messages', () => {
     const { reason, message, next } = await json('clone', 'up');
     expect([reason, next[0]]).toEqual(['nodes_removed', 'paddock up --lab clone']);
     expect(message).toContain(at('first'));
+    expect((await run('clone', 'plan')).stdout.match(/^next: .*/gmu)).toEqual(['next: paddock up --lab clone']);
   });
 
   it("suggest attach only when the default lab's project directory is gone", async () => {
