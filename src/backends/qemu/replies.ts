@@ -206,6 +206,11 @@ export function readForwards(text: string): readonly PortForward[] {
   );
 }
 
+/** Reads from `info usernet` the file descriptors of the forwarded connections that the guest has not answered. */
+export function readUnanswered(text: string): readonly number[] {
+  return [...text.matchAll(/^\s*TCP\[SYN_SENT\]\s+(\d+)\s/gm)].map(([, descriptor]) => Number(descriptor));
+}
+
 /** Formats a rule for `hostfwd` and `hostfwd_add`. */
 export function forwardRule(forward: PortForward): string {
   return `${hostEndpoint(forward)}-${forward.guestAddress ?? ''}:${String(forward.guestPort)}`;

@@ -2,21 +2,38 @@
 // QEMU's user network listens with a backlog of 1, so the kernel drops most connections of a burst that reaches it.
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import pLimit from 'p-limit';
+import { setTimeout as sleep } from 'node:timers/promises';
+import pLimit, { type LimitFunction } from 'p-limit';
 import type { PortForward } from '../../core/spec/spec.ts';
 import type { QmpClient } from '../qemu/qmp.ts';
-import { forwardRule, guestEndpoint, readForwards } from '../qemu/replies.ts';
+import { forwardRule, guestEndpoint, readForwards, readUnanswered } from '../qemu/replies.ts';
 
 const loopback = '127.0.0.1';
 /** The kernel lowers this to its own limit. */
 const backlog = 4096;
 const qemuTimeoutMs = 60_000;
+/** Connections that follow each other within this time form a burst. */
+const burstGapMs = 1_000;
+/** How long each attempt in a burst waits for the guest to answer. */
+const attemptTimeoutsMs = [250, 500, 1_000, 2_000];
+const pollIntervalMs = 5;
 
 interface Listener {
   readonly forward: PortForward;
   readonly server: Server;
   /** QEMU's loopback port for the same guest port. Opened by the first connection, so an idle range takes no ports. */
   qemuPort: number | null;
+  /** Each port has its own queue, so that a slow server does not delay the others. */
+  readonly enqueue: LimitFunction;
+  lastPassedAtMs: number;
+  /** The guest ignored every attempt for one connection, so the rest of this burst is passed without waiting. */
+  isSilent: boolean;
+}
+
+interface Attempt {
+  readonly socket: Socket;
+  /** QEMU's file descriptor for the connection. Null if the guest has already answered. */
+  readonly descriptor: number | null;
 }
 
 export class PortRelay {
@@ -50,12 +67,19 @@ export class PortRelay {
 
   async #listen(forward: PortForward): Promise<Listener | null> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true });
-    const listener: Listener = { forward, server, qemuPort: null };
+    const listener: Listener = {
+      forward,
+      server,
+      qemuPort: null,
+      enqueue: pLimit(1),
+      lastPassedAtMs: -Infinity,
+      isSilent: false,
+    };
     // A failed accept, as at the open-file limit, affects only that connection.
     server.on('error', () => undefined);
     server.on('connection', (client) => {
       client.on('error', () => undefined);
-      void this.#enqueue(() => this.#pass(client, listener));
+      void listener.enqueue(() => this.#pass(client, listener));
     });
     server.listen({ host: forward.hostAddress, port: forward.hostPort, backlog });
     return once(server, 'listening').then(
@@ -65,17 +89,59 @@ export class PortRelay {
   }
 
   async #pass(client: Socket, listener: Listener): Promise<void> {
-    // A forward that was removed while the client waited must not be opened in QEMU again.
-    if (listener.server.listening) listener.qemuPort ??= await this.#openQemuPort(listener.forward);
-    const qemu = listener.qemuPort === null ? null : await connectToQemu(listener.qemuPort);
-    if (qemu === null) {
-      listener.qemuPort = null;
-      abort(client);
-      return;
+    const isInBurst = performance.now() - listener.lastPassedAtMs < burstGapMs;
+    if (!isInBurst) listener.isSilent = false;
+    const answered = isInBurst && !listener.isSilent ? await this.#connectUntilAnswered(listener) : null;
+    const qemu = answered ?? (await this.#connect(listener))?.socket;
+    if (qemu === undefined) abort(client);
+    else join(client, qemu);
+    listener.lastPassedAtMs = performance.now();
+  }
+
+  /**
+   * A guest ignores a connection while its server's backlog is full, and QEMU asks again only after 6 s and more. A new
+   * connection asks at once. No data has been passed yet, so an abandoned attempt loses nothing.
+   */
+  async #connectUntilAnswered(listener: Listener): Promise<Socket | null> {
+    for (const timeoutMs of attemptTimeoutsMs) {
+      const attempt = await this.#connect(listener);
+      if (attempt === null) return null;
+      if (await this.#awaitAnswer(attempt, timeoutMs)) return attempt.socket;
+      abort(attempt.socket);
     }
-    join(client, qemu);
-    // QEMU runs commands in the loop that also accepts connections, so its backlog has room once it has replied.
-    await this.#monitor.execute('query-status', { timeoutMs: qemuTimeoutMs });
+    listener.isSilent = true;
+    return null;
+  }
+
+  /** A refusal is an answer too. */
+  async #awaitAnswer({ descriptor }: Attempt, timeoutMs: number): Promise<boolean> {
+    if (descriptor === null) return true;
+    const deadlineMs = performance.now() + timeoutMs;
+    while (performance.now() < deadlineMs) {
+      await sleep(pollIntervalMs);
+      if (!(await this.#listUnanswered()).includes(descriptor)) return true;
+    }
+    return false;
+  }
+
+  #connect(listener: Listener): Promise<Attempt | null> {
+    return this.#enqueue(async () => {
+      // A forward that was removed while the client waited must not be opened in QEMU again.
+      if (listener.server.listening) listener.qemuPort ??= await this.#openQemuPort(listener.forward);
+      const earlier = await this.#listUnanswered();
+      const socket = listener.qemuPort === null ? null : await connectToQemu(listener.qemuPort);
+      if (socket === null) {
+        listener.qemuPort = null;
+        return null;
+      }
+      // QEMU runs commands in the loop that also accepts connections, so its backlog has room once it has replied.
+      const unanswered = await this.#listUnanswered();
+      return { socket, descriptor: unanswered.find((each) => !earlier.includes(each)) ?? null };
+    });
+  }
+
+  async #listUnanswered(): Promise<readonly number[]> {
+    return readUnanswered(await this.#runHmp('info usernet'));
   }
 
   /** Reuses the port that QEMU has for this guest port, which an earlier relay may have opened. */
@@ -111,7 +177,8 @@ async function connectToQemu(port: number): Promise<Socket | null> {
 
 /** Each direction ends on its own, and is read only as fast as the other socket is written. An error ends both. */
 function join(client: Socket, qemu: Socket): void {
-  if (client.destroyed) {
+  if (client.destroyed || qemu.destroyed) {
+    abort(client);
     abort(qemu);
     return;
   }

@@ -12,9 +12,9 @@ import { type Lab, openLab } from '../lab/open-lab.ts';
 import { oneNode } from '../lab/two-nodes.ts';
 
 const mib = 2 ** 20;
-/** The services of tcp-server.pl. */
-const guestPorts = { burst: 8000, count: 8001, stall: 8002 };
-const ports = { burst: 0, count: 0, stall: 0 };
+/** The services of tcp-server.pl, and BusyBox httpd. */
+const guestPorts = { burst: 8000, count: 8001, stall: 8002, web: 8080 };
+const ports = { burst: 0, count: 0, stall: 0, web: 0 };
 type Service = keyof typeof ports;
 const services = Object.keys(ports) as Service[];
 let lab: Lab;
@@ -94,6 +94,13 @@ withRealQemu(() => {
     await run('snapshot', 'restore', 's', '--yes');
     await expectBursts();
     expect(relays()).toHaveLength(1);
+  });
+
+  test('a server with a backlog of 9 answers 50 simultaneous requests', async () => {
+    await run('exec', 'meta', '--', 'sh', '-c', 'mkdir /tmp/web && echo hi >/tmp/web/f && httpd -p 8080 -h /tmp/web');
+    const options = ['--noproxy', '*', '-sZ', '--parallel-immediate', '--parallel-max', '50', '-m', '20'];
+    const replies = execFileSync('curl', [...options, `http://127.0.0.1:${ports.web}/f?[1-50]`], { encoding: 'utf8' });
+    expect(replies).toBe('hi\n'.repeat(50));
   });
 
   test('a client that has closed its direction gets the reply, and arrives from 10.0.2.2', async () => {
