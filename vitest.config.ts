@@ -5,23 +5,17 @@ const { version } = JSON.parse(readFileSync(new URL('package.json', import.meta.
 
 const minute = 60_000;
 
-const testsIn = (directories: string): string => `test/${directories}/**/*.test.{ts,tsx}`;
-
-/** Each file belongs to the first suite that matches it, so a file in a new directory is never left out. */
+/** Each suite is the directory of that name in `test/`. The last one runs first. */
 const suites = [
   // Large labs and full distributions: one file at a time.
-  { name: 'wide', include: ['test/**/*.wide.test.ts', testsIn('real/debian')], timeoutMs: 10 * minute, maxWorkers: 1 },
-  {
-    name: 'smoke',
-    include: ['test/**/*.smoke.test.ts', testsIn('contract/real')],
-    timeoutMs: 10 * minute,
-    maxWorkers: 2,
-  },
-  { name: 'real', include: [testsIn('real')], timeoutMs: 10 * minute, maxWorkers: 2 },
-  { name: 'crash', include: [testsIn('crash')], timeoutMs: 10 * minute, isolate: false },
+  { name: 'wide', timeoutMs: 10 * minute, maxWorkers: 1 },
+  { name: 'smoke', timeoutMs: 10 * minute, maxWorkers: 2 },
+  { name: 'real', timeoutMs: 10 * minute, maxWorkers: 2 },
+  { name: 'crash', timeoutMs: 10 * minute, isolate: false },
   // Importing the source costs more than most of these tests, so the files in a worker share their modules.
-  { name: 'unit', include: [testsIn('{core,engine,ui,cli,style,scenarios}')], timeoutMs: minute, isolate: false },
-  { name: 'contract', include: ['test/**/*.test.{ts,tsx}'], timeoutMs: 2 * minute },
+  { name: 'unit', timeoutMs: minute, isolate: false },
+  { name: 'compat', timeoutMs: 2 * minute },
+  { name: 'contract', timeoutMs: 2 * minute },
 ];
 
 export default defineConfig({
@@ -43,7 +37,7 @@ export default defineConfig({
         // Zero defers to the root setting, which `--maxWorkers` overrides.
         maxWorkers: 0,
         ...suite,
-        exclude: suites.slice(0, index).flatMap((earlier) => earlier.include),
+        include: [`test/${suite.name}/**/*.test.{ts,tsx}`],
         testTimeout: timeoutMs,
         hookTimeout: timeoutMs,
         sequence: { groupOrder: suites.length - index },

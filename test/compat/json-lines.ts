@@ -1,5 +1,5 @@
 // Turns JSON documents into the lines that the fixtures hold.
-import type { Finished } from '../real/lab/run-command.ts';
+import type { Finished } from '../lab/run-command.ts';
 
 /** Flattens a JSON document into paths and values. All items of an array share one path unless they have a name. */
 export function flatten(value: unknown, path = ''): (readonly [string, unknown])[] {

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { openFakeLab } from '../crash/fake-lab.ts';
-import { checkout } from '../real/lab/checkout.ts';
-import { type LabOptions, openLab } from '../real/lab/open-lab.ts';
+import { checkout } from '../lab/checkout.ts';
+import { type LabOptions, openLab } from '../lab/open-lab.ts';
 import { releases, type Version } from './releases.ts';
 
 /** The `dist/paddock.cjs` of a release. If set, the tests run that build and record the fixtures that are missing. */

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { openFileStore } from '../contract/state-store/open-file-store.ts';
+import { openFileStore } from '../contract/host/state/store/open-file-store.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import type { Lab } from '../real/lab/open-lab.ts';
+import type { Lab } from '../lab/open-lab.ts';
 import { valuesOf } from './json-lines.ts';
 import { expectReleasedBy, fixtures, openCompatLab, openRealCompatLab } from './released.ts';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type BundledScript, bundleScript } from '../fakes/bundle-script.ts';
 
-const root = join(import.meta.dirname, '..', '..');
+const root = join(import.meta.dirname, '../..');
 const directory = mkdtempSync(join(tmpdir(), 'paddock-load-'));
 const dist = join(directory, 'dist');
 const program = join(dist, 'program.cjs');
@@ -30,7 +30,7 @@ function help() {
 }
 
 beforeAll(async () => {
-  const built = spawnSync(process.execPath, [join(root, '.ci', 'build.mjs'), '--if-stale'], { encoding: 'utf8' });
+  const built = spawnSync(process.execPath, [join(root, 'scripts', 'build.mjs'), '--if-stale'], { encoding: 'utf8' });
   expect(built.stderr).toBe('');
   script = await bundleScript('test/contract/load-program.program.ts');
 }, 60_000);

@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { archivedOperations } from '../real/lab/archived-operations.ts';
-import type { Finished } from '../real/lab/run-command.ts';
+import { archivedOperations } from '../lab/archived-operations.ts';
+import type { Finished } from '../lab/run-command.ts';
 import type { ChainedCommand } from './command-chain.ts';
 import type { FakeLab } from './fake-lab.ts';
 

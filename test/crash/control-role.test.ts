@@ -3,7 +3,7 @@ import type { StateDocument } from '../../src/core/state/model.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import { converge } from '../../src/engine/commands/apply.ts';
 import { destroy } from '../../src/engine/commands/destroy.ts';
-import { bringUp, lab, type Lab, stateRequest, twoNodes, upRequest, valueOf } from '../engine/lab.ts';
+import { bringUp, lab, type Lab, stateRequest, twoNodes, upRequest, valueOf } from '../unit/engine/lab.ts';
 import { modelPorts } from '../fakes/model-ports.ts';
 import { withCrashPoints } from './crash-ports.ts';
 import { createCrashTrigger } from './crash-trigger.ts';

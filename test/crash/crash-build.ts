@@ -2,7 +2,7 @@ import { build, type BuildOptions, type Plugin } from 'esbuild';
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkout } from '../real/lab/checkout.ts';
+import { checkout } from '../lab/checkout.ts';
 
 const common = {
   absWorkingDir: checkout,
@@ -68,5 +68,5 @@ async function buildInto(folder: string, composer: string): Promise<void> {
     build({ ...common, entryPoints: ['src/program.ts'], outfile: file('program.cjs'), ...program }),
   ]);
   // The suite starts thousands of commands. A code cache, as in dist/, makes each about 25% faster.
-  execFileSync(process.execPath, ['.ci/compile-program.mjs', file('load-program.cjs'), folder], { cwd: checkout });
+  execFileSync(process.execPath, ['scripts/compile-program.mjs', file('load-program.cjs'), folder], { cwd: checkout });
 }

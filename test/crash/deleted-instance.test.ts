@@ -4,7 +4,7 @@ import type { OperationReport } from '../../src/core/report/reports.ts';
 import type { Result } from '../../src/core/errors/result.ts';
 import { converge } from '../../src/engine/commands/apply.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
-import { bringUp, type Lab, lab, oneNode, reasonsOf, upRequest } from '../engine/lab.ts';
+import { bringUp, type Lab, lab, oneNode, reasonsOf, upRequest } from '../unit/engine/lab.ts';
 import { createCrashTrigger } from './crash-trigger.ts';
 import { withCrashPoints } from './crash-ports.ts';
 import { cloneLab } from './model/clone-lab.ts';

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from 'vitest';
 import type { Result } from '../../src/core/errors/result.ts';
-import { lab, type Lab, reasonsOf, valueOf } from '../engine/lab.ts';
+import { lab, type Lab, reasonsOf, valueOf } from '../unit/engine/lab.ts';
 import { modelPorts } from '../fakes/model-ports.ts';
 import { type ModelCase, modelCases } from './model/model-cases.ts';
 import { endState } from './model/end-state.ts';

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type FakeQemu, installFakeQemu } from '../fakes/install-fake-qemu.ts';
 import { installFakeSsh } from '../fakes/install-fake-ssh.ts';
-import { buildCommand } from '../real/lab/build-command.ts';
-import { type Lab, openLab } from '../real/lab/open-lab.ts';
+import { buildCommand } from '../lab/build-command.ts';
+import { type Lab, openLab } from '../lab/open-lab.ts';
 
 /** A lab on the fake QEMU, and the environment for its commands. */
 export interface FakeLab {

@@ -1,8 +1,8 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { CommandOptions } from '../real/lab/open-lab.ts';
-import type { Finished, RunningCommand } from '../real/lab/run-command.ts';
+import type { CommandOptions } from '../lab/open-lab.ts';
+import type { Finished, RunningCommand } from '../lab/run-command.ts';
 import type { ChainLab } from './chain-runner.ts';
 
 /** A suspended command from the halting build. */

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Finished } from '../real/lab/run-command.ts';
+import type { Finished } from '../lab/run-command.ts';
 import { buildCrashCli } from './crash-build.ts';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
 import { expectNoDuplicateVms } from './lab-state.ts';

@@ -5,7 +5,7 @@ import type { StateDocument } from '../../src/core/state/model.ts';
 import { pendingGuestUpdates } from '../../src/core/guest/pending.ts';
 import { converge } from '../../src/engine/commands/apply.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
-import { bringUp, lab, twoNodes, upRequest, valueOf } from '../engine/lab.ts';
+import { bringUp, lab, twoNodes, upRequest, valueOf } from '../unit/engine/lab.ts';
 import { modelPorts } from '../fakes/model-ports.ts';
 import { buildCrashCli, type CrashBuild } from './crash-build.ts';
 import { ChainRunner } from './chain-runner.ts';

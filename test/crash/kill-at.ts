@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RunningCommand } from '../real/lab/run-command.ts';
+import type { RunningCommand } from '../lab/run-command.ts';
 
 export interface KillMoment {
   /** The state directory. */

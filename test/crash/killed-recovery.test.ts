@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
-import type { Finished } from '../real/lab/run-command.ts';
+import type { Finished } from '../lab/run-command.ts';
 import { buildCrashCli, type CrashBuild } from './crash-build.ts';
 import { firstManifest } from './command-chain.ts';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';

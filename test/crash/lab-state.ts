@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import type { StatusReport } from '../../src/core/report/reports.ts';
 import type { StateDocument } from '../../src/core/state/model.ts';
-import type { Lab } from '../real/lab/open-lab.ts';
+import type { Lab } from '../lab/open-lab.ts';
 import type { ChainLab } from './chain-runner.ts';
 import { processesOf } from './processes-of.ts';
 

@@ -5,7 +5,7 @@ import { acquireLock } from '../../src/engine/runtime/lock.ts';
 import { recover, type RecoverRequest } from '../../src/engine/commands/recover.ts';
 import type { EvidencePorts, ResolvePorts } from '../../src/engine/recovery/resolve.ts';
 import { recoverInterrupted } from '../../src/engine/runtime/mutation.ts';
-import { lab, type Lab } from '../engine/lab.ts';
+import { lab, type Lab } from '../unit/engine/lab.ts';
 import { createMemoryStore } from '../fakes/memory-store.ts';
 import { modelPorts, type ModelPorts } from '../fakes/model-ports.ts';
 import { type ModelCase, modelCases } from './model/model-cases.ts';

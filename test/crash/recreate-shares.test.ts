@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { failure } from '../../src/core/errors/result.ts';
-import { type ModelCli, modelCli } from '../cli/model-cli.ts';
-import { plainNodes } from '../engine/lab.ts';
+import { type ModelCli, modelCli } from '../unit/cli/model-cli.ts';
+import { plainNodes } from '../unit/engine/lab.ts';
 
 const manifest = (host: string): string =>
   plainNodes(1).replace('nodename: meta', `nodename: meta, vm_shares: [{ host: ${host}, guest: /src }]`);

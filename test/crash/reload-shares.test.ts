@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { failure } from '../../src/core/errors/result.ts';
-import { type ModelCli, modelCli } from '../cli/model-cli.ts';
-import { plainNodes } from '../engine/lab.ts';
+import { type ModelCli, modelCli } from '../unit/cli/model-cli.ts';
+import { plainNodes } from '../unit/engine/lab.ts';
 import { endState } from './model/end-state.ts';
 
 function manifest(sources: readonly string[], more = ''): string {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { contents, runningLab, savedData, savedLab, succeed, vmStates } from '../cli/snapshot-lab.ts';
+import { contents, runningLab, savedData, savedLab, succeed, vmStates } from '../unit/cli/snapshot-lab.ts';
 
 const restored = { disks: ['saved'], memory: ['saved', 'saved'] };
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { failure, ok } from '../../src/core/errors/result.ts';
-import { type ModelCli, modelCli } from '../cli/model-cli.ts';
-import { twoNodes } from '../engine/lab.ts';
+import { type ModelCli, modelCli } from '../unit/cli/model-cli.ts';
+import { twoNodes } from '../unit/engine/lab.ts';
 import { modelFeatures } from '../fakes/model-hypervisor.ts';
 import { endState } from './model/end-state.ts';
 

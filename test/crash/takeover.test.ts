@@ -6,7 +6,7 @@ import { commandChain, firstManifest } from './command-chain.ts';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
 import { asHalted, haltedCommand, type HaltedCommand } from './halted-command.ts';
 import { takeOver } from './take-over.ts';
-import { installDelayedQemu } from '../real/lab/qemu/delayed-qemu.ts';
+import { installDelayedQemu } from '../lab/qemu/delayed-qemu.ts';
 import { runBaseline, type BaselineRun } from './baseline.ts';
 import { isFull, seed } from '../setup/sampling.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { fail, failure, ok } from '../../src/core/errors/result.ts';
 import { pendingGuestUpdates } from '../../src/core/guest/pending.ts';
-import { modelCli } from '../cli/model-cli.ts';
-import { oneNode, twoNodes } from '../engine/lab.ts';
+import { modelCli } from '../unit/cli/model-cli.ts';
+import { oneNode, twoNodes } from '../unit/engine/lab.ts';
 
 /** A lab that logs the seeds and clock changes that reach its guests. `guests` overrides what they report. */
 async function labAfter(commands: string[], manifest = oneNode) {

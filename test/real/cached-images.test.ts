@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cachePaths } from '../../src/core/image/records.ts';
 import { startMirror } from '../fakes/image-mirror.ts';
-import { prepareMiniImage } from './lab/mini-image.ts';
-import { type Lab, openLab } from './lab/open-lab.ts';
-import { oneNode } from './lab/two-nodes.ts';
+import { prepareMiniImage } from '../lab/mini-image.ts';
+import { type Lab, openLab } from '../lab/open-lab.ts';
+import { oneNode } from '../lab/two-nodes.ts';
 
 // The tests follow one lab in order. A loopback mirror serves the mini image as u24.
 const manifest = oneNode.replace('local-mini', 'u24');

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { checkout } from './lab/checkout.ts';
-import { commitWorkingTree } from './lab/source-repository.ts';
+import { checkout } from '../lab/checkout.ts';
+import { commitWorkingTree } from '../lab/source-repository.ts';
 
 const source = temporaryDirectory('paddock-source-');
 const { version } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')) as { version: string };

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { openFixture } from '../host/images/fixture.ts';
+import { openFixture } from '../contract/host/images/fixture.ts';
 
 it('downloads 2 GiB in less than 150 MiB of memory, with the progress bar on a terminal', async () => {
   const f = await openFixture();

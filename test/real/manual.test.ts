@@ -5,9 +5,9 @@ import { execa } from 'execa';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { startMirror } from '../fakes/image-mirror.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import { checkout } from './lab/checkout.ts';
-import { prepareMiniImage } from './lab/mini-image.ts';
-import { openLab } from './lab/open-lab.ts';
+import { checkout } from '../lab/checkout.ts';
+import { prepareMiniImage } from '../lab/mini-image.ts';
+import { openLab } from '../lab/open-lab.ts';
 
 const timeout = 5 * 60_000;
 const source = temporaryDirectory('paddock-source-');

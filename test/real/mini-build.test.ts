@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { checkout } from './lab/checkout.ts';
-import { imageCache } from './lab/mini-image.ts';
+import { checkout } from '../lab/checkout.ts';
+import { imageCache } from '../lab/mini-image.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'mini-build-'));
 

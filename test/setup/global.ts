@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { buildCommand } from '../real/lab/build-command.ts';
-import { checkout } from '../real/lab/checkout.ts';
+import { buildCommand } from '../lab/build-command.ts';
+import { checkout } from '../lab/checkout.ts';
 import { seed } from './sampling.ts';
 
 /** Prints the seed and creates the directory for the bundles that the test files of one run share. */

@@ -1,4 +1,4 @@
-import type { Lab } from '../../engine/lab.ts';
+import type { Lab } from '../../unit/engine/lab.ts';
 import { createMemoryStore } from '../../fakes/memory-store.ts';
 import { modelPorts } from '../../fakes/model-ports.ts';
 

@@ -7,7 +7,7 @@ import { converge } from '../../../src/engine/commands/apply.ts';
 import { deleteSnapshot } from '../../../src/engine/commands/snapshot.ts';
 import { restoreSnapshot } from '../../../src/engine/commands/snapshot-restore.ts';
 import { saveSnapshot } from '../../../src/engine/commands/snapshot-save.ts';
-import { bringUp, type Lab, oneNode, stateRequest, twoNodes, upRequest } from '../../engine/lab.ts';
+import { bringUp, type Lab, oneNode, stateRequest, twoNodes, upRequest } from '../../unit/engine/lab.ts';
 
 /** A command to kill on the model host. Each mutating command needs one entry. */
 export interface ModelCase {

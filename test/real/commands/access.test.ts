@@ -4,10 +4,10 @@ import { createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { twoNodes } from '../lab/two-nodes.ts';
-import { readSshBanner } from '../lab/ssh-banner.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { twoNodes } from '../../lab/two-nodes.ts';
+import { readSshBanner } from '../../lab/ssh-banner.ts';
 
 interface Ran {
   readonly exit: number;

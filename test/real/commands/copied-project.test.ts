@@ -1,9 +1,9 @@
 import { cpSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { paddock } from '../../library/built-library.ts';
-import { openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { paddock } from '../../contract/library/built-library.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 const lab = openLab({ manifest: oneNode, homeName: '.paddock' });
 afterAll(() => lab.close());

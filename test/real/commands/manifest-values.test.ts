@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { openLab } from '../lab/open-lab.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { openLab } from '../../lab/open-lab.ts';
 
 const paths = ['/pg_data', '/My Data', "/My Data/it's $x|*#\\n数据"];
 

@@ -1,12 +1,12 @@
 import * as fc from 'fast-check';
 import { rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { createManifestModel, editedTexts, renderManifestModel } from '../../contract/arbitrary-edits.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { diskHashes, diskStats, type DiskStats } from '../lab/disks/disk-stats.ts';
-import { nonDestructiveCommands } from '../lab/non-destructive-commands.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { expectSentinels, writeSentinels } from '../lab/disks/sentinels.ts';
+import { createManifestModel, editedTexts, renderManifestModel } from '../../contract/engine/arbitrary-edits.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { diskHashes, diskStats, type DiskStats } from '../../lab/disks/disk-stats.ts';
+import { nonDestructiveCommands } from '../../lab/non-destructive-commands.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { expectSentinels, writeSentinels } from '../../lab/disks/sentinels.ts';
 
 const first = createManifestModel(
   [

@@ -7,9 +7,9 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createProcesses } from '../../../src/host/system/linux.ts';
 import { createHostResources } from '../../../src/host/system/resources.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 const mib = 2 ** 20;
 /** The services of tcp-server.pl, and BusyBox httpd. */
@@ -41,7 +41,7 @@ async function upSteps(forwarded: readonly Service[]) {
 async function startGuestServer() {
   const directory = join(lab.folder, 'server');
   const libraries = execFileSync('ldd', ['/usr/bin/perl'], { encoding: 'utf8' }).match(/\/\S+/gu) ?? [];
-  for (const file of ['/usr/bin/perl', join(import.meta.dirname, '../lab/tcp-server.pl'), ...libraries])
+  for (const file of ['/usr/bin/perl', join(import.meta.dirname, '../../lab/tcp-server.pl'), ...libraries])
     cpSync(file, join(directory, basename(file)), { dereference: true });
   await run('cp', '-r', directory, 'meta:/tmp/server');
   await run('exec', 'meta', '--', 'sh', '-c', 'cd /tmp/server && ./ld-* --library-path . ./perl tcp-server.pl');

@@ -3,10 +3,10 @@ import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
-import { readSshBanner } from '../lab/ssh-banner.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
+import { readSshBanner } from '../../lab/ssh-banner.ts';
 
 const manifestWith = (ports: readonly string[]): string =>
   oneNode.replace('nodename: meta', `nodename: meta, vm_ports: ${JSON.stringify(ports)}`);

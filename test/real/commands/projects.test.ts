@@ -3,12 +3,12 @@ import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { buildCommand } from '../lab/build-command.ts';
-import { buildRelease } from '../lab/build-release.ts';
-import { inTerminal } from '../lab/in-terminal.ts';
-import { openLab } from '../lab/open-lab.ts';
-import { spawnCommand } from '../lab/run-command.ts';
-import { oneNode, twoNodes } from '../lab/two-nodes.ts';
+import { buildCommand } from '../../lab/build-command.ts';
+import { buildRelease } from '../../lab/build-release.ts';
+import { inTerminal } from '../../lab/in-terminal.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { spawnCommand } from '../../lab/run-command.ts';
+import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
 
 const timeoutMs = 10 * 60_000;
 

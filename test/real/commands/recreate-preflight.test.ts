@@ -19,11 +19,11 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { copyMiniImages, prepareMiniImage } from '../lab/mini-image.ts';
-import { lacksRoot } from '../lab/lacks-root.ts';
-import { type CommandOptions, type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { type CommandOptions, type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 const data = 'vm_disks: [{ path: /data, size: 64MiB, persistent: true }]';
 const MiB = 2 ** 20;

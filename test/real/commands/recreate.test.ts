@@ -2,12 +2,12 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { NodeRecord } from '../../../src/core/state/model.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { killAt } from '../../crash/kill-at.ts';
-import { mountData } from '../lab/disks/mount-data.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { installSelectiveQemu } from '../lab/qemu/selective-qemu.ts';
-import { oneNode, twoNodes } from '../lab/two-nodes.ts';
+import { mountData } from '../../lab/disks/mount-data.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { installSelectiveQemu } from '../../lab/qemu/selective-qemu.ts';
+import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
 
 const data = 'vm_disks: [{ path: /data, size: 64MiB, persistent: true }]';
 const two = twoNodes.replace('nodename: node-1', `nodename: node-1, ${data}`);

@@ -2,11 +2,11 @@ import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { resourceOutputs } from '../../../src/core/state/queries.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type MonitorProxy, openMonitorProxy } from '../lab/qemu/monitor-proxy.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
-import { until } from '../lab/until.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type MonitorProxy, openMonitorProxy } from '../../lab/qemu/monitor-proxy.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
+import { until } from '../../lab/until.ts';
 
 const gib = 2 ** 30;
 

@@ -2,9 +2,9 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type LoggedQemuImg, logQemuImg } from '../lab/qemu/log-qemu-img.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { until } from '../lab/until.ts';
+import { type LoggedQemuImg, logQemuImg } from '../../lab/qemu/log-qemu-img.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { until } from '../../lab/until.ts';
 
 const gib = 2 ** 30;
 const mib = 2 ** 20;

@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { openLab } from '../lab/open-lab.ts';
-import { twoNodes } from '../lab/two-nodes.ts';
-import { until } from '../lab/until.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { twoNodes } from '../../lab/two-nodes.ts';
+import { until } from '../../lab/until.ts';
 
 const withPorts = (...ports) =>
   twoNodes.replace('nodename: node-1', `nodename: node-1, vm_mem: 512MiB, vm_ports: ${JSON.stringify(ports)}`);

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type CommandOptions, type Lab, openLab } from '../lab/open-lab.ts';
-import { twoNodes } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type CommandOptions, type Lab, openLab } from '../../lab/open-lab.ts';
+import { twoNodes } from '../../lab/two-nodes.ts';
 
 async function greetingServer() {
   const server = createServer((socket) => socket.on('error', () => undefined).end('from the host\n'));

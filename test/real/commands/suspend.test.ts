@@ -3,14 +3,14 @@ import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cachePaths } from '../../../src/core/image/records.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-import { buildCommand } from '../lab/build-command.ts';
-import { buildRelease } from '../lab/build-release.ts';
-import { mountSmallDisk } from '../lab/disks/small-disk.ts';
-import { lacksRoot } from '../lab/lacks-root.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { spawnCommand } from '../lab/run-command.ts';
+import { buildCommand } from '../../lab/build-command.ts';
+import { buildRelease } from '../../lab/build-release.ts';
+import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { spawnCommand } from '../../lab/run-command.ts';
 
 const timeout = 600_000;
 const manifest = `all:

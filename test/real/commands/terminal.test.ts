@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { finalScreen } from '../../ui/terminal.ts';
-import { inTerminal } from '../lab/in-terminal.ts';
-import { openLab } from '../lab/open-lab.ts';
+import { finalScreen } from '../../unit/ui/terminal.ts';
+import { inTerminal } from '../../lab/in-terminal.ts';
+import { openLab } from '../../lab/open-lab.ts';
 
 const manifest = `
 all:

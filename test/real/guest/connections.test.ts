@@ -2,12 +2,12 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { debianSkipReason, prepareDebianImage } from '../lab/debian-image.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { sendToAllVms } from '../lab/qemu/pause-resume.ts';
-import { oneNode, twoNodes } from '../lab/two-nodes.ts';
-import { until } from '../lab/until.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
+import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
+import { until } from '../../lab/until.ts';
 
 const timeoutMs = 600_000;
 let lab: Lab;

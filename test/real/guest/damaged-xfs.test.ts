@@ -2,10 +2,10 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import type { OperationReport } from '../../../src/core/report/reports.ts';
 import type { DiskListReport } from '../../../src/core/report/schemas.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { buildChangedMini, xfsTools } from '../lab/build-changed-mini.ts';
-import { damagedXfs, fillImage, hashGuestData, unknownXfs } from '../lab/disks/disk-contents.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { buildChangedMini, xfsTools } from '../../lab/build-changed-mini.ts';
+import { damagedXfs, fillImage, hashGuestData, unknownXfs } from '../../lab/disks/disk-contents.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
 
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
 if (!isFull)

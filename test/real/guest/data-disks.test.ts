@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { OperationReport } from '../../../src/core/report/reports.ts';
 import type { DiskListReport } from '../../../src/core/report/schemas.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import {
   type Content,
   damagedExt4,
@@ -13,9 +13,9 @@ import {
   foreign,
   hashGuestData,
   unrepairableExt4,
-} from '../lab/disks/disk-contents.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { sendQmp } from '../lab/qemu/send-qmp.ts';
+} from '../../lab/disks/disk-contents.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { sendQmp } from '../../lab/qemu/send-qmp.ts';
 
 /** Simulated checker behaviors for disks that are beyond repair. */
 const checkers = {

@@ -2,10 +2,10 @@ import { mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { OperationReport } from '../../../src/core/report/reports.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { fillImage, foreign } from '../lab/disks/disk-contents.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { until } from '../lab/until.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { fillImage, foreign } from '../../lab/disks/disk-contents.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { until } from '../../lab/until.ts';
 
 /** The virtiofsd of QEMU 7 requires root. */
 const isRoot = process.getuid?.() === 0;

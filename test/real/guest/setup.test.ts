@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { writeFileSync } from 'node:fs';
 import type { OperationReport } from '../../../src/core/report/reports.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { sendToAllVms } from '../lab/qemu/pause-resume.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
 
 const present = process.platform === 'linux' && spawnSync('qemu-system-x86_64', ['--version']).status === 0;
 if (!present) process.stdout.write('skipped: guest setup, which needs qemu-system-x86_64 on Linux\n');

@@ -2,12 +2,12 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { expectFreshReads } from '../lab/fresh-reads.ts';
-import { imageCache } from '../lab/mini-image.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import type { HostOptions } from '../lab/test-host.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { expectFreshReads } from '../../lab/fresh-reads.ts';
+import { imageCache } from '../../lab/mini-image.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import type { HostOptions } from '../../lab/test-host.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 const setupTimeoutMs = 15 * 60_000;
 const openFileLimit = 2048;
@@ -37,7 +37,7 @@ async function startLab(host: HostOptions, suite: 'bookworm' | 'trixie'): Promis
   writeFileSync(join(source, 'mapped'), '.....');
   execFileSync('chown', ['-R', `${String(lab.uid)}:${String(lab.uid)}`, source]);
   const image = join(dirname(imageCache), `mini-${suite}.qcow2`);
-  execFileSync('sh', [join(import.meta.dirname, '../lab/build-debian-mini.sh'), suite, image]);
+  execFileSync('sh', [join(import.meta.dirname, '../../lab/build-debian-mini.sh'), suite, image]);
   copyFileSync(image, join(lab.folder, 'image'));
   expect(await lab.run(['image', 'import', 'image', '--name', suite])).toMatchObject({ exit: 0 });
   return lab;

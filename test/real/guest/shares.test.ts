@@ -2,10 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
-import { until } from '../lab/until.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
+import { until } from '../../lab/until.ts';
 
 const isRoot = process.getuid?.() === 0;
 if (!isRoot) process.stderr.write('skipped: shares, because only root can give a directory to another user\n');

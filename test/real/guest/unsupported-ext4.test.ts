@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { OperationReport } from '../../../src/core/report/reports.ts';
-import { fillImage, hashGuestData } from '../lab/disks/disk-contents.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
+import { fillImage, hashGuestData } from '../../lab/disks/disk-contents.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }

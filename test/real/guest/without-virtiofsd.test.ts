@@ -2,11 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { statSync, chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { buildChangedMini, fullKernel } from '../lab/build-changed-mini.ts';
-import { expectFreshReads } from '../lab/fresh-reads.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
+import { expectFreshReads } from '../../lab/fresh-reads.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 const isRoot = process.getuid?.() === 0;
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';

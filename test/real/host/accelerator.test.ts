@@ -8,8 +8,8 @@ import {
   describeProbeFailure,
 } from '../../../src/backends/qemu/features.ts';
 import { findTool, runAcceleratorProbe } from '../../../src/backends/qemu/capabilities.ts';
-import { createBackendFixture, must } from '../../contract/backend/fixture.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { createBackendFixture, must } from '../../contract/backends/hypervisor/fixture.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 
 const folder = temporaryDirectory('probe-');

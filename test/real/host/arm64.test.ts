@@ -1,10 +1,10 @@
 import { rmSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { lacksRoot } from '../lab/lacks-root.ts';
-import { expectLifeCycle } from '../lab/life-cycle.ts';
-import { openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { expectLifeCycle } from '../../lab/life-cycle.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 const networkTools = `set -e
 ping -6 -c 1 ::1 >/dev/null

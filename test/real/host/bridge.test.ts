@@ -2,10 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { lacksRoot } from '../lab/lacks-root.ts';
-import { openLab } from '../lab/open-lab.ts';
-import { oneNode, twoNodes } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
 
 const bridged = (manifest) => manifest.replace('vars: {', 'vars: { vm_network: bridge,');
 

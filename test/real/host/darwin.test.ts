@@ -4,12 +4,12 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createProcesses } from '../../../src/host/system/linux.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { darwinEnvironment } from '../../fakes/darwin-host.ts';
-import { expectLifeCycle } from '../lab/life-cycle.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode, twoNodes } from '../lab/two-nodes.ts';
-import { until } from '../lab/until.ts';
+import { expectLifeCycle } from '../../lab/life-cycle.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
+import { until } from '../../lab/until.ts';
 
 function openDarwinLab(manifest: string) {
   const lab = openLab({ manifest, homeName: 'my lab, été' });

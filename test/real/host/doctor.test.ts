@@ -1,10 +1,10 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { findTool } from '../../../src/backends/qemu/capabilities.ts';
-import { checkout } from '../lab/checkout.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
+import { checkout } from '../../lab/checkout.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
 
 const isRoot = process.getuid?.() === 0;
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';

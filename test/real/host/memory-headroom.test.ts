@@ -1,10 +1,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { openLab } from '../lab/open-lab.ts';
-import { installQemuWrapper } from '../lab/qemu/wrapper.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { installQemuWrapper } from '../../lab/qemu/wrapper.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 /** An invalid block size makes QEMU reject the device after it has connected to the share's server. */
 const rejectHeadroom = ({ real }: { real: string }) => `#!/bin/bash

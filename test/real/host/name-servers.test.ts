@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 const [working, dead, alsoDead] = ['127.0.0.2', '127.0.0.3', '127.0.0.4'];
 let lab: Lab;
@@ -22,7 +22,7 @@ function runWith(lines: readonly string[], words: readonly string[]) {
 withRealQemu(() => {
   beforeAll(async () => {
     lab = openLab({ manifest: oneNode, isolateNetwork: true });
-    const source = readFileSync(join(import.meta.dirname, '../lab/name-server.program.ts'), 'utf8');
+    const source = readFileSync(join(import.meta.dirname, '../../lab/name-server.program.ts'), 'utf8');
     const [program = '', ...args] = [...lab.enterNetwork, process.execPath, '--input-type=module', '-e', source];
     const child = spawn(program, [...args, working], { stdio: ['ignore', 'pipe', 'inherit'] });
     server = child;

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { lacksRoot } from '../lab/lacks-root.ts';
-import { expectLifeCycle } from '../lab/life-cycle.ts';
-import { openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { expectLifeCycle } from '../../lab/life-cycle.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 withRealQemu(() => {
   if (lacksRoot('install QEMU 10 and switch users')) return;

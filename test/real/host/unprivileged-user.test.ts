@@ -12,12 +12,12 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { program } from '../lab/checkout.ts';
-import { hostileSsh } from '../lab/hostile-ssh.ts';
-import { copyMiniImages, prepareMiniImage } from '../lab/mini-image.ts';
-import { oneNode } from '../lab/two-nodes.ts';
-import { vmProcesses } from '../lab/vm-processes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { program } from '../../lab/checkout.ts';
+import { hostileSsh } from '../../lab/hostile-ssh.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
+import { vmProcesses } from '../../lab/vm-processes.ts';
 
 const user = 'paddock-test';
 const isRoot = process.getuid?.() === 0;

@@ -2,12 +2,12 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { hostileSsh } from '../lab/hostile-ssh.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { copyMiniImages, prepareMiniImage } from '../lab/mini-image.ts';
-import type { Finished } from '../lab/run-command.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { hostileSsh } from '../../lab/hostile-ssh.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import type { Finished } from '../../lab/run-command.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 const odd = `it's a "home", ünïcode %h ~ $HOME \${x}`;
 const long = `${'long '.repeat(20)}/${'path-'.repeat(20)}`;

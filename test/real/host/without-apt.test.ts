@@ -1,13 +1,13 @@
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { startMirror } from '../../fakes/image-mirror.ts';
-import { checkout } from '../lab/checkout.ts';
-import { lacksRoot } from '../lab/lacks-root.ts';
-import { openLab } from '../lab/open-lab.ts';
-import { spawnCommand } from '../lab/run-command.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { checkout } from '../../lab/checkout.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { spawnCommand } from '../../lab/run-command.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 const hideApt = 'mount --bind /dev/null /usr/bin/apt-get && exec "$@"';
 const under = ['unshare', '--mount', 'sh', '-c', hideApt, 'sh'] as const;
@@ -20,12 +20,12 @@ function open() {
 
 /** Copies the built checkout, so that the demo has its own lab and neither installs nor compiles anything. */
 function copyCheckout(to: string) {
-  for (const part of ['.ci', 'dist', 'qemu', 'examples', 'package.json', 'package-lock.json']) {
+  for (const part of ['scripts', 'dist', 'qemu', 'examples', 'package.json', 'package-lock.json']) {
     cpSync(join(checkout, part), join(to, part), { recursive: true });
   }
   mkdirSync(join(to, 'node_modules'));
   writeFileSync(join(to, 'node_modules', '.package-lock.json'), '');
-  writeFileSync(join(to, '.ci', 'build.mjs'), '');
+  writeFileSync(join(to, 'scripts', 'build.mjs'), '');
 }
 
 withRealQemu(() => {
@@ -53,7 +53,7 @@ withRealQemu(() => {
     const demo = async (...args: string[]) => {
       const env = { ...lab.env, ...emptyCache, PADDOCK_MIRROR: mirror.url };
       const options = { cwd: lab.folder, env, timeoutMs: 400_000 };
-      const result = await spawnCommand([...under, process.execPath, '.ci/demo.mjs', ...args], options).finished;
+      const result = await spawnCommand([...under, process.execPath, 'scripts/demo.mjs', ...args], options).finished;
       expect(result.exit, result.stdout + result.stderr).toBe(0);
       return result.stdout;
     };

@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { StateDocument } from '../../../src/core/state/model.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { readTrace, type TracedCall } from '../lab/read-trace.ts';
-import { twoNodes } from '../lab/two-nodes.ts';
-import { until } from '../lab/until.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { readTrace, type TracedCall } from '../../lab/read-trace.ts';
+import { twoNodes } from '../../lab/two-nodes.ts';
+import { until } from '../../lab/until.ts';
 
 const nodes = ['meta', 'node-1'] as const;
 const barriers = nodes.flatMap((node) => [

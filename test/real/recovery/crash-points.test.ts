@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { buildCrashCli, type CrashBuild } from '../../crash/crash-build.ts';
 import type { ChainLab, KillPoint } from '../../crash/chain-runner.ts';
 import { type ChainedCommand, commandChain, firstManifest } from '../../crash/command-chain.ts';
@@ -10,7 +10,7 @@ import { openFakeLab } from '../../crash/fake-lab.ts';
 import { killAndFinish } from '../../crash/kill-and-finish.ts';
 import { seededRandom } from '../../crash/random.ts';
 import { runBaseline, type BaselineRun } from '../../crash/baseline.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { isFull, seed } from '../../setup/sampling.ts';
 
 /** The sequence starts and ends with no lab, as on the fake QEMU. */

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { StatusReport } from '../../../src/core/report/reports.ts';
 import type { StateDocument } from '../../../src/core/state/model.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { diskStats } from '../lab/disks/disk-stats.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { expectSentinels, writeSentinels } from '../lab/disks/sentinels.ts';
-import { writeDocument } from '../lab/write-state.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { diskStats } from '../../lab/disks/disk-stats.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { expectSentinels, writeSentinels } from '../../lab/disks/sentinels.ts';
+import { writeDocument } from '../../lab/write-state.ts';
 
 /** One node. A full run has a protected node and an unprotected node. */
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { RecoverReport } from '../../../src/core/report/reports.ts';
 import type { ProcessIdentity } from '../../../src/core/state/model.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { buildCrashCli } from '../../crash/crash-build.ts';
-import { interrupt, type Interruption } from '../lab/interrupt.ts';
-import { lacksRoot } from '../lab/lacks-root.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { startUnrelatedProcess, type UnrelatedProcess } from '../lab/unrelated-process.ts';
-import { oneNode } from '../lab/two-nodes.ts';
-import { until } from '../lab/until.ts';
+import { interrupt, type Interruption } from '../../lab/interrupt.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { startUnrelatedProcess, type UnrelatedProcess } from '../../lab/unrelated-process.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
+import { until } from '../../lab/until.ts';
 
 const otherUuid = '99999999-0000-4000-8000-000000000001';
 /** A QEMU with no guest and a different UUID. */

@@ -3,14 +3,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { NodeStatus, StatusReport } from '../../../src/core/report/reports.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type FileHashes, hashesIn, hashesOn, readBack, writeDurably } from '../lab/disks/durable-files.ts';
-import { lacksRoot } from '../lab/lacks-root.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { mountSmallDisk, type SmallDisk } from '../lab/disks/small-disk.ts';
-import { startUnrelatedProcess, type UnrelatedProcess } from '../lab/unrelated-process.ts';
-import { until } from '../lab/until.ts';
-import { writeDocument } from '../lab/write-state.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type FileHashes, hashesIn, hashesOn, readBack, writeDurably } from '../../lab/disks/durable-files.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { mountSmallDisk, type SmallDisk } from '../../lab/disks/small-disk.ts';
+import { startUnrelatedProcess, type UnrelatedProcess } from '../../lab/unrelated-process.ts';
+import { until } from '../../lab/until.ts';
+import { writeDocument } from '../../lab/write-state.ts';
 
 /** A full run adds a second node to test restarting several. */
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';

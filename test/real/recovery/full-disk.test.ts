@@ -2,11 +2,11 @@ import { readdirSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { HistoryReport } from '../../../src/core/report/reports.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { lacksRoot } from '../lab/lacks-root.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { bindOver, mountSmallDisk, type SmallDisk } from '../lab/disks/small-disk.ts';
-import { oneNode, twoNodes } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { bindOver, mountSmallDisk, type SmallDisk } from '../../lab/disks/small-disk.ts';
+import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
 
 const withDisk = oneNode.replace('{ nodename: meta }', '{ nodename: meta, vm_disks: [{ path: /data, size: 1GiB }] }');
 

@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { openLab } from '../lab/open-lab.ts';
+import { openLab } from '../../lab/open-lab.ts';
 
 const lab = openLab({
   manifest: `all:

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 /** Each write makes the kernel patch the scheduler's code, while the pipeline keeps the other CPU running that code. */
 const patchKernel = `set -e

@@ -2,12 +2,12 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Operation, StateDocument } from '../../../src/core/state/model.ts';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { type FailingQemu, installFailingQemu, failureLines } from '../lab/qemu/failing-qemu.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { archivedOperations } from '../lab/archived-operations.ts';
-import type { Finished } from '../lab/run-command.ts';
-import { twoNodes } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { type FailingQemu, installFailingQemu, failureLines } from '../../lab/qemu/failing-qemu.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { archivedOperations } from '../../lab/archived-operations.ts';
+import type { Finished } from '../../lab/run-command.ts';
+import { twoNodes } from '../../lab/two-nodes.ts';
 
 const nodes = ['meta', 'node-1'] as const;
 

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
-import { lacksRoot } from '../lab/lacks-root.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { mountSmallDisk, type SmallDisk } from '../lab/disks/small-disk.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { mountSmallDisk, type SmallDisk } from '../../lab/disks/small-disk.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 const withDisk = (size: string): string =>
   oneNode.replace('vm_disks: []', `vm_disks: [{ path: /data, size: ${size} }]`);

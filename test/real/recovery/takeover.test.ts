@@ -1,13 +1,13 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { buildCrashCli, type CrashBuild } from '../../crash/crash-build.ts';
 import { asHalted } from '../../crash/halted-command.ts';
 import { takeOver } from '../../crash/take-over.ts';
-import { installDelayedQemu } from '../lab/qemu/delayed-qemu.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { installDelayedQemu } from '../../lab/qemu/delayed-qemu.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 withRealQemu(() => {
   let halting: CrashBuild;

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { withRealQemu } from '../../contract/real/with-real-qemu.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { killAt } from '../../crash/kill-at.ts';
-import { type Lab, openLab } from '../lab/open-lab.ts';
-import { oneNode } from '../lab/two-nodes.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
 
 /** The kill moments for consecutive runs of each command, as a commit count and a delay. */
 const kills = [

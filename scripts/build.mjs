@@ -1,0 +1,204 @@
+// Builds dist/: the launcher (paddock.cjs), the minified bundle (program.cjs), its V8 code cache (program.cache), the
+// network switch (switch.cjs), the library (library.cjs) with its declarations and its worker (worker.cjs), and the
+// lazily loaded chunks for the live view and the HTTP client. THIRD-PARTY-NOTICES.txt covers the bundled packages.
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, existsSync, readFileSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import { chmod, writeFile } from 'node:fs/promises';
+import { basename, join, dirname } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { renderNotices } from './lib/notices.mjs';
+
+const chunks = [
+  { entry: 'src/ui/tui/live-view.tsx', file: 'tui.mjs', name: 'openLiveView' },
+  { entry: 'src/host/images/undici.ts', file: 'http.mjs', name: 'createDispatcher' },
+];
+const notices = 'THIRD-PARTY-NOTICES.txt';
+const outputs = [
+  'paddock.cjs',
+  'program.cjs',
+  'program.cache',
+  'switch.cjs',
+  'relay.cjs',
+  'library.cjs',
+  'library.d.cts',
+  'worker.cjs',
+  ...chunks.map(({ file }) => file),
+  notices,
+];
+const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+
+/** Newest modification time below the given paths. */
+function newest(paths) {
+  let latest = 0;
+  for (const path of paths) {
+    const facts = statSync(path);
+    latest = Math.max(latest, facts.mtimeMs);
+    if (facts.isDirectory()) latest = Math.max(latest, newest(readdirSync(path).map((name) => join(path, name))));
+  }
+  return latest;
+}
+
+function isFresh() {
+  try {
+    const built = Math.min(...outputs.map((name) => statSync(join(root, 'dist', name)).mtimeMs));
+    const sources = [
+      'src',
+      'scripts/build.mjs',
+      'scripts/compile-program.mjs',
+      'scripts/lib/notices.mjs',
+      'package.json',
+    ];
+    return built > newest(sources.map((path) => join(root, path)));
+  } catch {
+    return false;
+  }
+}
+
+/** npm links only the executables of dependencies. Without this link, `npx paddock` would query the registry. */
+function linkForNpx() {
+  const bins = join(root, 'node_modules', '.bin');
+  if (!existsSync(bins)) return;
+  rmSync(join(bins, 'paddock'), { force: true });
+  symlinkSync('../../dist/paddock.cjs', join(bins, 'paddock'));
+}
+
+async function build() {
+  const { build: bundle } = await import('esbuild');
+  const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const common = {
+    absWorkingDir: root,
+    bundle: true,
+    minify: true,
+    platform: 'node',
+    target: 'node20.19',
+    define: {
+      PADDOCK_VERSION: JSON.stringify(version),
+      'process.env.NODE_ENV': '"production"',
+      'process.env.DEV': '"false"',
+    },
+    legalComments: 'none',
+    metafile: true,
+    logLevel: 'warning',
+  };
+  // Replaces each chunk's module with an async function that loads the chunk when it is called.
+  const lazyChunks = {
+    name: 'lazy-chunks',
+    setup(plan) {
+      for (const { entry, file, name } of chunks) {
+        plan.onResolve({ filter: new RegExp(`/${basename(entry)}$`) }, ({ path }) => ({ path, namespace: file }));
+        const contents = `export const ${name} = async (...args) => (await importBeside('${file}')).${name}(...args)`;
+        plan.onLoad({ filter: /.*/, namespace: file }, () => ({ contents }));
+      }
+    },
+  };
+  // Ink imports the React developer tools without ever using them in production.
+  const noDevtools = {
+    name: 'no-devtools',
+    setup(plan) {
+      plan.onResolve({ filter: /^react-devtools-core$/ }, (found) => ({ path: found.path, namespace: 'stub' }));
+      plan.onLoad({ filter: /.*/, namespace: 'stub' }, () => ({ contents: 'export default {}', loader: 'js' }));
+    },
+  };
+  // Commander imports child_process for external subcommands. Paddock has none, and the import slows startup.
+  const noSubprograms = {
+    name: 'no-subprograms',
+    setup(plan) {
+      plan.onResolve({ filter: /^node:child_process$/ }, (found) =>
+        found.importer.includes('/commander/') ? { path: found.path, namespace: 'stub' } : undefined,
+      );
+      plan.onLoad({ filter: /.*/, namespace: 'stub' }, () => ({ contents: 'module.exports = {}', loader: 'js' }));
+    },
+  };
+  // These modules are slow to load and `plan` never calls them, so the source loads them on the first call.
+  const lazyExports = {
+    'node:child_process': ['spawn'],
+    'node:dgram': ['createSocket'],
+    'node:net': ['connect', 'createServer'],
+    'node:v8': ['setFlagsFromString'],
+  };
+  const lazyBuiltins = {
+    name: 'lazy-builtins',
+    setup(plan) {
+      plan.onResolve({ filter: /^node:/ }, ({ path, importer }) =>
+        path in lazyExports && importer.startsWith(join(root, 'src')) ? { path, namespace: 'lazyExports' } : undefined,
+      );
+      plan.onLoad({ filter: /.*/, namespace: 'lazyExports' }, ({ path }) => ({
+        contents: lazyExports[path]
+          .map((name) => `export const ${name} = (...args) => require('${path}').${name}(...args);`)
+          .join('\n'),
+      }));
+    },
+  };
+  // CommonJS, because node starts it measurably faster than an ES module of the same size.
+  const commonjs = { ...common, format: 'cjs' };
+  const define = { ...common.define, 'import.meta.url': '__moduleUrl', 'import.meta.dirname': '__dirname' };
+  const moduleUrl = "var __moduleUrl='file://'+__filename.split('/').map(encodeURIComponent).join('/');";
+  rmSync(join(root, 'dist'), { recursive: true, force: true });
+  const loader = join(root, '.cache', 'build', 'load-program.cjs');
+  const bundles = await Promise.all([
+    bundle({
+      ...commonjs,
+      entryPoints: ['src/main.ts'],
+      outfile: 'dist/paddock.cjs',
+      define,
+      banner: { js: '#!/usr/bin/env node' },
+    }),
+    bundle({ ...commonjs, entryPoints: ['src/backends/switch/main.ts'], outfile: 'dist/switch.cjs' }),
+    bundle({ ...commonjs, entryPoints: ['src/backends/relay/main.ts'], outfile: 'dist/relay.cjs' }),
+    // One CommonJS file serves both `import` and `require`, so there is only one PaddockError class.
+    bundle({
+      ...commonjs,
+      entryPoints: ['src/library/open-lab.ts'],
+      outfile: 'dist/library.cjs',
+      define,
+      minify: false,
+    }),
+    bundle({ ...commonjs, entryPoints: ['src/worker.ts'], outfile: 'dist/worker.cjs', define }),
+    bundle({ ...commonjs, entryPoints: ['src/load-program.ts'], outfile: loader, define }),
+    bundle({
+      ...commonjs,
+      entryPoints: ['src/program.ts'],
+      outfile: 'dist/program.cjs',
+      define,
+      // load-program.ts loads this file itself, so the file must include the CommonJS wrapper.
+      banner: { js: `(function(exports,require,module,__filename,__dirname,importBeside){${moduleUrl}` },
+      footer: { js: '})' },
+      charset: 'ascii',
+      plugins: [lazyChunks, lazyBuiltins, noSubprograms],
+    }),
+    ...chunks.map(({ entry, file }) =>
+      bundle({
+        ...common,
+        format: 'esm',
+        entryPoints: [entry],
+        outfile: `dist/${file}`,
+        // Bundled CommonJS packages call `require`, which an ES module does not define.
+        banner: { js: "import{createRequire as __cr}from'node:module';const require=__cr(import.meta.url);" },
+        plugins: [noDevtools],
+      }),
+    ),
+  ]);
+  const metafiles = bundles.map(({ metafile }) => metafile);
+  await writeFile(join(dirname(loader), 'metafiles.json'), JSON.stringify(metafiles));
+  await writeFile(join(root, 'dist', notices), renderNotices(root, metafiles));
+  copyFileSync(join(root, 'src', 'library', 'public-api.ts'), join(root, 'dist', 'library.d.cts'));
+  await chmod(join(root, 'dist', 'paddock.cjs'), 0o755);
+  compile(loader);
+  linkForNpx();
+}
+
+/** Runs in a separate process so that the build does not affect the code cache. */
+function compile(loader) {
+  const env = { ...process.env };
+  // V8 accepts a code cache only under the flags that it was created with.
+  delete env.NODE_OPTIONS;
+  const words = [join(root, 'scripts', 'compile-program.mjs'), loader, join(root, 'dist')];
+  execFileSync(process.execPath, words, { env, stdio: ['ignore', 'ignore', 'inherit'], timeout: 60_000 });
+}
+
+if (process.argv.includes('--if-stale') && isFresh()) {
+  process.stdout.write('dist is up to date\n');
+} else {
+  await build();
+  process.stdout.write(`built dist/${outputs.join(', dist/')}\n`);
+}

@@ -1,0 +1,50 @@
+// `npm run screenshot` runs `plan` and `up` on the quickstart example and draws their output as docs/plan-and-up.svg.
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { cache, program, root } from './lib/checkout.mjs';
+
+const characterWidth = 8.5;
+const lineHeight = 19;
+const margin = 20;
+
+execFileSync(process.execPath, [join(root, 'scripts', 'build.mjs'), '--if-stale']);
+const work = mkdtempSync(join(tmpdir(), 'lab-'));
+const example = readFileSync(join(root, 'examples', 'quickstart', 'paddock.yml'), 'utf8');
+// Software emulation works on every host.
+writeFileSync(join(work, 'paddock.yml'), example.replace('  vars:', '  vars:\n    vm_accel: tcg'));
+try {
+  paddock('image', 'build', 'mini');
+  const transcript = ['plan', 'up'].map((command) => `$ paddock ${command}\n${paddock(command)}`).join('\n');
+  writeFileSync(join(root, 'docs', 'plan-and-up.svg'), render(transcript.trimEnd().split('\n')));
+} finally {
+  paddock('purge', '--yes');
+  rmSync(work, { recursive: true });
+}
+
+/** Returns stdout and stderr in the order in which they were written. */
+function paddock(...args) {
+  const env = { ...process.env, PADDOCK_HOME: join(work, 'home'), PADDOCK_CACHE: cache };
+  const options = { cwd: work, env, encoding: 'utf8', timeout: 10 * 60_000 };
+  return execFileSync('sh', ['-c', 'exec "$@" 2>&1', 'sh', process.execPath, program, ...args], options);
+}
+
+function render(lines) {
+  const width = Math.ceil(Math.max(80, ...lines.map((line) => line.length)) * characterWidth) + 2 * margin;
+  const height = lines.length * lineHeight + 2 * margin;
+  return `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}">
+<title>Output of paddock plan and paddock up</title>
+<rect width="${width}" height="${height}" rx="8" fill="#171b22"/>
+<g font-family="DejaVu Sans Mono, Menlo, Consolas, monospace" font-size="14">
+${lines.map(renderLine).join('\n')}
+</g>
+</svg>
+`;
+}
+
+function renderLine(line, index) {
+  const color = { $: '#7cc4ff', '+': '#7fd88f' }[line.trimStart()[0]] ?? '#d8dee6';
+  const text = line.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
+  return `<text x="${margin}" y="${margin + 14 + index * lineHeight}" fill="${color}" xml:space="preserve">${text}</text>`;
+}

@@ -1,0 +1,149 @@
+#!/bin/sh
+# Usage: setup.sh [--no-image | --tests]
+# Installs missing system and npm packages, then builds Paddock and the mini image. Needs sh and node. Safe to repeat.
+# Without apt, it only checks the system packages and builds no image.
+set -eu
+root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
+cd "$root"
+PATH=$PATH:/usr/sbin:/sbin
+export PATH
+PADDOCK_CACHE=${PADDOCK_CACHE:-$root/.cache/paddock}
+export PADDOCK_CACHE
+
+say() { printf 'setup: %s\n' "$*"; }
+die() { printf 'setup: %s\n' "$*" >&2; exit 1; }
+
+missing=''
+# need PACKAGE FILE_OR_PROGRAM: adds PACKAGE to $missing if the file or program is not found.
+need() {
+  case $2 in
+    /*) [ -e "$2" ] && return 0 ;;
+    *) command -v "$2" >/dev/null 2>&1 && return 0 ;;
+  esac
+  case " $missing " in *" $1 "*) ;; *) missing="$missing $1" ;; esac
+}
+
+need_packages() {
+  missing=''
+  need_system_packages
+  [ "$wanted" != tests ] || need_test_packages
+}
+
+need_system_packages() {
+  case $(uname -m) in
+    aarch64 | arm64) need qemu-system-arm qemu-system-aarch64; need qemu-efi-aarch64 /usr/share/AAVMF ;;
+    *) need qemu-system-x86 qemu-system-x86_64; need ovmf /usr/share/OVMF ;;
+  esac
+  need qemu-utils qemu-img
+  need openssh-client ssh
+  need mtools mcopy
+  need e2fsprogs mke2fs
+  need cpio cpio
+  need zstd zstd
+  need ca-certificates /etc/ssl/certs/ca-certificates.crt
+}
+
+# Tools for the checks and tests. A test that is skipped for lack of a tool fails `npm run verify`.
+need_test_packages() {
+  need curl curl
+  need qemu-system-arm qemu-system-aarch64
+  need qemu-efi-aarch64 /usr/share/AAVMF
+  need strace strace
+  need procps ps
+  need lsof lsof
+  need libarchive-tools bsdtar
+  need shellcheck shellcheck
+  need dosfstools fsck.fat
+  need file file
+  need xfsprogs mkfs.xfs
+  need faketime faketime
+  need git git
+  need ansible-core ansible-inventory
+  need iproute2 ip
+  need python3 python3
+  need openssl openssl
+  need fdisk sfdisk
+  need uidmap newuidmap
+  need btrfs-progs mkfs.btrfs
+  # Some tests build the debian image.
+  need mmdebstrap mmdebstrap
+  need debian-archive-keyring /usr/share/keyrings/debian-archive-keyring.gpg
+}
+
+as_root() {
+  if [ "$(id -u)" -eq 0 ]; then "$@"
+  elif command -v sudo >/dev/null 2>&1; then sudo "$@"
+  else die "sudo is not available; run as root: $*"
+  fi
+}
+
+install_system_packages() {
+  need_packages
+  # The image build downloads packages, so it needs apt's package lists even if nothing has to be installed.
+  lists=$(apt-cache show --no-all-versions busybox-static 2>/dev/null | head -n 1 || true)
+  if [ -z "$missing" ] && [ -n "$lists" ]; then return 0; fi
+  if [ -n "$missing" ]; then say "installing with apt:$missing"; fi
+  say 'reading the package lists (apt-get update)'
+  as_root apt-get update -q >/dev/null
+  [ -n "$missing" ] || return 0
+  # shellcheck disable=SC2086
+  as_root env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends $missing >/dev/null
+  need_packages
+  [ -z "$missing" ] || die "still missing after the installation:$missing"
+}
+
+check_node() {
+  command -v node >/dev/null 2>&1 || die 'node is missing; install Node.js 20.19 or newer'
+  node -e 'const [a, b] = process.versions.node.split(".").map(Number); process.exit(a > 20 || (a === 20 && b >= 19) ? 0 : 1)' ||
+    die "node $(node --version) is too old; install Node.js 20.19 or newer"
+}
+
+install_npm_packages() {
+  if [ -f node_modules/.package-lock.json ] && [ -z "$(find package-lock.json -newer node_modules/.package-lock.json)" ]; then return 0; fi
+  say 'installing npm packages'
+  # The build and checks need development dependencies, even with NODE_ENV=production.
+  npm ci --include=dev --no-fund --no-audit --loglevel=error
+  touch node_modules/.package-lock.json
+}
+
+build_image() {
+  # An existing image is rebuilt only if its recipe changed.
+  if node dist/paddock.cjs image list --json 2>/dev/null | grep -q '"local-mini"'; then
+    node dist/paddock.cjs image build mini >/dev/null 2>&1 || node dist/paddock.cjs image build mini
+  else
+    say 'building the mini image (about a minute, once)'
+    node dist/paddock.cjs image build mini
+  fi
+}
+
+has_apt() {
+  [ "$(uname -s)" = Linux ] || return 1
+  for tool in apt-get apt-cache dpkg-deb; do command -v "$tool" >/dev/null 2>&1 || return 1; done
+}
+
+check_host() {
+  report=$(node dist/paddock.cjs doctor 2>&1) && return 0
+  printf '%s\n' "$report" >&2
+  die 'this host cannot run labs yet; to install missing packages, run: npx paddock setup'
+}
+
+case ${1:-} in
+  '') wanted=image ;;
+  --no-image) wanted='built command' ;;
+  --tests) wanted=tests ;;
+  *) die "unknown option $1; use --no-image or --tests" ;;
+esac
+check_node
+if has_apt; then
+  install_system_packages
+elif [ "$wanted" = tests ]; then
+  need_packages
+  [ -z "$missing" ] || die "apt-get is not available; install the equivalents of these Debian packages:$missing"
+fi
+install_npm_packages
+node scripts/build.mjs --if-stale >/dev/null
+if ! has_apt; then
+  check_host
+elif [ "$wanted" != 'built command' ]; then
+  build_image
+fi

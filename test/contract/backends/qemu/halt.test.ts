@@ -1,0 +1,49 @@
+import { utimesSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { closeHaltedLog, findHalt } from '../../../../src/backends/qemu/halt.ts';
+import { launchMarker } from '../../../../src/backends/qemu/replies.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+
+const launchedAt = 1_000;
+
+function vmWith({ serial = '', qemu = '', loggedAt = launchedAt + 9 }) {
+  const directory = temporaryDirectory('paddock-halt-');
+  const write = (name, text, at) => {
+    const file = join(directory, name);
+    writeFileSync(file, text, { mode: 0o600 });
+    utimesSync(file, at, at);
+    return file;
+  };
+  const logs = { serial: write('serial.log', serial, loggedAt), qemu: write('qemu.log', qemu, loggedAt) };
+  return { logs, sockets: { lock: write('pid', '1', launchedAt) } };
+}
+
+const halted = 'meta login: [   31.120000] reboot: System halted\r\n';
+const panicked = '[    8.357496] ---[ end Kernel panic - not syncing: Fatal exception ]---\r\n';
+const panic = { cause: 'panic', detail: 'Fatal exception' };
+
+test.each([
+  ['a halt', { serial: halted }, { cause: 'guest', detail: null }],
+  ['a panic', { serial: panicked }, panic],
+  ['a panic of an older kernel', { serial: panicked.replace(' ]---', '') }, panic],
+  ['a panic that reboots the guest', { serial: 'Rebooting in 10 seconds..\r\n' }, null],
+  ['a panic of an earlier boot', { serial: panicked, loggedAt: launchedAt - 60 }, null],
+  ['a halt that a user has displayed', { serial: `${halted}$ ` }, null],
+])('the console shows %s', (_, files, expected) => {
+  expect(findHalt(vmWith(files), 'running')).toEqual(expected);
+});
+
+test('a halt does not outlast the next launch, even if the log is touched later', () => {
+  const vm = vmWith({ serial: halted });
+  expect(closeHaltedLog(vm.logs.serial).ok).toBe(true);
+  expect(findHalt(vm, 'running')).toBeNull();
+});
+
+test("a failure of KVM quotes QEMU's message from this launch", () => {
+  const qemu = ['KVM: an earlier failure', launchMarker, 'KVM internal error. Suberror: 1', 'RAX=0', ''].join('\n');
+  expect(findHalt(vmWith({ qemu }), 'internal-error')).toEqual({
+    cause: 'accelerator',
+    detail: 'KVM internal error. Suberror: 1',
+  });
+});

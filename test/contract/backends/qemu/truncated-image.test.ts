@@ -1,0 +1,121 @@
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { isTruncatedImage } from '../../../../src/backends/qemu/volumes.ts';
+
+const present = spawnSync('qemu-img', ['--version']).status === 0;
+if (!present) process.stdout.write('skipped: images that were cut off, for want of qemu-img\n');
+
+let folder: string;
+let file: string;
+const img = (...words: readonly string[]) => execFileSync('qemu-img', words);
+const io = (...commands: readonly string[]) =>
+  execFileSync('qemu-io', ['-d', 'unmap', ...commands.flatMap((command) => ['-c', command]), file]);
+
+/** Writes data in two 512 MiB regions with separate tables. The second table follows the data of the first. */
+const twoRegions = ['write -q -P 1 0 1M', 'write -q -P 2 600M 1M'] as const;
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'paddock-cut-off-'));
+  file = join(folder, 'disk.qcow2');
+});
+
+afterEach(() => {
+  rmSync(folder, { recursive: true });
+});
+
+describe.skipIf(!present)('an image', () => {
+  test.each<readonly [string, readonly string[], () => unknown]>([
+    ['that was just made', [], () => undefined],
+    ['that is written to', [], () => io(...twoRegions)],
+    ['whose last cluster is written in part', [], () => io('write -q 0 512', 'write -q 700M 512')],
+    ['of the older version', ['-o', 'compat=0.10'], () => io(...twoRegions)],
+    ['with small clusters', ['-o', 'cluster_size=4k'], () => io(...twoRegions)],
+    ['with preallocation', ['-o', 'preallocation=metadata'], () => io('write -q 0 1M')],
+    ['of which all was discarded', [], () => io(...twoRegions, 'discard -q 0 1G')],
+    ['with zeros over data', [], () => io(...twoRegions, 'write -q -z 600M 1M', 'write -q -z -u 0 1M')],
+    [
+      'with a restored snapshot',
+      [],
+      () => {
+        io(twoRegions[0]);
+        img('snapshot', '-c', 'one', file);
+        io(...twoRegions);
+        img('snapshot', '-c', 'two', file);
+        img('snapshot', '-a', 'one', file);
+        img('snapshot', '-d', 'two', file);
+      },
+    ],
+    [
+      'that has grown',
+      [],
+      () => {
+        io(...twoRegions);
+        img('resize', '-q', file, '+16T');
+        io('write -q 15T 1M');
+      },
+    ],
+    [
+      'that is compressed',
+      [],
+      () => {
+        io(...twoRegions);
+        const whole = join(folder, 'whole.qcow2');
+        img('convert', '-f', 'qcow2', '-O', 'qcow2', file, whole);
+        img('convert', '-c', '-f', 'qcow2', '-O', 'qcow2', whole, file);
+      },
+    ],
+  ])('%s is intact', async (_, options, prepare) => {
+    img('create', '-q', '-f', 'qcow2', ...options, file, '1G');
+    prepare();
+    expect(await isTruncatedImage(file)).toBe(false);
+  });
+
+  test('is truncated if it ends before any of its clusters or tables', async () => {
+    img('create', '-q', '-f', 'qcow2', file, '1G');
+    io(...twoRegions);
+    // Truncate through the data and table of the second region, then of the first, then the initial metadata.
+    for (let length = statSync(file).size - 65_536; length > 100; length -= 65_536) {
+      truncateSync(file, length);
+      expect(await isTruncatedImage(file), String(length)).toBe(true);
+    }
+  });
+
+  test('with compression is truncated if it ends at the start of its last cluster', async () => {
+    const raw = join(folder, 'raw');
+    writeFileSync(raw, Buffer.alloc(2 ** 20, Array.from({ length: 4099 }, (_, at) => String(at * at)).join()));
+    img('convert', '-c', '-f', 'raw', '-O', 'qcow2', raw, file);
+    expect(await isTruncatedImage(file)).toBe(false);
+    truncateSync(file, 6 * 65_536);
+    expect(await isTruncatedImage(file)).toBe(true);
+  });
+
+  test('is intact while QEMU runs and after QEMU is killed', async () => {
+    img('create', '-q', '-f', 'qcow2', file, '4G');
+    for (let round = 0; round < 4; round += 1) {
+      const writer: ChildProcess = spawn('qemu-io', [file], { stdio: ['pipe', 'ignore', 'ignore'] });
+      writer.stdin?.on('error', () => undefined);
+      const commands = Array.from({ length: 4000 }, (_, at) => {
+        const flush = at % 50 === 49 ? 'flush\n' : '';
+        return `aio_write -q ${String((at * 7919 + round * 131) % 65_536)}k ${String(4 * (1 + (at % 40)))}k\n${flush}`;
+      });
+      writer.stdin?.write(commands.join(''));
+      const ended = once(writer, 'exit');
+      const until = performance.now() + 20 + round * 40;
+      while (performance.now() < until) expect(await isTruncatedImage(file)).toBe(false);
+      writer.kill('SIGKILL');
+      await ended;
+      expect(await isTruncatedImage(file)).toBe(false);
+    }
+    expect(statSync(file).size).toBeGreaterThan(2 ** 20);
+  });
+});
+
+test('does not report an invalid or missing image as truncated', async () => {
+  expect(await isTruncatedImage(file)).toBe(false);
+  expect(await isTruncatedImage(import.meta.filename)).toBe(false);
+  expect(await isTruncatedImage(tmpdir())).toBe(false);
+});

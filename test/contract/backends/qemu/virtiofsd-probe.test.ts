@@ -1,0 +1,75 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, expect, it, vi } from 'vitest';
+import { shareCommand } from '../../../../src/backends/qemu/virtiofsd-args.ts';
+import { findShareProcesses, findShareServer } from '../../../../src/backends/qemu/virtiofsd.ts';
+import { describeFailure } from '../../../../src/core/errors/catalog.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
+import { must } from '../hypervisor/fixture.ts';
+import { fakeIdentity } from '../../../fakes/fake-processes.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+
+const sysctl = vi.hoisted(() => ({ name: 'apparmor_restrict_unprivileged_userns', value: '0' }));
+vi.mock('node:fs', async (original) => {
+  const fs = await original();
+  const readFileSync = (path, options) =>
+    path === `/proc/sys/kernel/${sysctl.name}` ? `${sysctl.value}\n` : fs.readFileSync(path, options);
+  return { ...fs, readFileSync };
+});
+afterEach(() => vi.restoreAllMocks());
+
+const directory = temporaryDirectory('virtiofsd-');
+const executable = join(directory, 'virtiofsd');
+writeFileSync(executable, '', { mode: 0o755 });
+
+/** Finds virtiofsd 1.13 for an ordinary user, on a host where only these programs may create a user namespace. */
+async function findServer(allowed: readonly string[]) {
+  vi.spyOn(process, 'getuid').mockReturnValue(1700);
+  vi.spyOn(process, 'getgid').mockReturnValue(1800);
+  const run = async ({ executable: name, arguments: argv }) => {
+    if (argv[0] === '--help') return ok({ stdout: '--shared-dir --readonly --translate-uid --allow-mmap', stderr: '' });
+    const stderr = allowed.includes(name) ? 'Waiting for vhost-user socket connection...' : 'Operation not permitted';
+    if (name === executable || allowed.includes(name)) return ok({ stdout: '', stderr });
+    return fail(failure('command_failed', { command: { name, argv, exitStatus: 1, stderr } }));
+  };
+  return must(await findShareServer({ platform: 'linux', arch: 'amd64', searchPath: directory, programs: { run } }));
+}
+
+const share = { source: '/srv', socket: '/run/x.fs0', login: { uid: 88, gid: 88 }, readonly: false, uncached: true };
+
+it('starts the server directly if it can create its own namespace', async () => {
+  const command = shareCommand({ ...share, server: await findServer([executable]) });
+  expect(command.executable).toBe(executable);
+  expect(command.argv).toEqual(
+    expect.arrayContaining([
+      '--sandbox=namespace',
+      '--uid-map=:0:1700:1:',
+      '--gid-map=:0:1800:1:',
+      '--translate-uid=host:0:88:1',
+    ]),
+  );
+});
+
+it('falls back to unshare if the sandbox of the server fails', async () => {
+  const command = shareCommand({ ...share, server: await findServer(['unshare']) });
+  expect(command).toMatchObject({ executable: 'unshare', argv: expect.arrayContaining(['--sandbox=chroot']) });
+});
+
+it.each([
+  ['1', true],
+  ['0', false],
+])('names AppArmor only if it restricts user namespaces (sysctl %s)', async (value, appArmor) => {
+  sysctl.value = value;
+  const { mapping } = await findServer([]);
+  expect(mapping).toMatchObject({ kind: 'none', failures: [{ reason: 'share_needs_root', appArmor }] });
+  expect(describeFailure(mapping.failures[0]).message.includes(sysctl.name)).toBe(appArmor);
+});
+
+it('recognizes the servers that Paddock 0.2 started, and no other program with their argument', () => {
+  const server = [executable, '--socket-path=/run/x.fs0', '--shared-dir=/srv', '--sandbox=chroot'];
+  const table = [server, ['unshare', '--user', '--map-root-user', '--', ...server], ['grep', ...server]].map(
+    (argv, pid) => ({ kind: 'present', argv, identity: { ...fakeIdentity(pid), executable: argv[0] } }),
+  );
+  const findByArguments = ([wanted]) => table.filter(({ argv }) => argv.includes(wanted));
+  expect(findShareProcesses('/run/x.fs0', { findByArguments }).map(({ identity }) => identity.pid)).toEqual([0, 1]);
+});

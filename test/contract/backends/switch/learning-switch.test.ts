@@ -1,0 +1,130 @@
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { LearningSwitch } from '../../../../src/backends/switch/learning-switch.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+
+/** The first byte of an address. Odd values are group addresses. */
+const [macA, macB, macC, broadcast] = [2, 4, 6, 255];
+
+function frame(from, to, length = 60) {
+  const bytes = Buffer.alloc(4 + length);
+  bytes.writeUInt32BE(length);
+  bytes[4] = to;
+  bytes[10] = from;
+  return bytes;
+}
+
+const eventually = (check) => vi.waitFor(check, { timeout: 20_000, interval: 5 });
+
+/** Three stand-ins for QEMU, whose addresses the switch has learned. */
+async function openSwitch(random = () => 0) {
+  const directory = temporaryDirectory('paddock-switch-');
+  const network = new LearningSwitch(random);
+  const vms = [macA, macB, macC].map((mac) => {
+    const vm = { mac, path: join(directory, String(mac)), chunks: [] };
+    vm.server = createServer((socket) => {
+      vm.socket = socket.on('data', (chunk) => vm.chunks.push(chunk)).on('error', () => undefined);
+    }).listen(vm.path);
+    return vm;
+  });
+  const configure = (...conditions) =>
+    network.configure(
+      vms.map(({ path }, i) => ({ socket: path, partition: 0, delayMs: 0, lossPercent: 0, ...conditions[i] })),
+    );
+  onTestFinished(() => {
+    network.configure([]);
+    for (const { server } of vms) server.close();
+  });
+  configure();
+  await Promise.all(vms.map(({ server }) => once(server, 'connection')));
+  for (const vm of vms) {
+    send(vm, frame(vm.mac, broadcast));
+    for (const peer of vms.filter((other) => other !== vm)) await expectFrames(peer, frame(vm.mac, broadcast));
+  }
+  const [a, b, c] = vms;
+  return { a, b, c, network, configure };
+}
+
+function send(vm, ...frames) {
+  vm.socket.write(Buffer.concat(frames));
+}
+
+async function expectFrames(vm, ...frames) {
+  await eventually(() => expect(Buffer.concat(vm.chunks).toString('hex')).toBe(Buffer.concat(frames).toString('hex')));
+  vm.chunks.length = 0;
+}
+
+test('sends known unicast to one port, floods the rest, and follows an address that moves', async () => {
+  const { a, b, c } = await openSwitch();
+  const [toB, toC, unknown] = [frame(macA, macB, 9014), frame(macA, macC), frame(macA, 8)];
+  send(a, toB, toB, toC, frame(macA, macA), unknown);
+  await expectFrames(b, toB, toB, unknown);
+  await expectFrames(c, toC, unknown);
+  send(c, frame(macB, macA));
+  await expectFrames(a, frame(macB, macA));
+  send(a, toB);
+  await expectFrames(c, toB);
+});
+
+test('reassembles frames that arrive one byte at a time, and drops runts', async () => {
+  const { a, b } = await openSwitch();
+  for (const byte of Buffer.concat([frame(macA, macB, 0), frame(macA, macB, 13), frame(macA, macB, 14)])) {
+    send(a, Buffer.of(byte));
+    await sleep(1);
+  }
+  await expectFrames(b, frame(macA, macB, 14));
+});
+
+test.each([
+  ['an impossible length', (socket) => socket.write(Buffer.alloc(40, 255))],
+  ['a disconnect in the middle of a frame', (socket) => socket.end(frame(macA, macB).subarray(0, 30))],
+])('recovers from %s', async (_name, damage) => {
+  const { a, b, network } = await openSwitch();
+  damage(a.socket);
+  await eventually(() => expect(network.ports.map(({ state }) => state)).toEqual(['down', 'connected', 'connected']));
+  network.reconnect();
+  await once(a.server, 'connection');
+  send(a, frame(macA, macB));
+  await expectFrames(b, frame(macA, macB));
+});
+
+test('a VM that does not read loses whole frames and stalls no other VM', async () => {
+  const { a, b, c } = await openSwitch();
+  const large = frame(macA, macB, 9014);
+  b.socket.pause();
+  send(a, ...Array(2000).fill(large), frame(macA, macC));
+  await expectFrames(c, frame(macA, macC));
+  await once(b.socket.resume().end(), 'close');
+  const received = Buffer.concat(b.chunks);
+  expect(received.length / large.length).toSatisfy((count) => Number.isInteger(count) && count > 0 && count < 1000);
+  expect(received.equals(Buffer.alloc(received.length, large))).toBe(true);
+});
+
+test('a partition blocks unicast and broadcast', async () => {
+  const { a, b, c, configure } = await openSwitch();
+  configure({}, {}, { partition: 1 });
+  send(a, frame(macA, macC), frame(macA, broadcast));
+  await expectFrames(b, frame(macA, macC), frame(macA, broadcast));
+  configure();
+  send(b, frame(macB, macC));
+  await expectFrames(c, frame(macB, macC));
+});
+
+test('loss applies to each frame, and removing a delay releases frames in order', async () => {
+  const draws = [0.04, 0.06, 0.01, 0.9];
+  const { a, b, configure } = await openSwitch(() => draws.shift());
+  const frames = [60, 61, 62, 63].map((length) => frame(macA, macB, length));
+  configure({ lossPercent: 5 });
+  send(a, ...frames);
+  await expectFrames(b, frames[1], frames[3]);
+  configure({ delayMs: 60_000 });
+  send(a, frames[0]);
+  await sleep(100);
+  expect(b.chunks).toEqual([]);
+  configure();
+  send(a, frames[1]);
+  await expectFrames(b, frames[0], frames[1]);
+});

@@ -1,0 +1,54 @@
+import { readdirSync, rmSync } from 'node:fs';
+import { expect, onTestFinished, test } from 'vitest';
+import { createProcesses } from '../../../../src/host/system/linux.ts';
+import { openFakeLab } from '../../../crash/fake-lab.ts';
+import { plainNodes } from '../../../unit/engine/lab.ts';
+
+test('a lab has one working switch from its first node to its last', { timeout: 300_000 }, async () => {
+  const { lab, env, close } = await openFakeLab(plainNodes(2).replace('local-mini', 'local-empty'));
+  onTestFinished(close);
+  const run = async (...args: string[]) => {
+    const { exit, stdout, stderr } = await lab.run(args, { env });
+    expect(exit, stdout + stderr).toBe(0);
+    return stdout;
+  };
+  const status = async () => JSON.parse(await run('status', '--json')).network.switch;
+  const switches = () =>
+    createProcesses()
+      .findByArguments(['--paddock-switch'])
+      .filter(({ argv }) => argv.at(-1).startsWith(`${lab.folder}/`));
+  const expectHealthy = async () => {
+    expect(switches()).toHaveLength(1);
+    const { pid } = switches()[0].identity;
+    expect(await status()).toEqual({ state: 'running', pid, pending: [] });
+    return pid;
+  };
+
+  await run('up');
+  const first = await expectHealthy();
+  const otherLab = ['--home', `${lab.folder}/other`];
+  await run(...otherLab, 'up', 'meta');
+  expect(switches()).toHaveLength(2);
+  await run(...otherLab, 'purge', '--yes');
+  expect(await expectHealthy()).toBe(first);
+
+  rmSync(switches()[0].argv.at(-1));
+  await run('network', 'delay', 'meta', '10ms');
+  expect(await expectHealthy()).toBe(first);
+
+  process.kill(first, 'SIGSTOP');
+  onTestFinished(() => switches().forEach(({ identity }) => process.kill(identity.pid, 'SIGKILL')));
+  expect(await status()).toMatchObject({ state: 'unresponsive', pid: first });
+  expect(await run('status')).toMatch(/paddock network heal.*paddock start meta node-1/su);
+  await run('start', 'meta', 'node-1');
+  const second = await expectHealthy();
+  expect(second).not.toBe(first);
+
+  await run('stop', 'meta');
+  expect(await expectHealthy()).toBe(second);
+  await run('stop');
+  expect(switches()).toEqual([]);
+  expect(await status()).toBeNull();
+  await run('purge', '--yes');
+  expect(readdirSync(`${lab.folder}/run/paddock`)).toEqual([]);
+});

@@ -1,0 +1,13 @@
+import { afterAll, expect, test } from 'vitest';
+import { openCompatLab } from '../../compat/released.ts';
+
+const { run, close } = await openCompatLab();
+afterAll(close);
+
+test('up and recreate print the commands for accessing the nodes', { timeout: 120_000 }, async () => {
+  for (const args of [['up'], ['recreate', 'db', '--yes']]) {
+    const { exit, stdout } = await run(...args);
+    expect(exit).toBe(0);
+    expect(stdout).toMatch(/^Shell: +paddock ssh .*\nAnsible: +paddock inventory.* > connection\.yml$/m);
+  }
+});

@@ -1,0 +1,97 @@
+import { spawnSync } from 'node:child_process';
+import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+
+const root = join(import.meta.dirname, '../../..');
+const program = join(root, 'dist', 'paddock.cjs');
+const directory = temporaryDirectory('paddock-built-');
+
+function shell(line: string) {
+  const env = { ...process.env, P: program, PADDOCK_HOME: join(directory, 'home') };
+  const { status, stdout, stderr } = spawnSync('bash', ['-c', line], { cwd: directory, env, encoding: 'utf8' });
+  return { status, stdout, stderr };
+}
+
+beforeAll(() => {
+  const built = spawnSync(process.execPath, [join(root, 'scripts', 'build.mjs'), '--if-stale'], { encoding: 'utf8' });
+  expect(built.stderr).toBe('');
+  writeFileSync(
+    join(directory, 'paddock.yml'),
+    'all: { hosts: { 10.10.10.10: { nodename: meta, vm_image: local-mini } } }\n',
+  );
+}, 60_000);
+
+describe('the built command', () => {
+  it('consists of a small launcher, the program, its code cache and lazy chunks', () => {
+    const files = [
+      'THIRD-PARTY-NOTICES.txt',
+      'http.mjs',
+      'library.cjs',
+      'library.d.cts',
+      'paddock.cjs',
+      'program.cache',
+      'program.cjs',
+      'relay.cjs',
+      'switch.cjs',
+      'tui.mjs',
+      'worker.cjs',
+    ];
+    expect(readdirSync(join(root, 'dist')).toSorted()).toEqual(files);
+    expect(statSync(program).size).toBeLessThan(10_000);
+  });
+
+  it('handles --version with and without other arguments', () => {
+    expect(shell('node $P --version').stdout).toMatch(/^\d+\.\d+\.\d+\n$/);
+    expect(JSON.parse(shell('node $P --json --version').stdout)).toHaveProperty('version');
+  });
+
+  it.runIf(process.platform === 'linux')('opens the live view on a capable terminal', () => {
+    const line = 'stty rows 24 cols 100; exec node $P stop meta';
+    const { status, stdout } = shell(`CI= TERM=xterm script -qec '${line}' /dev/null </dev/null`);
+    expect([status, stdout]).toEqual([2, expect.stringContaining('unknown node "meta"')]);
+  });
+
+  it.each([
+    'node $P help | head -1',
+    'node $P plan --json | head -1',
+    'node $P --version | true',
+    'node $P help >&-',
+    'node $P plan --nope 2>&-',
+    'node $P help > /dev/full',
+    'node $P --version > /dev/full',
+  ])('leaves no stack trace: %s', (line) => {
+    expect(shell(line).stderr).not.toMatch(/^\s+at |node:internal|Error:/m);
+  });
+
+  it.each([
+    'status',
+    'plan',
+    'up',
+    'start',
+    'stop',
+    'destroy --yes',
+    'purge --yes',
+    'logs meta',
+    'ssh meta',
+    'exec meta -- true',
+    'image list',
+  ])('reports a lab path that is a file: %s', (command) => {
+    writeFileSync(join(directory, 'file'), '');
+    const { stdout, stderr } = shell(`node $P --home file ${command}`);
+    expect({ stdout, stderr }).toEqual({
+      stdout: '',
+      stderr: `error: ${join(directory, 'file')}: is not a directory, so it cannot be the lab directory. Choose a directory that you own with --home or PADDOCK_HOME\n`,
+    });
+  });
+
+  it('plans without loading child_process, dgram, readline or tls', () => {
+    const spy = join(directory, 'spy.cjs');
+    writeFileSync(spy, "process.on('exit', () => process.stderr.write(process.moduleLoadList.join('\\n')));");
+    const { status, stderr } = shell(`node -r ${spy} $P plan`);
+    expect(status).toBe(0);
+    expect(stderr).toContain('NativeModule fs');
+    expect(stderr).not.toMatch(/^NativeModule (child_process|dgram|readline|tls)$/m);
+  });
+});

@@ -1,8 +1,0 @@
-import { installFakeQemu } from '../../fakes/install-fake-qemu.ts';
-import { createBackendFixture } from '../backend/fixture.ts';
-import { consoleContract } from './console-suite.ts';
-import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
-
-const fake = installFakeQemu(temporaryDirectory('fake-qemu-'));
-
-consoleContract('fake', () => createBackendFixture({ searchPath: fake.folder }));

@@ -1,0 +1,160 @@
+import { spawnSync } from 'node:child_process';
+import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { type FakeLab, openFakeLab } from '../../../crash/fake-lab.ts';
+import { temporaryHome } from '../../../fakes/temporary-home.ts';
+import { until } from '../../../lab/until.ts';
+import { useLockHolders } from './holders.ts';
+
+/** The epochs that a test reaches. */
+const epochs = [0, 1, 2, 3, 4, 5, 6, 7, 8];
+const userData = 'precious\n';
+
+const start = useLockHolders();
+
+type Litter = (waiting: string) => void;
+
+/** Creates an entry at the slot path of every epoch. */
+const atSlotPaths =
+  (put: (path: string) => void): Litter =>
+  (waiting) => {
+    mkdirSync(waiting, { recursive: true });
+    for (const epoch of epochs) put(join(waiting, `${String(epoch)}.lock`));
+  };
+
+/** Creates an entry at the path of the queue directory. */
+const atQueuePath =
+  (put: (path: string) => void): Litter =>
+  (waiting) => {
+    mkdirSync(dirname(waiting), { recursive: true });
+    put(waiting);
+  };
+
+const file = (path: string): void => {
+  writeFileSync(path, userData);
+};
+const pipe = (path: string): void => {
+  spawnSync('mkfifo', [path]);
+};
+const link = (to: string) => (path: string) => {
+  symlinkSync(to, path);
+};
+const nonEmptyDirectory = (path: string): void => {
+  mkdirSync(path);
+  file(join(path, 'notes'));
+};
+const unreadableDirectory = (path: string): void => {
+  nonEmptyDirectory(path);
+  chmodSync(path, 0);
+};
+
+const obstructions: { readonly [name: string]: Litter } = {
+  'stale directories as slots': atSlotPaths((path) => {
+    mkdirSync(path);
+  }),
+  'non-empty directories as slots': atSlotPaths(nonEmptyDirectory),
+  'unreadable directories as slots': atSlotPaths(unreadableDirectory),
+  'files as slots': atSlotPaths(file),
+  'pipes as slots': atSlotPaths(pipe),
+  'dangling symlinks as slots': atSlotPaths(link('/nonexistent/place')),
+  'circular symlinks as slots': atSlotPaths((path) => {
+    symlinkSync(path, path);
+  }),
+  'directory symlinks as slots': atSlotPaths(link('/tmp')),
+  'a file as the queue': atQueuePath(file),
+  'a pipe as the queue': atQueuePath(pipe),
+  'an unreadable queue': atQueuePath(unreadableDirectory),
+  'a dangling symlink as the queue': atQueuePath(link('/nonexistent/room')),
+  'a circular symlink as the queue': atQueuePath((path) => {
+    symlinkSync(path, path);
+  }),
+  'names that resemble slots': (waiting) => {
+    mkdirSync(waiting, { recursive: true });
+    const names = [
+      '-1.lock',
+      '1e9.lock',
+      '00001.lock',
+      'NaN.lock',
+      '.lock',
+      '1.lock ',
+      '9'.repeat(200) + '.lock',
+      'a\nb',
+    ];
+    for (const name of names) nonEmptyDirectory(join(waiting, name));
+    for (let count = 100; count < 1100; count += 1) file(join(waiting, `${String(count)}.lock`));
+  },
+};
+
+/** Measures the lock wait of consecutive commands. */
+async function waits(home: string, commands: number): Promise<readonly number[]> {
+  const waited: number[] = [];
+  for (let count = 0; count < commands; count += 1) {
+    const command = start(home, 'release');
+    expect(await command.exited).toBe(0);
+    waited.push(Number(/owner \d+ after (\d+) ms/u.exec(command.output())?.[1]));
+  }
+  return waited;
+}
+
+/** Takes the best of three attempts to allow for host load. A blocked command is slow every time. */
+async function shortestWait(home: string): Promise<number> {
+  let shortest = Infinity;
+  for (let tries = 0; tries < 3 && shortest > 900; tries += 1) {
+    shortest = Math.min(shortest, ...(await waits(home, 1)));
+  }
+  return shortest;
+}
+
+const median = (values: readonly number[]): number => [...values].sort((a, b) => a - b)[values.length >> 1] ?? NaN;
+
+test('foreign files in the wait queue delay no command by a second and are preserved', async () => {
+  const unblocked = median(await waits(temporaryHome(), 3));
+  for (const [name, litter] of Object.entries(obstructions)) {
+    const home = temporaryHome();
+    litter(join(home, 'waiting'));
+    const before = namesIn(join(home, 'waiting'));
+    expect((await shortestWait(home)) - unblocked, name).toBeLessThan(1000);
+    // Crashed commands leave empty directories for past epochs.
+    if (!name.startsWith('folders that others')) expect(namesIn(join(home, 'waiting')), name).toEqual(before);
+  }
+});
+
+test('a command that died holding the lock delays others by less than a second', async () => {
+  const home = temporaryHome();
+  const unblocked = median(await waits(home, 3));
+  const waited: number[] = [];
+  for (let count = 0; count < 3; count += 1) {
+    const dead = start(home, 'keep');
+    await until('the holder to lock the lab', () => dead.output().includes('owner'));
+    dead.child.kill('SIGKILL');
+    await dead.exited;
+    waited.push(...(await waits(home, 1)));
+  }
+  expect(median(waited) - unblocked).toBeLessThan(1000);
+});
+
+/** Lists all entries and file contents, sorted by name. */
+function namesIn(directory: string): string {
+  const listed = spawnSync('find', [directory, '-printf', '%P %y %l\n'], { encoding: 'utf8' });
+  return listed.stdout.split('\n').sort().join('\n');
+}
+
+let lab: FakeLab | null = null;
+
+afterAll(() => lab?.close());
+
+test('commands give the same results with an obstructed wait queue', async () => {
+  lab = await openFakeLab(`all:
+  vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
+  hosts: { 10.10.10.10: { nodename: meta } }
+`);
+  const waiting = join(lab.lab.home, 'waiting');
+  atSlotPaths(nonEmptyDirectory)(waiting);
+  for (const args of [['up'], ['stop'], ['start'], ['destroy', '--yes']]) {
+    const ended = await lab.lab.run([...args, '--json'], lab);
+    expect([ended.exit, args], ended.stderr).toEqual([0, args]);
+    expect(ended.stderr).not.toContain('waiting for up');
+  }
+  expect(readFileSync(join(waiting, '1.lock', 'notes'), 'utf8')).toBe(userData);
+});

@@ -1,0 +1,148 @@
+import { createServer, type Server, type Socket } from 'node:net';
+import { afterEach, describe, expect, it } from 'vitest';
+import { waitForBanner } from '../../../../src/host/ssh/banner.ts';
+import { createClock } from '../../../../src/host/system/clock-ids.ts';
+
+const clock = createClock();
+const open: { server: Server; sockets: Set<Socket> }[] = [];
+
+/** A server on a free loopback port. `onConnection` simulates the guest. */
+async function listen(onConnection: (socket: Socket) => void): Promise<number> {
+  const sockets = new Set<Socket>();
+  const server = createServer((socket) => {
+    sockets.add(socket);
+    socket.on('error', () => undefined);
+    onConnection(socket);
+  });
+  open.push({ server, sockets });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const address = server.address();
+  if (address === null || typeof address === 'string') throw new Error('no port');
+  return address.port;
+}
+
+afterEach(() => {
+  for (const { server, sockets } of open.splice(0)) {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  }
+});
+
+const signal = new AbortController().signal;
+
+describe('awaitBanner', () => {
+  it('returns as soon as an SSH banner arrives', async () => {
+    const port = await listen((socket) => socket.write('SSH-2.0-dropbear\r\n'));
+    expect(await waitForBanner(port, { clock, timeoutMs: 5000, signal, until: 'greeting' })).toBe('greeted');
+  });
+
+  it('finds a guest without waiting for earlier connections that hang', async () => {
+    let connections = 0;
+    const port = await listen((socket) => {
+      connections += 1;
+      if (connections > 2) socket.write('SSH-2.0-OpenSSH_9\r\n');
+    });
+    const start = clock.monotonicMs();
+    expect(await waitForBanner(port, { clock, timeoutMs: 10_000, signal, until: 'greeting' })).toBe('greeted');
+    expect(connections).toBe(3);
+    expect(clock.monotonicMs() - start).toBeLessThan(5000);
+  });
+
+  it('finds a guest that serves every connection more slowly than the probe interval', async () => {
+    let busyUntil = 0;
+    let connections = 0;
+    const port = await listen((socket) => {
+      connections += 1;
+      // Serve connections in order even if the client has left, like a server behind QEMU user networking.
+      busyUntil = Math.max(busyUntil, clock.monotonicMs()) + 1200;
+      setTimeout(() => socket.writable && socket.write('SSH-2.0-dropbear\r\n'), busyUntil - clock.monotonicMs());
+    });
+    expect(await waitForBanner(port, { clock, timeoutMs: 10_000, signal, until: 'greeting' })).toBe('greeted');
+    expect(connections).toBeLessThanOrEqual(4);
+  });
+
+  it('leaves few connections behind for a guest that comes up late', async () => {
+    let connections = 0;
+    const port = await listen(() => (connections += 1));
+    expect(await waitForBanner(port, { clock, timeoutMs: 4500, signal, until: 'greeting' })).toBe('silent');
+    expect(connections).toBeLessThanOrEqual(5);
+  });
+
+  it('resets the connections that it abandons', async () => {
+    const errors = [];
+    const port = await listen((socket) => socket.on('error', ({ code }) => errors.push(code)));
+    await waitForBanner(port, { clock, timeoutMs: 900, signal, until: 'greeting' });
+    await expect.poll(() => errors).toEqual(['ECONNRESET']);
+  });
+
+  it('accepts a fragmented banner and rejects other protocols', async () => {
+    const pieces = await listen((socket) => {
+      socket.setNoDelay(true);
+      socket.write('SS');
+      setTimeout(() => socket.write('H-2.0-x\r\n'), 50);
+    });
+    expect(await waitForBanner(pieces, { clock, timeoutMs: 5000, signal, until: 'greeting' })).toBe('greeted');
+    const web = await listen((socket) => socket.write('HTTP/1.1 400 Bad Request\r\n'));
+    expect(await waitForBanner(web, { clock, timeoutMs: 600, signal, until: 'greeting' })).toBe('silent');
+  });
+
+  it('returns on a closed connection if any response is sufficient', async () => {
+    const port = await listen((socket) => socket.destroy());
+    expect(await waitForBanner(port, { clock, timeoutMs: 5000, signal, until: 'answer' })).toBe('closed');
+    const start = clock.monotonicMs();
+    expect(await waitForBanner(port, { clock, timeoutMs: 600, signal, until: 'greeting' })).toBe('closed');
+    expect(clock.monotonicMs() - start).toBeGreaterThan(500);
+  });
+
+  it('probes faster after the guest closes a connection, which shows that its network is up', async () => {
+    let connections = 0;
+    const port = await listen((socket) => {
+      connections += 1;
+      if (connections <= 6) socket.destroy();
+      else socket.write('SSH-2.0-dropbear\r\n');
+    });
+    const start = clock.monotonicMs();
+    expect(await waitForBanner(port, { clock, timeoutMs: 20_000, signal, until: 'greeting' })).toBe('greeted');
+    expect(clock.monotonicMs() - start).toBeLessThan(4000);
+  });
+
+  it('keeps only one probe open to a slow guest that has closed a connection before', async () => {
+    let connections = 0;
+    let most = 0;
+    let openNow = 0;
+    const port = await listen((socket) => {
+      connections += 1;
+      if (connections === 1) return void socket.destroy();
+      openNow += 1;
+      most = Math.max(most, openNow);
+      socket.on('close', () => (openNow -= 1));
+      setTimeout(() => {
+        if (connections < 3) socket.destroy();
+        else socket.write('SSH-2.0-OpenSSH_9\r\n');
+      }, 1500);
+    });
+    expect(await waitForBanner(port, { clock, timeoutMs: 20_000, signal, until: 'greeting' })).toBe('greeted');
+    expect({ most, connections }).toEqual({ most: 1, connections: 3 });
+  });
+
+  it('gives up well before the timeout if connections are always refused', async () => {
+    const port = await listen(() => undefined);
+    await new Promise((resolve) => open.splice(0)[0]?.server.close(resolve));
+    const start = clock.monotonicMs();
+    expect(await waitForBanner(port, { clock, timeoutMs: 60_000, signal, until: 'greeting' })).toBe('refused');
+    expect(clock.monotonicMs() - start).toBeLessThan(10_000);
+  });
+
+  it('returns immediately when aborted', async () => {
+    const port = await listen(() => undefined);
+    const stop = new AbortController();
+    setTimeout(() => {
+      stop.abort();
+    }, 100);
+    const start = clock.monotonicMs();
+    expect(await waitForBanner(port, { clock, timeoutMs: 60_000, signal: stop.signal, until: 'greeting' })).toBe(
+      'silent',
+    );
+    expect(clock.monotonicMs() - start).toBeLessThan(5000);
+  });
+});

@@ -1,0 +1,23 @@
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { checkGuestTools } from '../../../../src/host/ssh/exec.ts';
+
+test('reports every tool missing from PATH and ignores non-executable files', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'paddock-tools-'));
+  onTestFinished(() => {
+    rmSync(directory, { recursive: true });
+  });
+  const missing = () => {
+    const checked = checkGuestTools(`relative:${directory}:/nowhere`);
+    return checked.ok ? [] : checked.failures.map((each) => ('tool' in each ? each.tool : each.reason));
+  };
+  expect(missing()).toEqual(['ssh', 'ssh-keygen']);
+  writeFileSync(join(directory, 'ssh'), '#!/bin/sh\n', { mode: 0o644 });
+  expect(missing()).toEqual(['ssh', 'ssh-keygen']);
+  chmodSync(join(directory, 'ssh'), 0o755);
+  expect(missing()).toEqual(['ssh-keygen']);
+  writeFileSync(join(directory, 'ssh-keygen'), '#!/bin/sh\n', { mode: 0o755 });
+  expect(missing()).toEqual([]);
+});

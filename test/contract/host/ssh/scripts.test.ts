@@ -1,0 +1,139 @@
+import { spawnSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { describeFailure } from '../../../../src/core/errors/catalog.ts';
+import { guestScripts } from '../../../../src/core/guest/commands.ts';
+import type { Result } from '../../../../src/core/errors/result.ts';
+import { runGuestScript } from '../../../../src/host/ssh/exec.ts';
+import type { ScriptResult, ScriptRequest } from '../../../../src/ports/guest.ts';
+import {
+  fixtureTarget,
+  openScriptFixture,
+  type ScriptFixture,
+  shippedScripts,
+} from '../../guest-scripts/script-fixture.ts';
+
+const linux = process.platform === 'linux' && spawnSync('flock', ['--version']).status === 0;
+if (!linux) process.stdout.write('skipped: guest scripts on this host, for want of Linux and flock\n');
+
+let bench: ScriptFixture;
+let directory = '';
+
+beforeEach(() => {
+  bench = openScriptFixture();
+  directory = bench.folder;
+});
+afterEach(() => {
+  bench.close();
+});
+
+function program(name: string, body: string): void {
+  bench.program(name, body);
+}
+
+function run(script: string, changes: Partial<ScriptRequest> = {}): Promise<Result<ScriptResult>> {
+  bench.script(script);
+  const signal = new AbortController().signal;
+  const request = { script: 'report', arguments: [], timeoutMs: 20_000, signal, ...changes } as const;
+  return runGuestScript(bench.world, fixtureTarget, request);
+}
+
+describe('the shipped scripts', () => {
+  it('all exist', () => {
+    const files = readdirSync(shippedScripts);
+    expect(
+      Object.values(guestScripts)
+        .flat()
+        .filter((name) => !files.includes(`${name}.sh`)),
+    ).toEqual([]);
+  });
+});
+
+describe.skipIf(!linux)('a script in a guest', () => {
+  it('receives arguments and input, and returns its status and output', async () => {
+    const script = 'printf "<%s>" "$@"; cat; echo fault >&2; exit 7\n';
+    expect(await run(script, { arguments: ["it's", '', 'a  b'], stdin: 'input\n\0rest' })).toEqual({
+      ok: true,
+      value: { exitStatus: 7, stdout: "<it's><><a  b>input\n\0rest", stderr: 'fault' },
+    });
+  });
+
+  it('leaves only the lock file behind', async () => {
+    expect(await run('ls -d "$0" >/dev/null && ls -ld "$(dirname "$0")" | cut -c 1-10\n')).toMatchObject({
+      value: { exitStatus: 0, stdout: 'drwx------\n' },
+    });
+    expect(readdirSync(join(directory, 'run'))).toEqual(['paddock.lock']);
+  });
+
+  it.each([
+    ['the script', 's/exit 0/exit 1/', 'the script was corrupted in transfer'],
+    ['the input', 's/input/imput/', 'the script was corrupted in transfer'],
+    ['the end', '$d', 'the script was corrupted in transfer'],
+  ])('does not run when %s is corrupted in transit', async (_what, edit, detail) => {
+    program('ssh', `for last in "$@"; do :; done\nsed '${edit}' | sh -c "$last"`);
+    expect(await run(`touch ${directory}/ran; exit 0\n`, { stdin: 'input\nlast\n' })).toMatchObject({
+      failures: [{ reason: 'guest_script_refused', detail }],
+    });
+    expect(readdirSync(directory)).not.toContain('ran');
+  });
+
+  it('is refused if sudo requires a password', async () => {
+    program('sudo', 'echo "sudo: a password is required" >&2; exit 1');
+    expect(await run('exit 0\n')).toMatchObject({
+      failures: [{ reason: 'guest_script_refused', node: 'node-1', detail: 'sudo: a password is required' }],
+    });
+  });
+
+  it('is killed on timeout', async () => {
+    expect(await run('sleep 60\n', { timeoutMs: 1000 })).toMatchObject({ failures: [{ reason: 'guest_script_late' }] });
+  });
+
+  it('is killed on timeout with its children, which BusyBox timeout does not kill', async () => {
+    program('timeout', 'shift 2; (sleep "$1"; kill $$) >/dev/null & shift; exec "$@"');
+    const late = await run(`sh -c 'sleep 3 & sleep 3; touch ${directory}/ran'\n`, { timeoutMs: 1000 });
+    expect(late).toMatchObject({ failures: [{ reason: 'guest_script_late' }] });
+    // The lock holder has exited.
+    expect(await run('exit 0\n', { timeoutMs: 1000 })).toMatchObject({ value: { exitStatus: 0 } });
+    await setTimeout(2500);
+    expect(readdirSync(directory)).not.toContain('ran');
+  });
+
+  it('has an unknown outcome when the connection breaks', async () => {
+    program('ssh', 'for last in "$@"; do :; done\nsh -c "$last" | head -n 1; exit 255');
+    expect(await run('sleep 0.2; echo done\n')).toMatchObject({
+      failures: [{ reason: 'guest_script_cut_off', connectionLost: true }],
+    });
+  });
+
+  it('waits for an earlier script to finish', async () => {
+    const [first, second] = await Promise.all([
+      run(`mkdir ${directory}/held && sleep 1 && rmdir ${directory}/held\n`),
+      run(`mkdir ${directory}/held && sleep 1 && rmdir ${directory}/held\n`),
+    ]);
+    expect([first, second]).toMatchObject([{ value: { exitStatus: 0 } }, { value: { exitStatus: 0 } }]);
+  });
+
+  it.each([
+    ['Host key verification failed.', 'guest_identity'],
+    ['ssh: connect to host 127.0.0.1 port 1: Connection refused', 'guest_not_ready'],
+  ])('reports an ssh connection failure: %s', async (output, reason) => {
+    program('ssh', `echo '${output}' >&2; exit 255`);
+    expect(await run('exit 0\n')).toMatchObject({ failures: [{ reason }] });
+  });
+
+  it('does not report a wait if the guest refused immediately', async () => {
+    program('ssh', "echo 'Connection closed by 127.0.0.1 port 1' >&2; exit 255");
+    const refused = await run('exit 0\n');
+    expect(refused.ok ? [] : refused.failures.map((each) => describeFailure(each).message)).toEqual([
+      'node node-1: did not answer over ssh (Connection closed by 127.0.0.1 port 1)',
+    ]);
+  });
+
+  it('is stopped when it exceeds the output limit', async () => {
+    expect(await run('head -c 2000000 /dev/zero\n')).toMatchObject({
+      failures: [{ reason: 'guest_script_cut_off', detail: 'too much output', connectionLost: false }],
+    });
+  });
+});

@@ -1,0 +1,145 @@
+import { spawnSync } from 'node:child_process';
+import { readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { Result } from '../../../../src/core/errors/result.ts';
+import { checkAndRunScript } from '../../../../src/host/ssh/readiness.ts';
+import type { GuestInfo, OnReadyScript, ReadyGuest } from '../../../../src/ports/guest.ts';
+import { fixtureTarget, openScriptFixture, type ScriptFixture } from '../../guest-scripts/script-fixture.ts';
+
+const linux = process.platform === 'linux' && spawnSync('flock', ['--version']).status === 0;
+if (!linux) process.stdout.write('skipped: visits of a guest on this host, for want of Linux and flock\n');
+
+let bench: ScriptFixture;
+
+beforeEach(() => {
+  bench = openScriptFixture();
+  isInstance(fixtureTarget.uuid);
+});
+afterEach(() => {
+  bench.close();
+});
+
+function isInstance(id: string): void {
+  spawnSync('mkdir', ['-p', join(bench.folder, 'var/cloud/data')]);
+  writeFileSync(join(bench.folder, 'var/cloud/data/instance-id'), `${id}\n`);
+}
+
+interface VisitOptions {
+  readonly input?: (seen: GuestInfo) => Promise<string | null>;
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+  readonly scriptTimeoutMs?: number;
+}
+
+function visit(script: string, options: VisitOptions = {}): Promise<Result<ReadyGuest>> {
+  bench.script(script);
+  const { timeoutMs = 20_000, signal = new AbortController().signal, scriptTimeoutMs = 20_000 } = options;
+  const input = options.input ?? (() => Promise.resolve('input\n'));
+  const work: OnReadyScript = { script: 'report', timeoutMs: scriptTimeoutMs, input };
+  return checkAndRunScript(bench.world, fixtureTarget, { timeoutMs, signal, work });
+}
+
+describe.skipIf(!linux)('a guest session', () => {
+  it('inspects the guest and runs the resulting script in one login', async () => {
+    bench.program('sudo', `echo x >>${bench.folder}/logins; shift; exec "$@"`);
+    const visited = await visit('printf "<%s>" "$(cat)"; echo fault >&2; exit 3\n', {
+      input: (seen) => Promise.resolve(`clock ${String(seen.clockAheadSeconds)}`),
+    });
+    expect(visited).toMatchObject({
+      ok: true,
+      value: {
+        info: { instanceId: fixtureTarget.uuid, marker: null, clockAheadSeconds: 0 },
+        scriptResult: { ok: true, value: { exitStatus: 3, stdout: '<clock 0>', stderr: 'fault' } },
+      },
+    });
+    expect(visited.ok ? visited.value.info.mounts : {}).toHaveProperty(['/']);
+  });
+
+  it('runs nothing and leaves no files if there is no work', async () => {
+    const visited = await visit(`touch ${bench.folder}/ran\n`, { input: () => Promise.resolve(null) });
+    expect(visited).toMatchObject({ ok: true, value: { scriptResult: null } });
+    expect(readdirSync(bench.folder)).not.toContain('ran');
+    expect(readdirSync(join(bench.folder, 'run'))).toEqual([]);
+  });
+
+  it('requests no work for a different guest', async () => {
+    isInstance('1b9c1c7e-1111-4222-8333-444455556666');
+    let asked = false;
+    const input = () => {
+      asked = true;
+      return Promise.resolve('');
+    };
+    expect(await visit('exit 0\n', { input })).toMatchObject({ ok: false, failures: [{ reason: 'guest_identity' }] });
+    expect(asked).toBe(false);
+  });
+
+  it.each([
+    ['echo "dba@127.0.0.1: Permission denied (publickey)." >&2; exit 255', 'guest_not_ready', /Permission denied/u],
+    ['echo "Host key verification failed." >&2; exit 255', 'guest_identity', /./u],
+    ['exit 1', 'guest_not_ready', /no instance id yet/u],
+    ['exit 0', 'guest_not_ready', /no instance id yet/u],
+    ['sleep 60', 'guest_not_ready', /did not finish in time/u],
+  ])('reports a failed login (%s) as a failed inspection', async (ssh, reason, phrase) => {
+    bench.program('ssh', ssh);
+    const visited = await visit('exit 0\n', { timeoutMs: 1000 });
+    expect(visited).toMatchObject({ ok: false, failures: [{ reason }] });
+    expect(JSON.stringify(visited)).toMatch(phrase);
+  });
+
+  it('keeps the inspection result if root access is denied', async () => {
+    bench.program('sudo', 'echo "sudo: a password is required" >&2; exit 1');
+    expect(await visit('exit 0\n')).toMatchObject({
+      ok: true,
+      value: {
+        scriptResult: { failures: [{ reason: 'guest_script_refused', detail: 'sudo: a password is required' }] },
+      },
+    });
+  });
+
+  it('uses the script timeout even if the inspection timeout is shorter', async () => {
+    expect(await visit('sleep 60\n', { timeoutMs: 10_000, scriptTimeoutMs: 1000 })).toMatchObject({
+      ok: true,
+      value: { scriptResult: { failures: [{ reason: 'guest_script_late' }] } },
+    });
+    expect(await visit('sleep 1.5; echo done\n', { timeoutMs: 1000 })).toMatchObject({
+      ok: true,
+      value: { scriptResult: { ok: true, value: { stdout: 'done\n' } } },
+    });
+  });
+
+  it('reports an unknown script outcome when the connection breaks', async () => {
+    bench.program(
+      'ssh',
+      `for last in "$@"; do :; done
+(sh -c "$(printf '%s' "$last" | sed 's,/var/lib/,${bench.folder}/var/,g')") | sed -u '/paddock: end/d'; exit 255`,
+    );
+    expect(await visit('sleep 0.1\n')).toMatchObject({
+      ok: true,
+      value: { scriptResult: { failures: [{ reason: 'guest_script_cut_off' }] } },
+    });
+  });
+
+  it('can be aborted before or during the script', async () => {
+    bench.program('ssh', `printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'; exec sleep 60`);
+    const stop = new AbortController();
+    const input = () => {
+      setTimeout(() => {
+        stop.abort();
+      }, 100);
+      return Promise.resolve('');
+    };
+    expect(await visit('exit 0\n', { signal: stop.signal, input })).toMatchObject({
+      ok: true,
+      value: { scriptResult: { failures: [{ reason: 'interrupted' }] } },
+    });
+    expect(await visit('exit 0\n', { signal: AbortSignal.abort() })).toMatchObject({
+      failures: [{ reason: 'interrupted' }],
+    });
+  });
+
+  it('closes the connection if the callback throws', async () => {
+    const bug = new Error('a bug');
+    await expect(visit('exit 0\n', { input: () => Promise.reject(bug) })).rejects.toBe(bug);
+  });
+});

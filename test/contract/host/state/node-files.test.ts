@@ -1,0 +1,218 @@
+import { execFileSync } from 'node:child_process';
+import {
+  existsSync,
+  linkSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:net';
+import { dirname, join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { NodeName } from '../../../../src/core/base/primitives.ts';
+import type { ActionKind, ActionOf } from '../../../../src/core/plan/actions.ts';
+import { labPaths } from '../../../../src/core/state/paths.ts';
+import type { Running } from '../../../../src/core/state/permits.ts';
+import { createLayout } from '../../../../src/host/state/layout.ts';
+import { createNodeFiles } from '../../../../src/host/state/node-files.ts';
+import { createPrograms } from '../../../../src/host/system/exec.ts';
+import { testUuid } from '../../../fakes/model-document.ts';
+import { temporaryHome } from '../../../fakes/temporary-home.ts';
+
+const stillOwned = () => Promise.resolve({ ok: true, value: undefined });
+
+/** Builds a `Running` value in place of the engine. The file operations do not check its origin. */
+function running<K extends ActionKind>(kind: K): Running<ActionOf<K>> {
+  const action: unknown = { kind, node: 'meta' as NodeName & string, uuid: testUuid(1), stillOwned };
+  return action as Running<ActionOf<K>>;
+}
+
+function open() {
+  const home = temporaryHome();
+  mkdirSync(home);
+  const layout = createLayout({ env: { XDG_RUNTIME_DIR: dirname(home), HOME: '/h' }, home, cwd: null, uid: 0 });
+  if (!layout.ok) throw new Error('no layout');
+  const files = createNodeFiles({ layout: layout.value, programs: createPrograms() });
+  return { home, layout: layout.value, files, folder: join(home, 'nodes/meta-00000000') };
+}
+
+const done = { ok: true, value: undefined };
+
+describe('the record of a node', () => {
+  it('is written privately and idempotently', async () => {
+    const { files, folder, home } = open();
+    const before = process.umask(0);
+    expect(await files.writeNodeRecord(running('write_node_record'), folder, '{"a":1}')).toEqual(done);
+    process.umask(before);
+    expect(await files.writeNodeRecord(running('write_node_record'), folder, '{"a":1}')).toEqual(done);
+    expect(readFileSync(join(folder, 'node.json'), 'utf8')).toBe('{"a":1}');
+    expect([statSync(folder).mode & 0o777, statSync(join(folder, 'node.json')).mode & 0o777]).toEqual([0o700, 0o600]);
+    expect(existsSync(join(home, 'disks'))).toBe(true);
+  });
+
+  it('is refused if it belongs to another node or is a symlink', async () => {
+    const { files, folder, home } = open();
+    await files.writeNodeRecord(running('write_node_record'), folder, '{"a":1}');
+    expect(await files.writeNodeRecord(running('write_node_record'), folder, '{"a":2}')).toMatchObject({
+      ok: false,
+      failures: [{ reason: 'foreign_file' }],
+    });
+    symlinkSync('/tmp', join(home, 'nodes/linked'));
+    expect(await files.writeNodeRecord(running('write_node_record'), join(home, 'nodes/linked'), '{}')).toMatchObject({
+      ok: false,
+      failures: [{ reason: 'foreign_file', kind: 'symlink' }],
+    });
+  });
+});
+
+describe('the host key', () => {
+  it('is created once as a matching pair without a comment', async () => {
+    const { files, layout } = open();
+    const file = layout.absolute(labPaths.hostKey(testUuid(1)));
+    const created = await files.createHostKey(running('create_host_key'), file);
+    if (!created.ok) throw new Error(JSON.stringify(created.failures));
+    expect(created.value).toMatch(/^ssh-ed25519 [A-Za-z0-9+/=]+$/);
+    expect(execFileSync('ssh-keygen', ['-y', '-f', file], { encoding: 'utf8' }).trim()).toBe(created.value);
+    expect(await files.createHostKey(running('create_host_key'), file)).toEqual(created);
+    expect(await files.readHostKey(file)).toEqual({
+      ok: true,
+      value: { privateKey: readFileSync(file, 'utf8'), publicKey: created.value },
+    });
+    expect(statSync(file).mode & 0o777).toBe(0o600);
+  });
+
+  it('is deleted with its public key', async () => {
+    const { files, layout } = open();
+    const file = layout.absolute(labPaths.hostKey(testUuid(1)));
+    await files.createHostKey(running('create_host_key'), file);
+    expect(await files.removeFile(running('remove_host_key'), file)).toEqual(done);
+    expect(readdirSync(dirname(file))).toEqual([]);
+    expect(await files.readHostKey(file)).toMatchObject({
+      ok: false,
+      failures: [{ reason: 'file_error', code: 'ENOENT' }],
+    });
+  });
+});
+
+describe('seed volumes', () => {
+  it('replace an earlier seed file but not a symlink or directory', async () => {
+    const { files, folder } = open();
+    await files.writeNodeRecord(running('write_node_record'), folder, '{}');
+    const seed = join(folder, 'seed.img');
+    await files.writeSeed(running('write_seed'), seed, Uint8Array.of(1, 2));
+    expect(await files.writeSeed(running('write_seed'), seed, Uint8Array.of(3))).toEqual(done);
+    expect([...readFileSync(seed)]).toEqual([3]);
+    symlinkSync(seed, join(folder, 'link'));
+    expect(await files.writeSeed(running('write_seed'), join(folder, 'link'), Uint8Array.of(4))).toMatchObject({
+      ok: false,
+      failures: [{ reason: 'foreign_file', kind: 'symlink' }],
+    });
+    expect([...readFileSync(seed)]).toEqual([3]);
+  });
+
+  it('recover from a temporary file left by a crash', async () => {
+    const { files, folder } = open();
+    await files.writeNodeRecord(running('write_node_record'), folder, '{}');
+    writeFileSync(join(folder, 'seed.img.new'), 'half');
+    expect(await files.writeSeed(running('write_seed'), join(folder, 'seed.img'), Uint8Array.of(4))).toEqual(done);
+    expect(readdirSync(folder).sort()).toEqual(['node.json', 'seed.img']);
+  });
+});
+
+describe('removal', () => {
+  it('of a missing file succeeds', async () => {
+    const { files, folder } = open();
+    expect(await files.removeFile(running('remove_seed'), join(folder, 'seed.img'))).toEqual(done);
+  });
+
+  it.each([
+    [
+      'symlink',
+      (path: string, other: string) => {
+        symlinkSync(other, path);
+      },
+    ],
+    [
+      'folder',
+      (path: string) => {
+        mkdirSync(path);
+      },
+    ],
+    [
+      'hard-linked file',
+      (path: string, other: string) => {
+        linkSync(other, path);
+      },
+    ],
+  ])('preserves a %s and its target', async (kind, make) => {
+    const { files, home } = open();
+    mkdirSync(join(home, 'nodes'), { recursive: true });
+    const [path, other] = [join(home, 'nodes/root.qcow2'), join(home, 'precious')];
+    writeFileSync(other, 'precious');
+    make(path, other);
+    expect(await files.removeFile(running('remove_root_disk'), path)).toEqual({
+      ok: false,
+      failures: [{ reason: 'foreign_file', path, kind }],
+    });
+    expect([existsSync(path), readFileSync(other, 'utf8')]).toEqual([true, 'precious']);
+  });
+
+  it('of a node directory deletes the known files and the directory', async () => {
+    const { files, folder } = open();
+    await files.writeNodeRecord(running('write_node_record'), folder, '{}');
+    for (const name of ['serial.log', 'qemu.log', 'seed.img.new']) writeFileSync(join(folder, name), 'x');
+    expect(await files.removeNodeDirectory(running('remove_node_record'), folder)).toEqual(done);
+    expect(existsSync(folder)).toBe(false);
+    expect(await files.removeNodeDirectory(running('remove_node_record'), folder)).toEqual(done);
+  });
+
+  it.each(['notes.txt', 'root.qcow2', '.hidden'])(
+    'of a node directory is blocked by %s and deletes nothing',
+    async (name) => {
+      const { files, folder } = open();
+      await files.writeNodeRecord(running('write_node_record'), folder, '{}');
+      writeFileSync(join(folder, name), 'mine');
+      expect(await files.removeNodeDirectory(running('remove_node_record'), folder)).toEqual({
+        ok: false,
+        failures: [{ reason: 'unknown_file', folder, names: [name], stays: 'folder' }],
+      });
+      expect(readdirSync(folder).sort()).toEqual([name, 'node.json'].sort());
+    },
+  );
+
+  it('of a node directory is blocked by a symlink with a known name', async () => {
+    const { files, folder } = open();
+    await files.writeNodeRecord(running('write_node_record'), folder, '{}');
+    symlinkSync('/etc/hostname', join(folder, 'serial.log'));
+    expect(await files.removeNodeDirectory(running('remove_node_record'), folder)).toMatchObject({
+      ok: false,
+      failures: [{ reason: 'foreign_file', kind: 'symlink' }],
+    });
+    expect(readdirSync(folder).sort()).toEqual(['node.json', 'serial.log']);
+  });
+
+  it('of sockets deletes only sockets', async () => {
+    const { files, layout } = open();
+    const sockets = layout.sockets(testUuid(1));
+    mkdirSync(dirname(sockets.monitor), { recursive: true });
+    const server = createServer().listen(sockets.monitor);
+    onTestFinished(() => {
+      server.close();
+    });
+    await new Promise((resolve) => server.once('listening', resolve));
+    writeFileSync(sockets.console, 'not a socket');
+    const { monitor, probe, console, lock } = sockets;
+    const left = { sockets: [monitor, probe, console], lock };
+    expect(await files.removeSockets(running('remove_runtime'), left)).toMatchObject({
+      ok: false,
+      failures: [{ reason: 'foreign_file', path: sockets.console, kind: 'file' }],
+    });
+    expect([existsSync(monitor), existsSync(console)]).toEqual([false, true]);
+    writeFileSync(lock, '1234');
+    expect(await files.removeSockets(running('remove_runtime'), { sockets: [], lock })).toEqual(done);
+    expect(existsSync(lock)).toBe(false);
+  });
+});

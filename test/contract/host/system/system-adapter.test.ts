@@ -1,0 +1,202 @@
+import { spawn, type ChildProcess } from 'node:child_process';
+import { createSocket } from 'node:dgram';
+import { closeSync, fstatSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { totalmem } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { ProcessIdentity } from '../../../../src/core/state/model.ts';
+import { darwin } from '../../../../src/host/system/darwin.ts';
+import { linux } from '../../../../src/host/system/linux.ts';
+import {
+  decodeProcessIdentity,
+  encodeProcessIdentity,
+  processIdentityPattern,
+} from '../../../../src/host/system/process-identity.ts';
+import { useDarwinTools } from '../../../fakes/darwin-host.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+
+useDarwinTools();
+
+const children: ChildProcess[] = [];
+
+function start(command: string, args: readonly string[]): number {
+  const child = spawn(command, args, { stdio: 'ignore' });
+  children.push(child);
+  if (child.pid === undefined) throw new Error(`${command} did not start`);
+  return child.pid;
+}
+
+afterEach(() => {
+  for (const child of children.splice(0)) child.kill('SIGKILL');
+});
+
+async function until<T>(look: () => T, holds: (value: T) => boolean): Promise<T> {
+  for (let tries = 0; tries < 200; tries += 1) {
+    const value = look();
+    if (holds(value)) return value;
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+  throw new Error('timed out waiting for the condition');
+}
+
+describe.each([
+  ['Linux', linux],
+  ['macOS', darwin],
+])('the %s adapter', (_name, system) => {
+  const createProcesses = () => system.createProcesses();
+
+  function identityOf(pid: number): ProcessIdentity {
+    const seen = createProcesses().inspect(pid);
+    if (seen.kind !== 'present') throw new Error(`process ${String(pid)} is ${seen.kind}`);
+    return seen.identity;
+  }
+
+  describe('inspect', () => {
+    it('reports a running process with its arguments', () => {
+      const pid = start('/bin/sleep', ['1000']);
+      const seen = createProcesses().inspect(pid);
+      expect(seen).toMatchObject({
+        kind: 'present',
+        argv: ['/bin/sleep', '1000'],
+        identity: { pid, executable: expect.stringContaining('/') as string },
+      });
+    });
+
+    it('detects an exited process', async () => {
+      const pid = start('true', []);
+      expect(
+        (
+          await until(
+            () => createProcesses().inspect(pid),
+            (seen) => seen.kind !== 'present',
+          )
+        ).kind,
+      ).toMatch(/absent|zombie/);
+    });
+
+    it('detects an unreaped zombie', async () => {
+      // The shell is stopped before it can reap its child.
+      const pid = start('sh', ['-c', 'sleep "2.97" & echo; kill -STOP $$; wait']);
+      const processes = createProcesses();
+      const [child] = await until(
+        () => processes.findByArguments(['sleep', '2.97']),
+        (found) => found.length === 1,
+      );
+      expect(pid).not.toBe(child?.identity.pid);
+      const seen = await until(
+        () => processes.inspect(child?.identity.pid ?? 0),
+        (each) => each.kind !== 'present',
+      );
+      expect(seen).toEqual({ kind: 'zombie' });
+      expect(processes.checkLiveness(child?.identity ?? processes.self())).toBe('gone');
+    });
+  });
+
+  describe('process liveness', () => {
+    it('reports this process as alive', () => {
+      const processes = createProcesses();
+      expect(processes.checkLiveness(processes.self())).toBe('alive');
+      expect(processes.self()).toMatchObject({ pid: process.pid, argvSha256: null });
+    });
+
+    it('reports a suspended process as alive', () => {
+      const pid = start('sleep', ['1000']);
+      process.kill(pid, 'SIGSTOP');
+      expect(createProcesses().checkLiveness(identityOf(pid))).toBe('alive');
+    });
+
+    it('reports a process as gone if its pid was reused', () => {
+      const processes = createProcesses();
+      expect(processes.checkLiveness({ ...processes.self(), startTime: '1' })).toBe('gone');
+    });
+
+    it.each([
+      ['another pid namespace', { pidNamespace: 'pid:[1]' }],
+      ['an unknown pid namespace', { pidNamespace: null }],
+      ['an unknown boot', { bootId: null }],
+      ['an unknown start time', { startTime: null }],
+    ])('is unknown with %s', (_, unknown) => {
+      const processes = createProcesses();
+      expect(processes.checkLiveness({ ...processes.self(), ...unknown })).toBe('unverifiable');
+    });
+
+    it('recognizes an identity from a file name, in another time zone', () => {
+      const name = encodeProcessIdentity(createProcesses().self());
+      const fields = new RegExp(`^${processIdentityPattern}$`).exec(name)?.slice(1) ?? [];
+      vi.stubEnv('TZ', 'JST-9');
+      expect(createProcesses().checkLiveness(decodeProcessIdentity(fields))).toBe('alive');
+    });
+  });
+
+  describe('findPortHolder', () => {
+    it('matches the address, port and protocol', async () => {
+      const server = createServer();
+      await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+      onTestFinished(() => void server.close());
+      const { port } = server.address() as AddressInfo;
+      const processes = createProcesses();
+      for (const address of ['127.0.0.1', '0.0.0.0'])
+        expect(processes.findPortHolder(address, port, 'tcp')?.pid).toBe(process.pid);
+      expect(processes.findPortHolder('127.0.0.2', port, 'tcp')).toBeNull();
+      expect(processes.findPortHolder('127.0.0.1', port, 'udp')).toBeNull();
+    });
+
+    it('finds the holder of a UDP port', async () => {
+      const socket = createSocket('udp4');
+      await new Promise<void>((resolve) => socket.bind(0, '127.0.0.1', resolve));
+      onTestFinished(() => void socket.close());
+      expect(createProcesses().findPortHolder('127.0.0.1', socket.address().port, 'udp')?.pid).toBe(process.pid);
+    });
+  });
+
+  describe('findByArguments', () => {
+    it('matches consecutive arguments in order', () => {
+      // This shell must not fork, because a child would briefly have the same arguments.
+      const pid = start('sh', ['-c', 'kill -STOP $$', 'name', '-uuid', 'aaaa-test']);
+      const processes = createProcesses();
+      expect(processes.findByArguments(['-uuid', 'aaaa-test']).map((each) => each.identity.pid)).toEqual([pid]);
+      expect(processes.findByArguments(['aaaa-test', '-uuid'])).toEqual([]);
+      expect(processes.findByArguments(['name', 'aaaa-test'])).toEqual([]);
+    });
+  });
+
+  it('keeps JSON arguments and searched arguments intact', () => {
+    const path = join(temporaryDirectory('paddock-system-'), 'été  "a} b\\c');
+    const json = JSON.stringify({ file: { filename: path }, padding: 'x'.repeat(5000) });
+    const pid = start('sh', ['-c', 'kill -STOP $$', json, path]);
+    const found = createProcesses().findByArguments([path]);
+    expect(found.map(({ argv }) => argv.slice(-2))).toEqual([[json, path]]);
+    expect(found[0]?.identity).toEqual(identityOf(pid));
+    expect(createProcesses().findByArguments([path.slice(0, -1)])).toEqual([]);
+  });
+
+  it('follows an open file through a rename and a replacement', () => {
+    const directory = temporaryDirectory('paddock-system-');
+    const fd = openSync(join(directory, 'first'), 'w');
+    onTestFinished(() => {
+      closeSync(fd);
+    });
+    const { dev, ino } = fstatSync(fd, { bigint: true });
+    const path = join(directory, 'été a\nb');
+    renameSync(join(directory, 'first'), path);
+    expect(createProcesses().openFiles(process.pid)).toContainEqual({ path, dev, ino });
+    rmSync(path);
+    writeFileSync(path, '');
+    expect(createProcesses().openFiles(process.pid)).toContainEqual({ path: `${path} (deleted)`, dev, ino });
+    expect(createProcesses().openFiles(999_999_999)).toBeNull();
+  });
+
+  it('does not take a reader for the holder of a lock', () => {
+    const fd = openSync(import.meta.filename, 'r');
+    onTestFinished(() => {
+      closeSync(fd);
+    });
+    expect(createProcesses().checkFileLock(import.meta.filename)).not.toBe('held');
+  });
+
+  it('reports available memory in bytes', () => {
+    expect(system.availableMemoryBytes()).toBeGreaterThan(totalmem() / 1000);
+    expect(system.availableMemoryBytes()).toBeLessThan(totalmem());
+  });
+});

@@ -1,0 +1,162 @@
+import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { StateDocument } from '../../src/core/state/model.ts';
+import { prepareMiniImage } from './mini-image.ts';
+import { openNetworkNamespace } from './network-namespace.ts';
+import { type Finished, type RunningCommand, spawnCommand } from './run-command.ts';
+import { asOrdinaryUser, type HostOptions, prepareTestHost, withPrivateHostFiles } from './test-host.ts';
+import { type VmProcess, vmProcesses } from './vm-processes.ts';
+
+export interface LabOptions extends HostOptions {
+  /** The contents of `paddock.yml` in the working directory. */
+  readonly manifest: string;
+  /** The name of the lab directory inside the test directory. */
+  readonly homeName?: string;
+  /** The image cache. Defaults to the cache shared by the real tests. */
+  readonly cache?: string;
+  /** The CLI script to run. Defaults to the built CLI. */
+  readonly script?: string;
+  /** Runs all commands and guests in a network namespace that has only a loopback interface. */
+  readonly isolateNetwork?: boolean;
+  /** Gives commands their own /dev/net/tun, and `etc-hosts` in the test directory as /etc/hosts. Needs root. */
+  readonly isolateHostFiles?: boolean;
+}
+
+export interface CommandOptions {
+  readonly stdin?: string;
+  readonly timeoutMs?: number;
+  /** Overrides the working directory. */
+  readonly cwd?: string;
+  /** Environment overrides. An undefined value unsets the variable. */
+  readonly env?: { readonly [name: string]: string | undefined };
+  /** A command prefix, such as `strace -f -o FILE`. */
+  readonly under?: readonly string[];
+  /** Stays root despite `ordinaryUser`. */
+  readonly asRoot?: boolean;
+}
+
+/** A lab in a temporary directory, with methods that run the built CLI on it. */
+export interface Lab {
+  /** Holds all files of the lab. The path is short because it contains sockets. */
+  readonly folder: string;
+  readonly home: string;
+  readonly cache: string;
+  readonly manifest: string;
+  /** The environment of its commands. */
+  readonly env: NodeJS.ProcessEnv;
+  /** The command prefix that runs another program on the lab's network. Empty without `isolateNetwork`. */
+  readonly enterNetwork: readonly string[];
+  /** The command prefix that applies `ordinaryUser` and `qemu10` to another program. It follows `enterNetwork`. */
+  readonly enterHost: readonly string[];
+  /** The user who runs the commands. */
+  readonly uid: number;
+  readonly start: (words: readonly string[], options?: CommandOptions) => RunningCommand;
+  readonly run: (words: readonly string[], options?: CommandOptions) => Promise<Finished>;
+  /** The stored state versions, oldest first. */
+  readonly documents: () => readonly StateDocument[];
+  /** The latest state. */
+  readonly document: () => StateDocument;
+  readonly vms: () => readonly VmProcess[];
+  /** Kills the lab's processes, runs the test's cleanup and deletes the directory. Call it even after a failure. */
+  readonly close: (undo?: () => void) => Promise<void>;
+}
+
+/** Opens a lab. Nothing runs in it yet. */
+export function openLab(options: LabOptions): Lab {
+  const sourceCache = options.cache ?? prepareMiniImage();
+  const folder = mkdtempSync('/tmp/paddock-lab-');
+  const home = join(folder, options.homeName ?? 'home');
+  const manifest = join(folder, 'paddock.yml');
+  writeFileSync(manifest, options.manifest);
+  mkdirSync(join(folder, 'run'), { mode: 0o700 });
+  const host = prepareTestHost(folder, sourceCache, options);
+  const { cache, uid } = host;
+  const enterAsRoot = [...host.enter, ...(options.isolateHostFiles === true ? withPrivateHostFiles(folder) : [])];
+  const enterHost = [...enterAsRoot, ...(options.ordinaryUser === true ? asOrdinaryUser : [])];
+  const children: RunningCommand[] = [];
+  const usual = labEnvironment({ folder, home, cache });
+  const network = options.isolateNetwork === true ? openNetworkNamespace(folder) : null;
+  const enterNetwork = network?.enter ?? [];
+  const start: Lab['start'] = (words, how = {}) => {
+    const env = { ...usual, ...how.env };
+    const [first, ...rest] = [
+      ...enterNetwork,
+      ...(how.asRoot === true ? enterAsRoot : enterHost),
+      ...(how.under ?? []),
+      host.node,
+      options.script ?? join(host.checkout, 'dist', 'paddock.cjs'),
+      ...words,
+    ];
+    const command = spawnCommand([first ?? process.execPath, ...rest], { ...how, cwd: how.cwd ?? folder, env });
+    children.push(command);
+    return command;
+  };
+  const documents = (): readonly StateDocument[] => documentFiles(join(home, 'state')).map(readDocument);
+  return {
+    ...{ folder, home, cache, manifest, env: usual, enterNetwork, enterHost, uid, start, documents },
+    run: (words, how) => start(words, how).finished,
+    document: () => newestDocument(join(home, 'state')),
+    vms: () => vmProcesses(folder),
+    close: (undo) => close(folder, { children, undo }).finally(() => network?.close()),
+  };
+}
+
+function labEnvironment(lab: Pick<Lab, 'folder' | 'home' | 'cache'>): NodeJS.ProcessEnv {
+  return {
+    PATH: process.env['PATH'],
+    HOME: lab.folder,
+    LANG: 'C.UTF-8',
+    XDG_RUNTIME_DIR: join(lab.folder, 'run'),
+    PADDOCK_HOME: lab.home,
+    PADDOCK_CACHE: lab.cache,
+    PADDOCK_MIRROR: process.env['PADDOCK_MIRROR'],
+  };
+}
+
+function documentFiles(folder: string): readonly string[] {
+  const names = readdirSync(folder).filter((name) => /^\d{10}\.json$/u.test(name));
+  return names.sort().map((name) => join(folder, name));
+}
+
+function readDocument(file: string): StateDocument {
+  return JSON.parse(readFileSync(file, 'utf8')) as StateDocument;
+}
+
+/** Ignores older versions, which may be unreadable. */
+function newestDocument(folder: string): StateDocument {
+  const last = documentFiles(folder).at(-1);
+  if (last === undefined) throw new Error('the lab has no state');
+  return readDocument(last);
+}
+
+interface Closing {
+  readonly children: readonly RunningCommand[];
+  readonly undo: (() => void) | undefined;
+}
+
+async function close(folder: string, { children, undo }: Closing): Promise<void> {
+  // Kill the group. Otherwise a command outlives strace and writes to the directory during its deletion.
+  for (const command of children) await killCommand(command);
+  for (let round = 0; round < 100 && vmProcesses(folder).length > 0; round += 1) {
+    for (const { pid } of vmProcesses(folder)) killProcess(pid);
+    await sleep(50);
+  }
+  undo?.();
+  rmSync(folder, { recursive: true, force: true });
+}
+
+async function killCommand({ child, finished }: RunningCommand): Promise<void> {
+  if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) return;
+  killProcess(-child.pid);
+  await Promise.race([finished.catch(() => undefined), sleep(5_000)]);
+}
+
+/** A negative number means a process group. */
+function killProcess(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL');
+  } catch {
+    // The process has already exited.
+  }
+}

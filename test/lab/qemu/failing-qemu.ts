@@ -1,0 +1,41 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { StateDocument } from '../../../src/core/state/model.ts';
+import type { Lab } from '../open-lab.ts';
+import { installQemuWrapper } from './wrapper.ts';
+
+/** A QEMU wrapper that answers capability queries but exits when it launches a VM. */
+export interface FailingQemu {
+  /** A PATH with the wrapper first. */
+  readonly path: string;
+  /** The latest state at the time of the node's last launch. */
+  readonly documentAtLaunch: (node: string) => StateDocument;
+  /** The exit time of the node's QEMU, in milliseconds since the epoch. */
+  readonly diedAtMs: (node: string) => number;
+}
+
+/** The lines that the wrapper writes to stderr before it exits. */
+export const failureLines = [
+  'first the room went dark',
+  'qemu-system-x86_64: then the disk could not be found',
+] as const;
+
+export function installFailingQemu(lab: Lab): FailingQemu {
+  const { bin, path } = installQemuWrapper(lab, 'dying', (at) => scriptFor({ ...at, state: join(lab.home, 'state') }));
+  return {
+    path,
+    documentAtLaunch: (node) => JSON.parse(readFileSync(join(bin, `${node}.json`), 'utf8')) as StateDocument,
+    diedAtMs: (node) => Number(readFileSync(join(bin, `${node}.died`), 'utf8')),
+  };
+}
+
+function scriptFor({ real, state, bin }: { readonly [name in 'real' | 'state' | 'bin']: string }): string {
+  return `#!/bin/sh
+case " $* " in *' -uuid '*) ;; *) exec '${real}' "$@" ;; esac
+name=$2
+cp "$(ls '${state}'/0*.json | tail -n 1)" '${bin}'/"$name".json
+${failureLines.map((line) => `echo '${line}' >&2`).join('\n')}
+date +%s%3N > '${bin}'/"$name".died
+exit 3
+`;
+}

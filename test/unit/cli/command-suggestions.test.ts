@@ -1,0 +1,24 @@
+import { describe, expect, it } from 'vitest';
+import { commands } from '../../../src/cli/command-table.ts';
+import { suggestCommands } from '../../../src/cli/hints.ts';
+
+const names = commands.map((command) => command.name);
+
+describe('nearMisses', () => {
+  it.each([
+    ['halt', ['stop']],
+    ['rm', ['destroy']],
+    ['apply', ['up']],
+    ['ps', ['status']],
+    ['delete', ['destroy']],
+    ['recrate', ['recreate']],
+    ['versoin', ['version']],
+    ['xyzzy', []],
+  ])('%s: %j', (typed, expected) => {
+    expect(suggestCommands(typed, names)).toEqual(expected);
+  });
+
+  it('synonyms are not commands, so they cannot delete anything', () => {
+    for (const word of ['down', 'halt', 'rm', 'apply', 'delete', 'remove', 'clean']) expect(names).not.toContain(word);
+  });
+});

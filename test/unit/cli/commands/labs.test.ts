@@ -1,0 +1,180 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { createStateStore } from '../../../../src/host/state/store.ts';
+import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
+import { createProcesses } from '../../../../src/host/system/linux.ts';
+import { bringUp, lab as modelLab, twoNodes } from '../../engine/lab.ts';
+import { createTestDirectory, runInProcess } from '../run-in-process.ts';
+
+let root: string;
+const at = (path: string) => join(root, path);
+
+function run(directory: string, line: string, env = {}) {
+  mkdirSync(at(directory), { recursive: true });
+  return runInProcess(line.split(' '), root, { cwd: at(directory), env: { PADDOCK_HOME: undefined, ...env } });
+}
+
+async function json(directory: string, line: string, env = {}) {
+  return JSON.parse((await run(directory, `--json ${line}`, env)).stdout);
+}
+
+/** Stores the state of a two-node model lab in a lab directory. */
+async function storeLab(home: string) {
+  const model = modelLab();
+  await bringUp(model, twoNodes);
+  const layout = { absolute: (path: string) => join(at(home), path) };
+  const store = createStateStore({
+    layout,
+    version: '0',
+    identifiers: createIdentifiers(),
+    processes: createProcesses(),
+  });
+  const committed = await store.commit(null, { ...model.store.history.at(-1), version: 1 });
+  return () => store.discard(committed.value);
+}
+
+beforeEach(async () => {
+  root = createTestDirectory();
+  await run('first', 'init');
+  await run('web', 'init');
+});
+
+describe('lab selection', () => {
+  it.each([
+    ['first', 'status', {}, 'default'],
+    ['web/a/b', 'status', {}, 'web'],
+    ['web-2', 'status', {}, 'default'],
+    ['first', 'plan -f ../web/paddock.yml', {}, 'web'],
+    ['web', 'plan -f ../first/paddock.yml', {}, 'default'],
+    ['first', 'status', { PADDOCK_LAB: 'web' }, 'web'],
+    ['web', 'status --lab default', { PADDOCK_LAB: 'web' }, 'default'],
+    ['web', 'status --lab web', { PADDOCK_HOME: '../.paddock' }, 'default'],
+  ])('in %s, %s with %j selects %s', async (directory, line, env, lab) => {
+    expect(await json(directory, line, env)).toMatchObject({ lab });
+  });
+
+  it('resolves symlinks and prefers the nearest project', async () => {
+    expect(await json('web/Web', 'init')).toMatchObject({ lab: 'web-2' });
+    symlinkSync(at('web/Web'), at('first/link'));
+    expect(await json('first/link/src', 'plan')).toMatchObject({
+      lab: 'web-2',
+      source: { path: at('web/Web/paddock.yml') },
+    });
+  });
+
+  it('uses the working directory for a manifest outside every project', async () => {
+    writeFileSync(at('other.yml'), twoNodes);
+    expect(await json('web', 'plan -f ../other.yml')).toMatchObject({ lab: 'web' });
+  });
+
+  it("finds a named lab's manifest from any directory", async () => {
+    expect(await json('empty', 'plan --lab web')).toMatchObject({ source: { path: at('web/paddock.yml') } });
+  });
+
+  it.each([
+    ['purge --yes --lab wbe', {}, 'lab_unknown'],
+    ['up --lab ../web', {}, 'usage_error'],
+    ['purge --yes', { PADDOCK_LAB: '' }, 'usage_error'],
+    ['up --lab web', {}, 'lab_name_taken'],
+    ['init -f new.yml --lab web', {}, 'lab_name_taken'],
+    ['attach web absent', {}, 'usage_error'],
+  ])('refuses %s with %j', async (line, env, reason) => {
+    expect(await json('first', line, env)).toMatchObject({ reason });
+  });
+
+  it('creates no lab for plan, or for up without a manifest', async () => {
+    expect(await json('web', 'plan --lab new')).toMatchObject({ lab: 'new' });
+    expect(await json('empty', 'up --lab new')).toMatchObject({ reason: 'manifest_not_found' });
+    expect(await json('web', 'list')).toMatchObject({ labs: [{ name: 'web', state: 'empty', selected: true }] });
+  });
+
+  it('keeps the first lab of a project until another is attached', async () => {
+    await storeLab('.paddock-labs/web');
+    await run('web', 'init -f test.yml --lab test');
+    expect(await json('web', 'status')).toMatchObject({ lab: 'web' });
+    await run('web', 'attach test');
+    expect(await json('web', 'status')).toMatchObject({ lab: 'test' });
+  });
+
+  it('refuses a moved project until it is attached', async () => {
+    renameSync(at('web'), at('moved'));
+    expect(await json('moved/src', 'purge --yes')).toMatchObject({ reason: 'project_moved' });
+    expect(await json('moved', 'list')).toMatchObject({ labs: [{ projectMissing: true }] });
+    await run('moved', 'attach web');
+    expect(await json('moved', 'status')).toMatchObject({ lab: 'web' });
+  });
+
+  it('refuses a damaged record, which attach can replace once it is deleted', async () => {
+    await storeLab('.paddock-labs/web');
+    writeFileSync(at('.paddock-labs/web.json'), '{');
+    expect(await json('web', 'purge --yes')).toMatchObject({ reason: 'lab_record_damaged' });
+    rmSync(at('.paddock-labs/web.json'));
+    expect(await json('web', 'attach web')).toMatchObject({ project: at('web') });
+  });
+
+  it('forgets only an empty lab', async () => {
+    const discard = await storeLab('.paddock-labs/web');
+    expect(await json('web', 'forget web')).toMatchObject({ reason: 'lab_not_empty' });
+    await discard();
+    expect(await json('web', 'status')).toMatchObject({ lab: 'web' });
+    await run('web', 'forget web');
+    expect(await json('web', 'status')).toMatchObject({ lab: 'default' });
+  });
+});
+
+describe('messages', () => {
+  it("suggest a separate lab first when a script uses another project's lab", async () => {
+    await storeLab('.paddock');
+    mkdirSync(at('clone'));
+    writeFileSync(at('clone/paddock.yml'), twoNodes.replace(/.*node-1.*\n/u, ''));
+    const { reason, message, next } = await json('clone', 'up');
+    expect([reason, next[0]]).toEqual(['nodes_removed', 'paddock up --lab clone']);
+    expect(message).toContain(at('first'));
+    expect((await run('clone', 'plan')).stdout.match(/^next: .*/gmu)).toEqual(['next: paddock up --lab clone']);
+  });
+
+  it("suggest attach only when the default lab's project directory is gone", async () => {
+    await storeLab('.paddock');
+    mkdirSync(at('clone'));
+    writeFileSync(at('clone/paddock.yml'), twoNodes);
+    expect((await run('clone', 'plan')).stderr).not.toContain('paddock attach');
+    renameSync(at('first'), at('moved'));
+    const attach = `attach default ${at('moved')}`;
+    expect((await run('moved', 'plan')).stderr).toContain(`paddock ${attach}`);
+    await run('moved', attach);
+    expect((await run('moved', 'plan')).stderr).not.toContain(at('first'));
+  });
+
+  it('keep the lab in suggestions and name it in prompts', async () => {
+    await storeLab('.paddock-labs/web');
+    expect((await json('first', 'up -f ../web/paddock.yml')).next).toContain('paddock --lab web destroy node-1');
+    await run('web', 'recover --accept --yes');
+    const { stderr } = await run('first', 'destroy --lab web');
+    expect(stderr).toContain(`lab: web (${at('web')})`);
+    expect(stderr).toContain('next: paddock --lab web destroy --yes');
+  });
+});
+
+it('reports the SSH names that labs share, and which lab answers to them', async () => {
+  for (const home of ['.paddock', '.paddock-labs/web', 'custom']) await storeLab(home);
+  const names = ['meta', '10.10.10.10', 'node-1', '10.10.10.11'];
+  expect(await json('first', 'ssh-config --install')).toMatchObject({ conflicts: [] });
+  expect(await json('web', 'ssh-config --install')).toMatchObject({
+    conflicts: [{ home: at('.paddock'), names, takesPrecedence: true }],
+  });
+  expect(await json('.', 'ssh-config --install --home custom')).toMatchObject({
+    conflicts: [{ takesPrecedence: false }, { takesPrecedence: false }],
+  });
+});
+
+it("hides a lab directory from Git, but not the user's files in it", async () => {
+  const git = (...args: string[]) => execFileSync('git', ['-C', at('web'), ...args], { encoding: 'utf8' });
+  git('init', '-q');
+  const discard = await storeLab('web/lab');
+  await storeLab('web');
+  expect(git('status', '--porcelain')).toBe('?? paddock.yml\n');
+  await discard();
+  expect(existsSync(at('web/lab'))).toBe(false);
+});

@@ -1,0 +1,33 @@
+import { expect, test } from 'vitest';
+import { operationOutcome } from '../../../src/cli/outcomes.ts';
+import { failedOutcomeJson } from '../../../src/cli/output.ts';
+import { failure } from '../../../src/core/errors/result.ts';
+import { PaddockError } from '../../../src/library/error.ts';
+
+test('a library error names the failed nodes, suggests the retry and repeats no message', async () => {
+  const interrupted = failure('interrupted', { command: 'waiting for the guest', leaves: 'machines' });
+  const report = {
+    operationId: null,
+    status: 'cancelled',
+    nodes: [],
+    steps: [],
+    retained: [],
+    failures: ['db', 'web'].map((node) => ({ node, stage: 'set_up_guest', failure: interrupted })),
+  };
+  const commandOptions = { file: null, home: '/lab' };
+  const invocation = { commandOptions, arguments: ['db', 'web'], options: {} };
+  const outcome = await operationOutcome('start', { ok: true, value: report }, invocation);
+
+  const error = new PaddockError(failedOutcomeJson(outcome, commandOptions));
+
+  expect(error.reason).toBe('interrupted');
+  expect(error.failures.map(({ nodes }) => nodes)).toEqual([['db'], ['web'], []]);
+  expect(error.next).toEqual(['paddock --home /lab start db web']);
+  expect(error.message.split('\n')).toEqual([error.failures[0].message, error.failures[2].message]);
+});
+
+test("a library error includes the failed program's stderr", () => {
+  const failures = [failure('command_failed', { command: { name: 'qemu-img', stderr: 'Input/output error\n' } })];
+  const described = failedOutcomeJson({ kind: 'failed', failures, report: null }, { file: null, home: null });
+  expect(new PaddockError(described).message).toContain('Input/output error');
+});

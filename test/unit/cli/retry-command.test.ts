@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { retryCommand } from '../../../src/cli/outcomes.ts';
+import type { Failure } from '../../../src/core/errors/result.ts';
+import type { NodeName } from '../../../src/core/base/primitives.ts';
+import type { NodeReport, OperationReport } from '../../../src/core/report/reports.ts';
+
+const silent: Failure = { reason: 'guest_not_ready', node: 'c', waitedMs: 1, lastError: 'refused' };
+
+function node(name: string, state: NodeReport['state']): NodeReport {
+  const rest = { outcome: null, ready: false, address: '', ssh: null, accelerator: null, warnings: [], repairs: [] };
+  return { name: name as NodeName, action: 'none', state, ...rest };
+}
+
+function report(status: OperationReport['status'], states: readonly NodeReport['state'][]): OperationReport {
+  const nodes = states.map((state, index) => node(['a', 'b', 'c'][index] ?? '', state));
+  return { operationId: null, status, nodes, steps: [], failures: [], retained: [] };
+}
+
+const typed = (names: readonly string[], options = {}) => ({ arguments: names, options });
+
+test('suggests no retry for a finished command', () => {
+  expect(retryCommand('up', report('complete', ['running']), typed([]))).toBeNull();
+});
+
+test('retries only nodes that failed or were not attempted', () => {
+  const partial = report('partial', ['running', 'error', 'pending']);
+  expect(retryCommand('up', partial, typed([]))).toEqual(['up', 'b', 'c']);
+  const unready = {
+    ...report('partial', ['running', 'running', 'running']),
+    failures: [{ node: 'c' as NodeName, stage: 'set_up_guest', failure: silent }],
+  };
+  expect(retryCommand('up', unready, typed([]))).toEqual(['up', 'c']);
+});
+
+test('keeps the original scope if every node failed', () => {
+  expect(retryCommand('up', report('error', ['error', 'error']), typed([]))).toEqual(['up']);
+  expect(retryCommand('up', report('error', ['error', 'error']), typed(['a', 'b']))).toEqual(['up', 'a', 'b']);
+  expect(retryCommand('purge', report('error', []), typed([]))).toEqual(['purge']);
+  expect(retryCommand('resize', report('error', ['error']), typed([], { all: true }))).toEqual(['resize', '--all']);
+  const partial = report('partial', ['running', 'error']);
+  expect(retryCommand('resize', partial, typed([], { all: true }))).toEqual(['resize', 'b']);
+});
+
+test('repeats options that define the operation and drops single-run options', () => {
+  const partial = report('partial', ['stopped', 'error']);
+  expect(retryCommand('stop', partial, typed([], { force: true }))).toEqual(['stop', '--force', 'b']);
+  expect(retryCommand('up', partial, typed([], { wait: false, expectPlan: 'x' }))).toEqual(['up', '--no-wait', 'b']);
+  expect(retryCommand('destroy', partial, typed([], { yes: true }))).toEqual(['destroy', 'b']);
+});
+
+test('adds no node names to a lab-wide command', () => {
+  const partial = report('partial', ['destroyed', 'error']);
+  expect(retryCommand('destroy', partial, typed([], { deletePersistent: true }))).toEqual([
+    'destroy',
+    '--delete-persistent',
+  ]);
+  expect(retryCommand('purge', partial, typed([]))).toEqual(['purge']);
+});

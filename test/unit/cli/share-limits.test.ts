@@ -1,0 +1,83 @@
+import { expect, it } from 'vitest';
+import { canMapUncached } from '../../../src/core/spec/share-semantics.ts';
+import { cacheModeWarnings, openFileWarnings } from '../../../src/engine/inspect/shares.ts';
+import { fakeIdentity } from '../../fakes/fake-processes.ts';
+import { modelCli } from './model-cli.ts';
+
+function sharingLab(nodes: readonly string[], image = 'local-mini') {
+  const cli = modelCli();
+  for (const source of ['/srv/a', '/srv/b']) cli.host.files.set(source, 'folder');
+  const hosts = nodes.map(
+    (share, index) => `    10.10.10.1${String(index)}: { vm_shares: [{ guest: /src, ${share} }] }\n`,
+  );
+  const vars = `{ vm_image: ${image}, vm_mem: 256MiB, vm_disks: [] }`;
+  cli.manifests.set('paddock.yml', `all:\n  vars: ${vars}\n  hosts:\n${hosts.join('')}`);
+  return cli;
+}
+
+const writes = (host: string) => `host: ${host}, readonly: false`;
+
+it.each([
+  ['two nodes write to one directory', [writes('/srv/a'), writes('/srv/a')], 'local-mini', ['share_locks_local']],
+  ['only one node writes to a directory', [writes('/srv/a'), 'host: /srv/a'], 'local-mini', []],
+  ['two nodes write to their own directories', [writes('/srv/a'), writes('/srv/b')], 'local-mini', []],
+  ['a kernel needs the cache for mmap', ['host: /srv/a'], 'd12', ['share_cached']],
+  ['a kernel needs no cache', ['host: /srv/a'], 'u24', []],
+])('the notes of plan if %s', async (_, nodes, image, reasons) => {
+  const { answer } = await sharingLab(nodes, image).run('plan');
+  const noted = (answer.notices ?? []).map(({ reason }) => reason).filter((reason) => reason.startsWith('share_'));
+  expect(noted).toEqual(reasons);
+});
+
+it.each([
+  ['d12', {}, false],
+  ['debian:12', {}, false],
+  ['u24', { instanceId: 'set up by an earlier release' }, true],
+  ['local-own', {}, true],
+  ['local-own', { instanceId: 'set up by an earlier release' }, false],
+  ['d12', { kernel: '6.12' }, true],
+  ['local-own', { kernel: '6.6' }, true],
+  ['local-own', { kernel: '7.0' }, true],
+  ['u24', { kernel: '6.5' }, false],
+  ['local-own', { kernel: '5.15' }, false],
+])('%s with the guest outputs %j can map uncached files: %s', (image, outputs, expected) => {
+  expect(canMapUncached({ image }, { parts: [{ kind: 'guest', outputs }] })).toBe(expected);
+});
+
+async function runningNode() {
+  const cli = sharingLab([writes('/srv/a')]);
+  expect(await cli.run('up')).toMatchObject({ exit: 0 });
+  return Object.values(cli.document().nodes)[0];
+}
+
+it.each([
+  [true, '6.1', ['share_mmap_unavailable']],
+  [false, '6.12', ['share_cache_unneeded']],
+  [true, '6.12', []],
+  [false, '6.1', []],
+  [null, '6.1', []],
+])('servers with uncached = %s and Linux %s warn with %j', async (uncached, kernel, reasons) => {
+  const parts = [
+    { kind: 'shares', outputs: { uncached } },
+    { kind: 'guest', outputs: { kernel } },
+  ];
+  expect(cacheModeWarnings({ ...(await runningNode()), parts }).map(({ reason }) => reason)).toEqual(reasons);
+});
+
+it.each([
+  [4090, 4096, true],
+  [3490, 4096, true],
+  [2000, 4096, false],
+  [20, 256, false],
+])('a sandboxed server with %i of %i open files causes a warning: %s', async (open, limit, warns) => {
+  const [parent, child] = [1, 2].map((pid) => ({ kind: 'present', argv: ['virtiofsd'], identity: fakeIdentity(pid) }));
+  const processes = {
+    checkLiveness: () => 'alive',
+    inspect: () => parent,
+    findByArguments: () => [parent, child],
+    descriptorUsage: (pid) => ({ open: pid === 2 ? open : 5, limit }),
+  };
+  expect(openFileWarnings({ processes }, await runningNode())).toMatchObject(
+    warns ? [{ reason: 'share_open_file_limit', guest: '/src', open, limit }] : [],
+  );
+});

@@ -1,0 +1,131 @@
+import { createHash } from 'node:crypto';
+import { describe, expect, it } from 'vitest';
+import {
+  appliedLab,
+  desiredSetup,
+  guestSpecHash,
+  type SetupContext,
+  type LabView,
+} from '../../../../src/core/guest/setup.ts';
+import type { NodeName } from '../../../../src/core/base/primitives.ts';
+import { updateNode } from '../../../../src/core/state/nodes.ts';
+import type { NodeRecord, StateDocument } from '../../../../src/core/state/model.ts';
+import { modelDocument, testUuid } from '../../../fakes/model-document.ts';
+
+const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+const key = testUuid(7000);
+
+/** Three nodes with host keys and a control node with a control key. */
+function lab(): StateDocument {
+  const document = modelDocument(3);
+  if (document.deployment === null) throw new Error('no deployment');
+  const held = { ...document, deployment: { ...document.deployment, controlKey: key } };
+  return Object.values(held.nodes).reduce<StateDocument>(
+    (each, { name }) =>
+      updateNode(name, (record) => ({
+        ...record,
+        parts: record.parts.map((part) =>
+          part.kind === 'host_key' ? { ...part, outputs: { publicKey: `ssh-ed25519 ${name}` } } : part,
+        ),
+      }))(each),
+    held,
+  );
+}
+
+function facts(document: StateDocument, changes: Partial<LabView> = {}): SetupContext {
+  return { document, lab: { ...appliedLab(document), ...changes }, sha256 };
+}
+
+function node(document: StateDocument, name: string): NodeRecord {
+  const record = document.nodes[name];
+  if (record === undefined) throw new Error(`no ${name}`);
+  return record;
+}
+
+function linesOf(name: string, given: SetupContext): ReturnType<typeof desiredSetup>['stages'] {
+  return desiredSetup(node(given.document, name), given).stages;
+}
+
+describe('desired guest setup', () => {
+  it('includes the host name and every node with its aliases, by address', () => {
+    const before = facts(lab());
+    const spec = node(before.document, 'node-2').spec;
+    const given = facts(before.document, {
+      specs: { ...before.lab.specs, 'node-2': { ...spec, address: '10.10.10.9', aliases: ['db', 'db-2'] } },
+    });
+    const stages = linesOf('meta', given);
+    expect(stages.hostname.lines).toEqual(['hostname meta']);
+    expect(stages.names.lines).toEqual([
+      'host 10.10.10.9 node-2 db db-2',
+      'host 10.10.10.10 meta',
+      'host 10.10.10.11 node-1',
+    ]);
+    expect(stages.names.digest).not.toBe(linesOf('meta', before).names.digest);
+    expect(linesOf('node-1', given).names.digest).toBe(stages.names.digest);
+  });
+
+  it('puts the control key only on the control node and authorizes it on all nodes', () => {
+    const given = facts(lab());
+    expect(linesOf('meta', given).control.lines).toEqual([
+      `private ${key}`,
+      'peer node-1,10.10.10.11 ssh-ed25519 node-1',
+      'peer node-2,10.10.10.12 ssh-ed25519 node-2',
+      'self meta,10.10.10.10 ssh-ed25519 meta',
+    ]);
+    expect(linesOf('node-1', given).control.lines).toEqual([`accept ${key}`]);
+  });
+
+  it('changes only for the control node when a peer host key changes', () => {
+    const before = facts(lab());
+    const after = facts(
+      updateNode('node-1' as NodeName & string, (record) => ({
+        ...record,
+        parts: record.parts.map((part) =>
+          part.kind === 'host_key' ? { ...part, outputs: { publicKey: 'new' } } : part,
+        ),
+      }))(before.document),
+    );
+    expect(linesOf('meta', after).control.digest).not.toBe(linesOf('meta', before).control.digest);
+    expect(linesOf('node-2', after)).toEqual(linesOf('node-2', before));
+  });
+
+  it('requests a new key while the control role is moving', () => {
+    const given = facts(lab(), { control: 'node-1' as NodeName & string });
+    expect(linesOf('meta', given).control.lines).toEqual(['accept to-be-made']);
+    expect(linesOf('node-1', given).control.lines[0]).toBe('private to-be-made');
+  });
+
+  it('omits the control key in a one-node lab and the names of nodes being destroyed', () => {
+    const one = facts(modelDocument(1));
+    expect(linesOf('meta', one).control.lines).toEqual([]);
+    const going = updateNode('node-1' as NodeName & string, (record) => ({ ...record, life: 'destroying' }))(lab());
+    expect(linesOf('meta', facts(going)).names.lines).toEqual(['host 10.10.10.10 meta', 'host 10.10.10.12 node-2']);
+  });
+
+  it('mounts its disks by serial', () => {
+    expect(linesOf('meta', facts(lab())).disks.lines).toEqual(['disk data auto /data']);
+  });
+});
+
+describe('guest setup hash', () => {
+  const given = facts(lab());
+  const meta = node(given.document, 'meta');
+  const hash = (changes: object, envelope = given.lab.envelope): string =>
+    guestSpecHash({ envelope, node: { ...meta.spec, ...changes } }, sha256);
+
+  it.each([
+    ['the role', hash({ control: false })],
+    ['aliases, also those of an up that was killed', hash({ aliases: ['x'] })],
+    ['the default image', hash({}, { ...given.lab.envelope, image: 'd12:stable' })],
+    ['disk persistence', hash({ disks: meta.spec.disks.map((disk) => ({ ...disk, persistent: true })) })],
+  ])('does not depend on %s', (_what, other) => {
+    expect(desiredSetup(meta, given).specHash).toBe(other);
+  });
+
+  it.each([
+    ['the number of CPUs', hash({ cpus: 3 })],
+    ['the subnet', hash({}, { ...given.lab.envelope, subnet: '10.9.9.0/24' })],
+  ])('depends on %s', (_what, other) => {
+    expect(desiredSetup(meta, given).specHash).not.toBe(other);
+  });
+});

@@ -1,0 +1,63 @@
+import { createHash } from 'node:crypto';
+import { readFileSync, readdirSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { initTemplate, templateNames } from '../../../../src/core/manifest/templates.ts';
+import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
+import type { ResolvedLab } from '../../../../src/core/manifest/model.ts';
+import { hashSpec } from '../../../../src/core/spec/spec.ts';
+import { resolved } from './resolve-text.ts';
+
+const examples = new URL('../../../../examples/', import.meta.url);
+
+const manifests = readdirSync(examples).flatMap((folder) =>
+  readdirSync(new URL(`${folder}/`, examples))
+    .filter((name) => name.endsWith('.yml'))
+    .map((name) => `${folder}/${name}`),
+);
+
+const texts = [
+  ...manifests.map((name) => ({ name, text: readFileSync(new URL(name, examples), 'utf8') })),
+  ...templateNames.map((name) => ({ name: `init ${name}`, text: initTemplate(name, './manifest.schema.json') })),
+];
+
+const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+
+function hashes({ envelope, nodes }: ResolvedLab): readonly string[] {
+  return nodes.map(({ spec }) => hashSpec({ envelope, node: { ...spec, control: false } }, sha256));
+}
+
+test('there are at least four examples', () => {
+  expect(manifests.length).toBeGreaterThanOrEqual(4);
+});
+
+describe.each(texts)('$name', ({ text }) => {
+  test('resolves', () => {
+    expect(resolved(text).nodes.length).toBeGreaterThan(0);
+  });
+
+  test('round-trips through the saved manifest with the same hashes', () => {
+    const deployment = resolved(text);
+    const again = resolved(renderSavedManifest(deployment));
+    expect(hashes(again)).toEqual(hashes(deployment));
+    expect(withoutPositions(again)).toEqual(withoutPositions(deployment));
+  });
+});
+
+test('the first line of a template names the schema for editors', () => {
+  for (const name of templateNames) {
+    expect(initTemplate(name, '/opt/schema.json')).toMatch(/^# yaml-language-server: \$schema=\/opt\/schema\.json\n/);
+  }
+});
+
+test('the quickstart matches the demo lab', () => {
+  const { nodes, adminAddress } = resolved(readFileSync(new URL('quickstart/paddock.yml', examples), 'utf8'));
+  expect(nodes.map(({ spec }) => [spec.name, spec.address, spec.image])).toEqual([
+    ['meta', '10.10.10.10', 'local-mini'],
+    ['node-1', '10.10.10.11', 'local-mini'],
+  ]);
+  expect(adminAddress).toBe('10.10.10.10');
+});
+
+function withoutPositions(deployment: ResolvedLab): unknown {
+  return { ...deployment, nodes: deployment.nodes.map((node) => ({ ...node, at: null })) };
+}

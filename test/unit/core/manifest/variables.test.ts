@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
+import { valueSchemas } from '../../../../src/core/manifest/value-schemas.ts';
+import { documentedVariables, specVariables, writeValue } from '../../../../src/core/manifest/variables.ts';
+import { readText } from './resolve-text.ts';
+
+function resolve(vars: string) {
+  return readText(`all: { hosts: { 10.10.10.10: { ${vars} } } }`).value;
+}
+
+test.each([...documentedVariables])('the example of %s matches its schema', (_name, { schema, example }) => {
+  expect(schema(valueSchemas).safeParse(parse(example)).error).toBeUndefined();
+});
+
+test.each(specVariables)('the saved manifest preserves $name', ({ name, example }) => {
+  const lab = resolve(`${name}: ${example}`);
+  expect(readText(renderSavedManifest(lab)).value.nodes[0].spec).toStrictEqual(lab.nodes[0].spec);
+});
+
+test.each(specVariables.filter((variable) => 'default' in variable))(
+  'an explicit default for $name leaves the spec unchanged',
+  (variable) => {
+    const explicit = resolve(`${variable.name}: ${JSON.stringify(writeValue(variable, variable.default))}`);
+    expect(explicit.nodes[0].spec).toStrictEqual(resolve('').nodes[0].spec);
+  },
+);

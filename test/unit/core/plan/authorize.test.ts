@@ -1,0 +1,261 @@
+import { describe, expect, test } from 'vitest';
+import { describeFailure } from '../../../../src/core/errors/catalog.ts';
+import { authorize } from '../../../../src/core/plan/authorize.ts';
+import type { Outcome, Plan, PlannedCommand } from '../../../../src/core/plan/model.ts';
+import type { StateDocument } from '../../../../src/core/state/model.ts';
+import { converged, planOf, buildLab, buildNode, withRecord } from './model-lab.ts';
+
+const meta = buildNode('meta', 10);
+const node1 = buildNode('node-1', 11);
+const lab = buildLab([meta, node1]);
+const document = converged(lab);
+const gib = 2 ** 30;
+
+/** Builds a plan that gives node-1 the outcome. With `scope`, only node-1 is selected. */
+function planWith(outcome: Outcome, scope: readonly string[] | null): Plan {
+  const edits: { readonly [O in Outcome]: () => Plan } = {
+    create: () => planOf(lab, withRecord(document, 'node-1', { life: 'destroyed' }), { scope }),
+    unchanged: () => planOf(lab, document, { scope }),
+    resize: () => planOf(buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]), document, { scope }),
+    recreate: () =>
+      planOf(buildLab([meta, buildNode('node-1', 11, { spec: { image: 'local-b' } })]), document, { scope }),
+    missing: () => planOf(buildLab([meta]), document, { scope }),
+    'envelope-drift': () => planOf({ ...lab, envelope: { ...lab.envelope, user: 'admin' } }, document, { scope }),
+  };
+  return edits[outcome]();
+}
+
+type Cell = string;
+const cells: { readonly [row: string]: { readonly [O in Outcome]: Cell } } = {
+  'up whole': {
+    create: 'create',
+    unchanged: 'converge',
+    resize: '!resize_required',
+    recreate: '!recreate_required',
+    missing: '!nodes_removed',
+    'envelope-drift': '!envelope_changed',
+  },
+  'up nodes': {
+    create: 'create',
+    unchanged: 'converge',
+    resize: '!resize_required',
+    recreate: '!recreate_required',
+    missing: '!nodes_removed',
+    'envelope-drift': '!envelope_changed',
+  },
+  'reload whole': {
+    create: '!not_created',
+    unchanged: 'restart',
+    resize: '!resize_required',
+    recreate: '!recreate_required',
+    missing: '!nodes_removed',
+    'envelope-drift': '!envelope_changed',
+  },
+  'reload nodes': {
+    create: '!not_created',
+    unchanged: 'restart',
+    resize: '!resize_required',
+    recreate: '!recreate_required',
+    missing: '!nodes_removed',
+    'envelope-drift': '!envelope_changed',
+  },
+  'resize whole': {
+    create: '!not_created',
+    unchanged: 'nothing',
+    resize: 'resize',
+    recreate: '!recreate_required',
+    missing: '!nodes_removed',
+    'envelope-drift': '!envelope_changed',
+  },
+  'resize nodes': {
+    create: '!not_created',
+    unchanged: 'nothing',
+    resize: 'resize',
+    recreate: '!recreate_required',
+    missing: '!nodes_removed',
+    'envelope-drift': '!envelope_changed',
+  },
+  'recreate whole': {
+    create: 'create',
+    unchanged: 'recreate',
+    resize: 'recreate',
+    recreate: 'recreate',
+    missing: '!nodes_removed',
+    'envelope-drift': 'recreate',
+  },
+  'recreate nodes': {
+    create: '!not_created',
+    unchanged: 'recreate',
+    resize: 'recreate',
+    recreate: 'recreate',
+    missing: '!nodes_removed',
+    'envelope-drift': '!whole_recreate_required',
+  },
+};
+
+describe('every cell of the authority table', () => {
+  const rows = Object.entries(cells).flatMap(([row, outcomes]) =>
+    Object.entries(outcomes).map(([outcome, cell]) => ({ row, outcome: outcome as Outcome, cell })),
+  );
+  test('the table is complete', () => {
+    expect(rows).toHaveLength(48);
+  });
+
+  test.each(rows)('$row, $outcome: $cell', ({ row, outcome, cell }) => {
+    const [command, extent] = row.split(' ') as [PlannedCommand, 'whole' | 'nodes'];
+    const plan = planWith(outcome, extent === 'whole' ? null : ['node-1']);
+    const authorized = authorize({ command, plan });
+    if (cell.startsWith('!')) {
+      expect(authorized.ok).toBe(false);
+      const refusal = authorized.ok ? undefined : authorized.failures.find(({ reason }) => reason === cell.slice(1));
+      expect(refusal).toMatchObject({ nodes: expect.arrayContaining(['node-1']) as unknown });
+      return;
+    }
+    const own = authorized.ok ? authorized.value.filter(({ node }) => node === 'node-1') : authorized;
+    expect(own).toMatchObject(cell === 'nothing' ? [] : [{ kind: cell, node: 'node-1' }]);
+  });
+});
+
+describe('refusals', () => {
+  test('one refused node blocks the command, and all refused nodes are listed', () => {
+    const edited = buildLab([
+      buildNode('meta', 10, { spec: { cpus: 8 } }),
+      buildNode('node-1', 11, { spec: { memoryBytes: 8 * gib } }),
+      buildNode('node-2', 12),
+    ]);
+    const refused = authorize({ command: 'up', plan: planOf(edited, document) });
+    expect(refused).toEqual({ ok: false, failures: [{ reason: 'resize_required', nodes: ['meta', 'node-1'] }] });
+  });
+
+  test('lists changes that need a recreate and omits those that up applies', () => {
+    const edited = buildLab([
+      buildNode('meta', 10, { spec: { image: 'local-other', aliases: ['hub'] } }),
+      buildNode('node-1', 11),
+      buildNode('node-2', 12),
+    ]);
+    const refused = authorize({ command: 'up', plan: planOf(edited, document) });
+    expect(refused).toMatchObject({
+      failures: [{ reason: 'recreate_required', nodes: ['meta'], changedFields: { meta: ['vm_image'] } }],
+    });
+  });
+
+  test('a disk shrink reports the size that would keep the disk', () => {
+    const smaller = buildNode('meta', 10, { spec: { rootDiskBytes: 32 * gib, cpus: 8 } });
+    const edited = buildLab([smaller, buildNode('node-1', 11), buildNode('node-2', 12)]);
+    const refused = authorize({ command: 'up', plan: planOf(edited, document) });
+    if (refused.ok || refused.failures[0] === undefined) throw new Error('it was granted');
+    expect(describeFailure(refused.failures[0]).message).toBe(
+      'meta (vm_disk): the change needs a recreate, which erases the root disk and non-persistent data disks. Disks cannot shrink. To keep them, set vm_disk = 64GiB for meta',
+    );
+  });
+
+  test('envelope drift lists the changed fields', () => {
+    const refused = authorize({ command: 'up', plan: planWith('envelope-drift', null) });
+    expect(refused).toEqual({
+      ok: false,
+      failures: [
+        {
+          reason: 'envelope_changed',
+          nodes: ['meta', 'node-1'],
+          paths: ['node_admin_username'],
+          outdatedNodes: [],
+          blockedNodes: [],
+        },
+      ],
+    });
+  });
+
+  test('a new node cannot be created with a different envelope from its peers', () => {
+    const edited = buildLab([meta, node1, buildNode('node-2', 12)], { envelope: { ...lab.envelope, user: 'admin' } });
+    const refused = authorize({ command: 'up', plan: planOf(edited, document, { scope: ['node-2'] }) });
+    expect(refused).toMatchObject({ ok: false, failures: [{ reason: 'envelope_changed', nodes: ['node-2'] }] });
+  });
+
+  test('a protected node is recreated only if the manifest explicitly removes protection', () => {
+    const guarded = buildLab([meta, buildNode('node-1', 11, { protect: true })]);
+    const lifted = buildLab([meta, buildNode('node-1', 11, { removesProtection: true })]);
+    // The second manifest omits the variable.
+    for (const desired of [guarded, lab]) {
+      const refused = authorize({ command: 'recreate', plan: planOf(desired, converged(guarded)) });
+      expect(refused).toEqual({
+        ok: false,
+        failures: [{ reason: 'node_protected', nodes: ['node-1'], command: 'recreate' }],
+      });
+    }
+    expect(authorize({ command: 'recreate', plan: planOf(lifted, converged(guarded)) }).ok).toBe(true);
+  });
+
+  test('a resize may restart exactly when the plan said so', () => {
+    const fewer = planOf(buildLab([buildNode('meta', 10, { spec: { cpus: 1 } }), node1]), document);
+    const more = planOf(buildLab([buildNode('meta', 10, { spec: { cpus: 3 } }), node1]), document);
+    expect(authorize({ command: 'resize', plan: fewer })).toMatchObject({
+      value: [{ kind: 'resize', allowRestart: true }],
+    });
+    expect(authorize({ command: 'resize', plan: more })).toMatchObject({
+      value: [{ kind: 'resize', allowRestart: false }],
+    });
+  });
+});
+
+describe('incomplete instances', () => {
+  const commands = ['up', 'reload', 'resize', 'recreate'] as const;
+  const changed = buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]);
+
+  test.each(commands)('%s leaves an interrupted destruction to destroy', (command) => {
+    const half: StateDocument = withRecord(document, 'node-1', { life: 'destroying' });
+    for (const desired of [lab, changed, buildLab([meta])]) {
+      const refused = authorize({ command, plan: planOf(desired, half, { scope: ['node-1'] }) });
+      expect(refused).toEqual({ ok: false, failures: [{ reason: 'destruction_unfinished', nodes: ['node-1'] }] });
+    }
+  });
+
+  test.each(commands)('%s does not resume a creation whose spec has changed', (command) => {
+    const half = withRecord(document, 'node-1', { life: 'creating' });
+    const refused = authorize({ command, plan: planOf(changed, half, { scope: ['node-1'] }) });
+    expect(refused).toEqual({ ok: false, failures: [{ reason: 'creation_unfinished', nodes: ['node-1'] }] });
+  });
+});
+
+describe('addresses', () => {
+  const renamed = buildLab([meta, buildNode('node-x', 11)]);
+
+  test('a new node is blocked until the owner of its address is destroyed', () => {
+    const plan = planOf(renamed, document, { scope: ['node-x'] });
+    expect(plan.nodes[0]?.next).toBeNull();
+    expect(authorize({ command: 'up', plan })).toMatchObject({
+      failures: [{ reason: 'address_taken', node: 'node-x', address: '10.10.10.11', holder: 'node-1', isRename: true }],
+    });
+    expect(
+      authorize({ command: 'up', plan: planOf(renamed, withRecord(document, 'node-1', { life: 'destroyed' })) }).ok,
+    ).toBe(true);
+  });
+
+  test('does not suggest destroy or recreate if neither can free the address', () => {
+    const guarded = converged(buildLab([meta, buildNode('node-1', 11, { protect: true })]));
+    const plan = planOf(renamed, guarded, { scope: ['node-x'] });
+    expect(plan.nodes[0]?.next).toBeNull();
+    const refused = authorize({ command: 'up', plan });
+    expect(refused).toMatchObject({ failures: [{ reason: 'address_taken', holder: 'node-1', next: null }] });
+    expect(refused.ok ? [] : refused.failures.map((each) => describeFailure(each).next)).toEqual([[]]);
+    const swapped = buildLab([buildNode('meta', 11), buildNode('node-1', 10)]);
+    const only = planOf(swapped, guarded, { scope: ['meta'] });
+    expect(only.nodes[0]?.next).toBeNull();
+    const told = authorize({ command: 'up', plan: only });
+    expect(told).toMatchObject({
+      failures: [
+        { reason: 'recreate_required', blocked: ['meta'] },
+        { reason: 'address_taken', node: 'meta', next: null },
+      ],
+    });
+    expect(told.ok ? [] : told.failures.flatMap((each) => describeFailure(each).next)).toEqual([]);
+  });
+
+  test('nodes that swap addresses are recreated together or not at all', () => {
+    const swapped = buildLab([buildNode('meta', 11), buildNode('node-1', 10)]);
+    const one = planOf(swapped, document, { scope: ['meta'] });
+    expect(one.nodes[0]?.next).toEqual(['recreate', 'node-1', 'meta']);
+    expect(authorize({ command: 'recreate', plan: one })).toMatchObject({ failures: [{ reason: 'address_taken' }] });
+    const both = planOf(swapped, document, { scope: ['node-1', 'meta'] });
+    expect(authorize({ command: 'recreate', plan: both }).ok).toBe(true);
+  });
+});

@@ -1,0 +1,53 @@
+import { expect, test } from 'vitest';
+import { isOutdatedState } from '../../../../src/core/recovery/adopt.ts';
+import type { Uuid } from '../../../../src/core/base/primitives.ts';
+import {
+  emptyState,
+  maxEvents,
+  type Operation,
+  type RecordedEvent,
+  type StateDocument,
+} from '../../../../src/core/state/model.ts';
+
+const operation = (id: string, endedAt: string | null, ...states: readonly string[]): Operation =>
+  ({
+    id,
+    endedAt,
+    steps: states.map((state, index) => ({ id: `meta/${String(index)}`, state })),
+  }) as unknown as Operation;
+
+const closed = (id: string): RecordedEvent =>
+  ({ key: `${id}/operation.complete`, operationId: id as Uuid }) as unknown as RecordedEvent;
+
+const documentOf = (open: Operation | null, ...events: readonly RecordedEvent[]): StateDocument => ({
+  ...emptyState('test'),
+  operation: open,
+  events,
+});
+
+const last = operation('b', 'then', 'complete', 'complete');
+const many = Array.from({ length: maxEvents }, () => closed('c'));
+
+test.each<[string, boolean, StateDocument, Operation | null]>([
+  ['with no archived operations', false, documentOf(null), null],
+  ['that knows of the end of the last operation', false, documentOf(null, closed('a'), closed('b')), last],
+  ['that does not', true, documentOf(null, closed('a')), last],
+  ['from right before that end', false, documentOf(operation('b', null, 'complete', 'complete'), closed('a')), last],
+  ['from the middle of it', true, documentOf(operation('b', null, 'complete', 'running'), closed('a')), last],
+  [
+    'that predates the verdicts of an archived recovery',
+    false,
+    documentOf(operation('b', null, 'complete', 'running'), closed('a')),
+    operation('b', null, 'complete', 'complete'),
+  ],
+  ['with a later operation that is open', false, documentOf(operation('c', null, 'running'), closed('b')), last],
+  ['with an earlier operation that is open', true, documentOf(operation('a', null, 'running')), last],
+  [
+    'whose open operation has evicted earlier events',
+    false,
+    documentOf(operation('c', null, 'running'), ...many),
+    last,
+  ],
+])('a document %s: %s', (_, expected, document, onFile) => {
+  expect(isOutdatedState(document, onFile)).toBe(expected);
+});

@@ -1,0 +1,84 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import type { Uuid } from '../../../../src/core/base/primitives.ts';
+import { diskSerial, macAddress, multicastGroup, rootSerial, seedSerial } from '../../../../src/core/spec/devices.ts';
+import { sha256 } from '../../../contract/backends/qemu/sample-vm.ts';
+
+const deployment = '11111111-2222-4333-8444-555555555555' as Uuid;
+
+test('a MAC address is deterministic, locally administered and unicast', () => {
+  const place = { deployment, address: '10.10.10.11', nic: 'private' } as const;
+  const mac = macAddress(place, sha256);
+  expect(mac).toBe(macAddress(place, sha256));
+  expect(mac).toMatch(/^52:54(:[0-9a-f]{2}){3}:0b$/);
+});
+
+test('no two NICs in a lab share a MAC address', () => {
+  fc.assert(
+    fc.property(fc.uuid(), (id) => {
+      const octets = Array.from({ length: 254 }, (_, index) => index + 1);
+      const macs = octets.flatMap((octet) =>
+        (['management', 'private'] as const).map((nic) =>
+          macAddress({ deployment: id as Uuid, address: `10.10.10.${String(octet)}`, nic }, sha256),
+        ),
+      );
+      expect(new Set(macs).size).toBe(macs.length);
+    }),
+    { numRuns: 20 },
+  );
+});
+
+test('different labs have different MAC addresses', () => {
+  const other = '99999999-2222-4333-8444-555555555555' as Uuid;
+  const at = { address: '10.10.10.11', nic: 'private' } as const;
+  expect(macAddress({ ...at, deployment }, sha256)).not.toBe(macAddress({ ...at, deployment: other }, sha256));
+});
+
+test('the multicast group of any lab is within 239.192.0.0/14 and the port range', () => {
+  fc.assert(
+    fc.property(fc.uuid(), (id) => {
+      const { multicast, port } = multicastGroup(id as Uuid, sha256);
+      const [first, second] = multicast.split('.').map(Number);
+      expect(first).toBe(239);
+      expect(second).toBeGreaterThanOrEqual(192);
+      expect(second).toBeLessThanOrEqual(195);
+      expect(port).toBeGreaterThanOrEqual(20_000);
+      expect(port).toBeLessThanOrEqual(60_000);
+    }),
+  );
+});
+
+test('the network segment of a lab is stable because running VMs use it', () => {
+  expect(multicastGroup(deployment, sha256)).toEqual({ multicast: '239.195.93.231', port: 30_884 });
+});
+
+test('two labs use different segments', () => {
+  const ids = Array.from({ length: 500 }, (_, index) => sha256(String(index)) as Uuid);
+  const places = ids.map((id) => {
+    const { multicast, port } = multicastGroup(id, sha256);
+    return `${multicast}:${String(port)}`;
+  });
+  expect(new Set(places).size).toBe(ids.length);
+});
+
+test.each([
+  ['data', 'data'],
+  ['a-path-of-twenty-cha', 'a-path-of-twenty-cha'],
+])('a serial that fits is the id itself: %s', (id, serial) => {
+  expect(diskSerial(id, sha256)).toBe(serial);
+});
+
+test('long ids with a common prefix get distinct 20-byte serials', () => {
+  const one = diskSerial('var-lib-postgresql-data-1', sha256);
+  const two = diskSerial('var-lib-postgresql-data-2', sha256);
+  expect(one).toMatch(/^var-lib-p_[0-9a-f]{10}$/);
+  expect(one).not.toBe(two);
+});
+
+test('no disk id can take the serial of the root, the seed or a long id', () => {
+  const id = /^[a-z][a-z0-9-]{0,31}$/;
+  for (const serial of [rootSerial, seedSerial, diskSerial('var-lib-postgresql-data-1', sha256)]) {
+    expect(serial.length).toBeLessThanOrEqual(20);
+    expect(id.test(serial)).toBe(false);
+  }
+});

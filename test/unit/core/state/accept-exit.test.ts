@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import { acceptVmExit } from '../../../../src/core/state/operations.ts';
+import { updateNode } from '../../../../src/core/state/nodes.ts';
+import type { StateDocument } from '../../../../src/core/state/model.ts';
+import { resourceOutputs } from '../../../../src/core/state/queries.ts';
+import { fakeIdentity } from '../../../fakes/fake-processes.ts';
+import { at, modelDocument } from '../../../fakes/model-document.ts';
+
+const started = (pid: number): StateDocument => {
+  const document = modelDocument();
+  const [record] = Object.values(document.nodes);
+  if (record === undefined) throw new Error('a lab without a node');
+  const parts = record.parts.map((part) => (part.kind === 'vm' ? { ...part, outputs: { power: 'running' } } : part));
+  return updateNode(record.name, (each) => ({ ...each, parts, process: fakeIdentity(pid) }))(document);
+};
+
+const accepted = (document: StateDocument, asked: StateDocument): StateDocument => {
+  const [record] = Object.values(asked.nodes);
+  if (record === undefined) throw new Error('a lab without a node');
+  return acceptVmExit(document, { record, detail: 'it was started on another machine', at });
+};
+
+test('marks the VM stopped, keeps its process for auditing, and records the confirmation', () => {
+  const before = started(7);
+  const after = accepted(before, before);
+  const [record] = Object.values(after.nodes);
+  expect(record?.process).toEqual(fakeIdentity(7));
+  expect(record && resourceOutputs(record, 'vm')).toEqual({ power: 'stopped' });
+  expect(after.events.at(-1)).toMatchObject({
+    kind: 'vm.accepted',
+    node: 'meta',
+    text: "its VM (pid 7) was recorded as stopped on the user's confirmation: it was started on another machine",
+  });
+});
+
+test('a confirmation does not apply to a VM started during the prompt', () => {
+  const now = started(8);
+  expect(accepted(now, started(7))).toBe(now);
+});

@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest';
+import type { NodeRecord } from '../../../../src/core/state/model.ts';
+import { encodeNodeFile, decodeNodeFile } from '../../../../src/core/state/serialize.ts';
+import { modelDocument, testUuid } from '../../../fakes/model-document.ts';
+
+function backwards(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(backwards);
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value)
+      .reverse()
+      .map(([key, part]) => [key, backwards(part)]),
+  );
+}
+
+test('a parsed node record serializes to the original bytes', () => {
+  const { deployment, nodes } = modelDocument();
+  const [record] = Object.values(nodes);
+  if (record === undefined || deployment === null) throw new Error('the model document has no node');
+  const text = encodeNodeFile(record, deployment.id);
+  expect(encodeNodeFile(backwards(record) as NodeRecord, deployment.id)).toBe(text);
+  expect(decodeNodeFile(text)).toMatchObject({
+    format: 1,
+    deploymentId: deployment.id,
+    uuid: record.uuid,
+    spec: record.spec,
+    disks: { data: testUuid(1000) },
+    sshPort: 20_000,
+  });
+});

@@ -1,0 +1,83 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
+import { destroy, purge } from '../../../../src/engine/commands/destroy.ts';
+import { refreshSshConfig, type SshConfigPorts } from '../../../../src/engine/commands/access.ts';
+import { bringUp, type Lab, lab, oneNode, stateRequest, twoNodes, valueOf } from '../lab.ts';
+
+let testLab: Lab;
+let fragment: string | null;
+let excluded: string[];
+let followed: string[];
+
+beforeEach(() => {
+  testLab = lab();
+  fragment = '# old\n';
+  excluded = [];
+  followed = [];
+});
+
+function ports(changes: Partial<SshConfigPorts['sshConfig']> = {}): SshConfigPorts {
+  return {
+    layout: testLab.ports.layout,
+    store: testLab.ports.store,
+    sshConfig: {
+      fragment: '/home/u/.paddock/keys/ssh_config',
+      current: () => Promise.resolve(ok(fragment)),
+      write: (text) => {
+        fragment = text;
+        return Promise.resolve(ok(undefined));
+      },
+      include: () => Promise.resolve(ok('included')),
+      updateIncludeAfterMove: (config) => {
+        followed.push(config);
+        return Promise.resolve(ok(undefined));
+      },
+      exclude: (config) => {
+        excluded.push(config);
+        return Promise.resolve(ok('excluded'));
+      },
+      ...changes,
+    },
+  };
+}
+
+const hostsOf = (text: string | null) => [...(text ?? '').matchAll(/^Host (.*)$/gm)].map((match) => match[1]);
+
+describe('refreshSshConfig', () => {
+  it('lists the existing nodes with aliases and addresses', async () => {
+    await bringUp(testLab, twoNodes.replace('nodename: node-1,', 'nodename: node-1, vm_alias: [pg.lab],'));
+    expect(await refreshSshConfig(ports(), { command: 'up', config: null })).toEqual([]);
+    expect(hostsOf(fragment)).toEqual(['meta 10.10.10.10', 'node-1 pg.lab 10.10.10.11']);
+    valueOf(await destroy(testLab.ports, stateRequest({ scope: ['node-1'] })));
+    await refreshSshConfig(ports(), { command: 'destroy', config: '/c' });
+    expect(hostsOf(fragment)).toEqual(['meta 10.10.10.10']);
+    expect([excluded, followed]).toEqual([[], ['/c']]);
+  });
+
+  it('writes nothing if the configuration is not installed or is up to date', async () => {
+    await bringUp(testLab, oneNode);
+    fragment = null;
+    await refreshSshConfig(ports(), { command: 'up', config: '/c' });
+    expect(fragment).toBeNull();
+    fragment = '';
+    await refreshSshConfig(ports(), { command: 'up', config: '/c' });
+    const write = () => Promise.reject(new Error('written again'));
+    expect(await refreshSshConfig(ports({ write }), { command: 'stop', config: '/c' })).toEqual([]);
+  });
+
+  it('removes the lab only after a completed purge', async () => {
+    await refreshSshConfig(ports(), { command: 'up', config: '/c' });
+    expect(excluded).toEqual([]);
+    await bringUp(testLab, oneNode);
+    valueOf(await purge(testLab.ports, stateRequest()));
+    await refreshSshConfig(ports(), { command: 'purge', config: '/c' });
+    expect(excluded).toEqual(['/c']);
+  });
+
+  it('propagates failures', async () => {
+    await bringUp(testLab, oneNode);
+    const fault = failure('file_error', { path: '/f', doing: 'write it', code: 'EIO' });
+    const write = () => Promise.resolve(fail(fault));
+    expect(await refreshSshConfig(ports({ write }), { command: 'up', config: '/c' })).toEqual([fault]);
+  });
+});

@@ -1,0 +1,47 @@
+import { expect, test } from 'vitest';
+import { type Evidence, describeDiscrepancy } from '../../../../src/core/recovery/evidence.ts';
+import type { NodeRecord } from '../../../../src/core/state/model.ts';
+import { beginResize } from '../../../../src/core/state/resize.ts';
+import { bringUp, lab, oneNode, valueOf } from '../lab.ts';
+
+const gone: Evidence = { kind: 'not_running', why: 'process_gone', qmp: 'no_listener', process: 'absent' };
+
+async function recorded(): Promise<NodeRecord> {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  const record = valueOf(await fixture.store.read())?.nodes['meta'];
+  if (record === undefined) throw new Error('meta is not in the state');
+  return record;
+}
+
+test('the advice for a VM that exited during a resize is not to run up', async () => {
+  const record = await recorded();
+  const seen = {
+    live: null,
+    exit: { kind: 'by_guest', output: null },
+    lacksDisks: false,
+    shutdownRequested: false,
+  } as const;
+  // The shutdown may have come from a stop that could not be recorded.
+  expect(describeDiscrepancy(record, gone, seen)).toMatch(
+    /^stopped by its guest, with no recorded stop request\. To start it again, run up$/u,
+  );
+  expect(describeDiscrepancy(record, gone, { ...seen, lacksDisks: true })).not.toContain('start it');
+  expect(describeDiscrepancy(record, gone, { ...seen, shutdownRequested: true })).toMatch(
+    /^its guest shut down as requested/u,
+  );
+  const sizes = { cpus: 2, memoryBytes: 2 ** 28, rootDiskBytes: 2 ** 30, disks: {} };
+  const open = beginResize(record, sizes, { startDue: true });
+  expect(describeDiscrepancy(open, gone, seen)).toMatch(/\. To start it again, run resize$/u);
+});
+
+test.each([
+  ['committed', 'start'],
+  ['creating', 'up'],
+] as const)('a VM that never ran, on a node that is %s, is resumed by %s', async (life, command) => {
+  const record = await recorded();
+  const paused: Evidence = { kind: 'running', paused: true, qmp: 'ours', process: 'ours', pid: 1 };
+  const live = { status: 'prelaunch', stall: null };
+  const seen = { live, exit: null, lacksDisks: false, shutdownRequested: false };
+  expect(describeDiscrepancy({ ...record, life }, paused, seen)).toContain(`. To continue, run ${command}`);
+});

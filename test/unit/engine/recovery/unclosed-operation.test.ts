@@ -1,0 +1,64 @@
+import { expect, test } from 'vitest';
+import { failure } from '../../../../src/core/errors/result.ts';
+import { operationDetails } from '../../../../src/engine/commands/history.ts';
+import { operationHistoryText } from '../../../../src/ui/history.ts';
+import { plainNodes, valueOf } from '../lab.ts';
+import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
+
+const manifest = plainNodes(2);
+
+async function labOf(): Promise<ModelCli> {
+  const cli = modelCli();
+  cli.manifests.set('paddock.yml', manifest);
+  expect(await cli.run('up')).toMatchObject({ exit: 0 });
+  return cli;
+}
+
+async function pastStop(cli: ModelCli): Promise<unknown> {
+  const { operations } = (await cli.run('history')).answer as { readonly operations?: readonly { command: string }[] };
+  return operations?.find(({ command }) => command === 'stop');
+}
+
+test.each(['recover', 'start'])('%s treats an operation as completed if all its steps are complete', async (next) => {
+  const cli = await labOf();
+  expect(await cli.killedAt('stop', 'before store.archive')).not.toBeNull();
+  const ends = cli.document()?.operation?.steps.map(({ endedAt }) => endedAt) ?? [];
+  expect(await cli.run(next)).toMatchObject({ exit: 0 });
+  const endedAt = ends.toSorted().at(-1);
+  expect(await pastStop(cli)).toMatchObject({ status: 'complete', endedAt, steps: { complete: 2, all: 2 } });
+  expect(cli.document()?.events.map(({ kind }) => kind)).not.toContain('operation.lost');
+});
+
+test.each([
+  ['complete', false],
+  ['partial', true],
+])('an operation archived as %s is left unchanged', async (status, goesWrong) => {
+  const cli = await labOf();
+  if (goesWrong) cli.host.failing.set('stop node-1', [failure('tool_missing', { tool: 'qemu-img', packages: 'x' })]);
+  expect(await cli.killedAt('stop', 'after store.archive')).not.toBeNull();
+  const filed = await pastStop(cli);
+  expect(filed).toMatchObject({ status });
+  expect(await cli.run('recover')).toMatchObject({ exit: 0 });
+  expect(await pastStop(cli)).toEqual(filed);
+  expect(cli.document()).toMatchObject({ operation: null });
+  expect(cli.document()?.events.at(-1)?.kind).toBe(`operation.${status}`);
+});
+
+test.each([
+  ['stop', 'before hypervisor.stop', 'restart', 'superseded', '; the next command took over'],
+  ['restart', 'before hypervisor.launch', 'recover', 'lost', '; recovered later'],
+  ['stop', 'after hypervisor.stop', 'recover', 'complete', '; all steps had finished'],
+])('an unobserved end has no timestamp: %s, killed %s, then %s', async (line, where, next, status, words) => {
+  const cli = await labOf();
+  expect(await cli.killedAt(line, where)).not.toBeNull();
+  const id = cli.document()?.operation?.id ?? '';
+  await cli.ports.clock.sleep(25_000);
+  expect(await cli.run(next)).toMatchObject({ exit: 0 });
+  const past = valueOf(await operationDetails(cli.ports, id));
+  expect(past).toMatchObject({ status, endedAt: null, durationMs: null });
+  const text = operationHistoryText(past, { file: null, home: null });
+  expect(text).toContain(`: ${line}, ${status}\n`);
+  expect(text).toContain(`ended     unknown: killed or host went down${words}\n`);
+  expect(text).not.toContain('25.0 s');
+  expect(text.includes('\nlost: the command was interrupted during this step')).toBe(status !== 'complete');
+});

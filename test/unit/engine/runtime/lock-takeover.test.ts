@@ -1,0 +1,98 @@
+import { expect, test } from 'vitest';
+import { fail, failure } from '../../../../src/core/errors/result.ts';
+import type { Instant } from '../../../../src/core/base/primitives.ts';
+import type { FenceOwner, StateDocument } from '../../../../src/core/state/model.ts';
+import { acquireFence } from '../../../../src/core/state/operations.ts';
+import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
+import { converge } from '../../../../src/engine/commands/apply.ts';
+import { shouldRetryUnderLock } from '../../../../src/engine/runtime/mutation.ts';
+import { createFakeProcesses, fakeIdentity } from '../../../fakes/fake-processes.ts';
+import { modelDocument } from '../../../fakes/model-document.ts';
+import { lab, type Lab, oneNode, reasonsOf, upRequest } from '../lab.ts';
+
+const other: FenceOwner = {
+  identity: fakeIdentity(77),
+  token: 'other',
+  command: 'up',
+  since: '2026-01-02T00:00:00.000Z' as Instant & string,
+};
+
+/** Transfers the lock to another command, regardless of the current owner. */
+async function takeOver({ store }: Lab): Promise<void> {
+  const newest = store.history.at(-1);
+  if (newest !== undefined) await store.commit(newest, acquireFence(newest, other));
+}
+
+/** Ports that lose the lock just before the first call of this effect, which then fails as it would in the driver. */
+function takenOverAt(fixture: Lab, method: 'launch' | 'cont'): EnginePorts {
+  const { hypervisor } = fixture.ports;
+  const refuse = async (running: Parameters<typeof hypervisor.launch>[0]) => {
+    await takeOver(fixture);
+    const owned = await running.stillOwned();
+    return owned.ok ? fail(failure('interrupted', { command: 'it' })) : owned;
+  };
+  return { ...fixture.ports, hypervisor: { ...hypervisor, [method]: refuse } };
+}
+
+test.each(['launch', 'cont'] as const)(
+  'a command that loses the lock before %s skips the effect, saves no history and reports one error',
+  async (method) => {
+    const fixture = lab();
+    const ended = await converge(takenOverAt(fixture, method), upRequest(oneNode));
+    expect(reasonsOf(ended)).toEqual(['fenced']);
+    expect(fixture.store.archived).toEqual([]);
+    expect(fixture.store.history.at(-1)?.fence.owner).toEqual(other);
+    expect([...fixture.host.vms.values()].filter(({ state }) => state === 'running')).toEqual([]);
+  },
+);
+
+test('a VM launched after a takeover is killed unless the new owner has adopted it', async () => {
+  for (const found of [false, true]) {
+    const fixture = lab();
+    const { hypervisor } = fixture.ports;
+    const launch: typeof hypervisor.launch = async (...call) => {
+      const launched = await hypervisor.launch(...call);
+      await takeOver(fixture);
+      const newest = fixture.store.history.at(-1);
+      if (found && launched.ok && newest !== undefined)
+        await fixture.store.commit(newest, knowing(newest, launched.value));
+      return launched;
+    };
+    const ended = await converge({ ...fixture.ports, hypervisor: { ...hypervisor, launch } }, upRequest(oneNode));
+    expect(reasonsOf(ended)).toEqual(['fenced']);
+    expect(fixture.host.vms.size).toBe(found ? 1 : 0);
+  }
+});
+
+function knowing(document: StateDocument, process: FenceOwner['identity']): StateDocument {
+  const meta = document.nodes['meta'];
+  return meta === undefined ? document : { ...document, nodes: { ...document.nodes, meta: { ...meta, process } } };
+}
+
+test('a refusal waits for a live lock owner to finish, unless the request itself is invalid', async () => {
+  const { processes, document, store, conflict } = await refused();
+  expect(await shouldRetryUnderLock({ processes, store }, document, conflict)).toBe(true);
+  expect(await shouldRetryUnderLock({ processes, store }, null, conflict)).toBe(false);
+  const free = { ...document, fence: { ...document.fence, owner: null } };
+  expect(await shouldRetryUnderLock({ processes, store }, free, conflict)).toBe(false);
+  const usage = fail(...conflict.failures, failure('unknown_node', { name: 'x', known: [] } as never));
+  expect(await shouldRetryUnderLock({ processes, store }, document, usage)).toBe(false);
+});
+
+test('an exited command counts as interrupted unless it committed after the state was read', async () => {
+  const { processes, document, store, conflict } = await refused();
+  processes.verdicts.set(77, 'gone');
+  expect(await shouldRetryUnderLock({ processes, store }, document, conflict)).toBe(false);
+  await store.commit(document, { ...document, fence: { ...document.fence, owner: null } });
+  expect(await shouldRetryUnderLock({ processes, store }, document, conflict)).toBe(true);
+});
+
+/** A destroy in progress, as read by a second command that it would block. */
+async function refused() {
+  const processes = createFakeProcesses();
+  const { store } = lab();
+  const committed = await store.commit(null, { ...modelDocument(), fence: { epoch: 3, owner: other } });
+  if (!committed.ok) throw new Error('the commit failed');
+  const conflict = fail(failure('destruction_unfinished', { nodes: ['meta' as never] }));
+  return { processes, store, document: committed.value, conflict };
+}

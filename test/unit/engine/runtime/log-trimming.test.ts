@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import { ok } from '../../../../src/core/errors/result.ts';
+import { destroy } from '../../../../src/engine/commands/destroy.ts';
+import { stop } from '../../../../src/engine/commands/lifecycle.ts';
+import { bringUp, lab, stateRequest, twoNodes, valueOf } from '../lab.ts';
+
+test('logs are trimmed in the directories of existing nodes', async () => {
+  const fixture = lab();
+  await bringUp(fixture, twoNodes);
+  valueOf(await destroy(fixture.ports, stateRequest({ scope: ['node-1'] })));
+  const asked: (readonly string[])[] = [];
+  const home = {
+    ...fixture.ports.home,
+    truncateLogs: (folders: readonly string[]) => {
+      asked.push(folders);
+      return Promise.resolve(ok(undefined));
+    },
+  };
+  valueOf(await stop({ ...fixture.ports, home }, stateRequest()));
+  expect(asked).toEqual([[fixture.store.history.at(-1)?.nodes['meta']?.folder]]);
+});

@@ -1,0 +1,269 @@
+import { expect, test } from 'vitest';
+import type { ImageInfo } from '../../../../src/core/image/facts.ts';
+import { reformatBlocker, maxSnapshots } from '../../../../src/core/spec/disks.ts';
+import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disk.ts';
+import { converge } from '../../../../src/engine/commands/apply.ts';
+import { destroy } from '../../../../src/engine/commands/destroy.ts';
+import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
+import { warningTexts } from '../../../fakes/warning-text.ts';
+import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
+
+const snapshot = 'paddock-reset-20260101T000000Z';
+const back =
+  `disks: /data: its file system was damaged and was reformatted. To restore the old data, run ` +
+  `paddock stop meta, then paddock disk restore meta /data ${snapshot}`;
+
+/** The warning for a disk with two backup snapshots, regardless of how the last reformat ended. */
+const later = `${snapshot}-2`;
+const both = (end: string, last: string): string =>
+  `disks: /data: its file system was damaged and ${end}. The snapshots from before each reformat are ` +
+  `${snapshot}, ${last} (oldest first). To restore one, run ` +
+  'paddock stop meta, then paddock disk restore meta /data SNAPSHOT';
+
+/** A lab whose guest will find its data disk damaged. */
+async function damagedLab(): Promise<Lab> {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  valueOf(await stop(fixture.ports, stateRequest()));
+  fixture.host.damaged.add('data');
+  fixture.host.guests.clear();
+  fixture.host.effects.length = 0;
+  return fixture;
+}
+
+function image(fixture: Lab): { readonly file: string; readonly facts: ImageInfo } {
+  const [file = '', text = ''] = [...fixture.host.files].find(([name]) => name.includes('/disks/')) ?? [];
+  return { file, facts: JSON.parse(text) as ImageInfo };
+}
+
+function putSnapshots(fixture: Lab, names: readonly string[]): void {
+  const { file, facts } = image(fixture);
+  const snapshots = names.map((name) => ({ name, takenAt: '2026-01-01T00:00:00.000Z' }));
+  fixture.host.files.set(file, JSON.stringify({ ...facts, snapshots }));
+}
+
+const warnings = (report) => report.nodes.flatMap((node) => warningTexts(node.warnings));
+
+test('a damaged disk is snapshotted, reformatted and mounted, in that order and as recorded steps', async () => {
+  const fixture = await damagedLab();
+  const report = valueOf(await start(fixture.ports, stateRequest()));
+  expect(fixture.host.effects.filter((effect) => /^(snapshot|script)/u.test(effect))).toEqual([
+    'script set-up meta',
+    `snapshot ${snapshot}`,
+    'script reset-disk meta',
+    'script set-up meta',
+  ]);
+  expect([report.status, report.steps.map(({ kind }) => kind).slice(-2)]).toEqual([
+    'complete',
+    ['reset_data_disk', 'set_up_guest'],
+  ]);
+  expect(warnings(report)).toEqual([back]);
+  expect(image(fixture).facts.snapshots.map(({ name }) => name)).toEqual([snapshot]);
+  expect(fixture.store.history.at(-1)?.events.map(({ text }) => text)).toContainEqual(
+    expect.stringContaining(`Its previous contents are in the snapshot ${snapshot}`),
+  );
+  // The step was committed before the snapshot, and the snapshot name before the first write.
+  const recorded = fixture.store.history.map(({ operation, nodes }) => [
+    operation?.steps.find(({ action }) => action.kind === 'reset_data_disk')?.state,
+    nodes['meta']?.parts.find(({ kind }) => kind === 'data_disk')?.outputs['resetSnapshot'],
+  ]);
+  expect(recorded).toContainEqual(['running', undefined]);
+  expect(recorded).toContainEqual(['running', snapshot]);
+});
+
+test('the restore advice names the snapshot from before the first reformat, even after a recreate', async () => {
+  const fixture = await damagedLab();
+  valueOf(await start(fixture.ports, stateRequest()));
+  const next = valueOf(await converge(fixture.ports, upRequest(oneNode, { command: 'recreate', yes: true })));
+  expect(warnings(next)).toEqual([back]);
+  valueOf(await stop(fixture.ports, stateRequest()));
+  fixture.host.damaged.add('data');
+  fixture.host.guests.clear();
+  expect(warnings(valueOf(await start(fixture.ports, stateRequest())))).toEqual([both('was reformatted', later)]);
+});
+
+test('restore clears the guest diagnostics about the previous disk contents', async () => {
+  const fixture = await damagedLab();
+  const late = { reason: 'guest_script_late', node: 'meta', script: 'reset-disk', timeoutMs: 1 } as const;
+  fixture.host.failing.set('script reset-disk meta', [late]);
+  expect(warnings(valueOf(await start(fixture.ports, stateRequest())))).toContain('disks: /data: it is damaged');
+  valueOf(await stop(fixture.ports, stateRequest()));
+  const about = { node: 'meta', path: '/data', yes: true, signal: new AbortController().signal };
+  expect(warnings(valueOf(await restoreDisk(fixture.ports, { ...about, snapshot })))).toEqual([]);
+});
+
+test('if the snapshot fails, the disk is unchanged and the guest is still usable', async () => {
+  const fixture = await damagedLab();
+  fixture.host.failing.set(`snapshot ${snapshot}`, [
+    { reason: 'vm_refused', node: 'meta', command: 'blockdev-snapshot-internal-sync', detail: 'no space left' },
+  ]);
+  const report = valueOf(await start(fixture.ports, stateRequest()));
+  expect(fixture.host.effects).not.toContain('script reset-disk meta');
+  expect([report.status, report.nodes[0]?.ready]).toEqual(['complete', true]);
+  expect(warnings(report)).toEqual([
+    'disks: /data: it is damaged',
+    'disks: /data: it was not reformatted: node meta: QEMU refused blockdev-snapshot-internal-sync (no space left)',
+  ]);
+  // The next command retries and clears the warning.
+  expect(warnings(await bringUp(fixture, oneNode))).toEqual([back]);
+});
+
+test('repeated reformats that write nothing leave no snapshots', async () => {
+  const fixture = await damagedLab();
+  const refusal = { reason: 'guest_script_refused', node: 'meta', script: 'reset-disk', detail: 'no room' } as const;
+  for (const run of [() => start(fixture.ports, stateRequest()), () => converge(fixture.ports, upRequest(oneNode))]) {
+    fixture.host.failing.set('script reset-disk meta', [refusal]);
+    expect(warnings(valueOf(await run()))).toEqual([
+      'disks: /data: it is damaged',
+      expect.stringContaining('was not reformatted'),
+    ]);
+    expect(fixture.host.effects).toContain('script reset-disk meta');
+    expect(image(fixture).facts.snapshots).toEqual([]);
+  }
+});
+
+test.each([
+  ['that a person has brought back', ['paddock-before-restore-20260101T000000Z'], 'it was restored from a snapshot'],
+  [
+    'that has as many snapshots as are kept',
+    Array.from({ length: maxSnapshots }, (_, index) => `s${String(index)}`),
+    'it has 8 snapshots',
+  ],
+])('a damaged disk %s is not reformatted', async (_what, names, why) => {
+  const fixture = await damagedLab();
+  putSnapshots(fixture, names);
+  const report = valueOf(await start(fixture.ports, stateRequest()));
+  expect(fixture.host.effects.filter((effect) => /^(snapshot|script)/u.test(effect))).toEqual(['script set-up meta']);
+  expect(report.steps.map(({ kind }) => kind)).not.toContain('reset_data_disk');
+  expect(warnings(report)).toEqual([
+    'disks: /data: it is damaged',
+    expect.stringContaining(`it was not reformatted: ${why}`),
+  ]);
+});
+
+test.each([
+  ['the same instance', []],
+  ['after a recreate', ['recreate']],
+  ['a new node with the same name', ['destroy', 'up']],
+  ['after two replacements', ['recreate', 'destroy', 'up']],
+] as const)('a restored disk is never reformatted, even after its snapshot is deleted: %s', async (_what, then) => {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  valueOf(await stop(fixture.ports, stateRequest()));
+  putSnapshots(fixture, [snapshot]);
+  const about = { node: 'meta', path: '/data', yes: true, signal: new AbortController().signal };
+  valueOf(await restoreDisk(fixture.ports, { ...about, snapshot }));
+  for (const { name } of image(fixture).facts.snapshots)
+    valueOf(await deleteDiskSnapshot(fixture.ports, { ...about, snapshot: name }));
+  for (const command of then) {
+    if (command === 'destroy') valueOf(await destroy(fixture.ports, stateRequest()));
+    else valueOf(await converge(fixture.ports, upRequest(oneNode, { command, yes: true })));
+  }
+  expect(image(fixture).facts.snapshots).toEqual([]);
+  valueOf(await stop(fixture.ports, stateRequest()));
+  fixture.host.damaged.add('data');
+  fixture.host.guests.clear();
+  fixture.host.effects.length = 0;
+  expect(warnings(valueOf(await start(fixture.ports, stateRequest())))).toEqual([
+    'disks: /data: it is damaged',
+    expect.stringContaining('it was restored from a snapshot'),
+  ]);
+  expect(fixture.host.effects.filter((effect) => /^(snapshot|script)/u.test(effect))).toEqual(['script set-up meta']);
+});
+
+const lost = [
+  { reason: 'guest_script_cut_off', node: 'meta', script: 'reset-disk', detail: 'gone', connectionLost: true } as const,
+];
+
+test('a reformat with an unknown outcome keeps its snapshot and reports it', async () => {
+  const fixture = await damagedLab();
+  fixture.host.failing.set('script reset-disk meta', lost);
+  const report = valueOf(await start(fixture.ports, stateRequest()));
+  expect(image(fixture).facts.snapshots.map(({ name }) => name)).toEqual([snapshot]);
+  expect(warnings(report)).toEqual([
+    'disks: /data: it is damaged',
+    expect.stringContaining('it was not reformatted: node meta: '),
+    back.replace('was reformatted', 'a reformat was started, which may still be running unless the guest has rebooted'),
+  ]);
+  // The same damage is found, so the reformat is retried. The user may have changed the disk in between.
+  fixture.host.failing.set('script reset-disk meta', lost);
+  const told = both('reformatting it failed (it was interrupted twice)', later);
+  expect(warnings(await bringUp(fixture, oneNode))).toContainEqual(told);
+  expect(warnings(await bringUp(fixture, oneNode))).toContainEqual(told);
+  expect(image(fixture).facts.snapshots.map(({ name }) => name)).toEqual([snapshot, later]);
+  const about = { node: 'meta', path: '/data', yes: true, signal: new AbortController().signal };
+  valueOf(await deleteDiskSnapshot(fixture.ports, { ...about, snapshot }));
+  const last = valueOf(await deleteDiskSnapshot(fixture.ports, { ...about, snapshot: later }));
+  expect(warnings(last)).toContain(
+    'disks: /data: its file system was damaged and reformatting it failed (it was interrupted twice)',
+  );
+  fixture.host.effects.length = 0;
+  await bringUp(fixture, oneNode);
+  expect(fixture.host.effects).not.toContain('script reset-disk meta');
+});
+
+test('a reformat that was interrupted once is retried', async () => {
+  const fixture = await damagedLab();
+  fixture.host.failing.set('script reset-disk meta', lost);
+  valueOf(await start(fixture.ports, stateRequest()));
+  expect(warnings(await bringUp(fixture, oneNode))).toEqual([both('was reformatted', later)]);
+});
+
+test.each([[[]], [['recreate']], [['destroy', 'up']]] as const)(
+  'a failed reformat that may have written is not retried, and its reason is stored: after %j',
+  async (then) => {
+    const fixture = await damagedLab();
+    const late = { reason: 'guest_script_late', node: 'meta', script: 'reset-disk', timeoutMs: 1000 } as const;
+    fixture.host.failing.set('script reset-disk meta', [late]);
+    const told = [
+      'disks: /data: it is damaged',
+      'disks: /data: it was not reformatted: an earlier reformat failed, so you must repair it manually',
+      back.replace(
+        'was reformatted',
+        'reformatting it failed (node meta: reset-disk timed out in the guest after 1 s)',
+      ),
+    ];
+    expect(warnings(valueOf(await start(fixture.ports, stateRequest())))).toEqual(told);
+    for (const command of then) {
+      if (command === 'destroy') valueOf(await destroy(fixture.ports, stateRequest()));
+      else valueOf(await converge(fixture.ports, upRequest(oneNode, { command, yes: true })));
+    }
+    fixture.host.effects.length = 0;
+    expect(warnings(await bringUp(fixture, oneNode))).toEqual(told);
+    expect(fixture.host.effects).not.toContain('script reset-disk meta');
+    // The user has repaired or formatted the disk.
+    fixture.host.damaged.clear();
+    expect(warnings(await bringUp(fixture, oneNode))).toEqual([
+      back.replace('was reformatted', 'has since been repaired or reformatted'),
+    ]);
+  },
+);
+
+test.each([
+  ['the same damage', 'ext4-4-a', null],
+  ['another one', 'ext4-4-b', expect.stringContaining('an earlier reformat was interrupted')],
+])('after an unfinished reformat, %s is compared with the original diagnosis', (_what, proof, problem) => {
+  expect(reformatBlocker({ outputs: { reset: 'begun', resetProof: 'ext4-4-a' } }, proof, [])).toEqual(problem);
+});
+
+test('a disk that passes the second check is unchanged, and no restore is suggested', async () => {
+  const fixture = await damagedLab();
+  fixture.host.failing.set('script reset-disk meta', [
+    { reason: 'guest_script_refused', node: 'meta', script: 'reset-disk', detail: 'busy' },
+  ]);
+  const report = valueOf(await start(fixture.ports, stateRequest()));
+  expect(warnings(report)).toEqual([
+    'disks: /data: it is damaged',
+    'disks: /data: it was not reformatted: node meta: the guest did not run reset-disk (busy)',
+  ]);
+});
+
+test.each([true, false])(
+  'destroying the node clears the restore advice (disk deleted: %s)',
+  async (deletePersistent) => {
+    const fixture = await damagedLab();
+    expect(warnings(valueOf(await start(fixture.ports, stateRequest())))).toEqual([back]);
+    const report = valueOf(await destroy(fixture.ports, stateRequest({ deletePersistent })));
+    expect([report.nodes[0]?.state, warnings(report)]).toEqual(['destroyed', []]);
+  },
+);

@@ -1,0 +1,88 @@
+import { expect, it } from 'vitest';
+import { failure, ok } from '../../../../src/core/errors/result.ts';
+import { parseGuestCheck } from '../../../../src/core/guest/commands.ts';
+import { loginIds, type ShareProcess, type ShareServer } from '../../../../src/core/spec/shares.ts';
+import { converge } from '../../../../src/engine/commands/apply.ts';
+import { restart } from '../../../../src/engine/commands/lifecycle.ts';
+import { selectShareTransport, staleMappingWarnings } from '../../../../src/engine/inspect/shares.ts';
+import { warningTexts } from '../../../fakes/warning-text.ts';
+import { bringUp, lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+
+const withVariable = (manifest: string, line: string) =>
+  manifest.replace('nodename: meta', `nodename: meta\n      ${line}`);
+const sharing = withVariable(oneNode, 'vm_shares: [{ host: /srv, guest: /src, readonly: false }]');
+const mapping: ShareServer = {
+  executable: 'virtiofsd',
+  kind: 'rust',
+  supportsReadonly: true,
+  asRoot: true,
+  mapping: { kind: 'translate' },
+};
+const failures = [failure('share_needs_root', { server: 'virtiofsd', problem: 'restricted' })];
+const unmapped: ShareServer = { ...mapping, mapping: { kind: 'none', failures } };
+
+async function startLab(manifest: string, server = mapping) {
+  const fixture = lab();
+  fixture.host.files.set('/srv', 'folder');
+  const host = { server };
+  const logins: ShareProcess['login'][] = [];
+  const hypervisor: typeof fixture.ports.hypervisor = {
+    ...fixture.ports.hypervisor,
+    shareServer: () => Promise.resolve(ok(host.server)),
+    launchShare(running, share) {
+      logins.push(share.login);
+      return fixture.ports.hypervisor.launchShare(running, share);
+    },
+  };
+  const ports = { ...fixture.ports, hypervisor };
+  await bringUp({ ...fixture, ports }, manifest);
+  const record = fixture.store.history.at(-1)?.nodes['meta'];
+  if (record === undefined) throw new Error('the node was not created');
+  return { ports, host, logins, record };
+}
+
+it.each([
+  ['node_admin_uid: 88', 88],
+  ['node_admin_username: dev', 1000],
+  ['node_admin_uid: host', 501],
+])('%s maps uid %i at every start', async (line, uid) => {
+  const { ports, logins } = await startLab(withVariable(sharing, line));
+  valueOf(await restart(ports, stateRequest()));
+  expect(logins).toEqual([
+    { uid, gid: 1000 },
+    { uid, gid: 1000 },
+  ]);
+});
+
+it('switching an existing lab to the host uid is drift', async () => {
+  const { ports } = await startLab(sharing);
+  expect(reasonsOf(await converge(ports, upRequest(withVariable(sharing, 'node_admin_uid: host'))))).toEqual([
+    'envelope_changed',
+  ]);
+});
+
+it('prefers the IDs that the guest reports, and asks for a restart if they differ', async () => {
+  const { record } = await startLab(sharing);
+  const outputs = { ...parseGuestCheck('id\npaddock-login 88 88\n1\n').login };
+  const reported = {
+    ...record,
+    parts: record.parts.map((part) => (part.kind === 'guest' ? { ...part, outputs } : part)),
+  };
+  expect(loginIds(reported)).toEqual({ uid: 88, gid: 88 });
+  expect(staleMappingWarnings(record)).toEqual([]);
+  expect(warningTexts(staleMappingWarnings(reported))).toEqual([expect.stringContaining('paddock restart meta')]);
+});
+
+it("root's unmapped shares stay unmapped", async () => {
+  const { ports, host, logins } = await startLab(sharing, unmapped);
+  host.server = mapping;
+  valueOf(await restart(ports, stateRequest()));
+  expect(logins).toEqual([null, null]);
+});
+
+it('only a node with unmapped shares may use a server without a sandbox', async () => {
+  const records = [null, (await startLab(sharing)).record, (await startLab(sharing, unmapped)).record];
+  const server = ok({ ...unmapped, asRoot: false });
+  const ways = records.map((record) => valueOf(selectShareTransport(server, { nineP: true }, record)).kind);
+  expect(ways).toEqual(['9p', '9p', 'virtiofs']);
+});

@@ -1,0 +1,339 @@
+import { describe, expect, test } from 'vitest';
+import type { Evidence } from '../../../../src/core/recovery/evidence.ts';
+import { fail, failure, type Failure, ok } from '../../../../src/core/errors/result.ts';
+import { describeFailure } from '../../../../src/core/errors/catalog.ts';
+import { destroy } from '../../../../src/engine/commands/destroy.ts';
+import { findGuest, findGuests } from '../../../../src/engine/commands/access.ts';
+import { restart, resume, start, stop, suspend } from '../../../../src/engine/commands/lifecycle.ts';
+import { saveSnapshot } from '../../../../src/engine/commands/snapshot-save.ts';
+import { status } from '../../../../src/engine/commands/status.ts';
+import { converge } from '../../../../src/engine/commands/apply.ts';
+import { createManualClock } from '../../../fakes/manual-clock.ts';
+import { warningReasons } from '../../../fakes/warning-text.ts';
+import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+
+/** A host with the given VM exit behavior and monitor status. */
+function hostWith(
+  fixture: Lab,
+  odd: { readonly how?: 'quit' | 'signal'; readonly qmp?: 'no_listener' | 'silent' },
+): Lab['ports'] {
+  const { hypervisor } = fixture.ports;
+  const stopped: typeof hypervisor.stop = async (running, target) => {
+    const done = await hypervisor.stop(running, target);
+    return done.ok && odd.how !== undefined ? ok({ how: odd.how }) : done;
+  };
+  const observe: typeof hypervisor.observe = async (target) => {
+    const seen: Evidence = await hypervisor.observe(target);
+    return seen.kind === 'running' ? { ...seen, qmp: odd.qmp ?? seen.qmp } : seen;
+  };
+  return { ...fixture.ports, hypervisor: { ...hypervisor, stop: stopped, observe } };
+}
+
+const monitorWarning = (qmp) => ({ reason: 'monitor_unavailable', isGone: qmp === 'no_listener', movedFrom: null });
+
+test.each(['signal', 'quit'] as const)(
+  'a VM that was stopped by %s instead of a shutdown gets a warning',
+  async (how) => {
+    const fixture = lab();
+    await bringUp(fixture, oneNode);
+    const ports = hostWith(fixture, { how });
+    const stopped = valueOf(await stop(ports, stateRequest()));
+    expect(stopped.nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
+    // A later command does not repeat the warning.
+    expect(valueOf(await stop(ports, stateRequest())).nodes.map((node) => node.warnings)).toEqual([[]]);
+    valueOf(await start(ports, stateRequest()));
+    const again = [
+      valueOf(await restart(ports, stateRequest())),
+      valueOf(await converge(ports, upRequest(oneNode, { command: 'reload' }))),
+    ];
+    for (const { nodes } of again) {
+      expect(nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
+    }
+    const destroyed = valueOf(await destroy(ports, stateRequest()));
+    expect(destroyed.nodes.map((node) => warningReasons(node.warnings))).toEqual([[`stopped_by_${how}`]]);
+  },
+);
+
+test('a forced stop or a clean shutdown produces no warning', async () => {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  const forced = valueOf(await stop(hostWith(fixture, { how: 'quit' }), stateRequest({ force: true })));
+  expect(forced.nodes.map((node) => node.warnings)).toEqual([[]]);
+  valueOf(await start(fixture.ports, stateRequest()));
+  expect(valueOf(await stop(fixture.ports, stateRequest())).nodes.map((node) => node.warnings)).toEqual([[]]);
+});
+
+test.each([
+  ['no_listener', 'its monitor is gone'],
+  ['silent', 'its monitor does not answer'],
+] as const)('status and up report a monitor that is %s: %s', async (qmp, text) => {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  const ports = hostWith(fixture, { qmp });
+  const report = valueOf(await status(ports, { scope: null }));
+  expect(report.nodes).toMatchObject([{ observed: 'running', reason: expect.stringContaining(text) as string }]);
+  fixture.ports.seen.length = 0;
+  await converge(ports, upRequest(oneNode));
+  expect(fixture.ports.seen).toContainEqual({
+    kind: 'warning',
+    node: 'meta',
+    warning: monitorWarning(qmp),
+  });
+});
+
+test.each(['no_listener', 'silent'])('start reports a monitor that is %s and probes the guest', async (qmp) => {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  const ports = hostWith(fixture, { qmp });
+  const report = valueOf(await start(ports, stateRequest()));
+  expect(report).toMatchObject({ operationId: null, nodes: [{ ready: true, warnings: [monitorWarning(qmp)] }] });
+  const hanging = { ...ports, guest: hangingGuest(fixture) };
+  fixture.ports.seen.length = 0;
+  const failed = valueOf(await start(hanging, stateRequest()));
+  expect(failed).toMatchObject({
+    nodes: [{ ready: false, action: 'none', state: 'running' }],
+    failures: [{ node: 'meta', stage: 'set_up_guest', failure: { reason: 'guest_not_ready' } }],
+  });
+  expect(fixture.ports.seen).toContainEqual({ kind: 'warning', node: 'meta', warning: monitorWarning(qmp) });
+});
+
+test('start does not rely on an earlier readiness result', async () => {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  const failed = valueOf(await start({ ...fixture.ports, guest: hangingGuest(fixture) }, stateRequest()));
+  expect(failed.nodes).toMatchObject([{ ready: false, action: 'none' }]);
+});
+
+test.each([
+  ['stop', stop],
+  ['restart', restart],
+  ['destroy', destroy],
+] as const)('%s reports an unresponsive monitor', async (_, run) => {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  fixture.ports.seen.length = 0;
+  await run(hostWith(fixture, { qmp: 'silent' }), stateRequest());
+  expect(fixture.ports.seen).toContainEqual({ kind: 'warning', node: 'meta', warning: monitorWarning('silent') });
+});
+
+test('guest access warns about an unresponsive monitor first', async () => {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  const ports = hostWith(fixture, { qmp: 'silent' });
+  fixture.ports.seen.length = 0;
+  valueOf(await findGuest(ports, { node: 'meta', command: 'ssh' }));
+  valueOf(await findGuests(ports, { scope: null, command: 'provision' }));
+  const warning = { kind: 'warning', node: 'meta', warning: monitorWarning('silent') };
+  expect(fixture.ports.seen.filter(({ kind }) => kind === 'warning')).toEqual([warning, warning]);
+});
+
+/** A host on which the VM with this pid has halted, or every VM. */
+function withHalt({ ports }, cause, pid) {
+  const observe = async (target) => {
+    const seen = await ports.hypervisor.observe(target);
+    const isHalted = seen.kind === 'running' && (pid === null || seen.pid === pid);
+    return isHalted ? { ...seen, halt: { cause, detail: 'the cause' } } : seen;
+  };
+  return { ...ports, hypervisor: { ...ports.hypervisor, observe } };
+}
+
+describe.each(['guest', 'accelerator'])('a VM that was halted by its %s', (cause) => {
+  async function halted() {
+    const fixture = lab();
+    await bringUp(fixture, oneNode);
+    const pids = () => [...fixture.host.vms.values()].map(({ identity }) => identity.pid);
+    return { ports: withHalt(fixture, cause, pids()[0]), pids };
+  }
+
+  test('does not count as running', async () => {
+    const { ports } = await halted();
+    expect(valueOf(await status(ports, { scope: null })).nodes).toMatchObject([
+      { observed: 'paused', evidence: { halt: { cause } } },
+    ]);
+    const refused = [
+      await findGuest(ports, { node: 'meta', command: 'ssh' }),
+      await findGuests(ports, { scope: null, command: 'exec' }),
+      await suspend(ports, stateRequest()),
+      await resume(ports, stateRequest()),
+      await saveSnapshot(ports, { ...stateRequest(), name: 's', diskOnly: false }),
+    ];
+    expect(refused.map(reasonsOf)).toEqual(Array(5).fill(['vm_halted']));
+  });
+
+  test.each([
+    ['up', (ports) => converge(ports, upRequest(oneNode))],
+    ['start', (ports) => start(ports, stateRequest())],
+  ])('boots again with %s', async (_, run) => {
+    const { ports, pids } = await halted();
+    const [before] = pids();
+    expect(valueOf(await run(ports)).nodes).toMatchObject([{ action: 'started', ready: true }]);
+    expect(pids().map((pid) => pid === before)).toEqual([false]);
+    expect(ports.seen.filter(({ kind }) => kind === 'warning')).toMatchObject([
+      { warning: { reason: 'halted_vm_restarted', cause } },
+    ]);
+  });
+});
+
+function hangingGuest({ ports: { guest } }: Lab): Lab['ports']['guest'] {
+  const silent = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'no answer' }));
+  return { ...guest, check: () => Promise.resolve(silent), awaitReady: () => Promise.resolve(silent) };
+}
+
+describe('while waiting for a guest', () => {
+  /** A guest that never responds, so the wait lasts until it is aborted. */
+  const waitedFor = (fixture: Lab): Lab['ports']['guest'] => ({
+    ...hangingGuest(fixture),
+    awaitReady: (_, { signal }) =>
+      new Promise((resolve) => {
+        signal.addEventListener('abort', () => {
+          resolve(fail(failure('interrupted', { command: 'waiting for the guest' })));
+        });
+      }),
+  });
+
+  test.each([
+    ['up', (ports: Lab['ports']) => converge(ports, upRequest(oneNode))],
+    ['start', (ports: Lab['ports']) => start(ports, stateRequest())],
+  ])('%s fails if no QEMU monitor responds and explains how to kill the VM', async (_, run) => {
+    const fixture = lab();
+    await bringUp(fixture, oneNode);
+    const { pid } = fixture.host.vms.values().next().value?.identity ?? { pid: 0 };
+    const ports = { ...hostWith(fixture, { qmp: 'silent' }), clock: createManualClock(), guest: waitedFor(fixture) };
+    const failed = valueOf(await run(ports));
+    const hangs = { reason: 'vm_hangs', node: 'meta', pid, silentMs: 15_000 };
+    expect(failed.failures).toMatchObject([{ node: 'meta', stage: 'set_up_guest', failure: hangs }]);
+    const words = describeFailure(failed.failures[0]?.failure as Failure);
+    expect(words.message).toContain(
+      `QEMU (pid ${String(pid)}) is not responding. Neither its monitors nor SSH answered for 15 s`,
+    );
+    expect(words.next).toEqual([['stop', '--force', 'meta']]);
+    // The VM was not touched.
+    expect(fixture.host.vms.size).toBe(1);
+    valueOf(await stop(hostWith(fixture, { qmp: 'silent' }), stateRequest({ force: true })));
+    expect(valueOf(await converge(fixture.ports, upRequest(oneNode)))).toMatchObject({ nodes: [{ ready: true }] });
+  });
+
+  test.each([
+    ['panic', { reason: 'guest_not_ready', panic: 'the cause' }],
+    ['guest', { reason: 'vm_halted', halt: { cause: 'guest' } }],
+    ['accelerator', { reason: 'vm_halted', halt: { cause: 'accelerator', detail: 'the cause' } }],
+  ])('up fails as soon as a booting guest halts: %s', async (cause, expected) => {
+    const fixture = lab();
+    const ports = { ...withHalt(fixture, cause, null), clock: createManualClock(), guest: waitedFor(fixture) };
+    expect(valueOf(await converge(ports, upRequest(oneNode))).failures).toMatchObject([{ failure: expected }]);
+  });
+
+  /** A VM that is paused on a full disk from the given poll onward. */
+  const stallsFrom = (fixture: Lab, first: number): Lab['ports']['hypervisor'] => {
+    const { hypervisor } = fixture.ports;
+    let probes = 0;
+    return {
+      ...hypervisor,
+      observe: async (target) => {
+        const seen = await hypervisor.observe(target);
+        probes += 1;
+        return seen.kind === 'running' && probes >= first ? { ...seen, paused: true } : seen;
+      },
+      inspectVm: async (target) => {
+        const facts = await hypervisor.inspectVm(target);
+        return facts.ok ? ok({ ...facts.value, status: 'io-error', stall: { file: 'data', noSpace: true } }) : facts;
+      },
+    };
+  };
+
+  test('up fails and reports a VM that is paused on a full disk', async () => {
+    const fixture = lab();
+    const ports = {
+      ...fixture.ports,
+      hypervisor: stallsFrom(fixture, 3),
+      clock: createManualClock(),
+      guest: waitedFor(fixture),
+    };
+    const failed = valueOf(await converge(ports, upRequest(oneNode)));
+    const stalled = { reason: 'vm_disk_stalled', node: 'meta', file: 'data', noSpace: true };
+    expect(failed.failures).toMatchObject([{ node: 'meta', stage: 'set_up_guest', failure: stalled }]);
+    expect(valueOf(await converge(fixture.ports, upRequest(oneNode)))).toMatchObject({ nodes: [{ ready: true }] });
+  });
+
+  test('resize fails on a paused VM, explains how to resume it and can then continue', async () => {
+    const fixture = lab();
+    await bringUp(fixture, oneNode);
+    const larger = upRequest(oneNode.replace('vm_cpu: 1', 'vm_cpu: 2'), { command: 'resize' });
+    const runScript: Lab['ports']['guest']['runScript'] = (_, { signal }) =>
+      new Promise((resolve) => {
+        signal.addEventListener('abort', () => {
+          resolve(fail(failure('interrupted', { command: 'ssh' })));
+        });
+      });
+    const ports = {
+      ...fixture.ports,
+      hypervisor: stallsFrom(fixture, 3),
+      clock: createManualClock(),
+      guest: { ...fixture.ports.guest, runScript },
+    };
+    const failed = valueOf(await converge(ports, larger));
+    expect(failed.failures.map((each) => each.failure)).toMatchObject([{ reason: 'vm_disk_stalled', node: 'meta' }]);
+    const words = describeFailure(failed.failures[0]?.failure as Failure);
+    expect(words.message).toContain('once you free space, start resumes it');
+    expect(words.next).toEqual([['start', 'meta']]);
+    // Following the advice exactly lets the resize continue.
+    valueOf(await start(fixture.ports, stateRequest()));
+    expect(valueOf(await converge(fixture.ports, larger))).toMatchObject({ status: 'complete' });
+    expect([...fixture.host.vms.values()].map(({ cpus }) => cpus)).toEqual([2]);
+  });
+
+  test.each(['no_listener', 'silent on one', 'silent at first'] as const)(
+    'the wait continues if a monitor is %s',
+    async (monitor) => {
+      const fixture = lab();
+      await bringUp(fixture, oneNode);
+      let probes = 0;
+      const { hypervisor } = fixture.ports;
+      const observe: typeof hypervisor.observe = async (target) => {
+        const seen = await hypervisor.observe(target);
+        probes += 1;
+        const isCommand = target.sockets.probe === target.sockets.monitor;
+        const qmp = { no_listener: 'no_listener', 'silent on one': 'silent', 'silent at first': 'silent' } as const;
+        const answers =
+          (monitor === 'silent on one' && isCommand) || (monitor === 'silent at first' && probes % 4 === 0);
+        return seen.kind === 'running' && !answers ? { ...seen, qmp: qmp[monitor] } : seen;
+      };
+      const called = new AbortController();
+      const clock = createManualClock();
+      clock.onSleep = (elapsedMs) => {
+        if (elapsedMs > 200_000) called.abort();
+      };
+      const ports = { ...fixture.ports, hypervisor: { ...hypervisor, observe }, clock, guest: waitedFor(fixture) };
+      const ended = await converge(ports, upRequest(oneNode, { signal: called.signal }));
+      const reasons = ended.ok ? ended.value.failures.map((each) => each.failure.reason) : reasonsOf(ended);
+      expect(reasons).toEqual(['interrupted']);
+      expect(probes).toBeGreaterThan(30);
+    },
+  );
+
+  test('a responding guest is set up regardless of its monitors', async () => {
+    const fixture = lab();
+    await bringUp(fixture, oneNode);
+    const { guest } = fixture.ports;
+    const clock = createManualClock();
+    const slowly: typeof guest = {
+      ...hangingGuest(fixture),
+      awaitReady: (target, wait, work) =>
+        guest.awaitReady(target, wait, {
+          ...(work ?? { script: 'set-up', timeoutMs: 1 }),
+          async input(seen) {
+            const asked = await work?.input(seen);
+            await clock.sleep(300_000);
+            for (let turn = 0; turn < 200; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+            expect(wait.signal.aborted).toBe(false);
+            return asked ?? null;
+          },
+        }),
+    };
+    const ports = { ...hostWith(fixture, { qmp: 'silent' }), clock, guest: slowly };
+    expect(valueOf(await converge(ports, upRequest(oneNode)))).toMatchObject({
+      nodes: [{ ready: true }],
+      failures: [],
+    });
+  });
+});

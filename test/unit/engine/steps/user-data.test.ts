@@ -1,0 +1,54 @@
+import { createHash } from 'node:crypto';
+import { expect, it } from 'vitest';
+import { withUserData } from '../../../../src/core/manifest/model.ts';
+import { converge } from '../../../../src/engine/commands/apply.ts';
+import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
+import { type Lab, lab, oneNode, reasonsOf, resolved, upRequest, valueOf } from '../lab.ts';
+
+const bytes = Buffer.from('#!/bin/sh\necho hello\n');
+const sha256 = createHash('sha256').update(bytes).digest('hex');
+
+function request(): PlannedRequest {
+  const text = oneNode.replace('nodename: meta', 'nodename: meta\n      vm_user_data: hello.sh');
+  const desired = withUserData(resolved(text), new Map([['hello.sh', { bytes, sha256 }]]));
+  return { ...upRequest(text), desired, userData: new Map([[sha256, bytes]]) };
+}
+
+function seeds({ host }: Lab): readonly string[] {
+  return [...host.files].flatMap(([file, content]) => (file.endsWith('/seed.img') ? [content] : []));
+}
+
+it('user data is written to the seed unchanged', async () => {
+  const fixture = lab();
+  expect(valueOf(await converge(fixture.ports, request()))).toMatchObject({ status: 'complete' });
+  expect(seeds(fixture)).toHaveLength(1);
+  expect(seeds(fixture)[0]).toContain(bytes.toString('base64'));
+});
+
+it('resuming a creation without the manifest requires its user data before any change', async () => {
+  const fixture = lab();
+  // UUIDs are deterministic, so an identical lab reveals the file name.
+  const other = lab();
+  await converge(other.ports, request());
+  const effect = other.host.effects.find((each) => /^write .*\/seed\.img$/u.test(each)) ?? '';
+  fixture.host.failing.set(effect, [{ reason: 'file_error', path: 'seed.img', doing: 'write it', code: 'EIO' }]);
+  await converge(fixture.ports, request());
+  expect(seeds(fixture)).toEqual([]);
+  const before = fixture.host.effects.length;
+  const goesOn = await converge(fixture.ports, { ...upRequest(null), source: { kind: 'applied' } });
+  expect(reasonsOf(goesOn)).toEqual(['user_data_absent']);
+  expect(fixture.host.effects).toHaveLength(before);
+  expect(valueOf(await converge(fixture.ports, request()))).toMatchObject({ status: 'complete' });
+  expect(seeds(fixture)[0]).toContain(bytes.toString('base64'));
+});
+
+it('a login failure mentions the user data of the guest', async () => {
+  const fixture = lab();
+  fixture.host.failing.set('ready meta', [
+    { reason: 'guest_not_ready', node: 'meta', waitedMs: 1, lastError: 'refused' },
+  ]);
+  const { failures } = valueOf(await converge(fixture.ports, request()));
+  expect(failures).toMatchObject([
+    { failure: { lastError: 'refused; its user data may have prevented cloud-init from creating the login user' } },
+  ]);
+});

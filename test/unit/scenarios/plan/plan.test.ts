@@ -1,0 +1,64 @@
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
+import { resolveManifest } from '../../../../src/core/manifest/resolve.ts';
+import type { ResolvedLab } from '../../../../src/core/manifest/model.ts';
+import { planDocumentSchema } from '../../../../src/core/report/schemas.ts';
+import type { NodeRecord, StateDocument } from '../../../../src/core/state/model.ts';
+import { planJson, planText } from '../../../../src/ui/plan.ts';
+import { converged, planOf, sha256, withRecord } from '../../core/plan/model-lab.ts';
+import { onTerminal } from '../../ui/terminal.ts';
+
+/**
+ * Each scenario is a directory with optional inputs: `before.yml` is the applied, running lab, `lives.json` describes
+ * its incomplete instances, and `paddock.yml` is the new manifest (by default, the applied specs). `plan.txt` and
+ * `plan.json` hold the exact expected output, on a terminal of 80 columns.
+ */
+const here = new URL('.', import.meta.url);
+const names = readdirSync(here, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? [entry.name] : []));
+
+function resolved(file: URL): ResolvedLab | null {
+  if (!existsSync(file)) return null;
+  const manifest = parseManifest(readFileSync(file, 'utf8'), 'paddock.yml');
+  const deployment = manifest.ok ? resolveManifest(manifest.value) : manifest;
+  if (!deployment.ok) throw new Error(JSON.stringify(deployment.failures));
+  return deployment.value;
+}
+
+interface Life {
+  readonly life?: NodeRecord['life'];
+  readonly power?: 'stopped';
+}
+
+function recorded(folder: URL): StateDocument | null {
+  const before = resolved(new URL('before.yml', folder));
+  if (before === null) return null;
+  const lives = new URL('lives.json', folder);
+  const changes = existsSync(lives) ? (JSON.parse(readFileSync(lives, 'utf8')) as { [name: string]: Life }) : {};
+  return Object.entries(changes).reduce((document, [name, { life, power }]) => {
+    const parts = document.nodes[name]?.parts ?? [];
+    const vm = power === undefined ? {} : { outputs: { power } };
+    const own = parts.map((part) => (part.kind === 'vm' ? { ...part, ...vm } : part));
+    return withRecord(document, name, { parts: own, ...(life === undefined ? {} : { life }) });
+  }, converged(before));
+}
+
+describe('plan scenarios', () => {
+  test('at least one scenario exists', () => {
+    expect(names.length).toBeGreaterThan(6);
+  });
+
+  test.each(names)('%s', (name) => {
+    const folder = new URL(`${name}/`, here);
+    const manifest = new URL('paddock.yml', folder);
+    const digest = existsSync(manifest) ? sha256(readFileSync(manifest, 'utf8')) : '';
+    const source = { kind: 'file', path: 'paddock.yml', sha256: digest } as const;
+    const plan = planOf(resolved(manifest), recorded(folder), { source });
+    const view = { probed: null, commandOptions: { file: null, home: null }, note: null };
+    const document = planJson(plan, view);
+    expect(planDocumentSchema.parse(document)).toEqual(document);
+    const told = { text: `${onTerminal(planText(plan, { ...view, color: 'plain' }))}\n`, document: JSON.stringify(document, null, 2) };
+    expect(told.text).toBe(readFileSync(new URL('plan.txt', folder), 'utf8'));
+    expect(`${told.document}\n`).toBe(readFileSync(new URL('plan.json', folder), 'utf8'));
+  });
+});

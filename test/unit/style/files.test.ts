@@ -1,0 +1,31 @@
+import { execFileSync } from 'node:child_process';
+import { basename, join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+
+const root = join(import.meta.dirname, '../../..');
+const files = execFileSync(
+  'git',
+  ['ls-files', '--cached', '--others', '--exclude-standard', 'src', 'test', 'scripts', 'bench'],
+  {
+    cwd: root,
+    encoding: 'utf8',
+  },
+)
+  .split('\n')
+  .filter((path) => /\.(ts|tsx|mjs)$/.test(path));
+
+describe('files', () => {
+  it('are found', () => {
+    expect(files.length).toBeGreaterThan(100);
+  });
+
+  it('with tests belong to a suite', () => {
+    const inSuite = /^test\/(unit|compat|contract|crash|smoke|real|wide)\//;
+    expect(files.filter((path) => /\.test\.tsx?$/.test(path) && !inSuite.test(path))).toEqual([]);
+  });
+
+  it('have specific names', () => {
+    const vague = /^(utils?|helpers?|types?|common|misc|manager|service|index)\.(ts|tsx)$/;
+    expect(files.filter((path) => vague.test(basename(path)))).toEqual([]);
+  });
+});

@@ -1,0 +1,53 @@
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, test } from 'vitest';
+import { checkout } from '../../lab/checkout.ts';
+
+const read = (file) => readFileSync(join(checkout, file), 'utf8');
+const { files: shipped, scripts } = JSON.parse(read('package.json'));
+const topics = pagesIn('docs');
+const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...topics, ...pagesIn('schemas')];
+
+test.each(pages)('the links in %s work in the installed package', (page) => {
+  for (const link of relativeLinks(page)) {
+    const [path, anchor] = link.split('#');
+    const target = path === '' ? page : join(dirname(page), path);
+    expect(existsSync(join(checkout, target)), link).toBe(true);
+    expect(shipped, link).toContain(target.split('/')[0]);
+    if (anchor !== undefined) expect(anchors(target), link).toContain(anchor);
+  }
+});
+
+test('the README links to every page', () => {
+  expect(relativeLinks('README.md')).toEqual(expect.arrayContaining(topics));
+});
+
+test('the manual names only npm scripts and source paths that exist', () => {
+  const text = pages.map(read).join('\n');
+  expect(Object.keys(scripts)).toEqual(expect.arrayContaining(captures(text, /npm run ([\w:]+)/gu)));
+  const paths = captures(text, /`((?:src|test|scripts|bench|\.ci)\/[\w./-]+)`/gu);
+  expect(paths.filter((path) => !existsSync(join(checkout, path)))).toEqual([]);
+});
+
+function pagesIn(directory) {
+  return readdirSync(join(checkout, directory))
+    .filter((name) => name.endsWith('.md'))
+    .map((name) => join(directory, name));
+}
+
+function relativeLinks(page) {
+  return captures(prose(page), /\]\((?!https?:)([^)]+)\)/gu);
+}
+
+function anchors(page) {
+  const headings = captures(prose(page).toLowerCase(), /^#+ (.+)$/gmu);
+  return headings.map((heading) => heading.replace(/[^\w -]/gu, '').replaceAll(' ', '-'));
+}
+
+function prose(page) {
+  return read(page).replace(/```.*?```/gsu, '');
+}
+
+function captures(text, pattern) {
+  return [...text.matchAll(pattern)].map((match) => match[1]);
+}

@@ -1,0 +1,27 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+
+const root = join(import.meta.dirname, '../../../src');
+const sources = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((path) => /\.tsx?$/u.test(path));
+
+function filesMatching(pattern: RegExp) {
+  return sources.filter((path) => pattern.test(readFileSync(join(root, path), 'utf8'))).sort();
+}
+
+test('only the Linux adapter mentions /proc on the host', () => {
+  // Guests always run Linux.
+  const aboutGuests = /^core\/(guest\/|manifest\/value-readers\.ts$)/u;
+  const inAdvice = ['core/errors/state.ts', 'engine/commands/adopt.ts'];
+  const others = filesMatching(/\/proc\b/u).filter((path) => !aboutGuests.test(path) && !inAdvice.includes(path));
+  expect(others).toEqual(['backends/qemu/linux.ts', 'host/system/linux.ts']);
+  expect(filesMatching(/\(Linux only\)/u)).toEqual(expect.arrayContaining(inAdvice));
+});
+
+test('system adapters are reached only through the platform selection', () => {
+  const importers = [
+    ...filesMatching(/system\/(linux|darwin)\.ts'/u),
+    ...filesMatching(/'\.\/(linux|darwin)\.ts'/u).filter((path) => path.startsWith('host/')),
+  ];
+  expect(importers).toEqual(['host/system/platform.ts']);
+});

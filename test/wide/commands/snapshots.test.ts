@@ -1,0 +1,142 @@
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { cachePaths } from '../../../src/core/image/records.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
+import { lacksRoot } from '../../lab/lacks-root.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { until } from '../../lab/until.ts';
+
+const manifest = (size: number) => `all:
+  vars: { vm_image: local-bios, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
+  hosts:
+    10.10.10.10:
+      { nodename: meta, vm_cpu: ${size}, vm_disk: ${size}GiB, vm_disks: [{ path: /data, size: ${size}GiB, fs: ext4, persistent: true }] }
+    10.10.10.11: { nodename: bios }
+    10.10.10.12: { nodename: uefi, vm_image: local-uefi }
+`;
+
+const clients = { bios: 7001, uefi: 7002 };
+/** Counts in a shell variable, and advances only when the server echoes the number. It never reconnects. */
+const counter = 'n=0; while n=$((n+1)); echo $n; read r && [ $r = $n ]; do echo $n >>/run/count; sleep 0.5; done';
+const inBackground = (command: string) => `setsid ${command} </dev/null >/dev/null 2>&1 &`;
+
+withRealQemu(() => {
+  if (lacksRoot('install QEMU 10 and mount a small file system')) return;
+
+  test.each([
+    ['the QEMU of the host', false],
+    ['QEMU 10', true],
+  ])('three nodes return to a snapshot on %s', { timeout: 900_000 }, async (_name, qemu10) => {
+    const lab = openLab({ manifest: manifest(1), qemu10, isolateNetwork: true });
+    const disk = mountSmallDisk(lab.home, '2G');
+    onTestFinished(() => lab.close(disk.unmount));
+    const env = { PADDOCK_CACHE: join(lab.folder, 'cache') };
+    const run = async (...args: string[]) => {
+      const { exit, stdout, stderr } = await lab.run(args, { env });
+      expect(exit, `${args.join(' ')}: ${stdout}${stderr}`).toBe(0);
+      return stdout.trim();
+    };
+    const guest = (node: string, script: string) => run('exec', node, '--', 'sudo', 'sh', '-ec', script);
+    const advances =
+      'n=$(tail -1 /run/count); for i in $(seq 150); do [ $(tail -1 /run/count) -le $((n+1)) ] || exit 0; sleep 0.2; done; exit 1';
+    const expectCounting = () =>
+      Promise.all(Object.keys(clients).map((node) => guest(node, `test ! -e /run/later; ${advances}`)));
+    const damage = () => guest('meta', 'rm /var/kept /data/kept; sync');
+    const restore = async (name: string, size: number) => {
+      await run('snapshot', 'restore', name, '--yes');
+      const seen = await guest(
+        'meta',
+        'echo 3 >/proc/sys/vm/drop_caches; cat /var/kept /data/kept /sys/block/vda/size; nproc; date +%s',
+      );
+      const lines = seen.split('\n');
+      expect(Math.abs(Number(lines.pop()) - Date.now() / 1000)).toBeLessThan(8);
+      expect(lines).toEqual(['root', 'data', String(size * 2 ** 21), String(size)]);
+      await expectCounting();
+    };
+
+    for (const boot of ['bios', 'uefi']) await run('image', 'import', miniFile(lab), '--name', boot, '--boot', boot);
+    await run('up');
+    const servers = Object.values(clients).map((port) => inBackground(`nc -l -p ${port} -e cat`));
+    await guest('meta', `${servers.join(' ')} echo root >/var/kept; echo data >/data/kept; sync; sleep 1`);
+    for (const [node, port] of Object.entries(clients))
+      await guest(
+        node,
+        `echo 0 >/run/count; echo '${counter}' >/run/counter; ${inBackground(`nc meta ${port} -e sh /run/counter`)} ${advances}`,
+      );
+
+    await run('snapshot', 'save', 'small');
+    await damage();
+    await guest('uefi', 'touch /run/later');
+    await guest('bios', inBackground('sh -c "sleep 1; poweroff -f"'));
+    await until('the node to power off', () => readPids(lab).length === 2);
+    await restore('small', 1);
+
+    writeFileSync(lab.manifest, manifest(2));
+    await run('resize', 'meta');
+    await run('snapshot', 'save', 'large');
+    await damage();
+    await restore('small', 1);
+    expect(JSON.parse(await run('plan', '--json')).nodes).toContainEqual(
+      expect.objectContaining({ name: 'meta', outcome: 'resize' }),
+    );
+
+    await damage();
+    await run('stop');
+    await restore('large', 2);
+    await run('plan', '--exit-code');
+    for (const name of ['small', 'large']) await run('snapshot', 'delete', name, '--yes');
+
+    // The file system shrinks after the free space check has passed.
+    const pids = readPids(lab);
+    const saving = lab.start(['snapshot', 'save', 'full', '--json'], { env });
+    await until('the save to begin', () => lab.document().operation !== null);
+    disk.leave(20 * 2 ** 20);
+    expect(JSON.parse((await saving.finished).stdout)).toMatchObject({ reason: 'disk_full' });
+    await expectCounting();
+    expect([readPids(lab), savedData(lab)]).toEqual([pids, []]);
+    expect(JSON.parse(await run('snapshot', 'list', '--json'))).toMatchObject({ snapshots: [], incomplete: [] });
+    disk.remount('size=2G');
+
+    const killed = lab.start(['snapshot', 'save', 'again'], { env });
+    await until('memory to be written', () => labFiles(lab).some((file) => file.includes('snapshot-again')));
+    killed.child.kill('SIGKILL');
+    await killed.finished;
+    await run('snapshot', 'save', 'again');
+    await expectCounting();
+
+    await guest('meta', 'echo unsynced >/data/kept');
+    await run('snapshot', 'save', 'disks', 'meta', '--disk-only');
+    await damage();
+    await run('snapshot', 'restore', 'disks', '--yes');
+    expect(await guest('meta', 'cat /data/kept')).toBe('unsynced');
+
+    await run('destroy', '--yes');
+    expect(readdirSync(join(lab.home, 'nodes'))).toEqual([]);
+  });
+});
+
+function miniFile({ cache }: Lab) {
+  const { digest } = JSON.parse(readFileSync(join(cache, 'images', 'local-mini.amd64.json'), 'utf8'));
+  return join(cache, cachePaths.image(digest));
+}
+
+function readPids(lab: Lab) {
+  return lab.vms().map(({ pid }) => pid);
+}
+
+function labFiles({ home }: Lab) {
+  return ['nodes', 'disks'].flatMap((name) =>
+    readdirSync(join(home, name), { recursive: true }).map((file) => join(home, name, file)),
+  );
+}
+
+/** The files that hold any part of a snapshot. */
+function savedData(lab: Lab) {
+  const hasSnapshot = (file) => execFileSync('qemu-img', ['snapshot', '-l', '-U', file]).length > 0;
+  return labFiles(lab).filter(
+    (file) => file.includes('paddock-snapshot') || (file.endsWith('.qcow2') && hasSnapshot(file)),
+  );
+}

@@ -1,0 +1,55 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
+import { openLab } from '../../lab/open-lab.ts';
+
+const timeout = 40 * 60_000;
+const manifest = `all:
+  vars: { vm_image: local-debian, vm_cpu: 1, vm_mem: 512MiB, vm_disk: 8GiB, vm_disks: [] }
+  hosts:
+    10.10.10.10: { nodename: meta }
+`;
+
+withRealQemu(() => {
+  if (debianSkipReason !== null) {
+    test.skip(debianSkipReason, () => undefined);
+    return;
+  }
+
+  test('twenty restores of one snapshot give twenty different random values', { timeout }, async () => {
+    const lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true });
+    onTestFinished(() => lab.close());
+    const paddock = async (...words: string[]) => {
+      const { exit, stdout, stderr } = await lab.run(words, { timeoutMs: timeout });
+      expect(exit, stderr).toBe(0);
+      return stdout;
+    };
+    const guest = (script: string) => paddock('exec', 'meta', '--', 'sh', '-c', script);
+    const load = async (...words: string[]) =>
+      expect(JSON.parse(await paddock(...words, '--json')).nodes).toMatchObject([{ ready: true, warnings: [] }]);
+    await paddock('up');
+    // The kernel reseeds by itself, often in its first two minutes and then once a minute. That must not hide a repeat.
+    await guest('until [ "$(cut -d. -f1 /proc/uptime)" -ge 120 ]; do sleep 2; done');
+    await paddock('snapshot', 'save', 's');
+    const rounds: string[][] = [];
+    for (let round = 0; round < 20; round += 1) {
+      await load('snapshot', 'restore', 's', '--yes');
+      // Other programs draw values too, which shifts a repeated sequence. Many separate reads reveal the overlap.
+      const hex = await guest('dd if=/dev/urandom bs=8 count=500 status=none | od -An -v -w8 -tx8');
+      rounds.push(hex.trim().split(/\s+/u));
+    }
+    expect(new Set(rounds.map(([first]) => first)).size).toBe(20);
+    expect(new Set(rounds.flat()).size).toBe(20 * 500);
+
+    // Without /dev/snapshot, only the interpreter under test can reseed the kernel.
+    await guest('sudo rm -f /dev/snapshot');
+    const loadAgain = async () => {
+      await paddock('suspend');
+      await load('resume');
+    };
+    await guest('sudo mv /usr/bin/python3 /usr/bin/python3.hidden');
+    await loadAgain();
+    await guest('sudo mv /usr/bin/python3.hidden /usr/bin/python3 && sudo rm /usr/bin/perl');
+    await loadAgain();
+  });
+});

@@ -1,0 +1,42 @@
+// Installs the package into an empty project and runs examples/failover there.
+import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { execa } from 'execa';
+import { expect, onTestFinished, test } from 'vitest';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { checkout } from '../../lab/checkout.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { commitWorkingTree } from '../../lab/source-repository.ts';
+
+const { version, devDependencies } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
+const runtimes = [...new Set([process.execPath, process.env['PADDOCK_TEST_NODE'] ?? process.execPath])];
+
+test.each(runtimes)('the example passes from the tarball, on %s', async (node) => {
+  const directory = temporaryDirectory('paddock-tarball-');
+  await execa('npm', ['pack', '--pack-destination', directory], { cwd: checkout });
+  await expectExamplePasses(join(directory, `paddock-${version}.tgz`), node);
+});
+
+test.each(runtimes)('the example passes from a Git URL, on %s', async (node) => {
+  const source = temporaryDirectory('paddock-source-');
+  commitWorkingTree(source);
+  await expectExamplePasses(`git+${pathToFileURL(source).href}`, node);
+});
+
+async function expectExamplePasses(spec: string, node: string) {
+  const host = openLab({ manifest: '' });
+  onTestFinished(() => host.close());
+  const cwd = temporaryDirectory('paddock-project-');
+  const PATH = `${dirname(node)}:${process.env['PATH']}`;
+  writeFileSync(join(cwd, 'package.json'), '{}');
+  const tools = ['vite', 'vitest'].map((name) => `${name}@${devDependencies[name]}`);
+  await execa('npm', ['install', '-D', '--prefer-offline', '--no-audit', spec, ...tools], { cwd, env: { PATH } });
+  cpSync(join(cwd, 'node_modules/paddock/examples/failover'), join(cwd, 'failover'), { recursive: true });
+
+  const env = { ...host.env, PATH, TMPDIR: host.folder, NO_COLOR: '1' };
+  const { stdout } = await execa(node, ['node_modules/vitest/vitest.mjs', 'run'], { cwd, env, extendEnv: false });
+  expect(stdout).toContain('2 passed (2)');
+  expect(host.vms()).toEqual([]);
+  expect(readdirSync(host.folder).filter((name) => name.startsWith('paddock-temporary-'))).toEqual([]);
+}
