@@ -2,13 +2,6 @@ import tseslint from 'typescript-eslint';
 
 const casts = ['Authorized', 'Running'];
 
-/** A bare true or false is unreadable at the call site. */
-const booleanParameters = {
-  selector:
-    ':matches(FunctionDeclaration, FunctionExpression, ArrowFunctionExpression, TSMethodSignature, TSFunctionType, TSDeclareFunction) > Identifier.params[typeAnnotation.typeAnnotation.type="TSBooleanKeyword"]',
-  message: 'No boolean parameters: use an options object that names the choice.',
-};
-
 const zodByName = {
   selector: 'ImportDeclaration[source.value="zod"] > ImportSpecifier',
   message: "Write import * as z from 'zod': the named import takes ten times as long to load.",
@@ -21,7 +14,7 @@ const defaultExport = {
 
 const reExportAll = { selector: 'ExportAllDeclaration', message: 'No barrels: import from the defining module.' };
 
-const everywhere = [booleanParameters, zodByName, defaultExport, reExportAll];
+const everywhere = [zodByName, defaultExport, reExportAll];
 
 /** Each branded type is created in one module. A cast elsewhere would bypass the checks that the type represents. */
 const forging = casts.map((name) => ({
@@ -59,6 +52,10 @@ export default tseslint.config(
       '@typescript-eslint/consistent-type-imports': 'error',
       '@typescript-eslint/switch-exhaustiveness-check': ['error', { considerDefaultExhaustiveForUnions: true }],
       '@typescript-eslint/no-unused-vars': ['error', { argsIgnorePattern: '^_', varsIgnorePattern: '^_' }],
+      '@typescript-eslint/restrict-template-expressions': [
+        'error',
+        { allowNumber: true, allowAny: false, allowBoolean: false, allowNullish: false, allowRegExp: false },
+      ],
       // An empty interface that extends another can still be a useful name.
       '@typescript-eslint/no-empty-object-type': ['error', { allowInterfaces: 'with-single-extends' }],
     },

@@ -26,10 +26,8 @@ const listeningMessage = 'Not backgrounding';
 export function baselineVm(lab: Lab, vm: VmProcess): BaselineVm {
   const record = lab.document().nodes[vm.name];
   if (record === undefined) throw new Error(`${vm.name} is not in the state`);
-  const cwd = `/proc/${String(vm.pid)}/cwd`;
-  const words = readFileSync(`/proc/${String(vm.pid)}/cmdline`, 'utf8')
-    .split('\0')
-    .slice(0, -1);
+  const cwd = `/proc/${vm.pid}/cwd`;
+  const words = readFileSync(`/proc/${vm.pid}/cmdline`, 'utf8').split('\0').slice(0, -1);
   const argv = words.filter((word) => word !== '-S');
   const folder = execFileSync('readlink', [cwd], { encoding: 'utf8' }).trim();
   const serialLog = join(lab.home, labPaths.serialLog(record.folder));
@@ -74,13 +72,13 @@ async function end(pid: number): Promise<void> {
   for (let round = 0; round < 200; round += 1) {
     try {
       // An exited child remains a zombie until Node.js reaps it.
-      if (/^\d+ \(.*\) Z/u.test(readFileSync(`/proc/${String(pid)}/stat`, 'utf8'))) return;
+      if (/^\d+ \(.*\) Z/u.test(readFileSync(`/proc/${pid}/stat`, 'utf8'))) return;
     } catch {
       return;
     }
     await sleep(50);
   }
-  throw new Error(`process ${String(pid)} did not exit`);
+  throw new Error(`process ${pid} did not exit`);
 }
 
 function socketsOf(argv: readonly string[]): readonly string[] {

@@ -22,10 +22,10 @@ const store = createStateStore({
 });
 
 function node(index: number): NodeRecord {
-  const address = `10.10.10.${String(index + 9)}`;
+  const address = `10.10.10.${index + 9}`;
   return newNodeRecord({
     spec: {
-      name: `node-${String(index)}` as NodeName,
+      name: `node-${index}` as NodeName,
       address,
       cpus: 2,
       memoryBytes: 2 ** 32,
@@ -90,6 +90,6 @@ const bytes = await readFile(join(states, (await readdir(states)).filter((name) 
 const times = { commit: [] as number[], plain: [] as number[] };
 for (let round = 0; round < rounds; round += 1) {
   times.commit.push(await timed(commit));
-  times.plain.push(await timed(() => plainWrite(join(plain, `${String(round)}.json`), bytes)));
+  times.plain.push(await timed(() => plainWrite(join(plain, `${round}.json`), bytes)));
 }
 process.stdout.write(`${JSON.stringify(times)}\n`);

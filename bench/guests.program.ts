@@ -10,10 +10,7 @@ const count = Number(process.argv[2]);
 const rounds = Number(process.argv[3]);
 const measuresBoot = process.argv[4] === 'boot';
 const settledPerRound = 5;
-const hosts = Array.from(
-  { length: count },
-  (_, index) => `    10.10.10.${String(index + 10)}: { nodename: n${String(index)} }`,
-);
+const hosts = Array.from({ length: count }, (_, index) => `    10.10.10.${index + 10}: { nodename: n${index} }`);
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
   hosts:
@@ -32,7 +29,7 @@ async function up(lab: Lab): Promise<void> {
  * its free memory, and faulting it back in can take half a second per 256 MiB.
  */
 function warmMemory(): void {
-  execFileSync('dd', ['if=/dev/zero', 'of=/dev/null', `bs=${String((count + 1) * 256)}M`, 'count=1'], {
+  execFileSync('dd', ['if=/dev/zero', 'of=/dev/null', `bs=${(count + 1) * 256}M`, 'count=1'], {
     stdio: 'ignore',
   });
 }

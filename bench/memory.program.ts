@@ -6,10 +6,7 @@ import { openFakeLab } from '../test/crash/fake-lab.ts';
 const count = Number(process.argv[2] ?? 20);
 const program = process.argv[3];
 if (program === undefined) throw new Error('usage: memory.program COUNT PROGRAM');
-const hosts = Array.from(
-  { length: count },
-  (_, index) => `    10.10.10.${String(index + 10)}: { nodename: n${String(index)} }`,
-);
+const hosts = Array.from({ length: count }, (_, index) => `    10.10.10.${index + 10}: { nodename: n${index} }`);
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 128MiB, vm_disk: 16MiB, vm_disks: [] }
   hosts:

@@ -10,6 +10,6 @@ export function unusedLabName(directory: string, labs: readonly RegisteredLab[])
   const stem = words?.join('-') ?? 'lab';
   const taken = new Set(labs.map(({ name }) => name));
   let name = stem;
-  for (let number = 2; taken.has(name); number += 1) name = `${stem}-${String(number)}`;
+  for (let number = 2; taken.has(name); number += 1) name = `${stem}-${number}`;
   return name;
 }

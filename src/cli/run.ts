@@ -129,7 +129,7 @@ function closeViews(views: EventView[]): void {
 function readCommandLine(argv: readonly string[]): CommandLine {
   const position = findNonUtf8Argument(argv);
   if (position === null) return parseCommandLine(argv, commands);
-  const problem = `argument ${String(position)} is not valid UTF-8; pass the data on stdin or rename the file`;
+  const problem = `argument ${position} is not valid UTF-8; pass the data on stdin or rename the file`;
   return { kind: 'invalid', failures: [failure('usage_error', { problem })], commandName: argv[0] ?? null };
 }
 

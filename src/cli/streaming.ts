@@ -89,7 +89,7 @@ function watchReader(stream: Streams['stdout'], onClose: () => void): () => void
   const fd = pipeDescriptor(stream);
   if (fd === null) return () => undefined;
   // tail keeps the pipe open, so it must not outlive this process.
-  const tail = spawn('tail', [`--pid=${String(process.pid)}`, '-f', '/dev/null'], { stdio: ['ignore', fd, 'ignore'] });
+  const tail = spawn('tail', [`--pid=${process.pid}`, '-f', '/dev/null'], { stdio: ['ignore', fd, 'ignore'] });
   tail.on('error', () => undefined);
   tail.on('exit', (_status, signal) => {
     if (signal === 'SIGPIPE') onClose();

@@ -112,7 +112,7 @@ function networkMethods(session: Session): Public.Lab['network'] {
     partition: async (nodes, options) =>
       (await run(session, 'network partition', options, checked('nodes', nodes))).faults,
     async delay(node, delayMs, options) {
-      const args = [checked('node', node), `${String(checked('delayMs', delayMs))}ms`];
+      const args = [checked('node', node), `${checked('delayMs', delayMs)}ms`];
       return (await run(session, 'network delay', options, args)).faults;
     },
     heal: async (options) => (await run(session, 'network heal', options)).faults,
@@ -135,7 +135,7 @@ async function run<Name extends CommandName>(
     options: {
       ...flags,
       ...(command === 'resize' && { all: nodes.length === 0 }),
-      ...(lossPercent !== undefined && { loss: `${String(lossPercent)}%` }),
+      ...(lossPercent !== undefined && { loss: `${lossPercent}%` }),
     },
     signal,
     onEvent,

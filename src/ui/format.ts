@@ -23,10 +23,10 @@ function formatRow(row: Row, widths: readonly number[]): string {
 
 export function formatDuration(ms: number | null): string {
   if (ms === null) return '-';
-  if (ms < 1_000) return `${String(ms)} ms`;
+  if (ms < 1_000) return `${ms} ms`;
   if (ms < 120_000) return `${(ms / 1_000).toFixed(1)} s`;
   const minutes = Math.floor(ms / 60_000);
-  return `${String(minutes)} min ${String(Math.round((ms % 60_000) / 1_000))} s`;
+  return `${minutes} min ${Math.round((ms % 60_000) / 1_000)} s`;
 }
 
 /** Shortens an ISO 8601 timestamp to `2026-01-31 09:30`, still in UTC. */
@@ -54,7 +54,7 @@ export function collapsePortRanges(forwards: readonly string[]): readonly string
     }
   }
   return ranges.map(({ forward, address, host, guestPrefix, guest, protocol, count }) => {
-    const span = (first: number): string => `${String(first)}-${String(first + count - 1)}`;
+    const span = (first: number): string => `${first}-${first + count - 1}`;
     return count === 1 ? forward : `${address}:${span(host)}:${guestPrefix}${span(guest)}${protocol}`;
   });
 }
@@ -72,7 +72,7 @@ const styleSequence = /(\u001b\[(?:0|1|2|31|32|33|36)m)/u;
 export type Style = keyof typeof sgrCodes;
 
 export function colorize(text: string, style: Style, mode: ColorMode): string {
-  return mode === 'plain' ? text : `\u001b[${String(sgrCodes[style])}m${text}\u001b[0m`;
+  return mode === 'plain' ? text : `\u001b[${sgrCodes[style]}m${text}\u001b[0m`;
 }
 
 /** C0 controls except newline and tab, DEL, C1 controls, and the Unicode line and bidirectional controls. */

@@ -22,7 +22,7 @@ export function historyText({ note, operations, damaged }: HistoryReport): strin
     formatDuration(operation.durationMs),
     commandLabel(operation),
     operation.status,
-    `${String(operation.steps.complete)}/${String(operation.steps.all)}`,
+    `${operation.steps.complete}/${operation.steps.all}`,
     operation.nodes.join(', ') || '-',
   ]);
   return [

@@ -161,18 +161,18 @@ export function downloadLine(progress: DownloadProgress, barWidth = 0): string {
   const fraction = Math.min(1, receivedBytes / totalBytes);
   const bar = barWidth === 0 ? '' : `${'█'.repeat(Math.floor(fraction * barWidth)).padEnd(barWidth, '░')} `;
   const left = bytesPerSecond > 0 ? `, ${timeLeft((totalBytes - receivedBytes) / bytesPerSecond)} left` : '';
-  return `${image}: ${bar}${String(Math.floor(fraction * 100))}% of ${displaySize(totalBytes)}${rate}${left}`;
+  return `${image}: ${bar}${Math.floor(fraction * 100)}% of ${displaySize(totalBytes)}${rate}${left}`;
 }
 
 function timeLeft(seconds: number): string {
-  return seconds < 120 ? `${String(Math.ceil(seconds))} s` : `${String(Math.round(seconds / 60))} min`;
+  return seconds < 120 ? `${Math.ceil(seconds)} s` : `${Math.round(seconds / 60)} min`;
 }
 
 const namedNodeLimit = 4;
 
 /** The line that `plan` and `validate` print for an image that is not in the cache. */
 export function missingImageLine({ image, nodes, status, nearest }: MissingImage): string {
-  const users = nodes.length > namedNodeLimit ? `${String(nodes.length)} nodes` : nodes.join(', ');
+  const users = nodes.length > namedNodeLimit ? `${nodes.length} nodes` : nodes.join(', ');
   if (status !== 'unknown')
     return `note: image ${image} (${users}) is not cached; up or recreate will ${status} it for a new node`;
   const advice = nearest === null ? 'paddock image list shows the available images' : `did you mean ${nearest}?`;

@@ -102,7 +102,7 @@ export function explainText(explanation: Explanation): string {
   const heading =
     explanation.kind === 'outcome'
       ? 'plan outcome'
-      : `${explanation.class} error, exit ${String(explanation.exit)}; ${failureEffects[explanation.left]}`;
+      : `${explanation.class} error, exit ${explanation.exit}; ${failureEffects[explanation.left]}`;
   return [`${name}: ${heading}`, says, ...next.map((argv) => `next: paddock ${argv.join(' ')}`)].join('\n');
 }
 

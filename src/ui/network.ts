@@ -57,5 +57,5 @@ export function networkStatusOutput(
 
 function switchState(observed: NetworkStatus['switch']): string {
   if (observed === null) return 'starts with the first node';
-  return `${observed.state.replace('_', ' ')}${observed.pid === null ? '' : ` (pid ${String(observed.pid)})`}`;
+  return `${observed.state.replace('_', ' ')}${observed.pid === null ? '' : ` (pid ${observed.pid})`}`;
 }

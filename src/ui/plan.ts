@@ -186,7 +186,7 @@ function describeVmEffect({ outcome, committed, effects, settled, desired }: Pla
 }
 
 function describeSpec(spec: Pick<NodeSpec, 'image' | 'cpus' | 'memoryBytes' | 'rootDiskBytes'>): string {
-  return `${spec.image}, ${String(spec.cpus)} cpu, ${displaySize(spec.memoryBytes)} memory, ${displaySize(spec.rootDiskBytes)} disk`;
+  return `${spec.image}, ${spec.cpus} cpu, ${displaySize(spec.memoryBytes)} memory, ${displaySize(spec.rootDiskBytes)} disk`;
 }
 
 function describeDataDisk({ path, sizeBytes, persistent }: DiskSpec): string {
@@ -240,7 +240,7 @@ function summarize(nodes: readonly PlanNode[]): string {
   return [...labels]
     .flatMap((label) => {
       const count = nodes.filter((node) => diffKinds[diffKind(node)].summary === label).length;
-      return count === 0 ? [] : [`${String(count)} ${label}`];
+      return count === 0 ? [] : [`${count} ${label}`];
     })
     .join(', ');
 }
@@ -292,7 +292,7 @@ export function validateText(manifest: ValidateDocument): string {
   const row = (node: { readonly name: string; readonly address: string }, detail: string): string =>
     `  ${node.name.padEnd(nameWidth)}  ${node.address.padEnd(15)}  ${detail}`;
   return [
-    `${sourceName(source)}: valid, ${String(nodes.length)} ${nodes.length === 1 ? 'node' : 'nodes'}`,
+    `${sourceName(source)}: valid, ${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'}`,
     ...nodes.flatMap((node) => [
       row(node, `${describeSpec(node)}${node.protect ? ', protected' : ''}`),
       ...[...node.disks.map(describeDataDisk), ...forwardLines(node.ports), ...node.shares.map(describeShare)].map(

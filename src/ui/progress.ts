@@ -149,7 +149,7 @@ function prefix(node: string | null): string {
 }
 
 function formatTimeout(ms: number): string {
-  return ms < 120_000 ? `${String(Math.round(ms / 1000))} s` : `${String(Math.round(ms / 60_000))} min`;
+  return ms < 120_000 ? `${Math.round(ms / 1000)} s` : `${Math.round(ms / 60_000)} min`;
 }
 
 /** An unterminated line is flushed beyond this length, to bound the buffer. */

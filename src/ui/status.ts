@@ -47,7 +47,7 @@ function nodeTable(nodes: readonly NodeStatus[]): readonly string[] {
     stateLabel(node),
     String(node.cpus),
     displaySize(node.memoryBytes),
-    node.ssh === null ? '-' : `${node.ssh.host === '127.0.0.1' ? '' : node.ssh.host}:${String(node.ssh.port)}`,
+    node.ssh === null ? '-' : `${node.ssh.host === '127.0.0.1' ? '' : node.ssh.host}:${node.ssh.port}`,
     String(node.pid ?? '-'),
     node.image,
   ]);
@@ -79,7 +79,7 @@ function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly str
 }
 
 function describeResize({ sizes }: NonNullable<NodeStatus['resize']>): string {
-  const details = sizes.map(({ path, asked, seen }) => `${path} ${String(asked)} requested, ${String(seen)} observed`);
+  const details = sizes.map(({ path, asked, seen }) => `${path} ${asked} requested, ${seen} observed`);
   // All sizes match if a file system failed to grow, or if the command died before its final commit.
   if (sizes.every(({ asked, seen }) => asked === seen)) details.push('the sizes match, but the resize did not finish');
   return `resize is partly applied: ${details.join('; ')}`;
@@ -88,7 +88,7 @@ function describeResize({ sizes }: NonNullable<NodeStatus['resize']>): string {
 function describeClock({ clockAheadSeconds, clockMoved, clockKept }: GuestAnswer): string {
   const skewSeconds = clockAheadSeconds ?? 0;
   if (skewSeconds === 0) return 'clock is in sync';
-  const skew = `clock was ${String(Math.abs(skewSeconds))} s ${skewSeconds > 0 ? 'ahead' : 'behind'}`;
+  const skew = `clock was ${Math.abs(skewSeconds)} s ${skewSeconds > 0 ? 'ahead' : 'behind'}`;
   if (clockKept) return `${skew} and is kept by --keep-clock`;
   if (clockMoved) return `${skew} and has been corrected`;
   return isClockOff({ clockAheadSeconds: skewSeconds }) ? `${skew} and could not be corrected` : skew;
@@ -158,7 +158,7 @@ function operationRow({ name, action, state, ready, address, ssh }: NodeReport):
     state,
     state === 'running' ? readiness : '-',
     address,
-    ssh === null ? '-' : `${ssh.user}@${ssh.host}:${String(ssh.port)}`,
+    ssh === null ? '-' : `${ssh.user}@${ssh.host}:${ssh.port}`,
   ];
 }
 
@@ -171,7 +171,7 @@ function operationSummary(command: string, report: OperationReport): string {
     counts.set(label, (counts.get(label) ?? 0) + 1);
   }
   const parts = [...counts].map(([label, count]) =>
-    label === 'snapshot deleted' && count > 1 ? `${label} on ${String(count)} nodes` : `${String(count)} ${label}`,
+    label === 'snapshot deleted' && count > 1 ? `${label} on ${count} nodes` : `${count} ${label}`,
   );
   return [`${command} ${report.status}`, parts.join(', ')].filter((part) => part !== '').join(': ');
 }
@@ -200,5 +200,5 @@ export function provisionText({ nodes, status }: ProvisionReport): string {
 
 function describeScriptExit({ exitStatus, timedOut }: ProvisionReport['nodes'][number]): string {
   if (timedOut) return 'timed out';
-  return exitStatus === null ? 'did not finish' : `exit ${String(exitStatus)}`;
+  return exitStatus === null ? 'did not finish' : `exit ${exitStatus}`;
 }

@@ -30,7 +30,7 @@ test('the published output schemas keep their keys, types and codes', async () =
     return flatten(schema).flatMap(([path, value]) => {
       const key = [name, ...(path.match(/(?<=\.properties\.)\w+/gu) ?? [])].join('.');
       const keyword = /\.((?:items\.)?(?:type|const|enum|required))(?:\[\])?$/u.exec(path)?.[1];
-      return keyword === undefined || typeof value === 'object' ? [key] : [key, `${key}: ${keyword} ${String(value)}`];
+      return keyword === undefined || typeof value === 'object' ? [key] : [key, `${key}: ${keyword} ${value}`];
     });
   });
   await expectReleased('schema-keys.txt', lines);
@@ -53,12 +53,12 @@ test('init keeps its templates and their sizes', async () => {
 test('PADDOCK_MIRROR keeps the layout of a mirror', async () => {
   const requests: string[] = [];
   const mirror = createServer(({ method, url }, response) => {
-    requests.push(`${String(method)} ${String(url)}`);
+    requests.push(`${method} ${url}`);
     response.writeHead(404).end();
   }).listen(0, '127.0.0.1');
   onTestFinished(() => void mirror.close());
   await once(mirror, 'listening');
-  const env = { PADDOCK_MIRROR: `http://127.0.0.1:${String((mirror.address() as AddressInfo).port)}/mirror` };
+  const env = { PADDOCK_MIRROR: `http://127.0.0.1:${(mirror.address() as AddressInfo).port}/mirror` };
   await lab.run(['image', 'import', 'https://images.invalid/a/b.qcow2', '--sha256', '0'.repeat(64)], { env });
   await expectReleased('mirror.txt', requests);
 });

@@ -35,7 +35,7 @@ export function observeCommands(run: (...args: string[]) => Promise<Finished>) {
   const observe = async (stage: string, commands: string[]) => {
     for (const command of commands) {
       const { exit, stdout } = await run('--json', ...command.split(' '));
-      const observed = [`exit ${String(exit)}`, ...keysOf(JSON.parse(stdout))];
+      const observed = [`exit ${exit}`, ...keysOf(JSON.parse(stdout))];
       lines.push(...observed.map((line) => `${stage}: ${command}: ${line}`));
     }
   };

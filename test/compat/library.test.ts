@@ -86,7 +86,7 @@ describe('the comparison of declarations', () => {
 function compare(before: string, candidates: readonly string[]): string[][] {
   const directory = temporaryDirectory('paddock-compat-');
   const [first, ...others] = [before, ...candidates].map((text, index) => {
-    const path = join(directory, `${String(index)}.d.cts`);
+    const path = join(directory, `${index}.d.cts`);
     writeFileSync(path, text);
     return path;
   });

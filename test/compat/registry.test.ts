@@ -55,7 +55,7 @@ function openUserHome() {
   for (const directory of ['api', 'web/src']) mkdirSync(join(home, directory), { recursive: true });
   const identities = ['api', 'web'].map((project) => {
     const { ino, birthtimeNs } = statSync(join(home, project), { bigint: true });
-    return [`<inode:birthtimeNs of ${project}>`, `${String(ino)}:${String(birthtimeNs)}`] as const;
+    return [`<inode:birthtimeNs of ${project}>`, `${ino}:${birthtimeNs}`] as const;
   });
   const run = (directory: string, command: string, env: Record<string, string> = {}) =>
     lab.run([...command.split(' '), '--json'], {

@@ -21,15 +21,13 @@ let args: string[] = [];
 beforeAll(async () => {
   await json('up');
   const { pid } = await switchStatus();
-  args = readFileSync(`/proc/${String(pid)}/cmdline`, 'utf8')
-    .split('\0')
-    .slice(2, -1);
+  args = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0').slice(2, -1);
 });
 
 test('the switch keeps its command line and its messages', async () => {
   await json('network', 'partition', 'db');
   await json('network', 'delay', 'meta', '20ms', '--loss', '5%');
-  const lines = args.map((arg, index) => `argument ${String(index)} = ${arg.replace(dirname(args[1]), 'RUNTIME')}`);
+  const lines = args.map((arg, index) => `argument ${index} = ${arg.replace(dirname(args[1]), 'RUNTIME')}`);
   await expectReleased('switch.txt', [...lines, ...portLines(await request({}))]);
 
   // A released command sends only these keys.

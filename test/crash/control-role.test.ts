@@ -46,7 +46,7 @@ test.each(ways)(
       const it = cloneLab(begun);
       const life = createCrashTrigger(point);
       const where = await Promise.race([run(withCrashPoints(it.ports, life)), life.death]);
-      const name = `killed ${String(where)} (point ${String(point)})`;
+      const name = `killed ${where} (point ${point})`;
       expect(['meta', heir], name).toContain(holderOf(it));
       expect(peersOf(it), name).toEqual(peers);
       await run(modelPorts(it.host, { store: it.store, pid: 3 }));

@@ -46,7 +46,7 @@ function withPoints(
       if (!isMutator(points.port, String(name)))
         return (...words: unknown[]): unknown => Reflect.apply(member, target, words);
       return async (...words: unknown[]): Promise<unknown> => {
-        const where = [`${points.port}.${String(name)}`, ...subjectOf(words[0])].join(' ');
+        const where = [`${points.port}.${name}`, ...subjectOf(words[0])].join(' ');
         await points.life.reach(`before ${where}`);
         const result: unknown = await Reflect.apply(member, target, words);
         await points.life.reach(`after ${where}`);

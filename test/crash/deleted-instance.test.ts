@@ -65,7 +65,7 @@ test('the suggested commands recover a killed recreate whose instance files were
     );
     for (const { folder, first } of ways) {
       const it = deleteDirectory(left, folder);
-      const name = `killed at point ${String(point)}, without ${folder}, ${first}`;
+      const name = `killed at point ${point}, without ${folder}, ${first}`;
       expect(await followAdvice(it, first, name), name).toMatchObject({ ok: true, value: { status: 'complete' } });
       expect(diskOf(it), name).toBe(diskOf(begun));
     }

@@ -48,7 +48,7 @@ beforeAll(async () => {
 }, 180_000);
 
 afterAll(async () => {
-  const words = `the command was killed at ${String(kills.first)} points, and ${String(kills.second)} times again in the run after that (seed ${String(seed)})\n`;
+  const words = `the command was killed at ${kills.first} points, and ${kills.second} times again in the run after that (seed ${seed})\n`;
   process.stderr.write(words);
   await Promise.all(labs.map((lab) => lab.close()));
 });

@@ -15,7 +15,7 @@ const secondStride = isFull ? 1 : 3;
 let kills = 0;
 
 afterAll(() => {
-  process.stderr.write(`commands on the model host were killed ${String(kills)} times\n`);
+  process.stderr.write(`commands on the model host were killed ${kills} times\n`);
 });
 
 test.each(modelCases)('$name recovers from a kill at every point', async (command) => {
@@ -28,7 +28,7 @@ test.each(modelCases)('$name recovers from a kill at every point', async (comman
   for (let point = 1; point <= life.passed; point += 1) {
     const { it, where } = await killedAt(command, { begun, point });
     const again = await command.run(modelPorts(it.host, { store: it.store, pid: 3 }));
-    const name = `${command.name} killed ${where} (point ${String(point)})`;
+    const name = `${command.name} killed ${where} (point ${point})`;
     expect(acceptable(command, again), name).toEqual([]);
     expect(endState(it.host, it.store.history.at(-1)), name).toEqual(right);
   }
@@ -48,7 +48,7 @@ test.each(modelCases)('$name recovers from a second kill during recovery', async
       await Promise.race([command.run(ports), life.death]);
       kills += 1;
       const again = await command.run(modelPorts(it.host, { store: it.store, pid: 4 }));
-      const name = `${command.name} killed ${where} (point ${String(point)}) and at ${String(second)}`;
+      const name = `${command.name} killed ${where} (point ${point}) and at ${second}`;
       expect(acceptable(command, again), name).toEqual([]);
       expect(endState(it.host, it.store.history.at(-1)), name).toEqual(right);
     }

@@ -25,7 +25,7 @@ export async function haltedCommand(
   { at, ...how }: { readonly at: number | string } & Pick<CommandOptions, 'env'>,
 ): Promise<HaltedCommand | null> {
   number += 1;
-  const log = join(lab.folder, `halted-${String(number)}.log`);
+  const log = join(lab.folder, `halted-${number}.log`);
   const told = { PADDOCK_HALT_AT: String(at), PADDOCK_CRASH_LOG: log };
   const command = lab.start(words, { env: { ...env, ...how.env, ...told } });
   if (!(await halts(command))) {
@@ -74,12 +74,7 @@ export async function halts({ child }: RunningCommand): Promise<boolean> {
 
 function isStopped(pid: number): boolean {
   try {
-    return (
-      readFileSync(`/proc/${String(pid)}/stat`, 'latin1')
-        .split(') ')
-        .at(-1)
-        ?.startsWith('T') === true
-    );
+    return readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ').at(-1)?.startsWith('T') === true;
   } catch {
     return false;
   }

@@ -36,7 +36,7 @@ let hasHalted = false;
 function reach(point: string): Promise<void> {
   passed += 1;
   tell(point);
-  const isThere = haltAt === String(passed) || `${point} `.startsWith(`${String(haltAt)} `);
+  const isThere = haltAt === String(passed) || `${point} `.startsWith(`${haltAt} `);
   if (isThere && !hasHalted) {
     hasHalted = true;
     process.kill(process.pid, 'SIGSTOP');

@@ -33,7 +33,7 @@ test('a suspended command keeps the lock and finishes when resumed', async () =>
   const env = { ...lab.env, PADDOCK_CLOCK_SPEED: '300' };
   const other = await lab.lab.run(['up'], { env });
   expect(other.exit, other.stderr).toBe(4);
-  expect(other.stderr).toContain(`up (pid ${String(old.pid)}) has held the lab lock since`);
+  expect(other.stderr).toContain(`up (pid ${old.pid}) has held the lab lock since`);
   expect((await lab.lab.run(['status'], lab)).exit).toBe(0);
   expect([document().fence, document().version]).toEqual([fence, version]);
   const ended = await old.resume();

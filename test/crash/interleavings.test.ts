@@ -42,7 +42,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   process.stderr.write(
-    `${String(interleavings)} interleavings of ${String(atOnce)} commands (seed ${String(seed)}); ${String(contended.count)} commands waited for another\n`,
+    `${interleavings} interleavings of ${atOnce} commands (seed ${seed}); ${contended.count} commands waited for another\n`,
   );
   await Promise.all(labs.map((lab) => lab.close()));
 });
@@ -74,7 +74,7 @@ async function interleave(lab: FakeLab, before: LabModel, random: () => number):
   contended.count += ends.filter(({ stderr }) => stderr.includes('which has held the lock since')).length;
   expectNoDuplicateVms(lab);
   const after = { lab: seen(lab), exits: ends.map(({ exit }) => exit) };
-  const name = `${commands.join(', ')} after ${begins.join(', ')} ms on ${JSON.stringify(before)} (seed ${String(seed)})`;
+  const name = `${commands.join(', ')} after ${begins.join(', ')} ms on ${JSON.stringify(before)} (seed ${seed})`;
   expect(serialOutcomes(before, commands), `${name}: ${told(ends)}`).toContainEqual(after);
   return after.lab;
 }
@@ -99,5 +99,5 @@ function seen({ lab }: FakeLab): LabModel {
 }
 
 function told(ends: readonly Finished[]): string {
-  return ends.map(({ exit, stderr }) => `${String(exit)} ${stderr.split('\n').slice(-3).join(' ')}`).join('; ');
+  return ends.map(({ exit, stderr }) => `${exit} ${stderr.split('\n').slice(-3).join(' ')}`).join('; ');
 }

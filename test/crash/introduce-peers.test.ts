@@ -51,14 +51,14 @@ const documentNow = (): StateDocument => fakeLab.lab.document();
 /** The peer keys last sent to the control node, and the expected keys. */
 function keys() {
   const { nodes } = documentNow();
-  const file = join(fakeLab.lab.folder, 'programs', `guest-${String(nodes['meta']?.uuid)}.told`);
+  const file = join(fakeLab.lab.folder, 'programs', `guest-${nodes['meta']?.uuid}.told`);
   const told = existsSync(file)
     ? readFileSync(file, 'utf8')
         .split('\n')
         .filter((line) => line.startsWith('peer '))
     : [];
   const key = nodes['node-1']?.parts.find(({ kind }) => kind === 'host_key')?.outputs['publicKey'];
-  return { told, wanted: [`peer node-1,10.10.10.11 ${String(key)}`] };
+  return { told, wanted: [`peer node-1,10.10.10.11 ${key}`] };
 }
 
 function pendingUpdates(): readonly string[] {
@@ -76,12 +76,10 @@ test('on the fake QEMU, up completes a peer introduction killed at any point, an
   const from = 1 + whole.points.findLastIndex((point) => point.includes('remove_other_life'));
   const step = whole.points.slice(from);
   expect(step.filter((point) => point.includes('guest.runScript'))).toHaveLength(2);
-  process.stderr.write(
-    `killed at one of every ${String(stride)} of ${String(step.length)} points (seed ${String(seed)})\n`,
-  );
+  process.stderr.write(`killed at one of every ${stride} of ${step.length} points (seed ${seed})\n`);
   for (let at = from + 1 + (seed % stride); at <= whole.points.length; at += stride) {
     const killed = await runner.run(recreate, { at });
-    const name = `killed ${String(killed.points.at(-1))}`;
+    const name = `killed ${killed.points.at(-1)}`;
     expect(killed.signal, name).toBe('SIGKILL');
     await runOk(['up']);
     expect({ pendingUpdates: pendingUpdates(), told: keys().told }, name).toEqual({
@@ -115,7 +113,7 @@ test('on the model host, a rerun or up completes a peer introduction killed at a
       const life = createCrashTrigger(at);
       await Promise.race([again.recreate(withCrashPoints(it.ports, life)), life.death]);
       const ended = valueOf(await again[next](modelPorts(it.host, { store: it.store, pid: 3 })));
-      const name = `killed ${String(points[at - 1])}, then ${next}`;
+      const name = `killed ${points[at - 1]}, then ${next}`;
       expect(ended.status, name).toBe('complete');
       expect(endState(it.host, it.store.history.at(-1)), name).toEqual(right);
     }

@@ -26,7 +26,7 @@ export async function killAndFinish(
     const killed = await runner.run(command, death);
     runs.push(killed);
     if (killed.signal === 'SIGKILL') {
-      died.push(`${String(death.at)} ${killed.points.at(-1) ?? ''} ${String(death.afterMs ?? '')}`.trimEnd());
+      died.push(`${death.at} ${killed.points.at(-1) ?? ''} ${death.afterMs ?? ''}`.trimEnd());
       kills[died.length === 1 ? 'first' : 'second'] += 1;
     }
     expectNoDuplicateVms(lab);

@@ -53,7 +53,7 @@ async function succeed(...words: readonly string[]): Promise<void> {
 /** The logged operation events. Each must appear once, regardless of kills. */
 function operationEvents(): readonly string[] {
   return it.lab.document().events.flatMap(({ kind, operationId }) => {
-    return kind.startsWith('operation.') ? [`${kind} ${String(operationId)}`] : [];
+    return kind.startsWith('operation.') ? [`${kind} ${operationId}`] : [];
   });
 }
 
@@ -73,7 +73,7 @@ test('a recovery that was killed around the commit of its verdict converges on t
     await run(['start'], 'before hypervisor.cont');
     const [vm] = it.lab.vms();
     const died = await run(['recover'], String(point));
-    const name = `killed ${died.points.at(-1) ?? ''} (point ${String(point)})`;
+    const name = `killed ${died.points.at(-1) ?? ''} (point ${point})`;
     expect(died.signal, name).toBe('SIGKILL');
     await succeed('start');
     expect(await labState(it), name).toEqual(running);

@@ -26,7 +26,7 @@ function reach(point: string): Promise<void> {
   passed += 1;
   const { PADDOCK_CRASH_AT: dieAt, PADDOCK_CRASH_AFTER_MS: afterMs, PADDOCK_CRASH_LOG: log } = process.env;
   if (log !== undefined) appendFileSync(log, `${point}\n`);
-  if (dieAt !== String(passed) && !`${point} `.startsWith(`${String(dieAt)} `)) return Promise.resolve();
+  if (dieAt !== String(passed) && !`${point} `.startsWith(`${dieAt} `)) return Promise.resolve();
   const die = (): boolean => process.kill(process.pid, 'SIGKILL');
   // The delay moves the kill into the next effect. A command that finishes first is killed on exit.
   if (afterMs === undefined) return Promise.resolve(void die());

@@ -40,7 +40,7 @@ beforeAll(async () => {
 }, 120_000);
 
 afterAll(async () => {
-  process.stderr.write(`the command was killed at ${String(kills)} points\n`);
+  process.stderr.write(`the command was killed at ${kills} points\n`);
   await fakeLab.close();
 });
 
@@ -48,7 +48,7 @@ test.each(Array.from({ length: rounds }, (_, round) => round))(
   'round %i: rerunning killed commands gives the uninterrupted result',
   async (round) => {
     for (const [at, command] of commands.entries()) {
-      const name = `${command.words[0]} in round ${String(round)}`;
+      const name = `${command.words[0]} in round ${round}`;
       const moments = Array.from({ length: killsEach }, (_, kill) => momentOf(command.commits, round + kill * rounds));
       for (const moment of moments) {
         const killed = fakeLab.lab.start(command.words, fakeLab);

@@ -5,7 +5,7 @@ import { plainNodes } from '../unit/engine/lab.ts';
 import { endState } from './model/end-state.ts';
 
 function manifest(sources: readonly string[], more = ''): string {
-  const shares = sources.map((host, index) => ({ host, guest: `/mnt/${String(index)}` }));
+  const shares = sources.map((host, index) => ({ host, guest: `/mnt/${index}` }));
   return plainNodes(1).replace('nodename: meta', `nodename: meta, vm_shares: ${JSON.stringify(shares)}, ${more}`);
 }
 

@@ -29,7 +29,7 @@ beforeAll(async () => {
 }, 300_000);
 
 afterAll(async () => {
-  process.stderr.write(`${String(count.fenced)} live commands were taken over (seed ${String(seed)})\n`);
+  process.stderr.write(`${count.fenced} live commands were taken over (seed ${seed})\n`);
   await lab.close();
 });
 

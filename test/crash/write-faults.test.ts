@@ -62,7 +62,7 @@ function failing(code: string): () => void {
 function fillDisk(): void {
   if (!isMounted) failing('ENOSPC')();
   const { bavail, bsize } = statfsSync(mountPoint);
-  if (bavail > 0) writeFileSync(join(mountPoint, `ballast-${String(performance.now())}`), Buffer.alloc(bavail * bsize));
+  if (bavail > 0) writeFileSync(join(mountPoint, `ballast-${performance.now()}`), Buffer.alloc(bavail * bsize));
 }
 
 function freeDisk(): void {
@@ -84,7 +84,7 @@ let injected = 0;
 
 afterAll(() => {
   process.stderr.write(
-    `${String(injected)} commits had an injected fault (seed ${String(seed)}); disk-full errors were ${isMounted ? 'real' : 'simulated, because mounting needs root'}\n`,
+    `${injected} commits had an injected fault (seed ${seed}); disk-full errors were ${isMounted ? 'real' : 'simulated, because mounting needs root'}\n`,
   );
   if (isMounted) spawnSync('umount', [mountPoint]);
   rmSync(mountPoint, { recursive: true, force: true });
@@ -98,7 +98,7 @@ test.each(cases)('$name with $what at each of its commits', async ({ command, fa
   const right = await whole.endState();
   expect(whole.commits).toBeGreaterThan(5);
   for (let commit = 1 + (seed % stride); commit <= whole.commits; commit += stride) {
-    const name = `${command.name}, ${fault.name} at commit ${String(commit)}`;
+    const name = `${command.name}, ${fault.name} at commit ${commit}`;
     const world = new FileWorld(begun);
     const reasons = await world.run(command, { fault, commit });
     freeDisk();

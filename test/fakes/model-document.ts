@@ -15,7 +15,7 @@ export function testUuid(count: number): Uuid {
 export function testSpec(name: string, octet: number): NodeSpec {
   return {
     name: name as NodeName & string,
-    address: `10.10.10.${String(octet)}`,
+    address: `10.10.10.${octet}`,
     cpus: 2,
     memoryBytes: 4_294_967_296,
     rootDiskBytes: 68_719_476_736,
@@ -36,7 +36,7 @@ const shared: SharedPolicy = {
 /** The state of a lab that is being created, with every field set and every step pending. */
 export function modelDocument(nodes = 1): StateDocument {
   const specs = Array.from({ length: nodes }, (_, index) =>
-    testSpec(index === 0 ? 'meta' : `node-${String(index)}`, 10 + index),
+    testSpec(index === 0 ? 'meta' : `node-${index}`, 10 + index),
   );
   const records = specs.map((spec, index) =>
     newNodeRecord({

@@ -14,7 +14,7 @@ export function modelGrowth(host: ModelHost): Pick<Hypervisor, 'plugCpus' | 'set
       if (vm === undefined) throw new Error(`CPUs for ${target.name}, which does not run`);
       while (vm.cpus < running.cpus) {
         if (vm.cpus >= vm.config.maxCpus) return refuse(target.name, 'device_add');
-        const failures = recordEffect(host, `plug ${target.name} ${String(vm.cpus + 1)}`);
+        const failures = recordEffect(host, `plug ${target.name} ${vm.cpus + 1}`);
         if (failures !== null) return Promise.resolve(fail(...failures));
         vm.cpus += 1;
       }

@@ -146,11 +146,11 @@ function resized(
   const countedBytes = Math.min(memoryBytes, host.guestLimits.memoryBytes) - reservedBytes;
   switch (run.script) {
     case 'online-cpus':
-      return `cpus ${String(Math.min(cpus, host.guestLimits.cpus))}\n`;
+      return `cpus ${Math.min(cpus, host.guestLimits.cpus)}\n`;
     case 'online-memory':
-      return `memory-kib ${String(countedBytes / 1024)}\n`;
+      return `memory-kib ${countedBytes / 1024}\n`;
     case 'report':
-      return `memory-kib ${String(countedBytes / 1024)}\navailable-kib ${String((countedBytes - host.usedMemoryBytes) / 1024)}\n`;
+      return `memory-kib ${countedBytes / 1024}\navailable-kib ${(countedBytes - host.usedMemoryBytes) / 1024}\n`;
     case 'reset-disk':
       return host.damaged.delete(run.words[0] ?? '') ? 'reset ext4\n' : 'kept it mounts by now\n';
     case 'grow-disks':

@@ -80,6 +80,6 @@ export function modelIdentity(pid: number): ProcessIdentity {
     pid,
     startTime: String(pid * 10),
     executable: '/usr/bin/qemu-system-x86_64',
-    argvSha256: `argv-${String(pid)}`,
+    argvSha256: `argv-${pid}`,
   };
 }

@@ -8,14 +8,14 @@ import type { Lab } from './open-lab.ts';
  * next read to show the edit. One guest command does all reads, because starting a command can outlast a cache.
  */
 export async function expectFreshReads(lab: Lab, hostDirectory: string, guestDirectory: string): Promise<void> {
-  const versions = Array.from({ length: 20 }, (_, index) => `${String(index)}${'x'.repeat((index * 7) % 20)}\n`);
+  const versions = Array.from({ length: 20 }, (_, index) => `${index}${'x'.repeat((index * 7) % 20)}\n`);
   const file = join(hostDirectory, 'edited');
   let written = 0;
   const edit = (): void => {
     const isInPlace = written % 4 !== 3;
     writeFileSync(isInPlace ? file : `${file}.new`, versions[written] ?? '');
     if (!isInPlace) renameSync(`${file}.new`, file);
-    writeFileSync(`${file}.${String((written += 1))}`, '');
+    writeFileSync(`${file}.${(written += 1)}`, '');
   };
   edit();
   const script = 'for i in $(seq "$2"); do until [ -e "$1.$i" ]; do :; done; echo "$(cat "$1")"; done';

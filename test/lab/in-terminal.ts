@@ -36,7 +36,7 @@ export function inTerminal(lab: Lab, line: string): Terminal {
     async shows(what, limitMs = 60_000) {
       const end = performance.now() + limitMs;
       while (!what.test(screen)) {
-        if (performance.now() > end) throw new Error(`the terminal never showed ${String(what)}:\n${screen}`);
+        if (performance.now() > end) throw new Error(`the terminal never showed ${what}:\n${screen}`);
         await sleep(50);
       }
     },

@@ -13,7 +13,7 @@ export async function expectLifeCycle(lab: Lab, afterUp: () => Promise<void>) {
   const guest = (script: string) => run('exec', 'meta', '--', 'sh', '-c', script);
 
   await run('up');
-  expect(lab.vms().map(({ pid }) => statSync(`/proc/${String(pid)}`).uid)).toEqual([lab.uid]);
+  expect(lab.vms().map(({ pid }) => statSync(`/proc/${pid}`).uid)).toEqual([lab.uid]);
   await afterUp();
   await guest('echo kept >marker');
 

@@ -42,7 +42,7 @@ export function spawnCommand(words: readonly [string, ...string[]], options: Run
   const finished = new Promise<Finished>((resolve, reject) => {
     const timer = setTimeout(() => {
       killGroup(child);
-      reject(new Error(`${words.join(' ')} did not end within ${String(limitMs)} ms:\n${written.stderr}`));
+      reject(new Error(`${words.join(' ')} did not end within ${limitMs} ms:\n${written.stderr}`));
     }, limitMs);
     child.once('error', reject);
     child.once('close', (exit, signal) => {

@@ -16,15 +16,11 @@ export function vmProcesses(folder: string): readonly VmProcess[] {
 
 function vmOf(pid: number, folder: string): readonly VmProcess[] {
   try {
-    const words = readFileSync(`/proc/${String(pid)}/cmdline`, 'utf8').split('\0');
+    const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
     const uuid = words[words.indexOf('-uuid') + 1];
     if (!words.includes('-uuid') || uuid === undefined || !words.some((word) => word.includes(`${folder}/`))) return [];
     // Fields after the program's name, which may hold spaces: the state is the first, the start time the twentieth.
-    const stat =
-      readFileSync(`/proc/${String(pid)}/stat`, 'utf8')
-        .split(') ')
-        .at(-1)
-        ?.split(' ') ?? [];
+    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
     if (stat[0] === 'Z') return [];
     return [{ pid, startTime: stat[19] ?? '', name: words[words.indexOf('-name') + 1] ?? '', uuid }];
   } catch {

@@ -122,7 +122,7 @@ describe.skipIf(!present)('the mini guest', () => {
 
   it('reaches ssh with the pinned key and its own instance id', async () => {
     start();
-    process.stdout.write(`mini: ssh after ${String(Math.round(await ready()))} ms\n`);
+    process.stdout.write(`mini: ssh after ${Math.round(await ready())} ms\n`);
   });
 
   it('applies its seed: host name, user and two NICs, with no route on the private NIC', () => {

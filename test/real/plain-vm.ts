@@ -82,12 +82,8 @@ function plainArgv(spec: PlainVmSpec, monitor: string): readonly string[] {
     ],
     ...drive('root', { driver: 'qcow2', file: file(spec.disk) }),
     ...drive('seed', { driver: 'raw', 'read-only': true, file: file(spec.seed) }),
-    ...['-netdev', `user,id=mgmt,hostfwd=tcp:127.0.0.1:${String(spec.sshPort)}-:22`, ...nic('mgmt', spec.macs[0])],
-    ...[
-      '-netdev',
-      `socket,id=lab,mcast=230.0.0.1:${String(spec.sshPort)},localaddr=127.0.0.1`,
-      ...nic('lab', spec.macs[1]),
-    ],
+    ...['-netdev', `user,id=mgmt,hostfwd=tcp:127.0.0.1:${spec.sshPort}-:22`, ...nic('mgmt', spec.macs[0])],
+    ...['-netdev', `socket,id=lab,mcast=230.0.0.1:${spec.sshPort},localaddr=127.0.0.1`, ...nic('lab', spec.macs[1])],
     ...['-device', 'virtio-rng-pci'],
   ];
 }

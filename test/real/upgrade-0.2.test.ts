@@ -102,7 +102,7 @@ test('memory that 0.2 saved is resumed and restored', { timeout }, async () => {
   expect(lab.vms()).toEqual([]);
 });
 
-const forward = (port: number) => `vm_ports: ['${String(port)}:22']`;
+const forward = (port: number) => `vm_ports: ['${port}:22']`;
 
 async function freePort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1');

@@ -8,7 +8,7 @@ import { seed } from './sampling.ts';
 export function setup() {
   // Vitest calls this for the root configuration and again for each project.
   if (process.env['PADDOCK_TEST_BUNDLES'] !== undefined) return undefined;
-  process.stdout.write(`PADDOCK_TEST_SEED=${String(seed)}\n`);
+  process.stdout.write(`PADDOCK_TEST_SEED=${seed}\n`);
   // Tests that run from the source or from their own bundle also start the built switch.
   if (!existsSync(join(checkout, 'dist', 'switch.cjs'))) buildCommand();
   mkdirSync(join(checkout, '.cache'), { recursive: true });

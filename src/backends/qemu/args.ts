@@ -60,10 +60,10 @@ export function vmArgv(
     ...jsonOption('-object', { 'qom-type': 'rng-builtin', id: 'entropy' }),
     ...rngAndBalloonArgv(config),
     ...memoryDeviceArgv(config),
-    ...config.shares.flatMap((share, index) => shareArgv(share, `share${String(index)}`)),
+    ...config.shares.flatMap((share, index) => shareArgv(share, `share${index}`)),
     ...diskArgv('root', config.rootDisk, { serial: rootSerial, bootindex: 1 }),
     ...seedArgv(config.seed),
-    ...config.dataDisks.flatMap(({ file, serial }, index) => diskArgv(`data${String(index)}`, file, { serial })),
+    ...config.dataDisks.flatMap(({ file, serial }, index) => diskArgv(`data${index}`, file, { serial })),
   ];
 }
 
@@ -88,7 +88,7 @@ function machineArgv(config: VmConfig, profile: MachineProfile): readonly string
     ...['-accel', acceleratorValue(config, profile)],
     ...['-cpu', profile.cpuModels[accelerator]],
     // With one socket and one thread per core, hot-plugged CPUs differ only in core-id.
-    ...['-smp', `cpus=${String(config.cpus)},maxcpus=${maxCpus},sockets=1,cores=${maxCpus},threads=1`],
+    ...['-smp', `cpus=${config.cpus},maxcpus=${maxCpus},sockets=1,cores=${maxCpus},threads=1`],
     ...memoryArgv(config),
   ];
 }
@@ -123,10 +123,10 @@ function firmwareArgv(firmware: VmConfig['firmware']): readonly string[] {
 
 function memoryArgv(config: VmConfig): readonly string[] {
   const { memoryBytes, hotplugMemoryBytes } = config;
-  const size = `size=${String(memoryBytes / mib)}M`;
+  const size = `size=${memoryBytes / mib}M`;
   const ram = needsSharedMemory(config) ? jsonOption('-object', memoryBackend(config, 'ram', memoryBytes)) : [];
   if (hotplugMemoryBytes === 0) return [...ram, '-m', size];
-  const maxmem = `maxmem=${String((memoryBytes + hotplugMemoryBytes) / mib)}M`;
+  const maxmem = `maxmem=${(memoryBytes + hotplugMemoryBytes) / mib}M`;
   // The headroom can be nearly all of the host's memory, so it must not be reserved up front.
   const headroom = { ...memoryBackend(config, 'growth', hotplugMemoryBytes), reserve: false };
   return [...ram, '-m', `${size},${maxmem}`, ...jsonOption('-object', headroom)];
@@ -216,7 +216,7 @@ export function privateNetdev(network: PrivateTransport): object {
       return {
         type: 'socket',
         id: 'private',
-        mcast: `${network.multicast}:${String(network.port)}`,
+        mcast: `${network.multicast}:${network.port}`,
         localaddr: '127.0.0.1',
       };
   }

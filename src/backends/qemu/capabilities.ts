@@ -149,7 +149,7 @@ function checkBios(name: string | null, directories: readonly string[]): string 
   const file = directories.map((directory) => join(directory, name)).find(isReadable);
   if (file === undefined) return `no readable ${name} in QEMU's directories (${directories.map(normalize).join(', ')})`;
   const { size } = statSync(file);
-  return size > 0 && size % biosBlockBytes === 0 ? null : `${file} is not a valid BIOS image (${String(size)} bytes)`;
+  return size > 0 && size % biosBlockBytes === 0 ? null : `${file} is not a valid BIOS image (${size} bytes)`;
 }
 
 /** Selects the accelerator. `auto` falls back to TCG, but an explicitly requested accelerator must work. */
@@ -279,7 +279,7 @@ async function writeProbeImage(arch: Arch, path: string): Promise<void> {
   const { imageBytes, at, hex } = acceleratorProbes[arch];
   const image = Buffer.alloc(imageBytes);
   image.write(hex, at, 'hex');
-  const tempFile = `${path}.${String(process.pid)}`;
+  const tempFile = `${path}.${process.pid}`;
   await writeFile(tempFile, image, { mode: 0o600 });
   await rename(tempFile, path);
 }
@@ -373,5 +373,5 @@ function isExecutable(path: string): boolean {
 function buildId(emulator: string): string {
   const path = realpathSync(emulator);
   const stat = statSync(path);
-  return `${path}:${String(stat.size)}:${String(stat.mtimeMs)}`;
+  return `${path}:${stat.size}:${stat.mtimeMs}`;
 }

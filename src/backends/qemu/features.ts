@@ -213,7 +213,7 @@ export function describeProbeFailure(
   timeoutMs: number,
 ): string | null {
   const prefix = run.accelerator === 'kvm' ? '/dev/kvm opens, but' : `${run.accelerator} starts, but`;
-  if (exit.timedOut) return `${prefix} a guest in protected mode never finished within ${String(timeoutMs / 1000)} s`;
+  if (exit.timedOut) return `${prefix} a guest in protected mode never finished within ${timeoutMs / 1000} s`;
   if (exit.exitStatus === run.probe.successStatus) return null;
   const lastLine = exit.stderr.split('\n').at(-1) ?? '';
   if (lastLine !== '') return lastLine;

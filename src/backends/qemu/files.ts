@@ -131,7 +131,7 @@ export async function readCacheFile<T>(path: string, parse: (value: unknown) => 
 
 /** Writes a JSON cache file atomically. Errors are ignored, because the value can be computed again. */
 export async function writeCacheFile(path: string, value: unknown): Promise<void> {
-  const tempFile = `${path}.${String(process.pid)}`;
+  const tempFile = `${path}.${process.pid}`;
   try {
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
     await writeFile(tempFile, JSON.stringify(value), { mode: 0o600 });

@@ -239,7 +239,7 @@ export class QmpClient {
 
   #send(message: object, timeoutMs: number): Promise<QmpMessage | QmpError> {
     this.#lastId += 1;
-    const id = `paddock-${String(this.#lastId)}`;
+    const id = `paddock-${this.#lastId}`;
     const reply = this.#wait(id, timeoutMs);
     this.#socket.write(`${JSON.stringify({ ...message, id })}\n`);
     return reply;
@@ -253,7 +253,7 @@ export class QmpClient {
         this.#pending.delete(key);
         resolve(reply);
       };
-      const detail = `no answer within ${String(Math.round(timeoutMs))} ms`;
+      const detail = `no answer within ${Math.round(timeoutMs)} ms`;
       const silent: QmpError = { kind: 'silent', phase: this.#phase, detail };
       const cancelTimeout = startActiveTimeout(timeoutMs, globalThis, () => {
         finish(silent);
@@ -265,7 +265,7 @@ export class QmpClient {
   #receive(bytes: Buffer): void {
     const lines = this.#lines.push(bytes);
     if (lines === null) {
-      const detail = `a line of more than ${String(maxLineLength)} characters`;
+      const detail = `a line of more than ${maxLineLength} characters`;
       this.#closeWith({ kind: 'not_qmp', phase: this.#phase, detail });
       return;
     }
@@ -287,7 +287,7 @@ export class QmpClient {
       return;
     }
     // An error has no ID if the server could not parse the request. Only one request is in flight at a time.
-    const key = message.id ?? `paddock-${String(this.#lastId)}`;
+    const key = message.id ?? `paddock-${this.#lastId}`;
     this.#pending.get(key)?.(message);
   }
 

@@ -213,17 +213,17 @@ export function readUnanswered(text: string): readonly number[] {
 
 /** Formats a rule for `hostfwd` and `hostfwd_add`. */
 export function forwardRule(forward: PortForward): string {
-  return `${hostEndpoint(forward)}-${forward.guestAddress ?? ''}:${String(forward.guestPort)}`;
+  return `${hostEndpoint(forward)}-${forward.guestAddress ?? ''}:${forward.guestPort}`;
 }
 
 /** Formats the host half of a rule, which is the argument of `hostfwd_remove`. */
 export function hostEndpoint({ hostAddress, hostPort, protocol }: Omit<PortForward, 'guestPort'>): string {
-  return `${protocol ?? 'tcp'}:${hostAddress}:${String(hostPort)}`;
+  return `${protocol ?? 'tcp'}:${hostAddress}:${hostPort}`;
 }
 
 /** Identifies the guest port that a forward leads to. */
 export function guestEndpoint({ guestAddress, guestPort, protocol }: PortForward): string {
-  return `${protocol ?? 'tcp'}:${guestAddress ?? managementAddress}:${String(guestPort)}`;
+  return `${protocol ?? 'tcp'}:${guestAddress ?? managementAddress}:${guestPort}`;
 }
 
 export function isTcp({ protocol }: PortForward): boolean {

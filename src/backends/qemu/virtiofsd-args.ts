@@ -44,7 +44,7 @@ export function serverTitle(socket: string): string {
 
 /** Makes the server create a user namespace in which this host user is root. That needs no subordinate IDs. */
 export function sandboxOptions({ uid, gid }: LoginIds): readonly string[] {
-  return ['--sandbox=namespace', `--uid-map=:0:${String(uid)}:1:`, `--gid-map=:0:${String(gid)}:1:`];
+  return ['--sandbox=namespace', `--uid-map=:0:${uid}:1:`, `--gid-map=:0:${gid}:1:`];
 }
 
 /** Locks stay inside the guest. The C server could pass them on, but it would then reject every blocking request. */
@@ -73,7 +73,7 @@ function cacheOptions({ server, uncached }: ShareProcess): readonly string[] {
 function translateOptions({ asRoot }: ShareServer, login: LoginIds): readonly string[] {
   return (['uid', 'gid'] as const).flatMap((kind) => {
     const id = String(login[kind]);
-    const rules = asRoot ? [`map:${id}:0:1`] : [`squash-guest:0:0:${String(idCount)}`, `host:0:${id}:1`];
+    const rules = asRoot ? [`map:${id}:0:1`] : [`squash-guest:0:0:${idCount}`, `host:0:${id}:1`];
     return rules.map((rule) => `--translate-${kind}=${rule}`);
   });
 }

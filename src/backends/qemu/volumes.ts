@@ -81,8 +81,7 @@ function describeMismatch(info: ImageInfo, image: NewImage): string | null {
   if (info.format !== 'qcow2') return `it is ${info.format}`;
   if (info.corrupt) return 'it is marked corrupt';
   if (info.externalDataFile !== null) return `it uses the external data file ${info.externalDataFile}`;
-  if (info.virtualSizeBytes !== image.sizeBytes)
-    return `it has ${String(info.virtualSizeBytes)} bytes, not ${String(image.sizeBytes)}`;
+  if (info.virtualSizeBytes !== image.sizeBytes) return `it has ${info.virtualSizeBytes} bytes, not ${image.sizeBytes}`;
   if (!isSameBase(info.backingFile, image.base)) {
     return `its backing file is ${info.backingFile ?? 'none'}, expected ${image.base ?? 'none'}`;
   }

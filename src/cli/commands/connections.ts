@@ -277,7 +277,7 @@ export const proxyCommand: Command = {
 };
 
 function describeProxy({ node, port }: { readonly node: string; readonly port: number }, format: OutputFormat): string {
-  const url = `socks5h://127.0.0.1:${String(port)}`;
+  const url = `socks5h://127.0.0.1:${port}`;
   if (format === 'text') return `listening on ${url} through ${node}; press Ctrl-C to stop\n`;
   const document = JSON.stringify({ url, port, node });
   return format === 'json' ? `${document}\n` : `--- ${document}\n...\n`;

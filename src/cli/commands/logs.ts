@@ -48,7 +48,7 @@ export const logsCommand: Command = {
   ],
   options: [
     { flags: '--source <source>', description: `One of ${sources.join(', ')} (default: serial)` },
-    { flags: '--lines <number>', description: `Number of recent lines to show (default: ${String(defaultLines)})` },
+    { flags: '--lines <number>', description: `Number of recent lines to show (default: ${defaultLines})` },
     { flags: '-f, --follow', description: 'Print new lines until interrupted' },
   ],
   examples: ['paddock logs', 'paddock logs meta --follow', 'paddock logs --source events --follow'],
@@ -77,7 +77,7 @@ function logRequest(invocation: Invocation): Result<LogRequest> {
   if (source === undefined) return usageError(`--source ${sourceName}: expected one of ${sources.join(', ')}`);
   if (!Number.isInteger(lines) || lines < 0 || lines > maxLines) {
     return usageError(
-      `--lines ${String(textOption(invocation, 'lines'))}: expected a whole number up to ${String(maxLines)}, for example 200`,
+      `--lines ${String(textOption(invocation, 'lines'))}: expected a whole number up to ${maxLines}, for example 200`,
     );
   }
   if (follow && invocation.global.format !== 'text') return usageError('--follow cannot be used with --json or --yaml');

@@ -39,7 +39,7 @@ export interface Position {
 
 /** `paddock.yml:7:15`, the form that editors jump to. */
 export function formatPosition(position: Position): string {
-  return `${position.file}:${String(position.line)}:${String(position.column)}`;
+  return `${position.file}:${position.line}:${position.column}`;
 }
 
 /** Use as the default case of a switch, so that an unhandled union member is a compile error. */

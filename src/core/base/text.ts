@@ -103,9 +103,9 @@ export function displaySize(bytes: number): string {
   for (const [unit, size] of units) {
     if (bytes < size) continue;
     const exact = bytes / size;
-    return Number.isInteger(exact) ? `${String(exact)}${unit}` : `${exact.toFixed(1)}${unit}`;
+    return Number.isInteger(exact) ? `${exact}${unit}` : `${exact.toFixed(1)}${unit}`;
   }
-  return `${String(bytes)}B`;
+  return `${bytes}B`;
 }
 
 const shellSafe = /^[\w@%+=:,./-]+$/;

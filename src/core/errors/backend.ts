@@ -152,7 +152,7 @@ export const qemuTexts = {
     class: 'runtime',
     left: 'known',
     message: (f) =>
-      `node ${f.node}: QEMU${f.pid === null ? '' : ` (pid ${String(f.pid)})`} is not responding. Neither its monitors nor SSH answered for ${formatSeconds(f.silentMs)}`,
+      `node ${f.node}: QEMU${f.pid === null ? '' : ` (pid ${f.pid})`} is not responding. Neither its monitors nor SSH answered for ${formatSeconds(f.silentMs)}`,
     next: (f) => [['stop', '--force', f.node]],
     explanation: 'Neither QEMU nor the guest responds. A forced stop ends the VM but loses unwritten data.',
     commands: ['stop --force <node>'],
@@ -192,8 +192,7 @@ export const qemuTexts = {
   switch_left: {
     class: 'runtime',
     left: 'known',
-    message: (f) =>
-      `the network switch (pid ${String(f.pid)}) did not exit. Terminate it, then run the same command again`,
+    message: (f) => `the network switch (pid ${f.pid}) did not exit. Terminate it, then run the same command again`,
     explanation: "The lab's network switch did not exit. The error names its process.",
   },
   name_server_unusable: {
@@ -209,7 +208,7 @@ export const qemuTexts = {
     class: 'runtime',
     left: 'known',
     message: (f) =>
-      `node ${f.node}: the port relay (pid ${String(f.pid)}) did not exit. Terminate it, then run the same command again`,
+      `node ${f.node}: the port relay (pid ${f.pid}) did not exit. Terminate it, then run the same command again`,
     explanation: "The process that serves a node's port forwards did not exit. The error names it.",
   },
   faults_need_switch: {
@@ -244,7 +243,7 @@ export const qemuTexts = {
     class: 'capability',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: no installed UEFI firmware matches its variable store of ${String(f.varsBytes)} bytes (${f.file}). Reinstall the firmware that the node was created with, or recreate the node, which erases its root disk`,
+      `node ${f.node}: no installed UEFI firmware matches its variable store of ${f.varsBytes} bytes (${f.file}). Reinstall the firmware that the node was created with, or recreate the node, which erases its root disk`,
     explanation: "A node's UEFI variable store needs a firmware build of another flash size. Reinstall that build.",
   },
   qemu_too_old: {

@@ -76,7 +76,7 @@ export const bridgeTexts = {
   root_required: {
     class: 'capability',
     left: 'nothing',
-    message: (f) => `this change needs root (${f.problem}). Run the same command as root with --user ${String(f.uid)}`,
+    message: (f) => `this change needs root (${f.problem}). Run the same command as root with --user ${f.uid}`,
     explanation: 'The change needs root, and sudo is missing or refused. Run the command as root with --user.',
   },
   host_change_failed: {
@@ -89,7 +89,7 @@ export const bridgeTexts = {
     class: 'integrity',
     left: 'nothing',
     message: (f) =>
-      `${f.path}:${String(f.line)}: expected one BEGIN marker and then one END marker for this lab. Repair or delete the block`,
+      `${f.path}:${f.line}: expected one BEGIN marker and then one END marker for this lab. Repair or delete the block`,
     explanation: "A marker of the lab's block in /etc/hosts is missing, repeated or out of order.",
   },
 } satisfies FailureTexts<BridgeFailures>;

@@ -115,7 +115,7 @@ export const diskTexts = {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: disk ${f.path} already has ${String(f.snapshotCount)} snapshots, so its current contents cannot be saved before the restore. Delete a snapshot other than ${f.snapshot} with disk delete-snapshot`,
+      `node ${f.node}: disk ${f.path} already has ${f.snapshotCount} snapshots, so its current contents cannot be saved before the restore. Delete a snapshot other than ${f.snapshot} with disk delete-snapshot`,
     // Only the user can decide which snapshot to delete.
     next: () => [['disk', 'list']],
     explanation:

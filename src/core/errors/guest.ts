@@ -109,7 +109,7 @@ export const guestTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: the quoted command is ${String(f.bytes)} bytes, but the limit is ${String(f.limit)}. Send long input on stdin, or copy it to the guest as a file`,
+      `node ${f.node}: the quoted command is ${f.bytes} bytes, but the limit is ${f.limit}. Send long input on stdin, or copy it to the guest as a file`,
     explanation: 'The guest command exceeds the SSH length limit. Send long input on stdin, or copy it as a file.',
   },
   path_unusable: {
@@ -136,7 +136,7 @@ export const guestTexts = {
     class: 'runtime',
     left: 'known',
     message: (f, run) =>
-      `node ${f.node}: the copy failed with exit status ${String(f.exitStatus)}: ${f.output}${/not a regular file|Download of file/.test(f.output) ? `. To copy directory symlinks or dangling symlinks, use: ${run(['exec', f.node, '--', 'tar', '-c', '-C', 'SOURCE', '.'])} | tar -x -C DESTINATION` : ''}`,
+      `node ${f.node}: the copy failed with exit status ${f.exitStatus}: ${f.output}${/not a regular file|Download of file/.test(f.output) ? `. To copy directory symlinks or dangling symlinks, use: ${run(['exec', f.node, '--', 'tar', '-c', '-C', 'SOURCE', '.'])} | tar -x -C DESTINATION` : ''}`,
     explanation: 'A copy to or from the guest failed. Some files may have been copied.',
   },
   script_unreadable: {
@@ -148,20 +148,20 @@ export const guestTexts = {
   exec_failed: {
     class: 'runtime',
     left: 'known',
-    message: (f) => `node ${f.node}: the command failed with exit status ${String(f.exitStatus)}`,
+    message: (f) => `node ${f.node}: the command failed with exit status ${f.exitStatus}`,
     explanation: 'The command of exec --all returned a nonzero status on a node. The other nodes still ran it.',
   },
   script_failed: {
     class: 'runtime',
     left: 'known',
     message: (f) =>
-      `node ${f.node}: the script failed with exit status ${String(f.exitStatus)}${f.exitStatus === 255 ? ', or ssh did not reach the guest' : ''}`,
+      `node ${f.node}: the script failed with exit status ${f.exitStatus}${f.exitStatus === 255 ? ', or ssh did not reach the guest' : ''}`,
     explanation: 'The provision script returned a nonzero status. Status 255 can also mean that SSH failed.',
   },
   script_timed_out: {
     class: 'runtime',
     left: 'known',
-    message: (f) => `node ${f.node}: the script timed out after ${String(f.seconds)} s and was terminated`,
+    message: (f) => `node ${f.node}: the script timed out after ${f.seconds} s and was terminated`,
     explanation: 'The provision script exceeded its timeout and was terminated. Its changes remain in the guest.',
   },
   ssh_config_left_alone: {

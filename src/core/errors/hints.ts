@@ -96,7 +96,7 @@ export function didYouMean(nearest: string | null): string {
 }
 
 export function formatSeconds(durationMs: number): string {
-  return `${String(Math.round(durationMs / 1000))} s`;
+  return `${Math.round(durationMs / 1000)} s`;
 }
 
 /** A process that has bound a port. */
@@ -106,5 +106,5 @@ export interface PortHolder {
 }
 
 export function describeProgram(holder: PortHolder | null): string {
-  return holder === null ? 'another program' : `${holder.name} (pid ${String(holder.pid)})`;
+  return holder === null ? 'another program' : `${holder.name} (pid ${holder.pid})`;
 }

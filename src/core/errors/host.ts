@@ -101,21 +101,21 @@ export const hostTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
-      `${f.path}: the socket path is ${String(f.bytes)} bytes, but the limit is ${String(f.limit)}. Set XDG_RUNTIME_DIR to a shorter path`,
+      `${f.path}: the socket path is ${f.bytes} bytes, but the limit is ${f.limit}. Set XDG_RUNTIME_DIR to a shorter path`,
     explanation: 'A socket path exceeds the system limit. Set XDG_RUNTIME_DIR to a shorter path.',
   },
   network_port_taken: {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
-      `UDP port ${String(f.port)} carries the private network of this lab and is in use by another program. Free the port, then run the same command again`,
+      `UDP port ${f.port} carries the private network of this lab and is in use by another program. Free the port, then run the same command again`,
     explanation: "Another program uses the UDP port of the lab's private network. Free the port and retry.",
   },
   port_taken: {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
-      `${f.node === undefined ? '' : `node ${f.node}: `}${f.protocol === 'udp' ? 'UDP ' : ''}port ${f.address}:${String(f.port)} is in use by ${describePortUser(f)}`,
+      `${f.node === undefined ? '' : `node ${f.node}: `}${f.protocol === 'udp' ? 'UDP ' : ''}port ${f.address}:${f.port} is in use by ${describePortUser(f)}`,
     explanation: 'Another program or node uses a required host port. Free it, or choose another port.',
   },
   port_unusable: {
@@ -123,8 +123,8 @@ export const hostTexts = {
     left: 'nothing',
     message: (f) =>
       f.problem === 'no such address'
-        ? `port ${f.address}:${String(f.port)}: this host has no address ${f.address}. In vm_ports, use an address of this host, use 0.0.0.0 for all addresses, or omit the address for 127.0.0.1`
-        : `port ${f.address}:${String(f.port)}: only root may listen on this port. Choose a higher port in vm_ports, such as ${String(8000 + (f.port % 1000))}, or allow it as root with: sysctl net.ipv4.ip_unprivileged_port_start=${String(f.port)}`,
+        ? `port ${f.address}:${f.port}: this host has no address ${f.address}. In vm_ports, use an address of this host, use 0.0.0.0 for all addresses, or omit the address for 127.0.0.1`
+        : `port ${f.address}:${f.port}: only root may listen on this port. Choose a higher port in vm_ports, such as ${8000 + (f.port % 1000)}, or allow it as root with: sysctl net.ipv4.ip_unprivileged_port_start=${f.port}`,
     explanation:
       'A forward uses a privileged port or an address that this host does not have. Choose a higher port or a local address in vm_ports.',
   },
@@ -132,7 +132,7 @@ export const hostTexts = {
     class: 'resource',
     left: 'nothing',
     message: (f) =>
-      `port 127.0.0.1:${String(f.port)} is in use${f.port < 1024 ? ' or needs root' : ''}. Choose another port with --port, or a free port with --port 0`,
+      `port 127.0.0.1:${f.port} is in use${f.port < 1024 ? ' or needs root' : ''}. Choose another port with --port, or a free port with --port 0`,
     explanation: 'The proxy cannot listen on its port. Choose another port with --port.',
   },
   kvm_unusable: {
@@ -209,9 +209,9 @@ function describeDirectoryProblem(problem: LabDirectoryProblem): string {
     case 'no_access':
       return 'is not accessible';
     case 'wrong_owner':
-      return `belongs to another user (uid ${String(problem.uid)})`;
+      return `belongs to another user (uid ${problem.uid})`;
     case 'too_long':
-      return `has a ${problem.what} of ${String(problem.bytes)} bytes (the limit is ${String(problem.limit)})`;
+      return `has a ${problem.what} of ${problem.bytes} bytes (the limit is ${problem.limit})`;
     case 'not_writable':
       return `cannot be written (${problem.code})`;
     default:

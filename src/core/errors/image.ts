@@ -101,7 +101,7 @@ export const imageTexts = {
     message: (f) => {
       const route = f.proxyVariable === null ? '' : ` through the proxy in ${f.proxyVariable}`;
       const remedy = f.proxyVariable === null ? 'set PADDOCK_MIRROR to another server' : 'check the proxy';
-      const retries = ` (${String(f.attempts)} attempts); run the command again to resume, or ${remedy}`;
+      const retries = ` (${f.attempts} attempts); run the command again to resume, or ${remedy}`;
       return `cannot download ${f.url}${route}: ${f.problem}${f.attempts > 1 ? retries : ''}`;
     },
     explanation:

@@ -216,7 +216,7 @@ const manifestFileTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
-      `${f.path}: the file${f.bytes === null ? '' : ` (${String(f.bytes)} bytes)`} exceeds the limit of ${String(f.limit)} bytes`,
+      `${f.path}: the file${f.bytes === null ? '' : ` (${f.bytes} bytes)`} exceeds the limit of ${f.limit} bytes`,
     explanation: 'The manifest exceeds the size limit. Check that -f names the right file.',
   },
   manifest_unreadable: {
@@ -279,9 +279,7 @@ const manifestYamlTexts = {
     explanation: 'The file contains several YAML documents. Keep one per file.',
   },
   duplicate_key: {
-    ...positionedError(
-      (f) => `duplicate key ${f.key}, first defined on line ${String(f.firstLine)}. Remove one of them`,
-    ),
+    ...positionedError((f) => `duplicate key ${f.key}, first defined on line ${f.firstLine}. Remove one of them`),
     explanation: 'A mapping has the same key twice. Remove one of them.',
   },
   unknown_alias: {
@@ -303,24 +301,24 @@ const manifestYamlTexts = {
   merge_conflict: {
     ...positionedError(
       (f) =>
-        `this merge key (<<) and the one on line ${String(f.firstLine)} set different values for ${f.key}. Set ${f.key} explicitly, or use a single <<: [*a, *b], where the first wins`,
+        `this merge key (<<) and the one on line ${f.firstLine} set different values for ${f.key}. Set ${f.key} explicitly, or use a single <<: [*a, *b], where the first wins`,
     ),
     explanation: 'Two YAML merge keys give one key different values. Set that key explicitly.',
   },
   complaints_cut_short: {
-    ...positionedError((f) => `validation stopped here after ${String(f.count)} errors. Fix them first`),
+    ...positionedError((f) => `validation stopped here after ${f.count} errors. Fix them first`),
     explanation: 'Validation stopped at the error limit. Fix the reported errors and validate again.',
   },
   expansion_too_large: {
-    ...positionedError((f) => `more than ${String(f.limit)} YAML nodes after expanding aliases`),
+    ...positionedError((f) => `more than ${f.limit} YAML nodes after expanding aliases`),
     explanation: 'The YAML aliases expand to too many values. Use group variables to share settings.',
   },
   too_much_syntax: {
-    ...positionedError((f) => `the file has more than ${String(f.limit)} YAML tokens`),
+    ...positionedError((f) => `the file has more than ${f.limit} YAML tokens`),
     explanation: 'The file has too many YAML tokens. Move large values that Paddock does not need elsewhere.',
   },
   nesting_too_deep: {
-    ...positionedError((f) => `more than ${String(f.limit)} levels of nesting`),
+    ...positionedError((f) => `more than ${f.limit} levels of nesting`),
     explanation: 'The YAML exceeds the nesting limit. Flatten it.',
   },
 } satisfies FailureTexts<ManifestYamlFailures>;
@@ -387,7 +385,7 @@ const inventoryTexts = {
   subnet_mixed: {
     ...positionedError(
       (f) =>
-        `host ${f.address}: outside ${f.subnet}, the subnet of the first host (line ${String(f.firstLine)}). All nodes must be in one /24`,
+        `host ${f.address}: outside ${f.subnet}, the subnet of the first host (line ${f.firstLine}). All nodes must be in one /24`,
     ),
     explanation: 'The nodes are in different subnets. Put them all in one /24.',
   },
@@ -395,25 +393,25 @@ const inventoryTexts = {
     ...positionedError((f) =>
       f.skipped === 0
         ? 'no hosts: add one, for example hosts: { 10.10.10.10: }'
-        : `no managed hosts: vm_skip is true for ${f.skipped === 1 ? 'the only host' : `all ${String(f.skipped)} hosts`}`,
+        : `no managed hosts: vm_skip is true for ${f.skipped === 1 ? 'the only host' : `all ${f.skipped} hosts`}`,
     ),
     explanation: 'The manifest has no hosts, or all are skipped. Add a host or remove vm_skip.',
   },
   too_many_hosts: {
-    ...positionedError((f) => `${String(f.count)} managed hosts, but the limit is ${String(f.limit)}`),
+    ...positionedError((f) => `${f.count} managed hosts, but the limit is ${f.limit}`),
     explanation: 'The manifest has more nodes than a lab supports. Skip some with vm_skip, or split the lab.',
   },
   duplicate_node_name: {
     ...positionedError(
       (f) =>
-        `host ${f.address}: the name ${f.name} is already used by ${f.holder} on line ${String(f.firstLine)}. Choose a unique name`,
+        `host ${f.address}: the name ${f.name} is already used by ${f.holder} on line ${f.firstLine}. Choose a unique name`,
     ),
     explanation: 'Two hosts have the same node name. Rename one.',
   },
   group_conflict: {
     ...positionedError(
       (f) =>
-        `${f.subject} ${f.variable}: ${f.sides.map((side) => `${side.where} sets ${side.shown} (line ${String(side.line)})`).join(', ')}, and neither takes precedence. Remove one, or set the variable on the host`,
+        `${f.subject} ${f.variable}: ${f.sides.map((side) => `${side.where} sets ${side.shown} (line ${side.line})`).join(', ')}, and neither takes precedence. Remove one, or set the variable on the host`,
     ),
     explanation:
       'Two assignments of equal precedence give a host different values. Remove one, or set the variable on the host.',
@@ -527,11 +525,11 @@ const manifestValueTexts = {
     explanation: 'A share would hide a data disk. Mount it beside or inside the disk.',
   },
   too_many_disks: {
-    ...valueError((f) => `a node can have at most ${String(f.limit)} data disks`),
+    ...valueError((f) => `a node can have at most ${f.limit} data disks`),
     explanation: 'A node has more data disks than Paddock supports. Combine some of them.',
   },
   too_many_shares: {
-    ...valueError((f) => `a node can have at most ${String(f.limit)} shares`),
+    ...valueError((f) => `a node can have at most ${f.limit} shares`),
     explanation: 'A node has more shares than Paddock supports. Share a common parent directory.',
   },
   bad_alias: {

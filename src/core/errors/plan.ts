@@ -215,7 +215,7 @@ export const planTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
-      `${f.command} takes one node, but group ${f.group} has ${String(f.members.length)}. Specify one of ${f.members.join(', ')}`,
+      `${f.command} takes one node, but group ${f.group} has ${f.members.length}. Specify one of ${f.members.join(', ')}`,
     explanation: 'The command acts on one node, and the group has several. Specify one of its nodes.',
     commands: ['groups'],
   },

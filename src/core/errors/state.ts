@@ -69,7 +69,7 @@ export const stateTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `another command changed the state before this one could save state version ${String(f.version)}. Run the command again`,
+      `another command changed the state before this one could save state version ${f.version}. Run the command again`,
     explanation: 'Another command changed the state first. Run the command again.',
   },
   state_not_durable: {
@@ -113,21 +113,21 @@ export const stateTexts = {
   fenced: {
     class: 'conflict',
     left: 'known',
-    message: (f) => `another command took over the lab lock (epoch ${String(f.epoch)}), so this command stopped`,
+    message: (f) => `another command took over the lab lock (epoch ${f.epoch}), so this command stopped`,
     explanation: 'Another command took over the lab lock, so this command stopped.',
   },
   deployment_busy: {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `${f.command} (pid ${String(f.pid)}) has held the lab lock since ${f.since}; waited ${formatSeconds(f.waitedMs)}. Try again when that command has finished`,
+      `${f.command} (pid ${f.pid}) has held the lab lock since ${f.since}; waited ${formatSeconds(f.waitedMs)}. Try again when that command has finished`,
     explanation: 'Another command holds the lab lock. Retry when it has finished.',
   },
   owner_unverifiable: {
     class: 'integrity',
     left: 'nothing',
     message: (f) =>
-      `${f.command} (pid ${String(f.pid)}) locked the lab at ${f.since} on another machine or in another pid namespace, and may still be running. If you are sure that it has exited, take over the lock with recover --accept`,
+      `${f.command} (pid ${f.pid}) locked the lab at ${f.since} on another machine or in another pid namespace, and may still be running. If you are sure that it has exited, take over the lock with recover --accept`,
     explanation:
       'A command on another machine or in another pid namespace holds the lab lock. Use recover --accept only if you are sure that it has exited.',
   },
@@ -239,7 +239,7 @@ function orphanAdvice(found: readonly OrphanedNode[]): string {
   const running = unadoptable.filter(({ pids }) => pids.length > 0);
   const names = running.flatMap(({ made }) => made?.name ?? []);
   if (names.length > 0) {
-    const paths = running.flatMap(({ pids }) => pids.map((pid) => `/proc/${String(pid)}/fd`));
+    const paths = running.flatMap(({ pids }) => pids.map((pid) => `/proc/${pid}/fd`));
     // A plain stop refuses a VM whose disk files were deleted.
     const stop = running.some(({ folder }) => folder === null) ? 'stop --force' : 'stop';
     advice.push(

@@ -106,7 +106,7 @@ function defaultConfig({ login }: GuestSeed): readonly string[] {
     `bootcmd: [${quote(createGroupCommand(user))}]`,
     'users:',
     `  - name: ${quote(user)}`,
-    ...(uid === null ? [] : [`    uid: ${String(uid)}`]),
+    ...(uid === null ? [] : [`    uid: ${uid}`]),
     `    primary_group: ${quote(user)}`,
     '    shell: /bin/bash',
     '    lock_passwd: true',
@@ -240,8 +240,8 @@ function cloudConfigPart(document: string, mergeType: string): string {
 
 function unusedBoundary(text: string): string {
   let number = 1;
-  while (text.includes(`paddock-${String(number)}`)) number += 1;
-  return `paddock-${String(number)}`;
+  while (text.includes(`paddock-${number}`)) number += 1;
+  return `paddock-${number}`;
 }
 
 function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {

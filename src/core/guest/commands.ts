@@ -190,7 +190,7 @@ export function scriptCommand(runner: string, args: readonly string[]): readonly
 
 /** The first line of input for run-script.sh. */
 export function scriptHeader({ limitSeconds, scriptBytes, sha256 }: ScriptHeader): string {
-  return `${String(limitSeconds)} ${String(scriptBytes)} ${sha256}\n`;
+  return `${limitSeconds} ${scriptBytes} ${sha256}\n`;
 }
 
 export interface ProvisionCommand {

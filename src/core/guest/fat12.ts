@@ -234,7 +234,7 @@ function shortName(name: string, taken: ReadonlySet<string>): string {
   const stem = toShortNameCharacters(dot > 0 ? name.slice(0, dot) : name);
   const extension = toShortNameCharacters(dot > 0 ? name.slice(dot + 1) : '').slice(0, 3);
   for (let number = 1; number < 100; number += 1) {
-    const tail = `~${String(number)}`;
+    const tail = `~${number}`;
     const candidate = (stem.slice(0, 8 - tail.length) + tail).padEnd(8) + extension.padEnd(3);
     if (!taken.has(candidate)) return candidate;
   }

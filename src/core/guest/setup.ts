@@ -239,7 +239,7 @@ export function renderSetupInput(desired: DesiredSetup, stages: StageSelection, 
 
 function stageInput(desired: DesiredSetup, stage: GuestStage, inputs: RuntimeInputs): readonly string[] {
   const { lines } = desired.stages[stage];
-  if (stage === 'time') return [`step ${String(-inputs.clockAheadSeconds)}`];
+  if (stage === 'time') return [`step ${-inputs.clockAheadSeconds}`];
   if (stage === 'disks') return lines.map((line) => diskInput(line, inputs.blankDisks));
   return stage === 'control' ? lines.flatMap((line) => controlInput(line, inputs.controlKey)) : lines;
 }

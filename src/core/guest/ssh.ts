@@ -42,7 +42,7 @@ export function sshArgv(connection: SshConnection, files: SshFiles, session: Ssh
   return [
     ...connectionArgs(connection, files),
     '-o',
-    `ConnectTimeout=${String(session.connectTimeoutSeconds)}`,
+    `ConnectTimeout=${session.connectTimeoutSeconds}`,
     ...(session.command === null ? [] : keepAlive),
     session.terminal ? '-t' : '-T',
     '-l',

@@ -75,7 +75,6 @@ export function checkImport(info: ImageInfo): string | null {
   if (info.externalDataFile !== null) return `it has an external data file (${info.externalDataFile})`;
   if (info.corrupt) return 'it is marked corrupt';
   if (info.virtualSizeBytes <= 0) return 'it is empty';
-  if (info.virtualSizeBytes % 512 !== 0)
-    return `its size of ${String(info.virtualSizeBytes)} bytes is not a multiple of 512`;
+  if (info.virtualSizeBytes % 512 !== 0) return `its size of ${info.virtualSizeBytes} bytes is not a multiple of 512`;
   return null;
 }

@@ -56,7 +56,7 @@ const diskExample = '{path: /data, size: 128}';
 /** Data disks of one node, sorted by id. */
 export function readDisks(node: YamlNode, context: ReadContext): readonly DiskSpec[] | undefined {
   if (node.kind === 'list' && node.items.length > disksLimit) {
-    const shown = `${String(node.items.length)} disks`;
+    const shown = `${node.items.length} disks`;
     context.report(failure('too_many_disks', { ...locateValue(node, context), shown, limit: disksLimit }));
   }
   const byId = new Map<string, DiskSpec>();
@@ -150,7 +150,7 @@ const shareExample = '{host: /home/me/src, guest: /src}';
 /** The shared directories of one node, sorted by guest path. */
 export function readShares(node: YamlNode, context: ReadContext): readonly ShareSpec[] | undefined {
   if (node.kind === 'list' && node.items.length > sharesLimit) {
-    const shown = `${String(node.items.length)} shares`;
+    const shown = `${node.items.length} shares`;
     context.report(failure('too_many_shares', { ...locateValue(node, context), shown, limit: sharesLimit }));
   }
   const byGuest = new Map<string, ShareSpec>();
@@ -197,7 +197,7 @@ const maxForwards = 2048;
 const loopback = '127.0.0.1';
 const syntaxRule =
   'expected "[ADDRESS:]HOST:[GUEST_ADDRESS:]GUEST[/tcp|/udp]" with ports 1–65535 or ranges of ports, for example "8080:80"';
-const limitRule = `a node can forward at most ${String(maxForwards)} ports`;
+const limitRule = `a node can forward at most ${maxForwards} ports`;
 
 /** One item of `vm_ports`, before its ranges are expanded. */
 interface PortEntry {

@@ -125,7 +125,7 @@ export function explainWithLookAlikes(errors: readonly Failure[], found: readonl
 }
 
 function lineOf({ file, line }: Position): string {
-  return `${file}:${String(line)}`;
+  return `${file}:${line}`;
 }
 
 /** Finds the fences of a Markdown code block in a file that is not valid YAML. An indented fence may be text. */

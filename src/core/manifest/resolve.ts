@@ -124,8 +124,8 @@ function scaledResources(
   const cpus = factor * base.cpus;
   const memoryBytes = factor * base.memoryBytes;
   if (scale !== undefined && (cpus > cpuRange.max || memoryBytes > memoryRule.maxBytes)) {
-    const limits = `${String(cpuRange.max)} CPUs and ${formatSize(memoryRule.maxBytes)}`;
-    const rule = `gives ${String(cpus)} CPUs and ${formatSize(memoryBytes)}, but the limits are ${limits}; use a smaller factor`;
+    const limits = `${cpuRange.max} CPUs and ${formatSize(memoryRule.maxBytes)}`;
+    const rule = `gives ${cpus} CPUs and ${formatSize(memoryBytes)}, but the limits are ${limits}; use a smaller factor`;
     report(
       failure('out_of_range', { at: scale.at, subject, variable: 'vm_scale', shown: scale.shown, rule, example: '1' }),
     );
@@ -180,7 +180,7 @@ function labWideValue<V extends LabWideVariable, F extends VariableValues[V] | n
   if (first === undefined) return fallback;
   const expected = first.vars.get(variable);
   const value = expected?.value ?? fallback;
-  const unset = fallback === null ? 'no value' : `${String(fallback)} (the default)`;
+  const unset = fallback === null ? 'no value' : `${fallback} (the default)`;
   for (const { named, vars } of others) {
     const actual = vars.get(variable);
     const at = actual?.at ?? expected?.at;

@@ -43,9 +43,9 @@ function machineVars({ image, cpus, memoryBytes, rootDiskBytes }: TemplateSettin
   const commented = (line: string, comment: string): string => `${line.padEnd(27)} # ${comment}`;
   return [
     commented(`vm_image: ${image}`, 'see: paddock image list'),
-    `vm_cpu: ${String(cpus)}`,
+    `vm_cpu: ${cpus}`,
     commented(`vm_mem: ${formatSize(memoryBytes)}`, 'a plain number is MiB'),
-    commented(`vm_disk: ${String(rootDiskBytes / GiB)}`, 'root disk; a plain number is GiB'),
+    commented(`vm_disk: ${rootDiskBytes / GiB}`, 'root disk; a plain number is GiB'),
     commented('vm_disks: []', 'data disks, for example [{ path: /data, size: 10, persistent: true }]'),
   ].join('\n    ');
 }

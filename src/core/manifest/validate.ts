@@ -132,7 +132,7 @@ export function checkRootDiskSize({ node, vars }: ResolvedHost, notify: Notify):
   const imageBytes = catalogImage.family.virtualSizeBytes;
   if (rootDiskBytes >= imageBytes) return;
   const minGiB = Math.ceil(imageBytes / bytesPerUnit.GiB);
-  const message = `${name} vm_disk = ${assignment.shown}: smaller than the last known size of image ${catalogImage.alias} (${displaySize(imageBytes)}), so creating the node will probably fail. Set vm_disk to ${String(minGiB)}GiB or more`;
+  const message = `${name} vm_disk = ${assignment.shown}: smaller than the last known size of image ${catalogImage.alias} (${displaySize(imageBytes)}), so creating the node will probably fail. Set vm_disk to ${minGiB}GiB or more`;
   notify({ level: 'warning', reason: 'image_too_large', at: assignment.at, message });
 }
 

@@ -115,7 +115,7 @@ export function readInteger(node: YamlNode, context: ReadContext, range: Integer
     context.report(
       failure('out_of_range', {
         ...about,
-        rule: `must be from ${String(range.min)} to ${String(range.max)}`,
+        rule: `must be from ${range.min} to ${range.max}`,
         example: range.example,
       }),
     );
@@ -170,7 +170,7 @@ export function readList<T>(
   const items =
     node.kind !== 'list'
       ? [read.item(node, context)]
-      : node.items.map((item, index) => read.item(item, childContext(context, `[${String(index)}]`)));
+      : node.items.map((item, index) => read.item(item, childContext(context, `[${index}]`)));
   return items.every((item) => item !== undefined) ? items : undefined;
 }
 
@@ -256,7 +256,7 @@ export function readSize(node: YamlNode, context: ReadContext, rule: SizeRule): 
     context.report(failure('size_granularity', { ...about, multiple: formatSpacedSize(stepBytes), suggestion: write }));
   } else {
     if (isDecimal && bytes !== exactBytes) {
-      const binary = `${String(size.amount)}${size.unit.charAt(0)}iB`;
+      const binary = `${size.amount}${size.unit.charAt(0)}iB`;
       const message = `${about.subject} ${about.variable} = ${about.shown}: ${size.unit} is a decimal unit, so this is ${formatSpacedSize(bytes)} after rounding up. Write ${binary} for the binary size`;
       context.notify({ level: 'note', reason: 'decimal_size', at: about.at, message });
     }

@@ -142,7 +142,7 @@ export const variables = {
     change: 'drift',
   }),
   vm_cpu: variable(integer(cpuRange), {
-    help: `Number of CPUs, 1-${String(cpuRange.max)}.`,
+    help: `Number of CPUs, 1-${cpuRange.max}.`,
     example: '2',
     default: 2,
     change: 'resize',
@@ -169,7 +169,7 @@ export const variables = {
     field: 'rootDiskBytes',
   }),
   vm_disks: variable(disks, {
-    help: `Up to ${String(disksLimit)} data disks, each with path, size, fs (auto, xfs or ext4) and persistent.`,
+    help: `Up to ${disksLimit} data disks, each with path, size, fs (auto, xfs or ext4) and persistent.`,
     example: '[{ path: /data, size: 128GiB, persistent: true }]',
     default: [{ id: 'data', path: '/data', sizeBytes: defaultDiskBytes, fs: 'auto', persistent: false }],
     defaultHelp: 'one 128 GiB disk at /data',
@@ -178,7 +178,7 @@ export const variables = {
     field: 'disks',
   }),
   vm_shares: variable(shares, {
-    help: `Up to ${String(sharesLimit)} shared directories, each with host (absolute, relative to the manifest, or ~/...), guest and readonly (true by default).`,
+    help: `Up to ${sharesLimit} shared directories, each with host (absolute, relative to the manifest, or ~/...), guest and readonly (true by default).`,
     example: '[{ host: /srv/src, guest: /src }]',
     default: [],
     change: 'recreate',

@@ -328,7 +328,7 @@ function checkKeys(root: YamlNode, locate: PositionResolver, notify: Notify): re
       for (const [first, key] of repeatedKeys(node)) {
         const at = locate(key.offset);
         const firstLine = locate(first.offset).line;
-        const message = `key ${key.text} is repeated and replaces the value on line ${String(firstLine)}`;
+        const message = `key ${key.text} is repeated and replaces the value on line ${firstLine}`;
         if (strict || isVmKey(key)) report(failure('duplicate_key', { at, key: key.text, firstLine }));
         else notify({ level: 'warning', reason: 'duplicate_key', at, message });
       }

@@ -87,7 +87,7 @@ export function lanedHash({ shared, named }: HashInput, sha256: Sha256): string 
   const whole = sha256([sharedText, ...texts.map(([, text]) => text)].join('\n'));
   const lane = (number: number): string => texts.flatMap(([own, text]) => (own === number ? [text] : [])).join('\n');
   const bytes = [sharedText, ...Array.from({ length: lanes }, (_, number) => lane(number))];
-  const digits = bytes.map((text, index) => sha256(`${String(index)} ${text}`).slice(0, laneDigits));
+  const digits = bytes.map((text, index) => sha256(`${index} ${text}`).slice(0, laneDigits));
   return [whole.slice(0, wholeDigits), ...digits].join('');
 }
 

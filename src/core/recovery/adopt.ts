@@ -66,7 +66,7 @@ export function adoptionConflicts(
   const { deployment } = base;
   const isOtherLab = deployment !== null && existing.length > 0 && !ids.has(deployment.id) && ids.size > 0;
   return [
-    ...(ids.size > 1 ? [`the node directories belong to ${String(ids.size)} labs: ${[...ids].join(', ')}`] : []),
+    ...(ids.size > 1 ? [`the node directories belong to ${ids.size} labs: ${[...ids].join(', ')}`] : []),
     ...(isOtherLab
       ? [`the state belongs to lab ${deployment.id}, but the node directories belong to ${[...ids].join(', ')}`]
       : []),
@@ -92,7 +92,7 @@ function recordedClaim(
 function foundClaim(found: FoundNode): Claim {
   const { file, folder, hasRun, vm } = found;
   const { name, spec, sshPort, createdAt } = file;
-  const status = vm !== null ? `runs as pid ${String(vm.identity.pid)}` : hasRun ? 'has run' : 'has never run';
+  const status = vm !== null ? `runs as pid ${vm.identity.pid}` : hasRun ? 'has run' : 'has never run';
   return {
     keys: exclusiveKeys(name, spec.address, sshPort, Object.values(file.disks)),
     description: `${folder}: created ${createdAt}, ${status}, ${describeRootDisk(found)}`,
@@ -110,7 +110,7 @@ function exclusiveKeys(
   sshPort: number | null,
   disks: readonly string[],
 ): readonly string[] {
-  const port = sshPort === null ? [] : [`ssh port ${String(sshPort)}`];
+  const port = sshPort === null ? [] : [`ssh port ${sshPort}`];
   return [`name ${name}`, `address ${address}`, ...port, ...disks.map((disk) => `disk ${disk}`)];
 }
 

@@ -192,7 +192,7 @@ function evaluateLockedDisk(observed: Observations): Evidence {
       trace: 'disk_in_use',
     };
   const { program, pid } = observed.imageTool;
-  return unknown(observed, 'probe_unavailable', `${program} (pid ${String(pid)}) is using the root disk`);
+  return unknown(observed, 'probe_unavailable', `${program} (pid ${pid}) is using the root disk`);
 }
 
 function unknown(observed: Observations, why: UnknownStatusReason, detail: string): UnknownVm {
@@ -233,7 +233,7 @@ function findForeignProcess({ search, recorded }: Observations): ForeignProcess 
 }
 
 function describeForeignProcess({ pid, home }: ForeignProcess): string {
-  const process = `(pid ${String(pid)})`;
+  const process = `(pid ${pid})`;
   return home === null
     ? `a VM with its UUID is running ${process} on a different root disk`
     : `a VM with its UUID runs from another lab directory, ${home} ${process}`;

@@ -23,7 +23,7 @@ export function reformatBlocker(
     return 'an earlier reformat was interrupted, so you must repair it manually';
   const count = countDiskSnapshots(snapshots);
   if (count >= maxSnapshots) {
-    return `it has ${String(count)} snapshots, which is the limit, and a reformat needs one more. Delete a snapshot with disk delete-snapshot`;
+    return `it has ${count} snapshots, which is the limit, and a reformat needs one more. Delete a snapshot with disk delete-snapshot`;
   }
   return null;
 }
@@ -46,7 +46,7 @@ export function snapshotName(
 ): string {
   const prefix = why === 'reset' ? beforeReset : beforeRestore;
   const name = `${prefix}-${at.replaceAll(/[-:]|\.\d+/gu, '')}`;
-  const candidates = [name, ...Array.from({ length: maxSnapshots + 1 }, (_, index) => `${name}-${String(index + 2)}`)];
+  const candidates = [name, ...Array.from({ length: maxSnapshots + 1 }, (_, index) => `${name}-${index + 2}`)];
   return candidates.find((each) => !taken.includes(each)) ?? name;
 }
 

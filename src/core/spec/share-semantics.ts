@@ -63,5 +63,5 @@ export function cacheNotices(nodes: readonly SharingNode[], server: ShareServer)
 function listNames(nodes: readonly SharingNode[]): string {
   const shown = nodes.slice(0, 5).map(({ spec }) => spec.name);
   const more = nodes.length - shown.length;
-  return `${shown.join(', ')}${more > 0 ? ` and ${String(more)} more` : ''}`;
+  return `${shown.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }

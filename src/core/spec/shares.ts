@@ -67,10 +67,10 @@ function inside(inner: string, outer: string): boolean {
 }
 
 /** Output key for the server process of a share. `index` is its position in the spec. */
-export const serverOutput = (index: number): `server${string}` => `server${String(index)}`;
+export const serverOutput = (index: number): `server${string}` => `server${index}`;
 
 /** Output key for the identity of the shared directory. */
-export const sourceOutput = (index: number): `source${string}` => `source${String(index)}`;
+export const sourceOutput = (index: number): `source${string}` => `source${index}`;
 
 export function recordedServer(record: Pick<NodeRecord, 'parts'>, index: number): ProcessIdentity | null {
   const recorded = resourceOutputs(record, 'shares')[serverOutput(index)];
@@ -135,12 +135,12 @@ export function hasUnmappedShares(record: NodeRecord): boolean {
 export function shareSocket({ monitor }: Pick<VmSockets, 'monitor'>, index: number): string {
   const slash = monitor.lastIndexOf('/') + 1;
   const stem = monitor.slice(slash).split('.')[0] ?? '';
-  return `${monitor.slice(0, slash)}${stem}.fs${String(index)}`;
+  return `${monitor.slice(0, slash)}${stem}.fs${index}`;
 }
 
 /** Returns the mount tag. Shares are numbered from the `firstShareTag` of their instance. */
 export function shareTag(index: number): string {
-  return `paddock-share-${String(index)}`;
+  return `paddock-share-${index}`;
 }
 
 /** The state stores the transport as the output `way`. Defaults to virtiofs if no transport was recorded. */

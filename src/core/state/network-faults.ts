@@ -61,6 +61,6 @@ export function updateFaults<Lab extends { readonly networkFaults?: readonly Net
 
 export function describeFault(fault: NetworkFault): string {
   if (fault.kind === 'partition') return `${fault.nodes.join(', ')} partitioned from the other nodes`;
-  const loss = fault.lossPercent === 0 ? '' : ` with ${String(fault.lossPercent)}% loss`;
-  return `${fault.node} delayed by ${String(fault.delayMs)} ms${loss}`;
+  const loss = fault.lossPercent === 0 ? '' : ` with ${fault.lossPercent}% loss`;
+  return `${fault.node} delayed by ${fault.delayMs} ms${loss}`;
 }

@@ -188,12 +188,12 @@ export function acceptVmExit(state: StateDocument, { record, detail, at }: Accep
   const current = findInstance(state, instance)?.process ?? null;
   if (current === null || current.pid !== pid || current.startTime !== startTime) return state;
   return recordEvent(updateInstance(instance, markStopped)(state), {
-    key: `vm.accepted/${record.uuid}/${String(pid)}/${String(startTime)}`,
+    key: `vm.accepted/${record.uuid}/${pid}/${String(startTime)}`,
     at,
     kind: 'vm.accepted',
     node: record.name,
     operationId: null,
-    text: `its VM (pid ${String(pid)}) was recorded as stopped on the user's confirmation: ${detail}`,
+    text: `its VM (pid ${pid}) was recorded as stopped on the user's confirmation: ${detail}`,
   });
 }
 

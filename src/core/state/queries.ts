@@ -61,8 +61,8 @@ export function formatForwards(forwards: readonly PortForward[]): readonly strin
 
 /** `ADDRESS:HOST:[GUEST_ADDRESS:]GUEST`, followed by `/udp` for a UDP forward. */
 export function formatForward({ hostAddress, hostPort, guestAddress, guestPort, protocol }: PortForward): string {
-  const guest = `${guestAddress === undefined ? '' : `${guestAddress}:`}${String(guestPort)}`;
-  return `${hostAddress}:${String(hostPort)}:${guest}${protocol === 'udp' ? '/udp' : ''}`;
+  const guest = `${guestAddress === undefined ? '' : `${guestAddress}:`}${guestPort}`;
+  return `${hostAddress}:${hostPort}:${guest}${protocol === 'udp' ? '/udp' : ''}`;
 }
 
 /** The host port and protocol of a formatted forward: `8080` or `5353/udp`. */

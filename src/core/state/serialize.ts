@@ -90,7 +90,7 @@ function checkConsistency(document: StateDocument, version: number, schema: numb
 }
 
 function findInconsistency(state: StateDocument, version: number): string | null {
-  if (state.version !== version) return `holds version ${String(state.version)}`;
+  if (state.version !== version) return `holds version ${state.version}`;
   const misplaced = Object.entries(state.nodes).find(([key, node]) => key !== node.name);
   if (misplaced !== undefined) return `document.nodes.${misplaced[0]}: holds ${misplaced[1].name}`;
   const mismatched = Object.keys(state.replacements).find((key) =>

@@ -12,13 +12,13 @@ export const shareWarningTexts = {
   share_needs_host_uid: (f: Caused) =>
     `shares will use 9p, which maps no user IDs. To let the login user write to your files, set node_admin_uid: host before you create the lab. virtiofs cannot be used (${describeCauses(f)})`,
   share_ids_not_mapped: (f: OnNode & { uid: number; gid: number }, run: CommandFormatter) =>
-    `shares: the login user has the IDs ${String(f.uid)}:${String(f.gid)}, which are not mapped to yours yet. To map them, run ${run(['restart', f.node])}`,
+    `shares: the login user has the IDs ${f.uid}:${f.gid}, which are not mapped to yours yet. To map them, run ${run(['restart', f.node])}`,
   share_mmap_unavailable: (f: OnNode & { kernel: string }, run: CommandFormatter) =>
     `shares: shared mmap fails, because Linux ${f.kernel} needs a cache for it. To enable the cache, which can hide a host edit for one second, run ${run(['restart', f.node])}`,
   share_cache_unneeded: (f: OnNode & { kernel: string }, run: CommandFormatter) =>
     `shares: the guest's cache can hide a host edit for one second, and Linux ${f.kernel} does not need it. To disable the cache, run ${run(['restart', f.node])}`,
   share_open_file_limit: (f: OnShare & { open: number; limit: number }, run: CommandFormatter) =>
-    `share ${f.guest}: its server on the host holds ${String(f.open)} of ${String(f.limit)} open files. Near that limit the guest gets "Too many open files". Raise the hard limit (ulimit -Hn), then run ${run(['restart', f.node])}`,
+    `share ${f.guest}: its server on the host holds ${f.open} of ${f.limit} open files. Near that limit the guest gets "Too many open files". Raise the hard limit (ulimit -Hn), then run ${run(['restart', f.node])}`,
   share_server_exited: (f: OnShare, run: CommandFormatter) =>
     `share ${f.guest}: its server on the host has exited, so access from the guest hangs. To restore it, run ${run(['restart', f.node])}`,
   share_source_replaced: (f: OnShare, run: CommandFormatter) =>

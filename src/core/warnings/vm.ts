@@ -8,14 +8,14 @@ export const vmWarningTexts = {
   monitor_unavailable: (f: MonitorProblem) => describeMonitorProblem(f),
   halted_vm_restarted: (f: Halt) => `${describeHalt(f)}, so the node boots again`,
   vm_not_in_state: (f: OnNode & { pid: number }, run: CommandFormatter) =>
-    `its VM is running as pid ${String(f.pid)} but is not in the state. To stop it, run: ${run(['stop', f.node])}`,
+    `its VM is running as pid ${f.pid} but is not in the state. To stop it, run: ${run(['stop', f.node])}`,
   stopped_by_signal: () =>
     'QEMU was terminated by a signal without a clean shutdown, because its monitor was unavailable',
   stopped_by_quit: () => 'the guest did not shut down, so QEMU was told to quit. Unwritten data is lost',
   ssh_port_moved: (f: { from: number; to: number; holder: PortHolder | null }) =>
-    `SSH port ${String(f.from)} is in use by ${describeProgram(f.holder)}, so SSH moved to port ${String(f.to)}. Regenerate any saved connection inventory`,
+    `SSH port ${f.from} is in use by ${describeProgram(f.holder)}, so SSH moved to port ${f.to}. Regenerate any saved connection inventory`,
   forwards_closed: (f: OnNode & { forwards: readonly string[] }, run: CommandFormatter) =>
-    `${String(f.forwards.length)} of its port forwards accept no connections. To reopen them, run ${run(['up', f.node])}`,
+    `${f.forwards.length} of its port forwards accept no connections. To reopen them, run ${run(['up', f.node])}`,
   no_memory_headroom: (f: { output: string }) =>
     `QEMU started only without memory headroom, so a change of vm_mem will restart the node. The first attempt failed with: ${f.output || 'no message'}`,
   machine_type_replaced: (f: { from: string; to: string }) =>

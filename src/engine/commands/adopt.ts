@@ -185,7 +185,7 @@ function isNoop({ damage, isOutdated, adoptable, disks }: Adoption): boolean {
 function confirm(ports: EnginePorts, adoption: Adoption): Promise<Result<void>> {
   const { damaged, adopted, retained, leftAlone } = adoptionReport(adoption);
   const source =
-    adoption.base === null ? 'scratch, because no version is readable' : `version ${String(adoption.base.version)}`;
+    adoption.base === null ? 'scratch, because no version is readable' : `version ${adoption.base.version}`;
   const namesWithoutSettings = adopted.flatMap((node) => (node.agreedOnFile ? [] : node.name)).join(', ');
   const lines = [
     ...(damaged === null ? [] : [`${damaged} is unreadable. The state will be rebuilt from ${source}`]),
@@ -207,7 +207,7 @@ function confirm(ports: EnginePorts, adoption: Adoption): Promise<Result<void>> 
 }
 
 function describeNode({ name, uuid, address, state, pid, protect }: AdoptReport['adopted'][number]): string {
-  const process = pid === null ? '' : ` as pid ${String(pid)}`;
+  const process = pid === null ? '' : ` as pid ${pid}`;
   return `  adopts node ${name} (${address}, UUID ${uuid}), ${state}${process}${protect ? ', protected' : ''}`;
 }
 

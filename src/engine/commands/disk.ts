@@ -262,7 +262,7 @@ async function describeDeletion(ports: EnginePorts, disk: RetainedDisk): Promise
   const modificationTimes = await readModificationTimes(ports, [file]);
   const image = modificationTimes.has(file) ? await ports.hypervisor.inspectImage(ports.layout.absolute(file)) : null;
   const count = image?.ok === true ? image.value.snapshots.length : 0;
-  const snapshots = count === 0 ? '' : `, and ${count === 1 ? 'the snapshot' : `${String(count)} snapshots`} on it`;
+  const snapshots = count === 0 ? '' : `, and ${count === 1 ? 'the snapshot' : `${count} snapshots`} on it`;
   return [
     `disk ${path} of ${node}, ${displaySize(virtualSizeBytes)}, retained ${formatTime(retainedAt)}`,
     `  deletes  ${file}, ${formatLastWritten(file, modificationTimes)}${snapshots}`,

@@ -128,7 +128,7 @@ function checkSocketPaths(ports: DoctorPorts): Result<string> {
   const bytes = Buffer.byteLength(path);
   const { socketPathLimit } = ports.layout;
   if (bytes > socketPathLimit) return fail(failure('path_too_long', { path, bytes, limit: socketPathLimit }));
-  return ok(`${String(bytes)} of ${String(socketPathLimit)} bytes`);
+  return ok(`${bytes} of ${socketPathLimit} bytes`);
 }
 
 async function checkState({ store, layout }: DoctorPorts): Promise<Result<string>> {
@@ -136,7 +136,7 @@ async function checkState({ store, layout }: DoctorPorts): Promise<Result<string
   if (!read.ok) return read;
   if (read.value === null) return ok(`${layout.home}, no lab yet`);
   const nodes = Object.values(read.value.nodes).filter(({ life }) => life !== 'destroyed');
-  return ok(`${layout.home}, nodes: ${String(nodes.length)}`);
+  return ok(`${layout.home}, nodes: ${nodes.length}`);
 }
 
 async function checkImages({ images, layout, packages, resources }: DoctorPorts): Promise<Result<string>> {

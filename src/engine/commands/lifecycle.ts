@@ -194,7 +194,7 @@ function destructionFingerprint(
 function describeDestruction(disks: Destruction['nodes'][number]['disks']): string {
   const count = (end: 'deleted' | 'kept'): number => disks.filter((disk) => disk.end === end).length;
   const deleted = count('deleted');
-  return `ended, ${String(deleted)} ${deleted === 1 ? 'disk' : 'disks'} deleted and ${String(count('kept'))} kept`;
+  return `ended, ${deleted} ${deleted === 1 ? 'disk' : 'disks'} deleted and ${count('kept')} kept`;
 }
 
 /** Runs all read-only checks of the lab directory, the VMs and the host. */
@@ -346,7 +346,7 @@ const maxListedFiles = 10;
 async function reportUnrelatedFiles({ home, layout, events }: EnginePorts): Promise<void> {
   const names = await home.listUnknownFiles();
   if (names.length === 0) return;
-  const more = names.length > maxListedFiles ? ` and ${String(names.length - maxListedFiles)} more` : '';
+  const more = names.length > maxListedFiles ? ` and ${names.length - maxListedFiles} more` : '';
   const text = `kept files in ${layout.home} that do not belong to the lab: ${names.slice(0, maxListedFiles).join(', ')}${more}`;
   events.emit({ kind: 'note', text });
 }

@@ -74,8 +74,8 @@ function planFaults(
   }
   const { delayMs, lossPercent } = change;
   if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > maxDelayMs)
-    return invalid(`delay ${String(delayMs)}ms: expected whole milliseconds from 0 to ${String(maxDelayMs)}`);
-  if (!(lossPercent >= 0 && lossPercent <= 100)) return invalid(`loss ${String(lossPercent)}%: expected 0% to 100%`);
+    return invalid(`delay ${delayMs}ms: expected whole milliseconds from 0 to ${maxDelayMs}`);
+  if (!(lossPercent >= 0 && lossPercent <= 100)) return invalid(`loss ${lossPercent}%: expected 0% to 100%`);
   return ok(nodes.reduce((all, node) => addFault(all, { kind: 'delay', node, delayMs, lossPercent }), faults));
 }
 

@@ -224,7 +224,7 @@ export async function readStateOrLastValid(ports: Pick<EnginePorts, 'store'>): P
   const { version } = lastValid.value;
   return ok({
     document: lastValid.value,
-    note: `${damage.file}: cannot be read (${damage.problem}). Showing the last valid state, version ${String(version)}`,
+    note: `${damage.file}: cannot be read (${damage.problem}). Showing the last valid state, version ${version}`,
   });
 }
 

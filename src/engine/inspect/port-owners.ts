@@ -48,6 +48,6 @@ export async function portOwnerLookup(ports: PortOwnerPorts): Promise<(port: Hos
 function listensOn(record: NodeRecord, { address, port, protocol }: HostPort): boolean {
   const overlaps = (bound: string): boolean => bound === address || [bound, address].includes('0.0.0.0');
   if (protocol === 'tcp' && record.sshPort === port && overlaps('127.0.0.1')) return true;
-  const key = `${String(port)}${protocol === 'udp' ? '/udp' : ''}`;
+  const key = `${port}${protocol === 'udp' ? '/udp' : ''}`;
   return activeForwards(record).some((each) => hostPortKey(each) === key && overlaps(each.split(':')[0] ?? ''));
 }

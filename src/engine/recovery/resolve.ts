@@ -309,7 +309,7 @@ function imageProblem(
   if (info.format !== 'qcow2') return `it is ${info.format}`;
   if (info.corrupt) return 'it is marked corrupt';
   if (info.externalDataFile !== null) return `it uses the external data file ${info.externalDataFile}`;
-  if (info.virtualSizeBytes !== expected.sizeBytes) return `it has ${String(info.virtualSizeBytes)} bytes`;
+  if (info.virtualSizeBytes !== expected.sizeBytes) return `it has ${info.virtualSizeBytes} bytes`;
   return isSameBase(info.backingFile, expected.base) ? null : `its backing file is ${info.backingFile ?? 'not set'}`;
 }
 

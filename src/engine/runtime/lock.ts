@@ -103,7 +103,7 @@ async function waitForLock(ports: LockPorts, request: LockRequest, waiter: LockW
       if (waitedMs >= lockTimeoutMs)
         return fail(failure('deployment_busy', { ...describeOwner(lock.owner), waitedMs }));
       const { command, identity, since, token } = lock.owner;
-      const what = `${command} (pid ${String(identity.pid)}), which has held the lock since ${since}`;
+      const what = `${command} (pid ${identity.pid}), which has held the lock since ${since}`;
       if (announcedToken !== token) ports.events.emit({ kind: 'waiting', node: null, what, timeoutMs: lockTimeoutMs });
       announcedToken = token;
     }
@@ -146,8 +146,8 @@ async function commitOwnership(
 function schemaUpgradeEvent({ store, clock }: LockPorts, base: StateDocument | null): RecordedEvent | null {
   const older = base === null ? null : store.schemaBackupOf(base);
   if (base === null || older === null) return null;
-  const text = `upgraded the state of paddock ${base.writtenBy} from format ${String(older.schema)} to format ${String(stateSchemaVersion)}. The original is saved in ${older.file}`;
-  const key = `state.upgraded/${String(stateSchemaVersion)}/${String(base.version)}`;
+  const text = `upgraded the state of paddock ${base.writtenBy} from format ${older.schema} to format ${stateSchemaVersion}. The original is saved in ${older.file}`;
+  const key = `state.upgraded/${stateSchemaVersion}/${base.version}`;
   return { key, at: clock.now(), kind: 'state.upgraded', node: null, operationId: null, text };
 }
 

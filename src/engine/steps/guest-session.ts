@@ -34,7 +34,7 @@ export async function runInGuest(
   if (!result.ok) return result;
   const { exitStatus, stdout, stderr } = result.value;
   if (exitStatus === 0) return ok(stdout);
-  const detail = `it exited with status ${String(exitStatus)}: ${sanitizeGuestMessage(stderr)}`;
+  const detail = `it exited with status ${exitStatus}: ${sanitizeGuestMessage(stderr)}`;
   return fail(failure('guest_script_cut_off', { node: context.name, script, detail, connectionLost: false }));
 }
 

@@ -292,7 +292,7 @@ async function parseOutcome(
   const { stages, warnings, repairs } = output;
   const { exitStatus, stderr } = result.value;
   const exitWarnings =
-    exitStatus === 0 ? [] : [`setup failed with exit status ${String(exitStatus)}: ${sanitizeGuestMessage(stderr)}`];
+    exitStatus === 0 ? [] : [`setup failed with exit status ${exitStatus}: ${sanitizeGuestMessage(stderr)}`];
   const filesRewritten = fileOnlyStages.every((stage) => stages[stage] === 'ok');
   return ok({
     stages: { ...completedStages, ...stages },

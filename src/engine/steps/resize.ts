@@ -98,7 +98,7 @@ const setMemory: Effect<'set_memory'> = async (context, running, record) => {
   const guestMemoryBytes = online.value + reserved.value;
   const recorded = await record({ outputs: { guestMemoryBytes } });
   if (!recorded.ok) return recorded;
-  const inGuest = { ...attempt, seen: `${String(Math.round(guestMemoryBytes / kib / kib))}MiB` };
+  const inGuest = { ...attempt, seen: `${Math.round(guestMemoryBytes / kib / kib)}MiB` };
   return failResize(context, inGuest, `QEMU has ${formatSize(requested)}, but the guest reports a different size`);
 };
 
@@ -210,7 +210,7 @@ const growGuestDisks: Effect<'grow_guest_disks'> = async (context, _running, rec
   const [first] = pending;
   if (first === undefined) return ok({});
   const output = await runInGuest(context, 'grow-disks', {
-    arguments: pending.map(({ serial, sizeBytes }) => `${serial}=${String(sizeBytes)}`),
+    arguments: pending.map(({ serial, sizeBytes }) => `${serial}=${sizeBytes}`),
     timeoutMs: growTimeoutMs,
   });
   const isResize = context.session.document.operation?.command === 'resize';

@@ -34,7 +34,7 @@ export async function saveNode(
   const onProgress = (writtenBytes: number): void => {
     if (clock.monotonicMs() - reportedAtMs < progressIntervalMs) return;
     reportedAtMs = clock.monotonicMs();
-    const text = `${record.name}: saved ${String(Math.round(writtenBytes / 2 ** 20))}MiB of memory so far`;
+    const text = `${record.name}: saved ${Math.round(writtenBytes / 2 ** 20)}MiB of memory so far`;
     events.emit({ kind: 'note', text });
   };
   const request = { ...savedFiles(layout, record, tag), contents, onProgress, signal: context.signal };

@@ -117,7 +117,7 @@ function readRegularFile(path: string, maxBytes: number): Result<string> {
     const stats = fstatSync(descriptor);
     if (!stats.isFile()) return fail(failure('foreign_file', { path, kind: fileKindOfStats(stats) }));
     if (stats.size > maxBytes)
-      return fail(failure('file_error', { path, doing: `read more than ${String(maxBytes)} bytes`, code: 'EFBIG' }));
+      return fail(failure('file_error', { path, doing: `read more than ${maxBytes} bytes`, code: 'EFBIG' }));
     return ok(readFileSync(descriptor).toString('utf8'));
   } finally {
     closeSync(descriptor);

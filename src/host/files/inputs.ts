@@ -241,7 +241,7 @@ function checkEncoding(bytes: Uint8Array): string | null {
 function describeUserDataProblem(read: FailedRead, path: string): string {
   switch (read.kind) {
     case 'too_large':
-      return `larger than ${String(maxUserDataBytes)} bytes`;
+      return `larger than ${maxUserDataBytes} bytes`;
     case 'not_regular':
       return `is a ${read.what}, but user data must be a regular file`;
     case 'unreadable':

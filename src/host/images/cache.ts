@@ -209,7 +209,7 @@ function digestDirectory(folder: string): string {
   const hash = createHash('sha256');
   for (const file of files) {
     const bytes = readFileSync(file);
-    hash.update(`${relative(folder, file)}\0${String(bytes.length)}\0`).update(bytes);
+    hash.update(`${relative(folder, file)}\0${bytes.length}\0`).update(bytes);
   }
   return `sha256:${hash.digest('hex')}`;
 }

@@ -27,7 +27,7 @@ export async function readQcow2Start(
   stagingDirectory: string,
 ): Promise<Result<Uint8Array>> {
   const start = join(stagingDirectory, 'start.raw');
-  const operands = [`bs=${String(partitionTableBytes)}`, 'count=1', `if=${file}`, `of=${start}`];
+  const operands = [`bs=${partitionTableBytes}`, 'count=1', `if=${file}`, `of=${start}`];
   const copied = await programs.run({
     executable: 'qemu-img',
     arguments: ['dd', '-f', 'qcow2', '-O', 'raw', ...operands],

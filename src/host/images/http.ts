@@ -74,7 +74,7 @@ export async function httpGet<T>(context: HttpContext, request: HttpRequest<T>):
         return fail(failure('download_failed', fields));
       }
       const delayMs = Math.min(maxRetryDelayMs, Math.max(details.retryAfterMs ?? 0, 500 * 2 ** failedInARow));
-      context.notify(`${message}; retrying in ${String(delayMs / 1000)} s`);
+      context.notify(`${message}; retrying in ${delayMs / 1000} s`);
       await context.clock.sleep(delayMs, context.signal);
     }
   }
@@ -142,7 +142,7 @@ async function followRedirects<T>(context: HttpContext, request: HttpRequest<T>,
       const headers = {
         'user-agent': 'paddock',
         'accept-encoding': 'identity',
-        ...(offset > 0 ? { range: `bytes=${String(offset)}-` } : {}),
+        ...(offset > 0 ? { range: `bytes=${offset}-` } : {}),
         ...(url.origin === first.origin ? basicAuthorization(first) : {}),
       };
       const response = await dispatcher.request({
@@ -191,7 +191,7 @@ function redirectTarget(
 }
 
 function statusError({ statusCode: status, headers }: HttpResponse): TransferError {
-  return new TransferError(`the server returned HTTP ${String(status)}`, {
+  return new TransferError(`the server returned HTTP ${status}`, {
     status,
     retry: isTransient(status),
     retryAfterMs: (Number(headers['retry-after']) || 0) * 1000,
@@ -211,8 +211,7 @@ function asTransferError(error: unknown, context: HttpContext): TransferError {
   const status = refusalStatus(error);
   if (status === 407) return new TransferError(`${proxyLoginMessage} (HTTP 407)`, { retry: false, status });
   // Without `status`, because the proxy's 403 or 404 does not mean that the publisher lacks the file.
-  if (status !== null)
-    return new TransferError(`the proxy returned HTTP ${String(status)}`, { retry: isTransient(status) });
+  if (status !== null) return new TransferError(`the proxy returned HTTP ${status}`, { retry: isTransient(status) });
   if (code.startsWith('UND_ERR_SOCKS5_AUTH')) return new TransferError(proxyLoginMessage, { retry: false });
   if (code.endsWith('_TIMEOUT')) return new TransferError(stallMessage(context), { retry: true });
   if (/CERT|SIGNATURE/.test(code)) {
@@ -222,7 +221,7 @@ function asTransferError(error: unknown, context: HttpContext): TransferError {
 }
 
 function stallMessage({ stallTimeoutMs }: HttpContext): string {
-  return `timed out after ${String(stallTimeoutMs / 1000)} s without data`;
+  return `timed out after ${stallTimeoutMs / 1000} s without data`;
 }
 
 function basicAuthorization({ username, password }: URL): { readonly authorization?: string } {

@@ -38,9 +38,7 @@ export function createHostNetwork({ programs, platform, home }: NetworkHost): Ho
       if (!links.ok) return links;
       if (!routes.ok) return routes;
       const owner = { uid: process.getuid?.() ?? 0, home: realPath(home) };
-      const digest = createHash('sha256')
-        .update(`${String(owner.uid)} ${owner.home}`)
-        .digest('hex');
+      const digest = createHash('sha256').update(`${owner.uid} ${owner.home}`).digest('hex');
       return ok({
         owner: { ...owner, mac: `02${digest.slice(0, 10).replace(/../gu, ':$&')}` },
         links: links.value.map(toLink),

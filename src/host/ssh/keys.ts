@@ -168,7 +168,7 @@ export function encodeOpensshKey({ seed, point }: Ed25519Key): KeyPair {
     encodeString(publicBlob),
     encodeString(Buffer.concat([secret, padding])),
   ]);
-  const lines = file.toString('base64').match(new RegExp(`.{1,${String(lineLength)}}`, 'gu')) ?? [];
+  const lines = file.toString('base64').match(new RegExp(`.{1,${lineLength}}`, 'gu')) ?? [];
   return {
     privateKey: ['-----BEGIN OPENSSH PRIVATE KEY-----', ...lines, '-----END OPENSSH PRIVATE KEY-----', ''].join('\n'),
     publicKey: `${keyType.toString()} ${publicBlob.toString('base64')}`,

@@ -47,7 +47,7 @@ export function isUsablePrefix(prefix: string): boolean {
 
 /** Joins the login queue. Delete the returned ticket to leave it. */
 export function createTicket(prefix: string): string {
-  const ticket = `${prefix}.${String(Date.now())}.${String(process.pid)}.${randomId()}.login`;
+  const ticket = `${prefix}.${Date.now()}.${process.pid}.${randomId()}.login`;
   // On a full disk, the login proceeds without a place in the queue.
   succeeds(writeFileSync, ticket, '');
   return ticket;

@@ -269,7 +269,7 @@ export function schemaBackupOf(directory: string, state: StateDocument): SchemaB
   const info = cachedFileInfo(state);
   if (info === null || info.schema === stateSchemaVersion) return null;
   const [name = ''] = versionFileName(state.version).split('.');
-  return { schema: info.schema, file: join(directory, `${name}.schema-${String(info.schema)}.json`) };
+  return { schema: info.schema, file: join(directory, `${name}.schema-${info.schema}.json`) };
 }
 
 /** Matches a schema backup, or the temporary file of an interrupted backup. */
@@ -368,7 +368,7 @@ function removeOldestVersion({ state, keepFrom }: ReclaimOptions): boolean {
  * The reserve is a set of filler files. Deleting them lets stop, recover and destroy commit on a full disk even when
  * there are no old versions. There are several because each commit also needs a free inode.
  */
-const reserveNames = Array.from({ length: 8 }, (_, index) => `.reserve-${String(index + 1)}`);
+const reserveNames = Array.from({ length: 8 }, (_, index) => `.reserve-${index + 1}`);
 const minReserveFileBytes = 8 * 1024;
 /** The largest share of the free bytes and inodes that the reserve may take. */
 const maxReserveFraction = 1 / 4;

@@ -76,9 +76,9 @@ export function registryDirectory(env: LayoutOptions['env']): string {
 function chooseSocketDirectory(home: string, options: LayoutOptions): string {
   // Hash the real path so that a lab reached through a symlink has the same sockets.
   const name = createHash('sha256').update(realPath(home)).digest('hex').slice(0, 8);
-  const fallback = `/tmp/paddock-${String(options.uid)}`;
+  const fallback = `/tmp/paddock-${options.uid}`;
   // Searched but never chosen for a new lab: logind deletes it at logout, which would leave running VMs unreachable.
-  const logindDirectory = `/run/user/${String(options.uid)}`;
+  const logindDirectory = `/run/user/${options.uid}`;
   const configured = nonEmpty(options.env['XDG_RUNTIME_DIR']);
   // The XDG specification says to ignore relative paths.
   const usable =

@@ -200,5 +200,5 @@ export async function inspectShare(source: string, uid: number): Promise<SharePr
 
 function checkShareDirectory(stats: BigIntStats, uid: number): string | null {
   if (!stats.isDirectory()) return 'is not a directory';
-  return Number(stats.uid) === uid ? null : `belongs to user ${String(stats.uid)}, not to you (${String(uid)})`;
+  return Number(stats.uid) === uid ? null : `belongs to user ${String(stats.uid)}, not to you (${uid})`;
 }

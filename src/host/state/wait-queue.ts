@@ -33,7 +33,7 @@ async function acquireTicket(directory: string, epoch: number): Promise<QueueTic
   let compromised = false;
   const release = await lock(join(directory, String(epoch)), {
     realpath: false,
-    lockfilePath: join(directory, `${String(epoch)}.lock`),
+    lockfilePath: join(directory, `${epoch}.lock`),
     // Tickets never expire by age, so a suspended command keeps its ticket.
     stale: Number.POSITIVE_INFINITY,
     update: refreshMs,

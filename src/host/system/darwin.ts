@@ -101,7 +101,7 @@ function describeOpenFile({ type, name, dev, ino }: LsofFile): readonly OpenFile
 }
 
 function findPortHolder(address: string, port: number, protocol: Protocol): PortHolder | null {
-  const selection = protocol === 'tcp' ? [`-iTCP:${String(port)}`, '-sTCP:LISTEN'] : [`-iUDP:${String(port)}`];
+  const selection = protocol === 'tcp' ? [`-iTCP:${port}`, '-sTCP:LISTEN'] : [`-iUDP:${port}`];
   const holder = listFiles(selection).find(({ name }) => {
     // lsof also selects sockets by their remote port, which follows `->`.
     const [, bound, localPort] = /^(?:\[::(?:ffff:)?)?(\*|\d+(?:\.\d+){3})\]?:(\d+)/u.exec(name) ?? [];

@@ -45,8 +45,8 @@ export function createProcesses(sources: ProcessSources = defaultSources): Proce
         .map(inspect)
         .filter((observed) => observed.kind === 'present')
         .filter((observed) => containsSequence(observed.argv, args)),
-    openFiles: (pid) => openFiles(`${sources.proc}/${String(pid)}/fd`),
-    descriptorUsage: (pid) => descriptorUsage(`${sources.proc}/${String(pid)}`),
+    openFiles: (pid) => openFiles(`${sources.proc}/${pid}/fd`),
+    descriptorUsage: (pid) => descriptorUsage(`${sources.proc}/${pid}`),
     findPortHolder: (address, port, protocol) => findPortHolder(sources.proc, address, port, protocol),
     checkFileLock: (path) => checkFileLock(sources.proc, path),
   };
@@ -64,7 +64,7 @@ function selfIdentity(scope: PidScope, proc: string): ProcessIdentity {
 }
 
 function inspectProcess(pid: number, scope: PidScope, proc: string): ProcessObservation {
-  const directory = `${proc}/${String(pid)}`;
+  const directory = `${proc}/${pid}`;
   const stat = readText(`${directory}/stat`);
   if (stat === null) return probeWithSignal(pid);
   const parsed = parseProcStat(stat);
@@ -111,7 +111,7 @@ function parseProcStat(text: string): ProcStat | null {
 /** A cheap filter that avoids reading the full identity of hundreds of unrelated processes. */
 function findCandidatePids(proc: string, args: readonly string[]): readonly number[] {
   return listPids(proc).filter((pid) => {
-    const argv = readBytes(`${proc}/${String(pid)}/cmdline`);
+    const argv = readBytes(`${proc}/${pid}/cmdline`);
     return argv !== null && args.every((arg) => argv.includes(arg));
   });
 }
@@ -161,10 +161,10 @@ function findPortHolder(proc: string, address: string, port: number, protocol: P
     .map(({ inode }) => `socket:[${inode}]`);
   if (links.length === 0) return null;
   const pid = listPids(proc).find((candidate) => {
-    const directory = `${proc}/${String(candidate)}/fd`;
+    const directory = `${proc}/${candidate}/fd`;
     return (listDirectory(directory) ?? []).some((name) => links.includes(readLink(`${directory}/${name}`) ?? ''));
   });
-  return pid === undefined ? null : { pid, name: readLine(`${proc}/${String(pid)}/comm`) ?? 'a process' };
+  return pid === undefined ? null : { pid, name: readLine(`${proc}/${pid}/comm`) ?? 'a process' };
 }
 
 const tcpListenState = '0A';

@@ -26,10 +26,10 @@ export function checkLiveness(
 export function probeWithSignal(pid: number): ProcessObservation {
   try {
     process.kill(pid, 0);
-    return { kind: 'unreadable', detail: `process ${String(pid)} exists and cannot be read` };
+    return { kind: 'unreadable', detail: `process ${pid} exists and cannot be read` };
   } catch (error) {
     if (errorCode(error) === 'ESRCH') return { kind: 'absent' };
-    return { kind: 'unreadable', detail: `process ${String(pid)}: ${errorCode(error)}` };
+    return { kind: 'unreadable', detail: `process ${pid}: ${errorCode(error)}` };
   }
 }
 

@@ -73,9 +73,9 @@ it('follows events for one node or all nodes without terminal control sequences'
   const record = async (index: number, node: string | null) => {
     const read = await store.read();
     if (!read.ok || read.value === null) throw new Error('no document');
-    const text = `event ${String(index)} \u001b[31m`;
+    const text = `event ${index} \u001b[31m`;
     const at = '2026-01-02T03:04:05.000Z';
-    const event = { key: `test ${String(index)}`, kind: 'test', operationId: null, at, node, text } as RecordedEvent;
+    const event = { key: `test ${index}`, kind: 'test', operationId: null, at, node, text } as RecordedEvent;
     await store.commit(read.value, recordEvent(read.value, event));
   };
   await record(0, 'meta');
@@ -86,7 +86,7 @@ it('follows events for one node or all nodes without terminal control sequences'
   await until('the last event', () => [all, one].every(({ text }) => text().includes('event 2')));
   for (const { child } of [all, one]) child.kill('SIGINT');
   expect(await Promise.all([all.ended, one.ended])).toEqual([0, 0]);
-  const line = (index: number, whose: string) => `2026-01-02T03:04:05.000Z  ${whose}event ${String(index)} \\x1b[31m\n`;
+  const line = (index: number, whose: string) => `2026-01-02T03:04:05.000Z  ${whose}event ${index} \\x1b[31m\n`;
   expect(all.text()).toBe(line(0, 'meta: ') + line(1, '') + line(2, 'meta: '));
   expect(one.text()).toBe(line(0, 'meta: ') + line(2, 'meta: '));
 });

@@ -47,7 +47,7 @@ const edits: readonly fc.Arbitrary<Edit>[] = [
     (octet) =>
       (draft: ManifestModel): ManifestModel => ({
         ...draft,
-        hosts: [...draft.hosts, { octet, name: `node-${String(octet)}`, vars: {} }],
+        hosts: [...draft.hosts, { octet, name: `node-${octet}`, vars: {} }],
       }),
   ),
   set('vm_skip', 'true', 'false'),
@@ -92,7 +92,7 @@ export function editedTexts(first: ManifestModel): fc.Arbitrary<readonly (string
 export function renderManifestModel({ shared, group, hosts, user, file }: ManifestModel): string | null {
   const lines = hosts.map(({ octet, name, vars: ownVars }) => {
     const own = Object.entries(ownVars).map(([key, value]) => `, ${key}: ${value}`);
-    return `        10.10.10.${String(octet)}: { nodename: ${name}${own.join('')} }`;
+    return `        10.10.10.${octet}: { nodename: ${name}${own.join('')} }`;
   });
   const vars = `${shared}, node_admin_username: ${user}`;
   const head = ['all:', `  vars: { ${vars} }`, '  children:', `    ${group}:`, '      hosts:'];

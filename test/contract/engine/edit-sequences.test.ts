@@ -83,7 +83,7 @@ test('non-destructive commands delete nothing after any sequence of edits', asyn
     { numRuns: 1000 },
   );
   // The generated sequences must cover both successes and refusals.
-  for (const exit of [0, 2, 4]) expect(exits.get(exit) ?? 0, `exit ${String(exit)}`).toBeGreaterThan(100);
+  for (const exit of [0, 2, 4]) expect(exits.get(exit) ?? 0, `exit ${exit}`).toBeGreaterThan(100);
 }, 600_000);
 
 test('a node missing from the manifest blocks up and a full recreate before any VM stops', async () => {

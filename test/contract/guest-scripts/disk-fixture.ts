@@ -136,7 +136,7 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
       truncateSync(file, toMib * mib);
       execFileSync('losetup', ['-c', device]);
       writeFileSync(join(root, 'work', 'script'), script(root, 'grow-disks'));
-      return run([`serial=${String(toMib * mib)}`], '');
+      return run([`serial=${toMib * mib}`], '');
     },
     boot: () => {
       const line = [join(root, 'mount.paddock'), device, path, '-o', 'discard'];

@@ -11,7 +11,7 @@ function run({ hasSelinux }, commands: string) {
     rmSync(cwd, { recursive: true });
   });
   const script = `. "$0/set-up-report.sh"; . "$0/set-up-shares.sh"
-has_selinux() { ${String(hasSelinux)}; }
+has_selinux() { ${hasSelinux}; }
 restorecon() { echo "relabel $1: $(cat "$1")"; }
 ${commands}`;
   return execFileSync('sh', ['-c', script, shippedScripts], { cwd, encoding: 'utf8' });

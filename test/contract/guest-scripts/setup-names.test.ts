@@ -19,7 +19,7 @@ const linux = process.platform === 'linux';
 if (!linux) process.stdout.write('skipped: the stages of a set-up on this host, for want of Linux\n');
 
 let root = '';
-const ids = `${String(process.getuid?.())}:${String(process.getgid?.())}`;
+const ids = `${process.getuid?.()}:${process.getgid?.()}`;
 
 /** A directory that simulates the guest root. It contains /etc, /var and the home of `dba`. */
 beforeEach(() => {

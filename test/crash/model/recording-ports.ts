@@ -29,7 +29,7 @@ function recording(
       const member: unknown = Reflect.get(target, name, target);
       if (typeof member !== 'function') return member;
       return (...words: unknown[]): unknown => {
-        const call = `${port}.${String(name)}`;
+        const call = `${port}.${name}`;
         calls.push(call);
         if (!allowed.includes(call)) throw new Error(`${call} is not allowed during recovery`);
         return Reflect.apply(member, target, words);

@@ -14,7 +14,7 @@ export type FileHashes = ReadonlyMap<string, string>;
 export function writeDurably(folder: string, count: number): string {
   return [
     `cd ${folder} && i=0`,
-    `while [ $i -lt ${String(count)} ]; do`,
+    `while [ $i -lt ${count} ]; do`,
     'dd if=/dev/urandom of=f$i bs=64k count=1 conv=fsync 2>/dev/null && sha256sum f$i || exit 1',
     'i=$((i+1)); done',
   ].join('\n');

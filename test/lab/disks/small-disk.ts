@@ -35,7 +35,7 @@ export function mountSmallDisk(folder: string, size: string): SmallDisk {
     },
     leave: (free) => {
       const { blocks, bfree, bsize } = statfsSync(folder);
-      remount(`size=${String((blocks - bfree) * bsize + free)}`);
+      remount(`size=${(blocks - bfree) * bsize + free}`);
     },
     remount,
     unmount: () => {

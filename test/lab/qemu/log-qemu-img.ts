@@ -40,7 +40,7 @@ case $(cat '${told}') in
   before) echo $$ >'${stopped}'; exec sleep 600 ;;
   after) '${real}' "$@"; echo $$ >'${stopped}'; exec sleep 600 ;;
   slow) exec strace -f -qq -o '${trace}' -e trace=pwrite64 \\
-    -e inject=pwrite64:delay_exit=${String(microsecondsForEachWrite)} '${real}' "$@" ;;
+    -e inject=pwrite64:delay_exit=${microsecondsForEachWrite} '${real}' "$@" ;;
 esac
 exec '${real}' "$@"
 `;

@@ -46,7 +46,7 @@ function peakMemory(child: ChildProcess): () => number {
   let most = 0;
   const timer = setInterval(() => {
     try {
-      const status = readFileSync(`/proc/${String(child.pid)}/status`, 'utf8');
+      const status = readFileSync(`/proc/${child.pid}/status`, 'utf8');
       most = Math.max(most, Number(/^VmHWM:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) / 1024);
     } catch {
       // The process has already exited.
@@ -93,7 +93,7 @@ withRealQemu(() => {
       expect((await host(lab, ['scp', '-F', config(), 'note', 'meta:note'])).exit).toBe(0);
       expect((await ssh('meta', 'cat note')).stdout).toBe('by scp');
       const port = await freePort();
-      const forward = spawn('ssh', ['-F', config(), '-N', '-L', `${String(port)}:127.0.0.1:22`, 'meta']);
+      const forward = spawn('ssh', ['-F', config(), '-N', '-L', `${port}:127.0.0.1:22`, 'meta']);
       try {
         await eventually(async () => (await readSshBanner(port, 5_000)).startsWith('SSH-2.0-'));
       } finally {
@@ -250,8 +250,7 @@ withRealQemu(() => {
     });
 
     it('uses bounded memory for 100 MB of streamed output and 10 MB of captured output', async () => {
-      const much = (bytes: number) =>
-        `#!/bin/sh\nyes 0123456789012345678901234567890123456789 | head -c ${String(bytes)}\n`;
+      const much = (bytes: number) => `#!/bin/sh\nyes 0123456789012345678901234567890123456789 | head -c ${bytes}\n`;
       for (const [bytes, form] of [
         [100_000_000, []],
         [10_000_000, ['--json']],
@@ -262,7 +261,7 @@ withRealQemu(() => {
         const ended = await command.finished;
         const memory = most();
         process.stdout.write(
-          `provision, ${String(bytes)} bytes of output ${form.join('')}: ${memory.toFixed(0)} MiB at most\n`,
+          `provision, ${bytes} bytes of output ${form.join('')}: ${memory.toFixed(0)} MiB at most\n`,
         );
         expect(ended.exit).toBe(0);
         if (form.length === 0) expect(ended.stdout).toHaveLength(bytes);

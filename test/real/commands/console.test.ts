@@ -35,7 +35,7 @@ withRealQemu(() => {
   });
 
   test.each([0, 1, 7, 126, 255])('exec propagates exit status %i', async (status) => {
-    expect((await exec('sh', '-c', `exit ${String(status)}`)).exit).toBe(status);
+    expect((await exec('sh', '-c', `exit ${status}`)).exit).toBe(status);
   });
 
   test('exec forwards stdin byte for byte', async () => {

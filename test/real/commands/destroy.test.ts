@@ -65,7 +65,7 @@ withRealQemu(() => {
     expect(refused.exit).toBe(7);
     expect(answerOf(refused.stdout)).toMatchObject({
       reason: 'stop_unconfirmed',
-      message: expect.stringContaining(`process ${String(vm?.pid)} with its UUID still exists`) as string,
+      message: expect.stringContaining(`process ${vm?.pid} with its UUID still exists`) as string,
       next: ['paddock stop --force meta', 'paddock destroy meta'],
     });
     expect(files()).toEqual(before);

@@ -20,7 +20,7 @@ const services = Object.keys(ports) as Service[];
 let lab: Lab;
 
 function manifest(forwarded: readonly Service[]) {
-  const rules = forwarded.map((name) => `${String(ports[name])}:${String(guestPorts[name])}`);
+  const rules = forwarded.map((name) => `${ports[name]}:${guestPorts[name]}`);
   return oneNode.replace('nodename: meta', `nodename: meta, vm_ports: ${JSON.stringify(rules)}`);
 }
 
@@ -58,7 +58,7 @@ function exchange(socket: Socket, data: string | Buffer) {
 }
 
 async function expectBursts() {
-  const lines = Array.from({ length: 200 }, (_, index) => `client ${String(index)}\n`);
+  const lines = Array.from({ length: 200 }, (_, index) => `client ${index}\n`);
   for (let round = 0; round < 3; round += 1)
     expect(await Promise.all(lines.map((line) => exchange(open('burst'), line)))).toEqual(lines);
 }
@@ -104,7 +104,7 @@ withRealQemu(() => {
   });
 
   test('a client that has closed its direction gets the reply, and arrives from 10.0.2.2', async () => {
-    expect(await exchange(open('count'), Buffer.alloc(8 * mib))).toBe(`${String(8 * mib)} 10.0.2.2`);
+    expect(await exchange(open('count'), Buffer.alloc(8 * mib))).toBe(`${8 * mib} 10.0.2.2`);
   });
 
   test('a guest that does not read stops the client', async () => {
@@ -130,7 +130,7 @@ withRealQemu(() => {
     await expect(once(open('burst'), 'connect')).rejects.toMatchObject({ code: 'ECONNREFUSED' });
     const listeners = execFileSync('ss', ['-Hltnp'], { encoding: 'utf8' }).split('\n');
     // QEMU keeps the ports for SSH and for the remaining forward.
-    expect(listeners.filter((line) => line.includes(`pid=${String(lab.vms()[0]?.pid)},`))).toHaveLength(2);
+    expect(listeners.filter((line) => line.includes(`pid=${lab.vms()[0]?.pid},`))).toHaveLength(2);
     expect(await upSteps(services)).toEqual(['forward_ports']);
   });
 
@@ -156,7 +156,7 @@ withRealQemu(() => {
   });
 
   test('a conflict with a relayed port names the node that has it', async () => {
-    const second = `        10.10.10.11: { nodename: other, vm_ports: ["${String(ports.count)}:22"] }\n`;
+    const second = `        10.10.10.11: { nodename: other, vm_ports: ["${ports.count}:22"] }\n`;
     writeFileSync(lab.manifest, manifest(['burst']) + second);
     const refused = await lab.run(['up', 'other', '--json']);
     expect(JSON.parse(refused.stdout)).toMatchObject({

@@ -47,7 +47,7 @@ interface Status {
 withRealQemu(() => {
   let lab: Lab;
   let ports: readonly number[];
-  const ssh = (port: number | undefined) => `${String(port)}:22`;
+  const ssh = (port: number | undefined) => `${port}:22`;
   const status = async () => JSON.parse((await lab.run(['status', '--json'])).stdout) as Status;
   const edit = (wanted: readonly string[]) => {
     writeFileSync(join(lab.folder, 'paddock.yml'), manifestWith(wanted));

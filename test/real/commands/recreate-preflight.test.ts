@@ -68,7 +68,7 @@ withRealQemu(() => {
     readdirSync(lab.home, { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.qcow2'))
       .sort()
-      .map((name) => `${name} ${String(statSync(join(lab.home, name)).ino)}`);
+      .map((name) => `${name} ${statSync(join(lab.home, name)).ino}`);
   /** Everything that a refused recreate must leave unchanged. */
   const untouched = () => ({ vms: lab.vms(), disks: disks(), version: lab.document().version });
 

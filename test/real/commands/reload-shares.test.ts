@@ -40,7 +40,7 @@ withRealQemu(() => {
     const holder = createServer().listen(lab.document().nodes['meta']?.sshPort ?? 0, '127.0.0.1');
     onTestFinished(() => void holder.close());
     await once(holder, 'listening');
-    expect((await reload('')).stderr).toContain(`(pid ${String(process.pid)})`);
+    expect((await reload('')).stderr).toContain(`(pid ${process.pid})`);
     expect(await inGuest('grep paddock-share /etc/fstab /proc/mounts; cat ~/sentinel')).toBe('kept\n');
   }, 600_000);
 });

@@ -29,7 +29,7 @@ withRealQemu(() => {
   };
   const inGuest = async (script: string) => (await works(['exec', 'meta', '--', 'sudo', 'sh', '-c', script])).trim();
   const want = (cpus: number, rootGib: number) => {
-    const sizes = `vm_cpu: ${String(cpus)}, vm_mem: 256MiB, vm_disk: ${String(rootGib)}GiB`;
+    const sizes = `vm_cpu: ${cpus}, vm_mem: 256MiB, vm_disk: ${rootGib}GiB`;
     writeFileSync(lab.manifest, oneNode.replace(/vm_cpu.*GiB/u, sizes));
   };
   const record = () => {

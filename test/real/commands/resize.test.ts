@@ -22,7 +22,7 @@ function manifest({ cpus, memory, root, data, small = '128MiB' }: Wanted): strin
   vars: { admin_ip: 10.10.10.10, vm_image: local-mini }
   hosts:
     10.10.10.10:
-      { nodename: meta, vm_cpu: ${String(cpus)}, vm_mem: ${memory}, vm_disk: ${root}, vm_disks: [{ path: /data, size: ${data}, fs: ext4, persistent: true }] }
+      { nodename: meta, vm_cpu: ${cpus}, vm_mem: ${memory}, vm_disk: ${root}, vm_disks: [{ path: /data, size: ${data}, fs: ext4, persistent: true }] }
     10.10.10.11: { nodename: small, vm_cpu: 1, vm_mem: ${small}, vm_disk: 1GiB, vm_disks: [] }
 `;
 }
@@ -91,7 +91,7 @@ df -k / /data 2>/dev/null | awk 'NR > 1 { print $2 }'`,
   const [bootId = '', cpus, kib, root, data] = facts.split('\n');
   const vm = lab.vms().find((each) => each.name === node);
   return {
-    process: `${String(vm?.pid)} ${String(vm?.startTime)} ${String(vm?.uuid)}`,
+    process: `${vm?.pid} ${vm?.startTime} ${vm?.uuid}`,
     bootId,
     cpus: Number(cpus),
     memoryBytes: Number(kib) * 1024,
@@ -181,7 +181,7 @@ test.each(['before', 'after'] as const)(
     const root = when === 'before' ? 9 : 10;
     if (when === 'before') await done(['stop', 'meta']);
     const inodes = disks();
-    want({ ...grown, cpus: 1, memory: '512MiB', small: '256MiB', root: `${String(root)}GiB` });
+    want({ ...grown, cpus: 1, memory: '512MiB', small: '256MiB', root: `${root}GiB` });
     qemuImg.stopAt(when);
     const killed = lab.start(['resize', 'meta'], qemuImg);
     await until('qemu-img', () => existsSync(qemuImg.stopped));
@@ -255,7 +255,7 @@ test('a smaller disk is a replacement in the plan, and resize refuses it', async
 
 /** Starts a `resize` and waits until qemu-img is in the middle of the given write. */
 async function growSlowly(root: number, written: number) {
-  want({ ...grown, cpus: 1, memory: '512MiB', small: '256MiB', root: `${String(root)}GiB` });
+  want({ ...grown, cpus: 1, memory: '512MiB', small: '256MiB', root: `${root}GiB` });
   qemuImg.slowDown();
   const command = lab.start(['resize', 'meta'], qemuImg);
   await until('the write', () => qemuImg.writes().begun >= written);

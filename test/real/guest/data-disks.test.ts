@@ -63,7 +63,7 @@ let left: readonly Name[] = [];
 
 function manifest(damagedMib = 16): string {
   const size = (name: Name) => (name === 'zfs' ? 64 : name === 'damaged' ? damagedMib : 16);
-  const disks = names.map((name) => `{ path: /${name}, size: ${String(size(name))}MiB }`);
+  const disks = names.map((name) => `{ path: /${name}, size: ${size(name)}MiB }`);
   return `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 512MiB, vm_disk: 1GiB }
   hosts:
@@ -143,7 +143,7 @@ async function takeAway(name: Name): Promise<void> {
 
 function driveOf(name: Name) {
   const index = lab.document().nodes['meta']?.spec.disks.findIndex(({ id }) => id === name);
-  const image = `data${String(index)}`;
+  const image = `data${index}`;
   return { image, drive: { path: `/machine/peripheral/disk-${image}/virtio-backend`, property: 'drive' } };
 }
 

@@ -17,7 +17,7 @@ withRealQemu(() => {
     writeFileSync(join(lab.folder, '.host', 'subuid'), '');
     // Like QEMU 7's virtiofsd without root, this stand-in fails even to print its help.
     writeFileSync(join(lab.folder, 'virtiofsd'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
-    const env = { PATH: `${lab.folder}:${String(lab.env['PATH'])}` };
+    const env = { PATH: `${lab.folder}:${lab.env['PATH']}` };
     const json = async (command: string) => (await lab.run([command, '--json'], { env })).stdout;
     expect(await json('doctor')).toContain('/etc/subuid');
     expect(JSON.parse(await json('plan'))).toMatchObject({ blocked: [{ reason: 'share_no_way' }] });
@@ -41,7 +41,7 @@ withRealQemu(() => {
     writeFileSync(join(reference, 'private'), 'readable\n', { mode: 0o600 });
     writeFileSync(join(lab.folder, 'outside'), 'outside\n');
     symlinkSync('../outside', join(project, 'link'));
-    execFileSync('chown', ['-R', `${String(lab.uid)}:${String(lab.uid)}`, project, reference, sockets]);
+    execFileSync('chown', ['-R', `${lab.uid}:${lab.uid}`, project, reference, sockets]);
     const run = (...words: string[]) => lab.run(words, { cwd: project, env: { XDG_RUNTIME_DIR: sockets } });
     const inGuest = (script: string) => run('exec', 'meta', '--', 'sh', '-ec', script);
     const hasServers = () => spawnSync('pgrep', ['-f', `virtiofsd.*${sockets}`]).status === 0;

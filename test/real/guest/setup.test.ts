@@ -151,7 +151,7 @@ describe.skipIf(!present)('guest setup on two nodes', () => {
       expect(ended.exit, ended.stderr).toBe(0);
       expect(Math.abs(await behind())).toBeLessThan(10);
       process.stdout.write(
-        `a clock ${String(pausedMs / 1000)} s behind was corrected by ${words.join(' ')} in ${(ended.elapsedMs / 1000).toFixed(1)} s\n`,
+        `a clock ${pausedMs / 1000} s behind was corrected by ${words.join(' ')} in ${(ended.elapsedMs / 1000).toFixed(1)} s\n`,
       );
       if (words[0] === 'status')
         expect(ended.stdout).toMatch(/meta: guest is reachable, clock was \d+ s behind and has been corrected/u);

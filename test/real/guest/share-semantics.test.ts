@@ -35,7 +35,7 @@ async function startLab(host: HostOptions, suite: 'bookworm' | 'trixie'): Promis
   const libraries = execFileSync('ldd', ['/usr/bin/perl'], { encoding: 'utf8' }).match(/\/\S+/gu) ?? [];
   for (const file of ['/usr/bin/perl', ...libraries]) copyFileSync(file, join(source, 'bin', basename(file)));
   writeFileSync(join(source, 'mapped'), '.....');
-  execFileSync('chown', ['-R', `${String(lab.uid)}:${String(lab.uid)}`, source]);
+  execFileSync('chown', ['-R', `${lab.uid}:${lab.uid}`, source]);
   const image = join(dirname(imageCache), `mini-${suite}.qcow2`);
   execFileSync('sh', [join(import.meta.dirname, '../../lab/build-debian-mini.sh'), suite, image]);
   copyFileSync(image, join(lab.folder, 'image'));
@@ -46,7 +46,7 @@ async function startLab(host: HostOptions, suite: 'bookworm' | 'trixie'): Promis
 /** Without CAP_SYS_RESOURCE, even root's server cannot raise its limit. */
 function runLimited(lab: Lab, command: string) {
   const dropCapability = lab.uid === 0 ? ['setpriv', '--bounding-set=-sys_resource'] : [];
-  return lab.run([command], { under: ['prlimit', `--nofile=${String(openFileLimit)}`, ...dropCapability] });
+  return lab.run([command], { under: ['prlimit', `--nofile=${openFileLimit}`, ...dropCapability] });
 }
 
 const inShare = (lab: Lab, words: readonly string[], stdin = '') =>
@@ -88,7 +88,7 @@ withRealQemu(() => {
     });
 
     test('can hold more files than its server may open', async () => {
-      expect(await walk(lab)).toMatchObject({ exit: 0, stdout: `${String(fileCount)}\n`, stderr: '' });
+      expect(await walk(lab)).toMatchObject({ exit: 0, stdout: `${fileCount}\n`, stderr: '' });
       expect(await warningReasons(lab)).toEqual([]);
     });
   });
@@ -115,7 +115,7 @@ withRealQemu(() => {
 
     test(ordinaryUser ? 'status reports the open-file limit' : 'file handles avoid the open-file limit', async () => {
       const walked = await walk(lab);
-      expect(walked.stdout === `${String(fileCount)}\n`).toBe(!ordinaryUser);
+      expect(walked.stdout === `${fileCount}\n`).toBe(!ordinaryUser);
       expect(await warningReasons(lab)).toEqual(ordinaryUser ? ['share_open_file_limit'] : []);
     });
   });

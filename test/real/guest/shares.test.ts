@@ -25,7 +25,7 @@ withRealQemu(() => {
 
   const report = (text: string): Report => JSON.parse(text) as Report;
   const inGuest = (script: string) => lab.run(['exec', 'meta', '--', 'sh', '-c', script]);
-  const servers = (index: number): readonly number[] => pidsOf(`${lab.folder}/.*\\.fs${String(index)}`);
+  const servers = (index: number): readonly number[] => pidsOf(`${lab.folder}/.*\\.fs${index}`);
 
   beforeAll(async () => {
     lab = openLab({ manifest: '' });

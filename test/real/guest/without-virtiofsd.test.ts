@@ -67,7 +67,7 @@ withRealQemu(() => {
       const builder = openLab({ manifest: '' });
       onTestFinished(() => builder.close());
       const built = await buildChangedMini(builder, { name: 'whole', changes: fullKernel });
-      execFileSync('cp', ['-r', `${String(built['PADDOCK_CACHE'])}/images`, user.cache]);
+      execFileSync('cp', ['-r', `${built['PADDOCK_CACHE']}/images`, user.cache]);
       mkdirSync(join(user.folder, 'src'), { mode: 0o755 });
       execFileSync('chown', ['-R', String(user.uid), user.cache, join(user.folder, 'src')]);
       writeFileSync(join(user.folder, 'unshare'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
@@ -79,7 +79,7 @@ withRealQemu(() => {
       expect(up.exit, up.stderr).toBe(0);
       expect(up.stderr).not.toContain('node_admin_uid');
       const script = 'cd /src; echo "id -u" >a; mv a b; chmod +x b; ./b; grep -c " 9p " /proc/mounts';
-      expect((await user.run(['exec', 'meta', '--', 'sh', '-ec', script])).stdout).toBe(`${String(user.uid)}\n1\n`);
+      expect((await user.run(['exec', 'meta', '--', 'sh', '-ec', script])).stdout).toBe(`${user.uid}\n1\n`);
       expect(statSync(join(user.folder, 'src', 'b')).uid).toBe(user.uid);
     },
     10 * minute,

@@ -82,7 +82,7 @@ withRealQemu(() => {
       const argv = probeArgv({ ...amd64, accelerator: 'kvm', image: realModeImage() });
       const wrong = await runAcceleratorProbe('qemu-system-x86_64', argv, 3_000);
       // A real-mode probe would accept a KVM that is broken only in protected mode.
-      process.stderr.write(`long mode: ${auto.accelerator}; real mode alone: status ${String(wrong.exitStatus)}\n`);
+      process.stderr.write(`long mode: ${auto.accelerator}; real mode alone: status ${wrong.exitStatus}\n`);
       if (auto.reason.includes('protected mode never finished')) expect(wrong.exitStatus).toBe(85);
       bench.cleanUp();
     },

@@ -90,7 +90,7 @@ withRealQemu(() => {
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
     const withVariable = (text: string) => oneNode.replace('nodename: meta', `nodename: meta, ${text}`);
-    const { lab, accessLog } = openDarwinLab(withVariable(`vm_ports: ["${String(port)}:80"]`));
+    const { lab, accessLog } = openDarwinLab(withVariable(`vm_ports: ["${port}:80"]`));
     const taken = await lab.run(['up', '--json']);
     expect(JSON.parse(taken.stdout)).toMatchObject({ reason: 'port_taken' });
     expect(taken.stdout).toContain(String(process.pid));

@@ -72,7 +72,7 @@ withRealQemu(() => {
     for (const { pid } of vmProcesses(folder)) process.kill(pid, 'SIGKILL');
     spawnSync('userdel', [user], { stdio: 'ignore' });
     rmSync(folder, { recursive: true, force: true });
-    rmSync(`/tmp/paddock-${String(uid)}`, { recursive: true, force: true });
+    rmSync(`/tmp/paddock-${uid}`, { recursive: true, force: true });
   });
 
   let uid = -1;
@@ -84,7 +84,7 @@ withRealQemu(() => {
     expect(up.status, up.stderr).toBe(0);
     expect(JSON.parse(up.stdout)).toMatchObject({ status: 'complete', nodes: [{ name: 'meta', ready: true }] });
     const [vm] = vmProcesses(folder);
-    expect(statSync(`/proc/${String(vm?.pid)}`).uid).toBe(uid);
+    expect(statSync(`/proc/${vm?.pid}`).uid).toBe(uid);
     expect(asUser(['exec', 'meta', '--', 'id', '-un']).stdout).toBe('dba\n');
     expect(existsSync(join(folder, 'home', 'pwned'))).toBe(false);
     expect(asUser(['stop']).status).toBe(0);

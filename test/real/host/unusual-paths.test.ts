@@ -122,7 +122,7 @@ function startAgent(folder: string): { readonly [name: string]: string } {
   const found = [...answer.matchAll(/(SSH_\w+)=([^;]+);/gu)].map(([, name, value]) => [name ?? '', value ?? '']);
   const agent = Object.fromEntries(found) as { readonly [name: string]: string };
   for (let at = 0; at < 10; at += 1) {
-    const file = join(folder, `key-${String(at)}`);
+    const file = join(folder, `key-${at}`);
     execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', file]);
     spawnSync('ssh-add', ['-q', file], { env: { ...process.env, ...agent } });
   }

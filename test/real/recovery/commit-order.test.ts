@@ -30,7 +30,7 @@ function stateOf(document: StateDocument, node: string, step: string): string | 
 
 function only(calls: readonly TracedCall[], what: string): TracedCall {
   const [call, ...more] = calls;
-  if (call === undefined || more.length > 0) throw new Error(`${what}: ${String(calls.length)} calls instead of one`);
+  if (call === undefined || more.length > 0) throw new Error(`${what}: ${calls.length} calls instead of one`);
   return call;
 }
 

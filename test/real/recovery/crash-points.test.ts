@@ -37,9 +37,9 @@ withRealQemu(() => {
   });
 
   afterAll(async () => {
-    const each = [...tally].map(([name, { count, elapsedMs }]) => `${name} ${String(count)} in ${seconds(elapsedMs)}`);
+    const each = [...tally].map(([name, { count, elapsedMs }]) => `${name} ${count} in ${seconds(elapsedMs)}`);
     process.stderr.write(
-      `commands on real machines were killed at ${String(kills.first)} points, and ${String(kills.second)} times again in the run after that (seed ${String(seed)}): ${each.join(', ')}\n`,
+      `commands on real machines were killed at ${kills.first} points, and ${kills.second} times again in the run after that (seed ${seed}): ${each.join(', ')}\n`,
     );
     await real.lab.close();
   });

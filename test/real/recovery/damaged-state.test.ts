@@ -141,7 +141,7 @@ withRealQemu(() => {
     const others = [before.deployment?.id, ...Object.values(before.nodes).map(({ uuid }) => uuid)];
     writeDocument(lab, (document) => {
       const text = others.reduce(
-        (all, uuid, index) => all.replaceAll((uuid ?? '').slice(0, 8), `eeeeeee${String(index)}`),
+        (all, uuid, index) => all.replaceAll((uuid ?? '').slice(0, 8), `eeeeeee${index}`),
         JSON.stringify(document),
       );
       return JSON.parse(text) as StateDocument;

@@ -164,7 +164,7 @@ withRealQemu(() => {
   test('a zombie counts as exited', async () => {
     // The parent execs a program that never reaps its child.
     const parent = spawn('sh', ['-c', 'sleep 0 & exec sleep 1000'], { stdio: 'ignore' });
-    const children = `/proc/${String(parent.pid)}/task/${String(parent.pid)}/children`;
+    const children = `/proc/${parent.pid}/task/${parent.pid}/children`;
     await until('a zombie', () => isZombie(Number(readFileSync(children, 'utf8'))));
     const pid = Number(readFileSync(children, 'utf8'));
     const startTime = statOf(pid)[19] ?? '';
@@ -200,12 +200,7 @@ withRealQemu(() => {
   test('a VM with another UUID on the same sockets is left running', async () => {
     const sockets = socketsOf();
     const listening = sockets.flatMap((path, index) => [
-      ...[
-        '-chardev',
-        `socket,id=m${String(index)},path=${path},server=on,wait=off`,
-        '-mon',
-        `chardev=m${String(index)},mode=control`,
-      ],
+      ...['-chardev', `socket,id=m${index},path=${path},server=on,wait=off`, '-mon', `chardev=m${index},mode=control`],
     ]);
     const process = takenBy([...otherQemu, ...listening]);
     await until('its sockets', () => sockets.every(isListening));
@@ -248,10 +243,5 @@ function isZombie(pid: number): boolean {
 
 /** Fields after the name of the program, from the state on. */
 function statOf(pid: number): readonly string[] {
-  return (
-    readFileSync(`/proc/${String(pid)}/stat`, 'utf8')
-      .split(') ')
-      .at(-1)
-      ?.split(' ') ?? []
-  );
+  return readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
 }

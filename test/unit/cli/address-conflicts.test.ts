@@ -5,8 +5,8 @@ import { copyOf, type ModelCliResult, modelCli, type ModelCli } from './model-cl
 const lab = (a: number, b: number): string => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }
   hosts:
-    10.10.10.${String(a)}: { nodename: a }
-    10.10.10.${String(b)}: { nodename: b }
+    10.10.10.${a}: { nodename: a }
+    10.10.10.${b}: { nodename: b }
 `;
 const apart = lab(11, 12);
 const swapped = lab(12, 11);

@@ -84,7 +84,7 @@ async function runAdvice(cli: ModelCli, lines: readonly string[]): Promise<void>
 
 describe('authority table refusals change nothing and suggest a working fix', () => {
   test('covers every cell', () => {
-    const table = cells.map(({ line, outcome }) => `${line} / ${String(outcome)}`);
+    const table = cells.map(({ line, outcome }) => `${line} / ${outcome}`);
     expect(new Set(table).size).toBe(table.length);
     // Each refusal is tested for the whole lab and for named nodes. Recreate already has a row for each.
     const refusals = Object.entries(authorityTable).flatMap(([action, outcomes]) =>

@@ -8,11 +8,11 @@ describe('a channel', () => {
     const sending = (async () => {
       for (const value of [1, 2, 3]) {
         await channel.send(value);
-        order.push(`sent ${String(value)}`);
+        order.push(`sent ${value}`);
       }
       channel.close();
     })();
-    for await (const value of channel.values) order.push(`took ${String(value)}`);
+    for await (const value of channel.values) order.push(`took ${value}`);
     await sending;
     expect(order.filter((each) => each.startsWith('took'))).toEqual(['took 1', 'took 2', 'took 3']);
     expect(order.indexOf('sent 1')).toBeGreaterThan(order.indexOf('took 1'));

@@ -29,7 +29,7 @@ test.each([
   const cli = project();
   const { planHash } = (await cli.run(`plan ${names}`)).answer;
   expect((await cli.run(`plan ${selectors}`)).answer.planHash).toBe(planHash);
-  expect((await cli.run(`up ${selectors} --expect-plan ${String(planHash)}`)).exit).toBe(0);
+  expect((await cli.run(`up ${selectors} --expect-plan ${planHash}`)).exit).toBe(0);
   expect(Object.keys(cli.document()?.nodes ?? {}).toSorted()).toEqual(names.split(' '));
 });
 

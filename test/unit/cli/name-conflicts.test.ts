@@ -12,7 +12,7 @@ function lab(...hosts: readonly string[]): string {
     const alias = aliases.length === 0 ? '' : `, vm_alias: [${aliases.join(', ')}]`;
     return name === '-'
       ? ''
-      : `    10.10.10.${String(10 + index)}: { nodename: ${name}${alias}${more === undefined ? '' : `, ${more}`} }\n`;
+      : `    10.10.10.${10 + index}: { nodename: ${name}${alias}${more === undefined ? '' : `, ${more}`} }\n`;
   });
   return head + lines.join('');
 }

@@ -7,9 +7,7 @@ import { modelCli } from './model-cli.ts';
 function sharingLab(nodes: readonly string[], image = 'local-mini') {
   const cli = modelCli();
   for (const source of ['/srv/a', '/srv/b']) cli.host.files.set(source, 'folder');
-  const hosts = nodes.map(
-    (share, index) => `    10.10.10.1${String(index)}: { vm_shares: [{ guest: /src, ${share} }] }\n`,
-  );
+  const hosts = nodes.map((share, index) => `    10.10.10.1${index}: { vm_shares: [{ guest: /src, ${share} }] }\n`);
   const vars = `{ vm_image: ${image}, vm_mem: 256MiB, vm_disks: [] }`;
   cli.manifests.set('paddock.yml', `all:\n  vars: ${vars}\n  hosts:\n${hosts.join('')}`);
   return cli;

@@ -7,7 +7,7 @@ all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
   hosts:
     10.10.10.10: { nodename: meta }
-    10.10.10.11: { nodename: node-1, vm_cpu: ${String(cpus)} }
+    10.10.10.11: { nodename: node-1, vm_cpu: ${cpus} }
 `;
 
 async function labOf(file: string): Promise<ModelCli> {
@@ -74,7 +74,7 @@ describe('commands that read no manifest suggest the manifest that created the l
     await cli.killedAt('recreate -f other.yml --yes node-1', 'before hypervisor.launch');
     const [next] = await recoverAdvice(cli);
     expect(next).toBe('paddock recreate -f /work/other.yml node-1');
-    expect(await cli.run(`${String(next)} --yes`)).toMatchObject({ exit: 0 });
+    expect(await cli.run(`${next} --yes`)).toMatchObject({ exit: 0 });
   });
 
   test('applies to refusals from state-based commands', async () => {

@@ -50,7 +50,7 @@ describe('adviceInOrder', () => {
   });
 });
 
-const line = (octet: number, words: string): string => `    10.10.10.${String(octet)}: { ${words} }\n`;
+const line = (octet: number, words: string): string => `    10.10.10.${octet}: { ${words} }\n`;
 const top = (vars = ''): string => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: []${vars} }
   hosts:

@@ -36,7 +36,7 @@ export const twoNodes = `${meta}    10.10.10.11: { nodename: node-1, vm_disks: [
 /** A manifest of `count` small nodes without data disks: meta, node-1, node-2… */
 export function plainNodes(count: number): string {
   const hosts = Array.from({ length: count }, (_, index) => {
-    return `    10.10.10.${String(10 + index)}: { nodename: ${index === 0 ? 'meta' : `node-${String(index)}`} }`;
+    return `    10.10.10.${10 + index}: { nodename: ${index === 0 ? 'meta' : `node-${index}`} }`;
   });
   return `
 all:

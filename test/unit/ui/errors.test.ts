@@ -11,7 +11,7 @@ const command = {
   exitStatus: 1,
   signal: null,
   timedOut: false,
-  stderr: Array.from({ length: 12 }, (_, index) => `line ${String(index)}`).join('\n'),
+  stderr: Array.from({ length: 12 }, (_, index) => `line ${index}`).join('\n'),
 };
 
 describe('JSON error output', () => {
@@ -67,7 +67,7 @@ describe('text error output', () => {
     );
     const lines = failureLines(failures, next);
     expect(lines[0]).toMatch(/^error: node meta: /);
-    expect(lines.slice(1, 9)).toEqual(Array.from({ length: 8 }, (_, index) => `  line ${String(index + 4)}`));
+    expect(lines.slice(1, 9)).toEqual(Array.from({ length: 8 }, (_, index) => `  line ${index + 4}`));
     expect(lines.filter((line) => line === 'next: paddock destroy node-3')).toHaveLength(1);
     expect(lines.at(-1)).toMatch(/^next: /);
   });

@@ -72,7 +72,7 @@ describe('status text', () => {
 
   it.each(['meta', 'pg-test-1', 'n'.repeat(63)])('fits 80 columns and omits nothing for node %s', (name) => {
     const image = 'local-debian-with-extensions:stable';
-    const ports = Array.from({ length: 50 }, (_, index) => `127.0.0.1:${String(8000 + index)}:${String(80 + index)}`);
+    const ports = Array.from({ length: 50 }, (_, index) => `127.0.0.1:${8000 + index}:${80 + index}`);
     const long = 'a long message '.repeat(12).trim();
     const nodes = [
       node({

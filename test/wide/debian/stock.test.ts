@@ -19,10 +19,10 @@ function manifest() {
   hosts:
     10.10.10.10:
       nodename: meta
-      vm_cpu: ${String(sizes.cpus)}
-      vm_mem: ${String(sizes.memoryGib)}GiB
-      vm_disk: ${String(sizes.rootGib)}GiB
-      vm_disks: [{ path: /data, size: 1GiB }, { path: /spare, size: ${String(sizes.spareGib)}GiB, fs: ext4 }]
+      vm_cpu: ${sizes.cpus}
+      vm_mem: ${sizes.memoryGib}GiB
+      vm_disk: ${sizes.rootGib}GiB
+      vm_disks: [{ path: /data, size: 1GiB }, { path: /spare, size: ${sizes.spareGib}GiB, fs: ext4 }]
 `;
 }
 

@@ -8,7 +8,7 @@ import {
   parseLoadError,
 } from '../../../../src/backends/qemu/replies.ts';
 
-const request = (reason: number): string => `qemu_system_shutdown_request reason=${String(reason)}\n`;
+const request = (reason: number): string => `qemu_system_shutdown_request reason=${reason}\n`;
 
 test.each<[VmExitKind, string | null, ExitEvidence['sockets']]>([
   ['by_guest', request(6), 'gone'],

@@ -117,7 +117,7 @@ test('removes leftovers of a killed export only for the same destination', async
   const old = new Date(Date.now() - 3_600_000);
   const parts = [
     'copy.img.4194305.paddock-part',
-    `copy.img.${String(process.ppid)}.paddock-part`,
+    `copy.img.${process.ppid}.paddock-part`,
     'other.img.4194305.paddock-part',
   ];
   for (const name of parts) {

@@ -100,7 +100,7 @@ describe.skipIf(!present)('an image', () => {
       writer.stdin?.on('error', () => undefined);
       const commands = Array.from({ length: 4000 }, (_, at) => {
         const flush = at % 50 === 49 ? 'flush\n' : '';
-        return `aio_write -q ${String((at * 7919 + round * 131) % 65_536)}k ${String(4 * (1 + (at % 40)))}k\n${flush}`;
+        return `aio_write -q ${(at * 7919 + round * 131) % 65_536}k ${4 * (1 + (at % 40))}k\n${flush}`;
       });
       writer.stdin?.write(commands.join(''));
       const ended = once(writer, 'exit');

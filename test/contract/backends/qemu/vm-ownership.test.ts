@@ -85,7 +85,7 @@ for (const isRecorded of [true, false]) {
     const record = isRecorded ? identity : null;
     expect(await bench.hypervisor.observe(targetIn(other, record))).toMatchObject({
       ...{ kind: 'unknown', why: 'other_home', process: 'other_home' },
-      detail: `a VM with its UUID runs from another lab directory, ${join(lab, home)} (pid ${String(identity.pid)})`,
+      detail: `a VM with its UUID runs from another lab directory, ${join(lab, home)} (pid ${identity.pid})`,
     });
     expect(await stopIn(other, record)).toMatchObject({ ok: false, failures: [{ reason: 'vm_of_other_home' }] });
     expect(vm).toMatchObject({ exitCode: null, signalCode: null });

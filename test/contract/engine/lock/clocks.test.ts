@@ -46,7 +46,7 @@ async function holder(env: NodeJS.ProcessEnv = {}): Promise<RunningCommand> {
 /** Runs a stop command until it reports the lock holder. */
 async function waiter(holding: RunningCommand, env: NodeJS.ProcessEnv = {}): Promise<RunningCommand> {
   const command = it.lab.start(['stop', '--json'], { env: { ...it.env, ...env } });
-  const phrase = `waiting for start (pid ${String(holding.child.pid)})`;
+  const phrase = `waiting for start (pid ${holding.child.pid})`;
   await until('stop to wait for start', () => command.stderr().includes(phrase), 10_000);
   return command;
 }

@@ -20,7 +20,7 @@ const atSlotPaths =
   (put: (path: string) => void): Litter =>
   (waiting) => {
     mkdirSync(waiting, { recursive: true });
-    for (const epoch of epochs) put(join(waiting, `${String(epoch)}.lock`));
+    for (const epoch of epochs) put(join(waiting, `${epoch}.lock`));
   };
 
 /** Creates an entry at the path of the queue directory. */
@@ -82,7 +82,7 @@ const obstructions: { readonly [name: string]: Litter } = {
       'a\nb',
     ];
     for (const name of names) nonEmptyDirectory(join(waiting, name));
-    for (let count = 100; count < 1100; count += 1) file(join(waiting, `${String(count)}.lock`));
+    for (let count = 100; count < 1100; count += 1) file(join(waiting, `${count}.lock`));
   },
 };
 

@@ -36,7 +36,7 @@ describe('the lab lock across processes', () => {
     const owner = start(home, 'keep');
     await until(() => owner.output().includes('owner 1'));
     const waiter = start(home, 'release');
-    await until(() => waiter.output().includes(`waiting for keep (pid ${String(owner.child.pid)})`));
+    await until(() => waiter.output().includes(`waiting for keep (pid ${owner.child.pid})`));
     expect(waiter.output()).not.toContain('owner');
     owner.child.kill('SIGKILL');
     const killed = performance.now();

@@ -18,7 +18,7 @@ export const canShiftClocks = spawnSync('faketime', ['--version']).error === und
  */
 export function createShiftedClock(file: string, seconds: number): ShiftedClock {
   const move = (by: number): void => {
-    writeFileSync(file, `${by < 0 ? '-' : '+'}${String(Math.abs(by))}\n`);
+    writeFileSync(file, `${by < 0 ? '-' : '+'}${Math.abs(by)}\n`);
   };
   move(seconds);
   const env = {

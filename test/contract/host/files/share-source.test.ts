@@ -53,7 +53,5 @@ it('reports the owner of a directory that belongs to another user', async () => 
   if (uid === 0) chownSync(join(base, 'a/b'), 12_345, 12_345);
   const owner = uid === 0 ? 12_345 : uid;
   const asked = uid === 0 ? 0 : uid + 1;
-  expect(await shareProblem(join(base, 'a/b'), asked)).toBe(
-    `belongs to user ${String(owner)}, not to you (${String(asked)})`,
-  );
+  expect(await shareProblem(join(base, 'a/b'), asked)).toBe(`belongs to user ${owner}, not to you (${asked})`);
 });

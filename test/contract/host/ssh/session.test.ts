@@ -44,7 +44,7 @@ describe.skipIf(!linux)('a guest session', () => {
   it('inspects the guest and runs the resulting script in one login', async () => {
     bench.program('sudo', `echo x >>${bench.folder}/logins; shift; exec "$@"`);
     const visited = await visit('printf "<%s>" "$(cat)"; echo fault >&2; exit 3\n', {
-      input: (seen) => Promise.resolve(`clock ${String(seen.clockAheadSeconds)}`),
+      input: (seen) => Promise.resolve(`clock ${seen.clockAheadSeconds}`),
     });
     expect(visited).toMatchObject({
       ok: true,

@@ -78,7 +78,7 @@ describe('the layout', () => {
       layout({ uid, env: { HOME: '/h', XDG_RUNTIME_DIR: runtime } }).sockets(testUuid(1)).monitor;
     const owner = process.getuid?.() ?? 0;
     expect(monitor(owner).startsWith(`${runtime}/paddock/`)).toBe(true);
-    expect(monitor(owner + 1).startsWith(`/tmp/paddock-${String(owner + 1)}/paddock/`)).toBe(true);
+    expect(monitor(owner + 1).startsWith(`/tmp/paddock-${owner + 1}/paddock/`)).toBe(true);
   });
 
   it('uses the same sockets for a lab reached through a symlink', () => {

@@ -98,7 +98,7 @@ test('a second purge completes a purge that was killed after any of its final de
   for (let count = 0; count < all; count += 1) {
     const { home, last } = await discardUpTo(count);
     const read = await openFileStore(home).read();
-    const at = `after ${String(count)} of ${String(all)}, with ${filesIn(home).join(' ')}`;
+    const at = `after ${count} of ${all}, with ${filesIn(home).join(' ')}`;
     if (read.ok && read.value === null) {
       expect(filesIn(home), at).toEqual([]);
     } else {

@@ -34,7 +34,7 @@ describe('the wait queue', () => {
 
   it('clears slots of past epochs but not the current epoch', async () => {
     const home = temporaryHome();
-    for (const epoch of [1, 2, 3]) mkdirSync(join(home, 'waiting', `${String(epoch)}.lock`), { recursive: true });
+    for (const epoch of [1, 2, 3]) mkdirSync(join(home, 'waiting', `${epoch}.lock`), { recursive: true });
     const slot = await queue(home).tryEnter(4);
     expect(readdirSync(join(home, 'waiting')).sort()).toEqual(['3.lock', '4.lock']);
     await slot?.leave();

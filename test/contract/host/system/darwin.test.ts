@@ -86,6 +86,6 @@ test.each([
   const resources = createHostResources();
   const port = await resources.freeLoopbackPort([]);
   if (!port.ok) throw new Error('no free port');
-  replaceTool('lsof', `printf 'p7\\ncnginx\\nf3\\nn${address}:${String(port.value)}\\n'`);
+  replaceTool('lsof', `printf 'p7\\ncnginx\\nf3\\nn${address}:${port.value}\\n'`);
   expect(await resources.checkPort('127.0.0.1', port.value)).toBe(problem);
 });

@@ -50,7 +50,7 @@ describe('run', () => {
   });
 
   it('kills the program and its children on timeout, even if they ignore SIGTERM', async () => {
-    const marker = `31${String(process.pid)}`;
+    const marker = `31${process.pid}`;
     const result = await sh(`trap "" TERM; sleep ${marker} & wait; sleep ${marker}`, { timeoutMs: 200 });
     expect(result).toMatchObject({ ok: false, failures: [{ reason: 'command_failed', command: { timedOut: true } }] });
     expect(createProcesses().findByArguments(['sleep', marker])).toEqual([]);

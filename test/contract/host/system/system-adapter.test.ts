@@ -48,7 +48,7 @@ describe.each([
 
   function identityOf(pid: number): ProcessIdentity {
     const seen = createProcesses().inspect(pid);
-    if (seen.kind !== 'present') throw new Error(`process ${String(pid)} is ${seen.kind}`);
+    if (seen.kind !== 'present') throw new Error(`process ${pid} is ${seen.kind}`);
     return seen.identity;
   }
 

@@ -24,7 +24,7 @@ test('exec prints one document with the tail of the output', async () => {
 
 test.each([3, 255])('exec returns and reports exit status %i', async (exitStatus) => {
   const cli = await running();
-  expect(await cli.run(`exec meta -- exit ${String(exitStatus)}`)).toMatchObject({
+  expect(await cli.run(`exec meta -- exit ${exitStatus}`)).toMatchObject({
     exit: exitStatus,
     answer: { exitStatus },
   });

@@ -4,7 +4,7 @@ import { diagnosticsOf, resolved } from './resolve-text.ts';
 /** An inventory of hosts 10.10.10.9 and up, each with the same lines. */
 function inventory(count: number, ...lines: readonly string[]): string {
   const hosts = Array.from({ length: count }, (_, index) =>
-    [`    10.10.10.${String(index + 9)}:`, ...lines.map((line) => `      ${line}`)].join('\n'),
+    [`    10.10.10.${index + 9}:`, ...lines.map((line) => `      ${line}`)].join('\n'),
   );
   return ['all:', '  hosts:', ...hosts, ''].join('\n');
 }
@@ -46,12 +46,12 @@ function elapsedMs(work: () => void): number {
 const bombs = [
   {
     name: 'a merge bomb',
-    text: `x-0: &n0 { a: 1, b: 2 }\n${Array.from({ length: 40 }, (_, i) => `x-${String(i + 1)}: &n${String(i + 1)} { l: { <<: *n${String(i)} }, r: { <<: *n${String(i)} } }`).join('\n')}\nall: *n40\n`,
+    text: `x-0: &n0 { a: 1, b: 2 }\n${Array.from({ length: 40 }, (_, i) => `x-${i + 1}: &n${i + 1} { l: { <<: *n${i} }, r: { <<: *n${i} } }`).join('\n')}\nall: *n40\n`,
     reason: 'expansion_too_large',
   },
   {
     name: 'a list bomb',
-    text: `x-0: &n0 [1, 2]\n${Array.from({ length: 60 }, (_, i) => `x-${String(i + 1)}: &n${String(i + 1)} [${`*n${String(i)}, `.repeat(9)}]`).join('\n')}\n`,
+    text: `x-0: &n0 [1, 2]\n${Array.from({ length: 60 }, (_, i) => `x-${i + 1}: &n${i + 1} [${`*n${i}, `.repeat(9)}]`).join('\n')}\n`,
     reason: 'expansion_too_large',
   },
   { name: 'an alias cycle', text: 'all: &a\n  vars: { x: *a }\n', reason: 'alias_cycle' },

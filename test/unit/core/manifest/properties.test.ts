@@ -42,7 +42,7 @@ const hosts = fc
   .map((list) => list.map((host) => ({ ...host, line: hostLine(host.octet, host.vars) })));
 
 function hostLine(octet: number, entries: readonly string[]): string {
-  return `    10.10.10.${String(octet)}: { ${entries.join(', ')} }`;
+  return `    10.10.10.${octet}: { ${entries.join(', ')} }`;
 }
 
 function manifest(lines: readonly string[]): string {

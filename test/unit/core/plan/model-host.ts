@@ -54,7 +54,7 @@ export class ModelHost {
   private perform(grant: Authorized<Grant>, plan: Plan): void {
     const node = plan.nodes.find(({ name }) => name === grant.node);
     if (node === undefined || node.desired === null)
-      throw new Error(`a grant for ${String(grant.node)}, which no manifest wants`);
+      throw new Error(`a grant for ${grant.node}, which no manifest wants`);
     const { spec } = node.desired;
     const madeFor = { envelope: plan.envelope, runtime: plan.runtime };
     if (grant.kind === 'create') this.create(grant, spec, madeFor);
@@ -123,7 +123,7 @@ export class ModelHost {
 
   private freshUuid(name: string): NodeRecord['uuid'] {
     this.lives += 1;
-    return uuidOf(`${name}, life ${String(this.lives)}`);
+    return uuidOf(`${name}, life ${this.lives}`);
   }
 }
 

@@ -31,7 +31,7 @@ export function buildNode(
   return {
     spec: {
       name: name as NodeName,
-      address: `10.10.10.${String(octet)}`,
+      address: `10.10.10.${octet}`,
       cpus: 2,
       memoryBytes: 4 * gib,
       rootDiskBytes: 64 * gib,

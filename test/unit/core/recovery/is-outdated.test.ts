@@ -13,7 +13,7 @@ const operation = (id: string, endedAt: string | null, ...states: readonly strin
   ({
     id,
     endedAt,
-    steps: states.map((state, index) => ({ id: `meta/${String(index)}`, state })),
+    steps: states.map((state, index) => ({ id: `meta/${index}`, state })),
   }) as unknown as Operation;
 
 const closed = (id: string): RecordedEvent =>

@@ -83,7 +83,7 @@ function expected({ kind, state, evidence, intent }: (typeof product)[number]): 
 }
 
 describe('judgeStep', () => {
-  test(`gives the verdict of the table for each of ${String(product.length)} combinations`, () => {
+  test(`gives the verdict of the table for each of ${product.length} combinations`, () => {
     expect(product.length).toBeGreaterThan(5000);
     const wrong = product.filter((each) => classifyStep(each, each) !== expected(each));
     expect(wrong).toEqual([]);

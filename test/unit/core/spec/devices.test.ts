@@ -19,7 +19,7 @@ test('no two NICs in a lab share a MAC address', () => {
       const octets = Array.from({ length: 254 }, (_, index) => index + 1);
       const macs = octets.flatMap((octet) =>
         (['management', 'private'] as const).map((nic) =>
-          macAddress({ deployment: id as Uuid, address: `10.10.10.${String(octet)}`, nic }, sha256),
+          macAddress({ deployment: id as Uuid, address: `10.10.10.${octet}`, nic }, sha256),
         ),
       );
       expect(new Set(macs).size).toBe(macs.length);
@@ -56,7 +56,7 @@ test('two labs use different segments', () => {
   const ids = Array.from({ length: 500 }, (_, index) => sha256(String(index)) as Uuid);
   const places = ids.map((id) => {
     const { multicast, port } = multicastGroup(id, sha256);
-    return `${multicast}:${String(port)}`;
+    return `${multicast}:${port}`;
   });
   expect(new Set(places).size).toBe(ids.length);
 });

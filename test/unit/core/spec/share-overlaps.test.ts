@@ -7,7 +7,7 @@ const node = 'meta' as NodeName & string;
 function overlaps(...sources: readonly (readonly [string, 'ro' | 'rw'])[]): readonly string[] {
   const shares = sources.map(([host, mode], index) => ({
     host,
-    guest: `/g${String(index)}`,
+    guest: `/g${index}`,
     readonly: mode === 'ro',
   }));
   return shareOverlaps([{ node, shares }], ['/home/me/.paddock']).map(({ source, other }) => `${source}: ${other}`);

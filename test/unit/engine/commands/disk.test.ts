@@ -105,7 +105,7 @@ test('restore and delete require confirmation', async () => {
 });
 
 test('at the snapshot limit, restore is refused until a snapshot is deleted', async () => {
-  const names = [old, ...Array.from({ length: maxSnapshots - 1 }, (_, index) => `s${String(index)}`)];
+  const names = [old, ...Array.from({ length: maxSnapshots - 1 }, (_, index) => `s${index}`)];
   const fixture = await stopped(names);
   const refused = await restoreDisk(fixture.ports, request());
   expect(reasonsOf(refused)).toEqual(['snapshot_limit']);

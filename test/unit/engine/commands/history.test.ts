@@ -32,10 +32,10 @@ test('an operation is found by ID prefix and reruns from its saved manifest', as
   const fixture = lab();
   const { operationId } = await bringUp(fixture, oneNode);
   const past = valueOf(await operationDetails(fixture.ports, String(operationId).slice(0, 9)));
-  expect(past.again).toEqual(['up', 'meta', '-f', `/inputs/${String(operationId)}/manifest.yml`]);
+  expect(past.again).toEqual(['up', 'meta', '-f', `/inputs/${operationId}/manifest.yml`]);
   const text = operationHistoryText(past, carried);
   expect(text).toContain('create_data_disk (data)');
-  expect(text).toContain(`rerun: paddock up meta -f /inputs/${String(operationId)}/manifest.yml`);
+  expect(text).toContain(`rerun: paddock up meta -f /inputs/${operationId}/manifest.yml`);
 });
 
 test('the failed program and the end of its output are shown', async () => {

@@ -154,7 +154,7 @@ test.each([
 
 test.each([
   [['notes.txt', 'waiting/mine'], /: notes\.txt, waiting\/mine$/u],
-  [Array.from({ length: 13 }, (_, index) => `f${String(index)}`), /: f0, .*, f9 and 3 more$/u],
+  [Array.from({ length: 13 }, (_, index) => `f${index}`), /: f0, .*, f9 and 3 more$/u],
 ])('purge lists the files that it leaves in the lab directory: %j', async (names, words) => {
   const fixture = lab();
   await bringUp(fixture, oneNode);

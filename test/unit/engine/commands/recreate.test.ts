@@ -150,7 +150,7 @@ describe('a recreate whose new guest is not ready', () => {
     const recreating = last(fixture).events.findLast(({ kind }) => kind.startsWith('operation.'))?.operationId;
     const report = valueOf(await converge(fixture.ports, upRequest(after)));
     expect(report.status).toBe('complete');
-    const repairs = [`recreate (operation ${String(recreating)}) was finished: the superseded instance was removed`];
+    const repairs = [`recreate (operation ${recreating}) was finished: the superseded instance was removed`];
     expect(report.nodes.find(({ name }) => name === 'node-1')).toMatchObject({ action: 'none', repairs });
     expect(last(fixture).replacements).toEqual({});
     expect([...fixture.host.files.keys()].filter((file) => file.includes(fixture.old.folder))).toEqual([]);

@@ -95,7 +95,7 @@ describe('a running node', () => {
     };
     valueOf(await stop(fixture.ports, stateRequest()));
     valueOf(await start({ ...fixture.ports, guest: { ...fixture.ports.guest, awaitReady } }, stateRequest()));
-    const report = valueOf(await resize(base.replace('vm_cpu: 1', `vm_cpu: ${String(cpus)}`)));
+    const report = valueOf(await resize(base.replace('vm_cpu: 1', `vm_cpu: ${cpus}`)));
     expect(report.steps[0]).toMatchObject({ kind });
     expect(vm()).toMatchObject({ cpus });
   });
@@ -258,7 +258,7 @@ describe('a partial resize', () => {
     expect(await progress()).toMatchObject({ sizes: [{ path: 'vm_cpu', asked: 4, seen: 2 }] });
     expect(valueOf(await resize(four)).status).toBe('complete');
     expect(fixture.host.effects.filter((effect) => effect.startsWith('plug'))).toEqual(
-      [2, 3, 3, 4].map((count) => `plug meta ${String(count)}`),
+      [2, 3, 3, 4].map((count) => `plug meta ${count}`),
     );
   });
 

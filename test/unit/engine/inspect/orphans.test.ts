@@ -51,7 +51,7 @@ test('an orphaned VM can be stopped, and only the operation is recorded', async 
   const filed: string[] = [];
   const archive = fixture.store.archive.bind(fixture.store);
   fixture.store.archive = (operation, options) => {
-    filed.push(`${operation.command} ${operation.status} after ${String(fixture.host.effects.length)} effects`);
+    filed.push(`${operation.command} ${operation.status} after ${fixture.host.effects.length} effects`);
     return archive(operation, options);
   };
   expect(valueOf(await stop(fixture.ports, stateRequest()))).toMatchObject({ status: 'complete' });
@@ -78,7 +78,7 @@ test('the error and status show the node, its directory and its process', async 
   const [failed] = refused.ok ? [] : refused.failures;
   if (failed === undefined) throw new Error('up was not refused');
   const { message } = describeFailure(failed);
-  for (const word of [`nodes/meta-${uuid.slice(0, 8)}`, uuid, `pid ${String(identity.pid)}`]) {
+  for (const word of [`nodes/meta-${uuid.slice(0, 8)}`, uuid, `pid ${identity.pid}`]) {
     expect(message).toContain(word);
   }
   expect(valueOf(await status(ports, { scope: null })).unregistered).toMatchObject([

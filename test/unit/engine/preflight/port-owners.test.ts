@@ -3,8 +3,7 @@ import { converge } from '../../../../src/engine/commands/apply.ts';
 import { bringUp, lab, upRequest } from '../lab.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 
-const host = (name, ports, octet = 10) =>
-  `    10.10.10.${String(octet)}: { nodename: ${name}, vm_ports: [${ports}] }\n`;
+const host = (name, ports, octet = 10) => `    10.10.10.${octet}: { nodename: ${name}, vm_ports: [${ports}] }\n`;
 const manifest = (...hosts) => `all:\n  vars: { vm_image: local-mini, vm_disks: [] }\n  hosts:\n${hosts.join('')}`;
 const allTaken = (ports) => ({
   ...ports,

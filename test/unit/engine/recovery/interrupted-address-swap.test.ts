@@ -4,8 +4,8 @@ import { copyOf, modelCli, type ModelCli } from '../../cli/model-cli.ts';
 const lab = (a: number, b: number): string => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 2GiB, vm_disks: [] }
   hosts:
-    10.10.10.${String(a)}: { nodename: a }
-    10.10.10.${String(b)}: { nodename: b }
+    10.10.10.${a}: { nodename: a }
+    10.10.10.${b}: { nodename: b }
 `;
 
 /** The kill points around the launch of the two new VMs. */
@@ -25,7 +25,7 @@ test('an interrupted address swap never leaves two VMs at one address', async ()
       const cli = await copyOf(killed);
       await cli.run(line);
       const addresses = runningAt(cli);
-      expect(new Set(addresses).size, `${line} after point ${String(point)}`).toBe(addresses.length);
+      expect(new Set(addresses).size, `${line} after point ${point}`).toBe(addresses.length);
     }
   }
   expect(died.filter((where) => where === 'before hypervisor.cont')).toHaveLength(2);

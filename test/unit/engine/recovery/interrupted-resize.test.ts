@@ -4,7 +4,7 @@ import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
 const manifest = (cpus: number): string => `
 all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
-  hosts: { 10.10.10.10: { nodename: meta, vm_cpu: ${String(cpus)} } }
+  hosts: { 10.10.10.10: { nodename: meta, vm_cpu: ${cpus} } }
 `;
 
 async function labOf(): Promise<ModelCli> {

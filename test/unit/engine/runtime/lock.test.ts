@@ -50,7 +50,7 @@ function command(
     clock,
     processes,
     abort,
-    take: () => acquireLock(ports, { command: `up ${String(pid)}`, signal: abort.signal }),
+    take: () => acquireLock(ports, { command: `up ${pid}`, signal: abort.signal }),
   };
 }
 

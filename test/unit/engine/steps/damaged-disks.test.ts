@@ -126,7 +126,7 @@ test.each([
   ['that a person has brought back', ['paddock-before-restore-20260101T000000Z'], 'it was restored from a snapshot'],
   [
     'that has as many snapshots as are kept',
-    Array.from({ length: maxSnapshots }, (_, index) => `s${String(index)}`),
+    Array.from({ length: maxSnapshots }, (_, index) => `s${index}`),
     'it has 8 snapshots',
   ],
 ])('a damaged disk %s is not reformatted', async (_what, names, why) => {

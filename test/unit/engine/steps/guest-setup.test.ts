@@ -40,11 +40,11 @@ test('every guest knows its peers, the control node holds the key, and the other
     'host 10.10.10.12 node-2',
   ]);
   expect(received(fixture, 'meta', 'control').map((line) => line.split(' ').slice(0, 2))).toEqual([
-    ['private', Buffer.from(`private ${String(key)}\n`).toString('base64')],
+    ['private', Buffer.from(`private ${key}\n`).toString('base64')],
     ['peer', 'node-1,10.10.10.11'],
     ['peer', 'node-2,10.10.10.12'],
   ]);
-  expect(received(fixture, 'node-2', 'control')).toEqual([`accept ssh-ed25519 ${String(key)}`]);
+  expect(received(fixture, 'node-2', 'control')).toEqual([`accept ssh-ed25519 ${key}`]);
   expect(documentOf(fixture).document.nodes['node-2']?.guest).toMatchObject({
     controlKey: key,
     warnings: [],
@@ -87,7 +87,7 @@ test('moving the control role generates a new key', async () => {
   expect(deployment.control).toBe('node-1');
   expect(deployment.controlKey).not.toBe(before);
   for (const name of ['meta', 'node-2'])
-    expect(received(fixture, name, 'control')).toEqual([`accept ssh-ed25519 ${String(deployment.controlKey)}`]);
+    expect(received(fixture, name, 'control')).toEqual([`accept ssh-ed25519 ${deployment.controlKey}`]);
   expect(received(fixture, 'node-1', 'control')[1]).toMatch(/^peer meta,10\.10\.10\.10 /u);
   expect((await bringUp(fixture, controlledBy('10.10.10.11'))).operationId).toBeNull();
 });
@@ -164,7 +164,7 @@ test('destroying the control node moves the role, and peers accept only the new 
   await bringUp(fixture, rest);
   const after = documentOf(fixture).deployment.controlKey;
   expect(after).not.toBe(before);
-  expect(received(fixture, 'node-2', 'control')).toEqual([`accept ssh-ed25519 ${String(after)}`]);
+  expect(received(fixture, 'node-2', 'control')).toEqual([`accept ssh-ed25519 ${after}`]);
   expect(received(fixture, 'node-1', 'control').map((line) => line.split(' ')[0])).toEqual(['private', 'peer']);
 });
 
@@ -208,13 +208,13 @@ test('recreate sends the new host key to the control node, so the next up does n
   const before = received(fixture, 'meta', 'control');
   valueOf(await converge(fixture.ports, upRequest(twoNodes, { command: 'recreate', scope: ['node-1'], yes: true })));
   expect(received(fixture, 'node-1', 'control')).toEqual([
-    `accept ssh-ed25519 ${String(documentOf(fixture).deployment.controlKey)}`,
+    `accept ssh-ed25519 ${documentOf(fixture).deployment.controlKey}`,
   ]);
   const hostKey = documentOf(fixture).document.nodes['node-1']?.parts.find((part) => part.kind === 'host_key')?.outputs[
     'publicKey'
   ];
   expect(received(fixture, 'meta', 'control')).not.toEqual(before);
-  expect(received(fixture, 'meta', 'control')[1]).toBe(`peer node-1,10.10.10.11 ${String(hostKey)}`);
+  expect(received(fixture, 'meta', 'control')[1]).toBe(`peer node-1,10.10.10.11 ${hostKey}`);
   fixture.host.effects.length = 0;
   await bringUp(fixture, twoNodes);
   expect(fixture.host.effects.filter((effect) => effect.startsWith('script'))).toEqual([]);

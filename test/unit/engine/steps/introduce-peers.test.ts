@@ -51,7 +51,7 @@ function keys(fixture: Lab, control = 'meta') {
   const peers = Object.values(last(fixture).nodes).filter(({ name }) => name !== control);
   const wanted = peers.map(({ name, address, parts }) => {
     const key = parts.find(({ kind }) => kind === 'host_key')?.outputs['publicKey'];
-    return `# control peer ${name},${address} ${String(key)}`;
+    return `# control peer ${name},${address} ${key}`;
   });
   return { received, wanted };
 }
@@ -67,7 +67,7 @@ const toldOf = (fixture: Lab) => fixture.host.effects.filter((effect) => effect 
 function listened(fixture: Lab): { readonly lab: Lab; readonly warnings: string[] } {
   const warnings: string[] = [];
   const emit = (event: Event): void => {
-    if (event.kind === 'warning') warnings.push(`${String(event.node)}: ${warningText(event.warning)}`);
+    if (event.kind === 'warning') warnings.push(`${event.node}: ${warningText(event.warning)}`);
   };
   return { lab: { ...fixture, ports: { ...fixture.ports, events: { emit } } }, warnings };
 }
@@ -86,7 +86,7 @@ describe('a new or recreated peer', () => {
     expect(now.guest).toEqual(before.guest);
     expect(now.parts.find(({ kind }) => kind === 'guest')).toMatchObject({ state: 'complete' });
     expect(fixture.host.guests.get(now.uuid)).toContain(marker);
-    expect(last(fixture).events.map(({ kind, node }) => `${kind} ${String(node)}`)).toContain('peers.introduced meta');
+    expect(last(fixture).events.map(({ kind, node }) => `${kind} ${node}`)).toContain('peers.introduced meta');
     expect(valueOf(await run(fixture, {})).operationId).toBeNull();
   });
 

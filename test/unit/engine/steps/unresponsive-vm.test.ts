@@ -204,7 +204,7 @@ describe('while waiting for a guest', () => {
     expect(failed.failures).toMatchObject([{ node: 'meta', stage: 'set_up_guest', failure: hangs }]);
     const words = describeFailure(failed.failures[0]?.failure as Failure);
     expect(words.message).toContain(
-      `QEMU (pid ${String(pid)}) is not responding. Neither its monitors nor SSH answered for 15 s`,
+      `QEMU (pid ${pid}) is not responding. Neither its monitors nor SSH answered for 15 s`,
     );
     expect(words.next).toEqual([['stop', '--force', 'meta']]);
     // The VM was not touched.

@@ -44,7 +44,7 @@ describe('LiveRows', () => {
   });
 
   it('fits the terminal and keeps nodes with problems visible', () => {
-    const nodes = Array.from({ length: 30 }, (_, index) => `n${String(index)}` as NodeName);
+    const nodes = Array.from({ length: 30 }, (_, index) => `n${index}` as NodeName);
     const events = nodes.map((node): [number, Event] => [
       0,
       { kind: 'node_finished', node, result: node === 'n29' ? 'error' : 'ready', detail: null },
@@ -58,7 +58,7 @@ describe('LiveRows', () => {
   });
 
   it('prints every message in full above the rows', () => {
-    const told = Array.from({ length: 8 }, (_, index) => `remark ${String(index)}: ${'word '.repeat(40).trim()}`);
+    const told = Array.from({ length: 8 }, (_, index) => `remark ${index}: ${'word '.repeat(40).trim()}`);
     const notes = told.map((text): [number, Event] => [0, { kind: 'note', text }]);
     const { lastFrame, unmount } = render(
       <LiveRows model={after([...notes, [0, opened]])} nowMs={0} height={10} columns={80} />,

@@ -154,7 +154,7 @@ async function mustCommit(committing: Promise<Result<StateDocument>>): Promise<S
 
 function fillNames(directory: string): void {
   try {
-    for (let count = 0; count < 1000; count += 1) writeFileSync(join(directory, `ballast-${String(count)}`), '');
+    for (let count = 0; count < 1000; count += 1) writeFileSync(join(directory, `ballast-${count}`), '');
   } catch {
     // The file system is now full, as intended.
   }
