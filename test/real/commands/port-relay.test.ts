@@ -146,7 +146,8 @@ withRealQemu(() => {
 
   test('up reports a port that another program took from a dead relay', async () => {
     signalRelay('SIGKILL');
-    await expect.poll(relays).toEqual([]);
+    // A dying process leaves the process list before its sockets are closed.
+    await expect.poll(() => execFileSync('ss', ['-Hltn', `sport = ${ports.count}`], { encoding: 'utf8' })).toBe('');
     const holder = createServer().listen(ports.count, '127.0.0.1');
     await once(holder, 'listening');
     const refused = await lab.run(['up', '--json']);
