@@ -1,16 +1,19 @@
-import { execFileSync } from 'node:child_process';
 import { prepareDebianImage } from '../test/lab/debian-image.ts';
-import { openLab } from '../test/lab/open-lab.ts';
+import { type Lab, openLab } from '../test/lab/open-lab.ts';
 import { baselineVm, timed } from './baseline.ts';
+import { type Runner, run, warmMemory } from './labs.ts';
 import { openVagrant, type VagrantPeer, vagrantSkipReason } from './vagrant/peer.ts';
 
 /**
- * Measures the `exec`, `restore`, `resume` and `vagrant` rows, which share one boot of a Debian node. The arguments are
- * the number of rounds and the selected rows. Prints the times as JSON.
+ * Measures the `exec`, `restore`, `resume` and `vagrant` groups. Each boot of a new Debian node is a sample of the first
+ * `up`, and the last node serves all other measurements. The arguments are the number of rounds, the number of boots and
+ * the selected groups. Prints the times as JSON.
  */
 const rounds = Number(process.argv[2]);
-const selected = new Set(process.argv.slice(3));
+const boots = Number(process.argv[3]);
+const selected = new Set(process.argv.slice(4));
 const execsPerRound = 5;
+const warmMiB = 1536;
 const manifest = `all:
   vars: { vm_image: local-debian, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [] }
   hosts:
@@ -20,10 +23,10 @@ const manifest = `all:
 const marker = '/run/bench-marker';
 
 /** Paddock or Vagrant. */
-interface Tool {
-  readonly run: VagrantPeer['run'];
+interface Tool extends Runner {
   readonly remoteArgs: (command: string) => string[];
-  readonly restoreArgs: string[];
+  /** The arguments of each way to restore, by measurement. */
+  readonly restores: Record<string, string[]>;
   /** Milliseconds, by measurement. */
   readonly times: Record<string, number[]>;
 }
@@ -31,56 +34,67 @@ interface Tool {
 const skipReason = selected.has('vagrant') ? vagrantSkipReason() : null;
 if (skipReason !== null) selected.delete('vagrant');
 const results = { paddock: {}, vagrant: {}, logins: [] as number[], skipReason };
-if (selected.size > 0) await measureSelected();
+if (['restore', 'resume', 'vagrant'].some((group) => selected.has(group))) {
+  for (let boot = 1; boot < boots; boot += 1) await withNewGuests();
+}
+if (selected.size > 0) await withNewGuests(measureSelected);
 process.stdout.write(`${JSON.stringify(results)}\n`);
 
-async function measureSelected(): Promise<void> {
+/** Times the first `up` of each tool, and passes the tools to `use`, Paddock first. */
+async function withNewGuests(use?: (lab: Lab, tools: readonly Tool[]) => Promise<void>): Promise<void> {
   const lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true });
-  const paddock: Tool = {
-    run: lab.run,
-    remoteArgs: (command) => ['exec', 'meta', '--', ...command.split(' ')],
-    restoreArgs: ['snapshot', 'restore', 'bench', '--yes'],
-    times: results.paddock,
-  };
+  let peer: VagrantPeer | undefined;
   try {
+    const paddock = paddockTool(lab);
+    const tools = [paddock];
     await measureFirstUp(paddock);
-    if (selected.has('exec')) await measureExec(paddock, baselineVm(lab, lab.vms()[0]).login);
-    if (selected.has('vagrant')) await compareWithVagrant(paddock, await openVagrant(lab));
-    else if (selected.has('restore')) await measureRestore([paddock]);
-    if (selected.has('resume')) await measureResume(paddock);
+    if (selected.has('vagrant')) {
+      await waitUntilIdle(paddock);
+      peer = await openVagrant(lab);
+      const vagrant = vagrantTool(peer);
+      tools.push(vagrant);
+      // Vagrant's first command sets up its home directory.
+      await run(vagrant, ['status']);
+      await measureFirstUp(vagrant);
+    }
+    await use?.(lab, tools);
   } finally {
+    await peer?.close();
     await lab.close();
   }
 }
 
-async function compareWithVagrant(paddock: Tool, peer: VagrantPeer): Promise<void> {
-  const vagrant: Tool = {
+function paddockTool(lab: Lab): Tool {
+  const restore = ['snapshot', 'restore', 'bench', '--yes'];
+  return {
+    run: lab.run,
+    remoteArgs: (command) => ['exec', 'meta', '--', ...command.split(' ')],
+    restores: { restore, noWait: [...restore, '--no-wait'] },
+    times: results.paddock,
+  };
+}
+
+function vagrantTool(peer: VagrantPeer): Tool {
+  return {
     run: peer.run,
     remoteArgs: (command) => ['ssh', '--no-tty', '-c', command],
-    restoreArgs: ['snapshot', 'restore', 'bench', '--no-provision'],
+    restores: { restore: ['snapshot', 'restore', 'bench', '--no-provision'] },
     times: results.vagrant,
   };
-  const tools = [paddock, vagrant];
-  try {
-    // Vagrant's first command sets up its home directory.
-    await run(vagrant, ['status']);
-    await measureFirstUp(vagrant);
-    for (let round = 0; round < rounds; round += 1) {
-      for (const tool of tools) await measure(tool, 'noopUp', ['up']);
-      for (const tool of tools) await measure(tool, 'status', ['status']);
-      for (const tool of tools) await measure(tool, 'remote', tool.remoteArgs('true'));
-    }
-    await measureRestore(tools);
-  } finally {
-    await peer.close();
-  }
+}
+
+async function measureSelected(lab: Lab, tools: readonly Tool[]): Promise<void> {
+  const [paddock] = tools;
+  for (const tool of tools) await waitUntilIdle(tool);
+  if (selected.has('exec')) await measureExec(paddock, baselineVm(lab, lab.vms()[0]).login);
+  if (selected.has('vagrant')) await measureShortCommands(tools);
+  if (selected.has('vagrant') || selected.has('restore')) await measureRestores(tools);
+  if (selected.has('resume')) await measureResume(paddock);
 }
 
 async function measureFirstUp(tool: Tool): Promise<void> {
-  // A virtualized host may have released its free memory. Fault it back in, so that both tools start equal.
-  execFileSync('dd', ['if=/dev/zero', 'of=/dev/null', 'bs=1536M', 'count=1'], { stdio: 'ignore' });
+  warmMemory(warmMiB);
   await measure(tool, 'firstUp', ['up']);
-  await run(tool, tool.remoteArgs('cloud-init status --wait'));
 }
 
 async function measureExec(tool: Tool, login: () => Promise<unknown>): Promise<void> {
@@ -90,35 +104,57 @@ async function measureExec(tool: Tool, login: () => Promise<unknown>): Promise<v
   }
 }
 
-async function measureRestore(tools: readonly Tool[]): Promise<void> {
+async function measureShortCommands(tools: readonly Tool[]): Promise<void> {
+  for (let round = 0; round < rounds; round += 1) {
+    for (const tool of tools) await measure(tool, 'noopUp', ['up']);
+    for (const tool of tools) await measure(tool, 'status', ['status']);
+    for (const tool of tools) await measure(tool, 'remote', tool.remoteArgs('true'));
+  }
+}
+
+async function measureRestores(tools: readonly Tool[]): Promise<void> {
   for (const tool of tools) {
-    await run(tool, tool.remoteArgs(`sudo touch ${marker}`));
+    await runInGuest(tool, `sudo touch ${marker}`);
     await run(tool, ['snapshot', 'save', 'bench']);
-    await run(tool, tool.remoteArgs(`sudo rm ${marker}`));
+    await runInGuest(tool, `sudo rm ${marker}`);
   }
   for (let round = 0; round < rounds; round += 1) {
     for (const tool of tools) {
-      await measure(tool, 'restore', tool.restoreArgs);
-      await run(tool, tool.remoteArgs(`sudo rm ${marker}`));
+      for (const [name, args] of Object.entries(tool.restores)) await measureUntilAnswer(tool, name, args);
     }
   }
 }
 
 async function measureResume(tool: Tool): Promise<void> {
   for (let round = 0; round < rounds; round += 1) {
-    await run(tool, tool.remoteArgs(`sudo touch ${marker}`));
+    await runInGuest(tool, `sudo touch ${marker}`);
     await run(tool, ['suspend']);
-    await measure(tool, 'resume', ['resume']);
-    await run(tool, tool.remoteArgs(`sudo rm ${marker}`));
+    await measureUntilAnswer(tool, 'resume', ['resume']);
   }
 }
 
-async function measure(tool: Tool, name: string, args: readonly string[]): Promise<void> {
-  tool.times[name] ??= [];
-  tool.times[name].push(await timed(() => run(tool, args)));
+/** Records the time until the command exits as `NAMEExit`, and the time until the guest has run `true` as `NAME`. */
+async function measureUntilAnswer(tool: Tool, name: string, args: readonly string[]): Promise<void> {
+  const exitMs = await measure(tool, `${name}Exit`, args);
+  record(tool, name, exitMs + (await timed(() => runInGuest(tool, 'true'))));
+  await runInGuest(tool, `sudo rm ${marker}`);
 }
 
-async function run(tool: Tool, args: readonly string[]): Promise<void> {
-  const { exit, stdout, stderr } = await tool.run(args, { timeoutMs: 1_800_000 });
-  if (exit !== 0) throw new Error(`${args.join(' ')} exited with ${exit}:\n${stdout}${stderr}`);
+async function measure(tool: Tool, name: string, args: readonly string[]): Promise<number> {
+  const elapsedMs = await timed(() => run(tool, args));
+  record(tool, name, elapsedMs);
+  return elapsedMs;
+}
+
+function record(tool: Tool, name: string, elapsedMs: number): void {
+  tool.times[name] ??= [];
+  tool.times[name].push(elapsedMs);
+}
+
+async function waitUntilIdle(tool: Tool): Promise<void> {
+  await runInGuest(tool, 'cloud-init status --wait');
+}
+
+async function runInGuest(tool: Tool, command: string): Promise<void> {
+  await run(tool, tool.remoteArgs(command));
 }

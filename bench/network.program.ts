@@ -1,10 +1,11 @@
 import { type Lab, openLab } from '../test/lab/open-lab.ts';
+import { miniManifest, run } from './labs.ts';
 
 /**
  * Measures TCP throughput between two mini nodes, through the switch and through a kernel bridge. The labs alternate,
  * and only one runs at a time. Prints the MiB/s of each round as JSON.
  */
-const count = Math.max(2, Number(process.argv[2]));
+const count = Number(process.argv[2]);
 const rounds = Number(process.argv[3]);
 const mebibytes = 100;
 const transfersPerRound = 3;
@@ -13,30 +14,18 @@ const serve = `sudo sh -ec 'mkdir /www; truncate -s ${mebibytes}M /www/file; htt
 /** The guest takes the time, which excludes the SSH login. wget fails if the body is incomplete. */
 const download = 'cat /proc/uptime && wget -q -O /dev/null http://10.10.10.10:8080/file && cat /proc/uptime';
 
-async function run(lab: Lab, ...words: string[]): Promise<string> {
-  const { exit, stdout, stderr } = await lab.run(words, { timeoutMs: 600_000 });
-  if (exit !== 0) throw new Error(stderr);
-  return stdout;
-}
-
 async function transfer(lab: Lab): Promise<number> {
-  const output = await run(lab, 'exec', 'n1', '--', 'sh', '-c', download);
+  const output = await run(lab, ['exec', 'n1', '--', 'sh', '-c', download]);
   const [started, ended] = output.split('\n').map(Number.parseFloat);
   return mebibytes / (ended - started);
 }
 
 async function measure(network: 'user' | 'bridge'): Promise<number> {
-  const hosts = Array.from({ length: count }, (_, index) => `    10.10.10.${index + 10}: { nodename: n${index} }`);
-  const manifest = `all:
-  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [], vm_network: ${network} }
-  hosts:
-${hosts.join('\n')}
-`;
-  const lab = openLab({ manifest, isolateNetwork: true, isolateHostFiles: true });
+  const lab = openLab({ manifest: miniManifest(count, network), isolateNetwork: true, isolateHostFiles: true });
   try {
-    if (network === 'bridge') await run(lab, 'network', 'install', '--yes');
-    await run(lab, 'up');
-    await run(lab, 'exec', 'n0', '--', 'sh', '-c', serve);
+    if (network === 'bridge') await run(lab, ['network', 'install', '--yes']);
+    await run(lab, ['up']);
+    await run(lab, ['exec', 'n0', '--', 'sh', '-c', serve]);
     // The first transfer fills the server's page cache.
     await transfer(lab);
     const rates = [];

@@ -14,17 +14,17 @@ import { join } from 'node:path';
 import { labPaths } from '../../src/core/state/paths.ts';
 import { checkout } from '../../test/lab/checkout.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
-import { type Finished, spawnCommand } from '../../test/lab/run-command.ts';
+import { spawnCommand } from '../../test/lab/run-command.ts';
 import { until } from '../../test/lab/until.ts';
+import type { Runner } from '../labs.ts';
 
 /** A Vagrant project with its own libvirtd. */
-export interface VagrantPeer {
-  readonly run: (args: readonly string[], options: { timeoutMs: number }) => Promise<Finished>;
+export interface VagrantPeer extends Runner {
   /** Ends libvirtd and the VM. Their files are deleted when this process exits. */
   readonly close: () => Promise<void>;
 }
 
-const sources = join(checkout, 'test', 'perf', 'vagrant');
+const sources = join(checkout, 'bench', 'vagrant');
 const systemPath = '/usr/sbin:/usr/bin:/sbin:/bin';
 
 /** Prepares Vagrant to boot a new copy of the lab's running node. */

@@ -1,0 +1,33 @@
+/**
+ * The goal and the regression limit of each row, as a ratio to its baseline unless the row has a unit.
+ * docs/performance.md lists the same figures.
+ */
+export const targets = {
+  version: { goal: 1, limit: 1.25 },
+  smallPlan: { goal: 2, limit: 4.5 },
+  largePlan: { goal: 4, limit: 10 },
+  commit: { goal: 2, limit: 10 },
+  memory: { goal: 100, limit: 150, unit: 'MiB' },
+  up: { goal: 1.1, limit: 1.35 },
+  noopUp: { goal: 0.9, limit: 1.25 },
+  exec: { goal: 0.25, limit: 0.5 },
+  restoreOrResume: { goal: 0.05, limit: 0.12 },
+  restoreAgainstVagrant: { goal: 0.6, limit: 1 },
+  noWaitAgainstVagrant: { goal: 0.35, limit: 1 },
+  restoreScale: { goal: 8, limit: 12 },
+  network: { goal: 0.65, limit: 0.4, higherIsBetter: true },
+};
+
+/** Returns `ok`, `missed` (the goal), `broken` (the limit), or `info` for a row without a target. */
+export function verdict({ value, target }) {
+  if (target === undefined) return 'info';
+  // Both comparisons are false for NaN, so a row without samples breaks its limit.
+  const meets = (bound) => (target.higherIsBetter ? value >= bound : value <= bound);
+  if (!meets(target.limit)) return 'broken';
+  return meets(target.goal) ? 'ok' : 'missed';
+}
+
+/** Only a broken limit fails the run. */
+export function exitCode(rows) {
+  return rows.some((row) => verdict(row) === 'broken') ? 1 : 0;
+}
