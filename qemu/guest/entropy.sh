@@ -1,15 +1,16 @@
-# shellcheck shell=sh
+# shellcheck shell=dash
 # Reseeding of the kernel's random number generator, shared by setup and reseed.sh.
 
 # reseed_kernel SEED: adds SEED, which holds at least 256 random bits, to the entropy pool and makes the generator use it
 # at once. A write to /dev/urandom alone takes effect only at the kernel's next periodic reseed.
 # printf is a builtin, so the seed appears in no command line.
 reseed_kernel() {
-  printf %s "$1" >/dev/urandom || return 1
+  local seed="$1" interpreter
+  printf %s "$seed" >/dev/urandom || return 1
   # Perl is first because it starts fastest.
   for interpreter in perl python3 /usr/libexec/platform-python; do
     command -v "$interpreter" >/dev/null || continue
-    if printf %s "$1" | send_reseed_ioctls "$interpreter"; then return 0; fi
+    if printf %s "$seed" | send_reseed_ioctls "$interpreter"; then return 0; fi
   done
   announce_resume
 } 2>/dev/null
@@ -35,6 +36,7 @@ with open("/dev/urandom", "wb") as device:
 # BusyBox cannot send an ioctl. Opening /dev/snapshot for writing announces a resume from hibernation, for which Linux
 # 5.18 and later reseed. Closing it cancels the resume. Only the kernel's log confirms the reseed.
 announce_resume() {
+  local earlier_reseeds reseeds
   [ -c /dev/snapshot ] || return 1
   earlier_reseeds=$(logged_reseeds)
   true >/dev/snapshot || return 1

@@ -3,7 +3,7 @@
 # Brings hot-plugged memory online as movable, so that it can be unplugged. Waits up to SECONDS for the total to be in
 # range, then prints it.
 set -u
-min_kib=$1 max_kib=$2 left=$3
+min_kib=$1 max_kib=$2 seconds_left=$3
 
 # virtio-mem stops adding memory while 1 GiB is offline, so the kernel must bring new blocks online as they arrive.
 echo online_movable 2>/dev/null >/sys/devices/system/memory/auto_online_blocks
@@ -20,9 +20,9 @@ while :; do
     [ "$state" != offline ] || echo online_movable 2>/dev/null >"$block"
   done
   kib=$(sed -n 's/^MemTotal: *\([0-9]*\) kB$/\1/p' /proc/meminfo)
-  if [ "$left" -le 0 ]; then break; fi
+  if [ "$seconds_left" -le 0 ]; then break; fi
   if [ "$kib" -ge "$min_kib" ] && [ "$kib" -le "$max_kib" ]; then break; fi
-  left=$((left - 1))
+  seconds_left=$((seconds_left - 1))
   sleep 1
 done
 printf 'memory-kib %s\n' "$kib"

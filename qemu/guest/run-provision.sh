@@ -7,12 +7,13 @@
 set -u
 limit=$1 bytes=$2
 session=''
-# Prints the session's process groups as `kill` arguments. `timeout` and job control create additional groups.
-groups() { sed -n "s/^[0-9]* (.*) [^Z] [0-9]* \([0-9]*\) $session .*/-\1/p" /proc/[0-9]*/stat 2>/dev/null | sort -u; }
+# session_groups SESSION: prints the process groups as `kill` arguments. `timeout` and job control create more groups.
+session_groups() { sed -n "s/^[0-9]* (.*) [^Z] [0-9]* \([0-9]*\) $1 .*/-\1/p" /proc/[0-9]*/stat 2>/dev/null | sort -u; }
+# signal_session SESSION SIGNAL: does nothing if SESSION is empty.
 # shellcheck disable=SC2046  # one argument per group
-signal_session() { [ -z "$session" ] || kill -s "$1" -- $(groups) 2>/dev/null; }
+signal_session() { [ -z "$1" ] || kill -s "$2" -- $(session_groups "$1") 2>/dev/null; }
 dir=$(mktemp -d) || exit
-trap 'signal_session KILL; rm -rf "$dir"' EXIT
+trap 'signal_session "$session" KILL; rm -rf "$dir"' EXIT
 trap 'exit 129' HUP INT PIPE TERM
 
 head -c "$bytes" >"$dir/script"
@@ -33,23 +34,23 @@ session=$!
 {
   timeout "$limit" cat <&3
   : >"$dir/ended"
-  signal_session TERM
+  signal_session "$session" TERM
   for pause in 0.1 0.4 1.5; do
-    [ -n "$(groups)" ] || break
+    [ -n "$(session_groups "$session")" ] || break
     sleep "$pause"
   done
-  signal_session KILL
+  signal_session "$session" KILL
 } >/dev/null 2>&1 &
-watch=$!
+watchdog=$!
 
 wait "$session"
 status=$?
 # Other processes in the session may outlive the leader.
 if [ -e "$dir/ended" ]; then
-  wait "$watch"
+  wait "$watchdog"
   status=124
 fi
-kill "$watch" 2>/dev/null
+kill "$watchdog" 2>/dev/null
 # Do not kill background processes that the script left running.
 session=''
 exit "$status"

@@ -6,6 +6,7 @@
 # The script's stdout is framed by `paddock: begin` and `paddock: end STATUS in-time|late`. Without the first line,
 # nothing ran. Without the last, the outcome is unknown.
 # Prefer shell builtins here: starting a process takes about 10 ms under TCG.
+# Global REPLY: the result of read_uptime, in seconds.
 set -u
 umask 077
 export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -15,8 +16,8 @@ refuse() {
   exit 1
 }
 read_uptime() {
-  read -r now _ </proc/uptime
-  now=${now%%.*}
+  read -r REPLY _ </proc/uptime
+  REPLY=${REPLY%%.*}
 }
 
 read -r limit script_bytes sha256 || exit 0
@@ -32,27 +33,27 @@ command -v flock >/dev/null || refuse 'the guest has no flock'
 # The script's processes inherit the lock, so a script that outlives its connection still excludes the next script.
 exec 9>/run/paddock.lock
 read_uptime
-started=$now
+started=$REPLY
 until flock -n 9; do
   read_uptime
-  [ $((now - started)) -lt "$limit" ] || refuse 'an earlier script is still running in the guest'
+  [ $((REPLY - started)) -lt "$limit" ] || refuse 'an earlier script is still running in the guest'
   sleep 1
 done
 
 printf 'paddock: begin\n'
 read_uptime
-started=$now
+started=$REPLY
 # A separate session lets the script's children be killed too. BusyBox timeout kills only the script, and a child could
 # keep writing and holding the lock after the timeout was reported.
 # shellcheck disable=SC2016  # for the inner shell
 timeout -k 5 "$limit" setsid sh -c 'echo $$ >"${0%/*}/session"; . "$0"' "$dir/script" "$@" <"$dir/input"
 status=$?
-when=in-time
+timing=in-time
 read_uptime
-if [ $((now - started)) -ge "$limit" ]; then
-  when=late
+if [ $((REPLY - started)) -ge "$limit" ]; then
+  timing=late
   read -r session <"$dir/session" || session=none
-  left=$(sed -n "s/^\([0-9]*\) (.*) [^Z] [0-9]* [0-9]* $session .*/\1/p" /proc/[0-9]*/stat 2>/dev/null)
-  for pid in $left; do kill -KILL "$pid" 2>/dev/null; done
+  survivors=$(sed -n "s/^\([0-9]*\) (.*) [^Z] [0-9]* [0-9]* $session .*/\1/p" /proc/[0-9]*/stat 2>/dev/null)
+  for pid in $survivors; do kill -KILL "$pid" 2>/dev/null; done
 fi
-printf 'paddock: end %s %s\n' "$status" "$when"
+printf 'paddock: end %s %s\n' "$status" "$timing"

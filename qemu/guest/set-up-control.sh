@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154,SC2034
+# shellcheck shell=dash
 # Setup stage for SSH between nodes: the control node holds a private key that its peers authorize.
 
 # Input lines:
@@ -8,107 +8,117 @@
 #   self TYPE KEY NAMES TYPE KEY    on the control node: the control key, then its own names and host key
 # Any other authorized key marked `paddock-control` is removed.
 stage_control() {
-  accepted='' private_key='' peers='' hosts='' host_list=''
-  while read -r word line; do
-    case $word in
-      accept) accepted="$line paddock-control$nl" ;;
-      private) private_key=$line ;;
-      peer) add_peer "$line" ;;
-      self)
-        own=${line#* * }
-        accepted="${line%" $own"} paddock-control$nl"
-        add_peer "$own"
+  local user="$1" accepted_key='' private_key='' known_hosts='' host_names='' keyword value host owner home ssh_dir
+  while read -r keyword value; do
+    case $keyword in
+      accept) accepted_key="$value paddock-control$NL" ;;
+      private) private_key=$value ;;
+      peer | self)
+        host=$value
+        if [ "$keyword" = self ]; then
+          host=${value#* * }
+          accepted_key="${value%" $host"} paddock-control$NL"
+        fi
+        known_hosts=$known_hosts$host$NL
+        host_names=$host_names${host%% *},
         ;;
     esac
   done
-  find_home
+  find_account "$user"
+  owner=${REPLY%% *} home=${REPLY#* }
   if [ -z "$home" ] || [ ! -d "$home" ]; then
     warn "the login user $user has no home directory"
     return
   fi
-  ssh=$home/.ssh
-  if [ ! -d "$ssh" ]; then
-    mkdir -m 700 "$ssh" && chown "$owner" "$ssh"
+  ssh_dir=$home/.ssh
+  if [ ! -d "$ssh_dir" ]; then
+    mkdir -m 700 "$ssh_dir" && chown "$owner" "$ssh_dir"
   fi
-  update_authorized_keys || warn "$ssh/authorized_keys cannot be written"
-  if [ -n "$private_key" ]; then
-    install_control_key || warn "the control key cannot be written to $ssh"
-  else
-    remove_control_key || warn "the earlier control key cannot be removed from $ssh"
+  update_authorized_keys "$ssh_dir/authorized_keys" "$owner" "$accepted_key" || warn "$ssh_dir/authorized_keys cannot be written"
+  if [ -z "$private_key" ]; then
+    remove_control_key "$ssh_dir" "$owner" || warn "the earlier control key cannot be removed from $ssh_dir"
+  elif ! install_control_key "$ssh_dir" "$owner" "$private_key" "$known_hosts" ||
+    ! install_client_config "$ssh_dir" "$owner" "$user" "$host_names"; then
+    warn "the control key cannot be written to $ssh_dir"
   fi
 }
 
-# add_peer NAME,NAME... TYPE KEY
-add_peer() {
-  peers=$peers$1$nl
-  host_list=$host_list,${1%% *}
-  rest=${1%% *},
-  while [ -n "$rest" ]; do
-    hosts="$hosts ${rest%%,*}"
-    rest=${rest#*,}
-  done
-}
-
-# Sets $home and $owner (UID:GID) for the login user.
-find_home() {
-  home='' owner=''
-  while IFS=: read -r name _ uid gid _ dir _; do
+# find_account USER: sets $REPLY to `UID:GID HOME`, or to nothing if there is no such user.
+find_account() {
+  local user="$1" name uid gid home
+  REPLY=''
+  while IFS=: read -r name _ uid gid _ home _; do
     [ "$name" = "$user" ] || continue
-    home=$dir owner=$uid:$gid
+    REPLY="$uid:$gid $home"
     return
   done </etc/passwd
 }
 
 update_authorized_keys() {
-  kept=''
-  if [ -f "$ssh/authorized_keys" ]; then
+  local file="$1" owner="$2" accepted_key="$3" other_keys='' line
+  if [ -f "$file" ]; then
     while IFS= read -r line || [ -n "$line" ]; do
-      case ${line%"$cr"} in *' paddock-control') ;; *) kept=$kept$line$nl ;; esac
-    done <"$ssh/authorized_keys"
+      case ${line%"$CR"} in *' paddock-control') ;; *) other_keys=$other_keys$line$NL ;; esac
+    done <"$file"
   fi
-  write_file "$ssh/authorized_keys" 600 "$owner" "$kept$accepted"
+  write_file "$file" 600 "$owner" "$other_keys$accepted_key"
 }
 
 install_control_key() {
-  key=$(printf '%s\n' "$private_key" | base64 -d) || return 1
-  write_file "$ssh/paddock_control" 600 "$owner" "$key$nl" || return 1
-  write_file "$ssh/paddock_known_hosts" 600 "$owner" "$peers" || return 1
-  settings="  IdentityFile $ssh/paddock_control
-  UserKnownHostsFile $ssh/paddock_known_hosts
+  local ssh_dir="$1" owner="$2" key_base64="$3" known_hosts="$4" key
+  key=$(printf '%s\n' "$key_base64" | base64 -d) || return 1
+  write_file "$ssh_dir/paddock_control" 600 "$owner" "$key$NL" || return 1
+  write_file "$ssh_dir/paddock_known_hosts" 600 "$owner" "$known_hosts"
+}
+
+# install_client_config SSH_DIR OWNER USER HOST_NAMES: a comma follows each of the host names.
+install_client_config() {
+  local ssh_dir="$1" owner="$2" user="$3" host_names="$4" rest="$4" host_line=Host settings
+  while [ -n "$rest" ]; do
+    host_line="$host_line ${rest%%,*}"
+    rest=${rest#*,}
+  done
+  settings="  IdentityFile $ssh_dir/paddock_control
+  UserKnownHostsFile $ssh_dir/paddock_known_hosts
   GlobalKnownHostsFile none
   StrictHostKeyChecking yes
   UpdateHostKeys no
   User $user
 Host *
 "
-  prepend_block "$ssh/config" 600 "$owner" "Host$hosts$nl$settings" || return 1
-  install_system_config || warn "$system_config cannot be written"
+  prepend_block "$ssh_dir/config" 600 "$owner" "$host_line$NL$settings" || return 1
+  install_system_config "Match localuser $user originalhost ${host_names%,}$NL$settings"
 }
 
 # Repeats the settings system-wide, because playbooks replace ~/.ssh/config. Prefers a drop-in file, because package
 # upgrades ask about a modified ssh_config.
 install_system_config() {
-  system_config=/etc/ssh/ssh_config
-  if [ -f "$system_config" ] && grep -q '^Include /etc/ssh/ssh_config\.d/\*\.conf' "$system_config"; then
-    system_config=/etc/ssh/ssh_config.d/60-paddock.conf
+  local lines="$1" file=/etc/ssh/ssh_config
+  if [ -f "$file" ] && grep -q '^Include /etc/ssh/ssh_config\.d/\*\.conf' "$file"; then
+    file=/etc/ssh/ssh_config.d/60-paddock.conf
   fi
-  [ -d "${system_config%/*}" ] || mkdir -p "${system_config%/*}" || return 1
-  prepend_block "$system_config" 644 0:0 "Match localuser $user originalhost ${host_list#,}$nl$settings"
+  if [ -d "${file%/*}" ] || mkdir -p "${file%/*}"; then
+    prepend_block "$file" 644 0:0 "$lines" && return 0
+  fi
+  warn "$file cannot be written"
 }
 
-# prepend_block FILE MODE OWNER LINES: the block goes first because ssh uses the first value of each option.
+# The block goes first because ssh uses the first value of each option.
 prepend_block() {
-  read_without_block "$1" "$4"
-  write_file "$1" "$2" "$3" "# paddock begin$nl$4# paddock end$nl$text"
+  local file="$1" mode="$2" owner="$3" lines="$4"
+  read_without_block "$file" paddock "$lines"
+  write_file "$file" "$mode" "$owner" "# paddock begin$NL$lines# paddock end$NL$REPLY"
 }
 
 remove_control_key() {
-  for file in "$ssh/paddock_control" "$ssh/paddock_known_hosts" /etc/ssh/ssh_config.d/60-paddock.conf; do
+  local ssh_dir="$1" owner="$2" file
+  for file in "$ssh_dir/paddock_control" "$ssh_dir/paddock_known_hosts" /etc/ssh/ssh_config.d/60-paddock.conf; do
     if [ -e "$file" ] || [ -L "$file" ]; then rm -f "$file" || return 1; fi
   done
-  read_without_block /etc/ssh/ssh_config ''
-  [ -z "$block" ] || write_file /etc/ssh/ssh_config 644 0:0 "$text" || return 1
-  [ -f "$ssh/config" ] || return 0
-  read_without_block "$ssh/config" ''
-  write_file "$ssh/config" 600 "$owner" "$text"
+  if read_without_block /etc/ssh/ssh_config paddock ''; then
+    write_file /etc/ssh/ssh_config 644 0:0 "$REPLY" || return 1
+  fi
+  [ -f "$ssh_dir/config" ] || return 0
+  read_without_block "$ssh_dir/config" paddock ''
+  write_file "$ssh_dir/config" 600 "$owner" "$REPLY"
 }

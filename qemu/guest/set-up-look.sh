@@ -1,15 +1,16 @@
-# shellcheck shell=sh disable=SC2154,SC2034
+# shellcheck shell=dash
 # Functions that probe a disk without writing to it. The marked section is also installed as /sbin/mount.paddock, which
 # mounts data disks at boot. A plain mount could write to a damaged disk before the host has snapshotted it.
 
 # mount.paddock begin
-# Prints the disk's first mount point.
-mount_of_disk() { awk -v number="$number" '$3 == number { print $5; exit }' /proc/self/mountinfo; }
+# first_mount_point MAJOR:MINOR: prints the disk's first mount point.
+first_mount_point() { awk -v number="$1" '$3 == number { print $5; exit }' /proc/self/mountinfo; }
 
-# Prints $path as it appears in the mount table: escaped, with symlinks resolved.
-real_path() {
-  real=$(readlink -f "$path")
-  escape_mount_path "${real:-$path}"
+# Prints a path as it appears in the mount table: escaped, with symlinks resolved.
+mount_table_path() {
+  local path="$1" resolved
+  resolved=$(readlink -f "$path")
+  escape_mount_path "${resolved:-$path}"
 }
 
 # fstab and mountinfo write a backslash and a space as octal escapes.
@@ -20,22 +21,24 @@ escape_mount_path() {
   esac
 }
 
-# Succeeds if the disk stays in use for 2 s, and sets $held_by. Many programs open a disk only briefly.
+# Succeeds if the disk stays in use for 2 s, and sets $REPLY to its holders. Many programs open a disk only briefly.
 is_in_use() {
+  local device="$1" holders
   for _ in 1 2 3 4 5 6 7 8; do
-    held_by=$(holders)
-    [ -n "$held_by" ] || return 1
+    holders=$(list_holders "$device")
+    [ -n "$holders" ] || return 1
     sleep 0.25
   done
-  held_by=${held_by% }
+  REPLY=${holders% }
 }
 
 # Lists the disk's users: stacked devices such as LVM and RAID, writable loop devices, and processes with write access.
-holders() {
-  for dir in "/sys/block/$name/holders"/*; do [ ! -e "$dir" ] || printf '%s ' "${dir##*/}"; done
+list_holders() {
+  local device="$1" dir backing_file read_only writer
+  for dir in "/sys/block/${device##*/}/holders"/*; do [ ! -e "$dir" ] || printf '%s ' "${dir##*/}"; done
   for dir in /sys/block/loop*; do
-    { read -r file <"$dir/loop/backing_file" && read -r read_only <"$dir/ro"; } 2>/dev/null || continue
-    [ "$file $read_only" != "$device 0" ] || printf '%s ' "${dir##*/}"
+    { read -r backing_file <"$dir/loop/backing_file" && read -r read_only <"$dir/ro"; } 2>/dev/null || continue
+    [ "$backing_file $read_only" != "$device 0" ] || printf '%s ' "${dir##*/}"
   done
   # The mode of an fd symlink shows how the file was opened. Match by suffix to include processes in a chroot.
   # shellcheck disable=SC2012
@@ -47,111 +50,118 @@ holders() {
   done
 }
 
-# probe_mount TYPE: test-mounts the disk through a read-only loop device. Errors go to $work/output.
+# probe_mount DEVICE TYPE: test-mounts the disk through a read-only loop device. Errors go to $WORK_DIR/output. Sets
+# $REPLY to the loop device, under whose name the kernel logs errors.
 # A direct mount writes to a damaged XFS before failing, and ext4 records errors even on a read-only mount. Making the
 # disk itself read-only would break other writers.
 probe_mount() {
+  local device="$1" type="$2" loop status
   [ -e /dev/loop-control ] || modprobe loop 2>/dev/null
   for _ in 1 2 3 4 5; do
-    loop=$(losetup -f 2>"$work/output") || break
+    loop=$(losetup -f 2>"$WORK_DIR/output") || break
     # Another process may have claimed the loop device.
-    losetup -r "$loop" "$device" >"$work/output" 2>&1 || continue
-    try_readonly_mount "$1"
-    probe_status=$?
+    losetup -r "$loop" "$device" >"$WORK_DIR/output" 2>&1 || continue
+    try_readonly_mount "$loop" "$type"
+    status=$?
     losetup -d "$loop"
-    sed "s|$loop|$device|g" "$work/output" >"$work/probe-output" && mv "$work/probe-output" "$work/output"
-    return "$probe_status"
+    sed "s|$loop|$device|g" "$WORK_DIR/output" >"$WORK_DIR/probe-output" && mv "$WORK_DIR/probe-output" "$WORK_DIR/output"
+    REPLY=$loop
+    return "$status"
   done
-  echo "the guest has no loop device to probe the disk with: $(tail -n 1 "$work/output")" >"$work/output"
+  echo "the guest has no loop device to probe the disk with: $(tail -n 1 "$WORK_DIR/output")" >"$WORK_DIR/output"
+  REPLY=$loop
   return 1
 }
 
 try_readonly_mount() {
-  options=ro
-  case $1 in
+  local loop="$1" type="$2" options=ro
+  case $type in
     # Override errors=panic, which would crash the guest.
     ext4) options=ro,noload,errors=continue ;;
     xfs) options=ro,norecovery ;;
   esac
-  mkdir -p "$work/probe" &&
-    mount -t "$1" -o "$options" "$loop" "$work/probe" >"$work/output" 2>&1 &&
-    umount "$work/probe"
+  mkdir -p "$WORK_DIR/probe" &&
+    mount -t "$type" -o "$options" "$loop" "$WORK_DIR/probe" >"$WORK_DIR/output" 2>&1 &&
+    umount "$WORK_DIR/probe"
 }
 
 # Seconds to wait for the lock or a mount. systemd kills a mount after 90 s without giving a reason. BusyBox mounts
 # sequentially, so this wait also delays its boot.
-mount_timeout=60
+MOUNT_TIMEOUT_SECONDS=60
 
-# Sets $now in seconds. Unlike the wall clock, uptime cannot be stepped.
+# Sets $REPLY to the uptime in seconds. Unlike the wall clock, uptime cannot be stepped.
 read_uptime() {
-  read -r now _ </proc/uptime
-  now=${now%%.*}
+  read -r REPLY _ </proc/uptime
+  REPLY=${REPLY%%.*}
 }
 
 # Polls because not every flock has a timeout option.
 acquire_lock() {
+  local deadline
   read_uptime
-  lock_deadline=$((now + mount_timeout))
+  deadline=$((REPLY + MOUNT_TIMEOUT_SECONDS))
   until flock -n 9; do
     read_uptime
-    [ "$now" -lt "$lock_deadline" ] || return 1
+    [ "$REPLY" -lt "$deadline" ] || return 1
     sleep 1
   done
 }
 
 # Entry point of mount.paddock: DEVICE PATH [-o OPTIONS]. Ignores other flags. Like mount(8), returns 32 on failure.
 mount_helper() {
+  local device path options number status
   export PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C
-  device=$(readlink -f "$1") path=$2 mount_options=defaults
+  device=$(readlink -f "$1") path=$2 options=defaults
   while [ $# -gt 1 ]; do
-    [ "$1" != -o ] || mount_options=$2
+    [ "$1" != -o ] || options=$2
     shift
   done
-  name=${device##*/}
-  number=$(cat "/sys/class/block/$name/dev") || return 32
+  number=$(cat "/sys/class/block/${device##*/}/dev") || return 32
   # A concurrent setup probes and mounts the same disks.
   exec 9>/run/paddock.lock
   if ! acquire_lock; then
-    echo "$path: another operation has held the disk lock for $mount_timeout s, so the disk stays unmounted until the next paddock up" >&2
+    echo "$path: another operation has held the disk lock for $MOUNT_TIMEOUT_SECONDS s, so the disk stays unmounted until the next paddock up" >&2
     return 32
   fi
-  work=$(mktemp -d /run/paddock.XXXXXX) || return 32
-  probe_and_mount
-  ended=$?
-  [ "$ended" -eq 0 ] || PREFIX=$path awk '{ print ENVIRON["PREFIX"] ": " $0 }' "$work/output" >&2
-  rm -f "$work/output"
-  rmdir "$work/probe" "$work" 2>/dev/null
-  return "$ended"
+  WORK_DIR=$(mktemp -d /run/paddock.XXXXXX) || return 32
+  probe_and_mount "$device" "$number" "$path" "$options"
+  status=$?
+  [ "$status" -eq 0 ] || PREFIX=$path awk '{ print ENVIRON["PREFIX"] ": " $0 }' "$WORK_DIR/output" >&2
+  rm -f "$WORK_DIR/output"
+  rmdir "$WORK_DIR/probe" "$WORK_DIR" 2>/dev/null
+  return "$status"
 }
 
 probe_and_mount() {
-  : >"$work/output"
-  at=$(mount_of_disk)
-  [ "$at" != "$(real_path)" ] || return 0
+  local device="$1" number="$2" path="$3" options="$4" mounted_at type
+  : >"$WORK_DIR/output"
+  mounted_at=$(first_mount_point "$number")
+  [ "$mounted_at" != "$(mount_table_path "$path")" ] || return 0
   type=$(blkid -p -o value -s TYPE "$device")
   case $type in
     ext4 | xfs) ;;
     *)
-      echo "its disk holds ${type:-no recognized file system}, so it is not mounted" >"$work/output"
+      echo "its disk holds ${type:-no recognized file system}, so it is not mounted" >"$WORK_DIR/output"
       return 32
       ;;
   esac
-  if [ -z "$at" ]; then
-    if is_in_use; then
-      echo "its disk is in use by $held_by, so it is not mounted" >"$work/output"
+  if [ -z "$mounted_at" ]; then
+    if is_in_use "$device"; then
+      echo "its disk is in use by $REPLY, so it is not mounted" >"$WORK_DIR/output"
       return 32
     fi
-    probe_mount "$type" || return 32
+    probe_mount "$device" "$type" || return 32
   fi
   # Mount points under /run do not survive a reboot.
-  mkdir -p "$path" 2>"$work/output" || return 32
-  mount_with_timeout "$type" "$mount_options" || return 32
+  mkdir -p "$path" 2>"$WORK_DIR/output" || return 32
+  mount_with_timeout "$device" "$type" "$path" "$options" || return 32
 }
 
-# mount_with_timeout TYPE OPTIONS: with ext4 multiple mount protection, the kernel can block for up to ten minutes.
+# With ext4 multiple mount protection, the kernel can block for up to ten minutes.
 mount_with_timeout() {
-  timeout -k 5 "$mount_timeout" mount -t "$1" -o "$2" "$device" "$path" >"$work/output" 2>&1 && return 0
-  [ -s "$work/output" ] || echo "mount did not end within $mount_timeout s" >"$work/output"
+  local device="$1" type="$2" path="$3" options="$4"
+  timeout -k 5 "$MOUNT_TIMEOUT_SECONDS" mount -t "$type" -o "$options" "$device" "$path" >"$WORK_DIR/output" 2>&1 && return 0
+  [ -s "$WORK_DIR/output" ] || echo "mount did not end within $MOUNT_TIMEOUT_SECONDS s" >"$WORK_DIR/output"
   return 1
 }
 # mount.paddock end

@@ -1,49 +1,58 @@
-# shellcheck shell=sh disable=SC2154,SC2034
+# shellcheck shell=dash
 # Setup stages for the host name, /etc/hosts, the private address and the clock.
 
 stage_hostname() {
+  local wanted current
   read -r _ wanted
-  read -r now </proc/sys/kernel/hostname
-  [ "$now" = "$wanted" ] || hostname "$wanted" || warn "the host name cannot be set to $wanted"
-  write_file /etc/hostname 644 0:0 "$wanted$nl" || warn '/etc/hostname cannot be written'
+  read -r current </proc/sys/kernel/hostname
+  [ "$current" = "$wanted" ] || hostname "$wanted" || warn "the host name cannot be set to $wanted"
+  write_file /etc/hostname 644 0:0 "$wanted$NL" || warn '/etc/hostname cannot be written'
 }
 
 # Input lines: `host ADDRESS NAME...`. They become the managed block of /etc/hosts.
 stage_names() {
-  names=''
-  while read -r _ line; do names=$names$line$nl; done
-  read_without_block /etc/hosts "$names"
+  local entries='' line
+  while read -r _ line; do entries=$entries$line$NL; done
   # If the markers were deleted, the old entries would precede the new block and take priority.
-  [ -n "$block" ] || drop_managed_lines "$names"
-  drop_loopback_names
-  write_file /etc/hosts 644 0:0 "$text# paddock begin$nl$names# paddock end$nl" || warn '/etc/hosts cannot be written'
+  read_without_block /etc/hosts paddock "$entries" || drop_managed_lines "$REPLY" paddock "$entries"
+  drop_loopback_names "$REPLY" "$entries"
+  write_file /etc/hosts 644 0:0 "$REPLY# paddock begin$NL$entries# paddock end$NL" || warn '/etc/hosts cannot be written'
 }
 
-# Images map the host name to 127.0.1.1, which would hide the inventory address. Removes $names from those lines of $text.
+# drop_loopback_names TEXT ENTRIES: sets $REPLY to TEXT without the names of ENTRIES in its 127.0.1.1 lines. Images map
+# the host name to that address, which would hide the inventory address.
 drop_loopback_names() {
-  rest=$text text=''
+  local rest="$1" entries="$2" text='' line
   while [ -n "$rest" ]; do
-    line=${rest%%"$nl"*} rest=${rest#*"$nl"}
-    case $line in 127.0.1.1[!0-9]*) filter_loopback_line || continue ;; esac
-    text=$text$line$nl
+    line=${rest%%"$NL"*} rest=${rest#*"$NL"}
+    case $line in
+      127.0.1.1[!0-9]*)
+        filter_loopback_line "$line" "$entries" || continue
+        line=$REPLY
+        ;;
+    esac
+    text=$text$line$NL
   done
+  REPLY=$text
 }
 
-# Removes $names from $line. Fails if no name is left.
+# filter_loopback_line LINE ENTRIES: sets $REPLY to LINE without the names of ENTRIES. Fails if no name is left.
 filter_loopback_line() {
-  entry=${line%%[#"$cr"]*} others='' found=''
-  for name in ${entry#127.0.1.1}; do
-    case $names in *" $name "* | *" $name$nl"*) found=yes ;; *) others="$others $name" ;; esac
+  local line="$1" entries="$2" other_names='' has_managed_name='' mapping name comment
+  mapping=${line%%[#"$CR"]*}
+  for name in ${mapping#127.0.1.1}; do
+    case $entries in *" $name "* | *" $name$NL"*) has_managed_name=yes ;; *) other_names="$other_names $name" ;; esac
   done
-  [ -n "$found" ] || return 0
-  comment=${line#"$entry"}
-  line="127.0.1.1$others${comment:+ $comment}"
-  [ -n "$others" ]
+  REPLY=$line
+  [ -n "$has_managed_name" ] || return 0
+  comment=${line#"$mapping"}
+  REPLY="127.0.1.1$other_names${comment:+ $comment}"
+  [ -n "$other_names" ]
 }
 
 stage_address() {
+  local wanted tries=0
   read -r _ wanted
-  tries=0
   until has_address "$wanted"; do
     tries=$((tries + 1))
     [ "$tries" -le 10 ] || {
@@ -60,6 +69,7 @@ has_address() {
 
 # Input line: `step SECONDS`, the clock adjustment.
 stage_time() {
+  local seconds
   read -r _ seconds
   [ "$seconds" -ne 0 ] || return 0
   if step_clock "$seconds"; then

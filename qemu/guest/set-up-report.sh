@@ -1,91 +1,105 @@
-# shellcheck shell=sh disable=SC2154,SC2034
+# shellcheck shell=dash
 # Functions shared by the setup stages: reporting results and editing files.
+# Global WORK_DIR: the directory for temporary files. The entry point sets it.
+# Global CURRENT_STAGE: the stage that is running. It is set once, in the stage's subshell.
+# Global REPLY: the result of a function whose comment says so, because capturing stdout costs a fork. Any later call
+# may overwrite it.
 
 # Reports a problem and marks the stage as limited, so that the next setup retries it.
 warn() {
-  printf 'warning %s %s\n' "$stage" "$*"
-  : >"$work/$stage.limited"
+  printf 'warning %s %s\n' "$CURRENT_STAGE" "$*"
+  : >"$WORK_DIR/$CURRENT_STAGE.limited"
 }
 
-# Reports a problem with the disk or share at $path, which is mounted nevertheless.
+# warn_about_usable_mount PATH TEXT: reports a problem with a disk or share that is mounted nevertheless.
 warn_about_usable_mount() {
-  warn "$path: $*"
+  local path="$1" text="$2"
+  warn "$path: $text"
   printf 'usable %s\n' "$path"
 }
 
 # Reports a problem that the stage fixed.
-repair() { printf 'repair %s %s\n' "$stage" "$*"; }
+repair() { printf 'repair %s %s\n' "$CURRENT_STAGE" "$*"; }
 
 # Files are read and compared with shell builtins because starting a process takes about 10 ms under TCG.
-nl='
+NL='
 '
-cr=$(printf '\r')
+CR=$(printf '\r')
 
-# read_without_block FILE MANAGED_LINES [NAME]: sets $text to FILE without the block from `# NAME begin` to `# NAME
-# end`. NAME defaults to paddock. $block is nonempty if a marker was found. Accepts CRLF line endings.
+# read_without_block FILE BLOCK MANAGED_LINES: sets $REPLY to FILE without the lines from `# BLOCK begin` to `# BLOCK
+# end`. Succeeds if a marker was found. Accepts CRLF line endings.
 # If one marker is missing, the extent of the block is unknown, so only managed lines are removed.
 read_without_block() {
-  text='' block='' inside='' open='' mark=${3:-paddock}
-  [ -f "$1" ] || return 0
+  local file="$1" block="$2" managed_lines="$3"
+  local text='' has_marker='' is_inside='' unclosed_lines='' line bare_line
+  REPLY=''
+  [ -f "$file" ] || return 1
   while IFS= read -r line || [ -n "$line" ]; do
-    bare=${line%"$cr"}
-    if [ "$bare" = "# $mark begin" ]; then
-      inside=yes block=there
-    elif [ "$bare" = "# $mark end" ]; then
-      [ -n "$inside" ] || drop_managed_lines "$2"
-      inside='' open='' block=there
-    elif [ -z "$inside" ]; then
-      text=$text$line$nl
+    bare_line=${line%"$CR"}
+    if [ "$bare_line" = "# $block begin" ]; then
+      is_inside=yes has_marker=yes
+    elif [ "$bare_line" = "# $block end" ]; then
+      if [ -z "$is_inside" ]; then
+        drop_managed_lines "$text" "$block" "$managed_lines"
+        text=$REPLY
+      fi
+      is_inside='' unclosed_lines='' has_marker=yes
+    elif [ -z "$is_inside" ]; then
+      text=$text$line$NL
     else
-      is_managed_line "$bare" "$2" || open=$open$line$nl
+      is_managed_line "$bare_line" "$block" "$managed_lines" || unclosed_lines=$unclosed_lines$line$NL
     fi
-  done <"$1"
-  text=$text$open
+  done <"$file"
+  REPLY=$text$unclosed_lines
+  [ -n "$has_marker" ]
 }
 
-# drop_managed_lines MANAGED_LINES: removes the managed lines from $text.
+# drop_managed_lines TEXT BLOCK MANAGED_LINES: sets $REPLY to TEXT without the managed lines.
 drop_managed_lines() {
-  rest=$text text=''
+  local rest="$1" block="$2" managed_lines="$3" text='' line
   while [ -n "$rest" ]; do
-    line=${rest%%"$nl"*} rest=${rest#*"$nl"}
-    is_managed_line "${line%"$cr"}" "$1" || text=$text$line$nl
+    line=${rest%%"$NL"*} rest=${rest#*"$NL"}
+    is_managed_line "${line%"$CR"}" "$block" "$managed_lines" || text=$text$line$NL
   done
+  REPLY=$text
 }
 
-# is_managed_line LINE MANAGED_LINES: also matches stale entries, namely those for a disk or share that is no longer
-# mounted and for a node's previous address. Loopback entries and `Host *` may be the user's, and do not match.
+# is_managed_line LINE BLOCK MANAGED_LINES: also matches stale entries, namely those for a disk or share that is no
+# longer mounted and for a node's previous address. Loopback entries and `Host *` may be the user's, and do not match.
 is_managed_line() {
-  [ "$1" != 'Host *' ] || return 1
-  case $nl$2 in *"$nl$1$nl"*) return 0 ;; esac
-  case $mark:$1 in
+  local line="$1" block="$2" managed_lines="$3" names
+  [ "$line" != 'Host *' ] || return 1
+  case $NL$managed_lines in *"$NL$line$NL"*) return 0 ;; esac
+  case $block:$line in
     'paddock:/dev/disk/by-id/virtio-'*' discard,nofail 0 0' | 'paddock shares:paddock-share-'*',nofail 0 0') return 0 ;;
   esac
   # `ADDRESS NAME...`, as in a hosts file.
-  first=${1#* }
-  case ${1%% *} in '' | 127.* | *[!0-9.]*) return 1 ;; esac
-  case $2 in *" ${first%% *} "* | *" ${first%% *}$nl"*) return 0 ;; *) return 1 ;; esac
+  names=${line#* }
+  case ${line%% *} in '' | 127.* | *[!0-9.]*) return 1 ;; esac
+  case $managed_lines in *" ${names%% *} "* | *" ${names%% *}$NL"*) return 0 ;; *) return 1 ;; esac
 }
 
 # write_file FILE MODE OWNER TEXT: replaces FILE atomically, unless its content, mode and owner already match.
 write_file() {
+  local file="$1" mode="$2" owner="$3" text="$4" new_file="$1.paddock-new" status
   # mv would move the new file into the directory.
-  [ ! -d "$1" ] || return 1
-  if [ -f "$1" ] && has_text "$1" "$4" && [ "$(stat -Lc '%a %u:%g' "$1")" = "$2 $3" ]; then return 0; fi
-  if [ -e "$1.paddock-new" ] || [ -L "$1.paddock-new" ]; then rm -f "$1.paddock-new" || return 1; fi
-  case $2 in *00) umask 077 ;; esac
+  [ ! -d "$file" ] || return 1
+  if [ -f "$file" ] && has_text "$file" "$text" && [ "$(stat -Lc '%a %u:%g' "$file")" = "$mode $owner" ]; then return 0; fi
+  if [ -e "$new_file" ] || [ -L "$new_file" ]; then rm -f "$new_file" || return 1; fi
+  case $mode in *00) umask 077 ;; esac
   # Create the file exclusively: in a user's directory, an existing name could be a symlink.
   set -C
-  printf '%s' "$4" >"$1.paddock-new"
-  write_status=$?
+  printf '%s' "$text" >"$new_file"
+  status=$?
   set +C
   umask 022
-  [ "$write_status" -eq 0 ] || return 1
+  [ "$status" -eq 0 ] || return 1
   # The new file already belongs to root.
-  if [ "$3" != 0:0 ]; then chown "$3" "$1.paddock-new" || return 1; fi
-  if [ "$2" = 755 ]; then chmod 755 "$1.paddock-new" || return 1; fi
-  mv -f "$1.paddock-new" "$1" || return 1
+  if [ "$owner" != 0:0 ]; then chown "$owner" "$new_file" || return 1; fi
+  if [ "$mode" = 755 ]; then chmod 755 "$new_file" || return 1; fi
+  mv -f "$new_file" "$file" || return 1
   # SELinux labels a file by the name that it was created with, and a rename keeps the label.
-  relabel "$1"
+  relabel "$file"
 }
 
 # relabel PATH: gives one file or directory the SELinux label that the policy defines for its path.
@@ -96,22 +110,23 @@ relabel() {
 has_selinux() { [ -e /sys/fs/selinux/enforce ]; }
 
 has_text() {
-  has=''
-  while IFS= read -r line || [ -n "$line" ]; do has=$has$line$nl; done <"$1"
-  [ "$has" = "$2" ]
+  local file="$1" expected="$2" text='' line
+  while IFS= read -r line || [ -n "$line" ]; do text=$text$line$NL; done <"$file"
+  [ "$text" = "$expected" ]
 }
 
-# write_fstab_block NAME FILE: replaces the block NAME in fstab with the lines of FILE. Does not add an empty block.
+# write_fstab_block BLOCK FILE: replaces BLOCK in fstab with the lines of FILE. Does not add an empty block.
 # Disks precede shares because a share can be mounted on a disk, and some guests mount in file order.
 write_fstab_block() {
-  own=''
-  while read -r line; do own=$own$line$nl; done <"$2"
-  read_without_block /etc/fstab "$own" "$1"
-  [ -n "$block" ] || drop_managed_lines "$own"
-  [ -n "$own$block" ] || return 0
-  shares="# paddock shares begin$nl" after=''
-  case $1:$text in
-    paddock:*"$shares"*) after=$shares${text#*"$shares"} text=${text%%"$shares"*} ;;
+  local block="$1" entries_file="$2" shares_marker="# paddock shares begin$NL" entries='' before after='' line
+  while read -r line; do entries=$entries$line$NL; done <"$entries_file"
+  if ! read_without_block /etc/fstab "$block" "$entries"; then
+    [ -n "$entries" ] || return 0
+    drop_managed_lines "$REPLY" "$block" "$entries"
+  fi
+  before=$REPLY
+  case $block:$before in
+    paddock:*"$shares_marker"*) after=$shares_marker${before#*"$shares_marker"} before=${before%%"$shares_marker"*} ;;
   esac
-  write_file /etc/fstab 644 0:0 "$text# $1 begin$nl$own# $1 end$nl$after"
+  write_file /etc/fstab 644 0:0 "$before# $block begin$NL$entries# $block end$NL$after"
 }

@@ -1,15 +1,15 @@
-# shellcheck shell=sh disable=SC2154,SC2034
+# shellcheck shell=dash
 # Setup stage that waits for cloud-init to apply vm_user_data and reports its errors.
 
 # Input line: `user-data SHA256`, or nothing if the node has no user data.
 stage_user_data() {
-  read -r word _ || return 0
-  [ "$word" = user-data ] || return 0
+  local keyword tries=0 line
+  read -r keyword _ || return 0
+  [ "$keyword" = user-data ] || return 0
   command -v cloud-init >/dev/null || {
     warn 'the image has no cloud-init, so vm_user_data was ignored'
     return 0
   }
-  tries=0
   until [ -s /run/cloud-init/result.json ]; do
     tries=$((tries + 1))
     [ "$tries" -lt 60 ] || {
@@ -18,8 +18,8 @@ stage_user_data() {
     }
     sleep 2
   done
-  cloud_init_errors >"$work/errors" 2>"$work/output" || warn "cannot read the cloud-init status ($(tail -n 1 "$work/output"))"
-  while read -r line; do warn "cloud-init $line"; done <"$work/errors"
+  cloud_init_errors >"$WORK_DIR/errors" 2>"$WORK_DIR/output" || warn "cannot read the cloud-init status ($(tail -n 1 "$WORK_DIR/output"))"
+  while read -r line; do warn "cloud-init $line"; done <"$WORK_DIR/errors"
 }
 
 # Prints `STAGE: ERROR` for each error. The first error of a stage includes the failed program's last output line.
@@ -70,6 +70,7 @@ PYTHON
 
 # Runs the interpreter in cloud-init's first line. It need not be on PATH: EL8 has only /usr/libexec/platform-python.
 run_python() {
+  local shebang
   shebang=$(sed -n '1s/^#!//p' "$(command -v cloud-init)")
   # shellcheck disable=SC2086 # The line may hold an argument, as in `/usr/bin/env python3`.
   case $shebang in

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154,SC2034
+# shellcheck shell=dash
 # Entry point of guest setup. The host prepends the set-up-*.sh files, which define one stage_* function per stage.
 # Runs the requested stages and writes the ready marker. Input lines:
 #   paddock-set-up 1
@@ -11,71 +11,84 @@
 #   stage STAGE DIGEST   a stage to run; the lines up to the next `stage` are its input
 # Prints `warning STAGE TEXT` and `repair STAGE TEXT` during a stage, and `done STAGE ok|limited DIGEST` after it.
 # `usable MOUNT_POINT` follows a warning about a disk or share that is mounted nevertheless.
+# Global HOME: set only in the subshell that runs the `sum` command.
 set -u
 umask 022
-marker=/var/lib/paddock/ready
-work=${0%/*}
+MARKER_FILE=/var/lib/paddock/ready
+WORK_DIR=${0%/*}
 
-read_input() {
-  read -r first
-  [ "$first" = 'paddock-set-up 1' ] || return 1
-  into=/dev/null
-  kept='' seed=''
-  : >"$work/stages"
-  while read -r word rest; do
-    case $word in
-      uuid) uuid=$rest ;;
-      spec-hash) spec_hash=$rest ;;
-      user) user=$rest ;;
-      sum) sum=$rest ;;
-      seed) seed=$rest ;;
-      keep) kept="${kept}stage $rest ok$nl" ;;
+main() {
+  local header keyword value uuid spec_hash user checksum_command='' seed='' kept_stages='' stage_input=/dev/null
+  read -r header
+  [ "$header" = 'paddock-set-up 1' ] || {
+    echo 'the setup input has an invalid header' >&2
+    return 1
+  }
+  : >"$WORK_DIR/stages"
+  while read -r keyword value; do
+    case $keyword in
+      uuid) uuid=$value ;;
+      spec-hash) spec_hash=$value ;;
+      user) user=$value ;;
+      sum) checksum_command=$value ;;
+      seed) seed=$value ;;
+      keep) kept_stages="${kept_stages}stage $value ok$NL" ;;
       stage)
-        printf '%s\n' "$rest" >>"$work/stages"
-        into=$work/${rest%% *}.input
-        : >"$into"
+        printf '%s\n' "$value" >>"$WORK_DIR/stages"
+        stage_input=$WORK_DIR/${value%% *}.input
+        : >"$stage_input"
         ;;
-      *) printf '%s %s\n' "$word" "$rest" >>"$into" ;;
+      *) printf '%s %s\n' "$keyword" "$value" >>"$stage_input" ;;
     esac
   done
+  [ -z "$seed" ] || reseed_kernel "$seed" || echo unseeded
+  run_stages "$user"
+  write_marker "$uuid" "$spec_hash" "$kept_stages$REPLY" "$user" "$checksum_command" 2>"$WORK_DIR/output" || {
+    echo "the marker $MARKER_FILE cannot be written ($(last_error))" >&2
+    return 1
+  }
 }
 
+# run_stages USER: passes the login user to each stage. Sets $REPLY to the stages' lines for the marker.
 run_stages() {
+  local user="$1" stage digest state stage_lines=''
   while read -r stage digest; do
     case $stage in
       hostname | names | address | time | control | disks | shares | user_data) ;;
       *) continue ;;
     esac
     # The subshell keeps a failed stage from stopping the others.
-    ("stage_$stage") <"$work/$stage.input" || (warn "the stage failed with exit status $?")
+    (in_stage "$stage" "stage_$stage" "$user") <"$WORK_DIR/$stage.input" ||
+      (in_stage "$stage" warn "the stage failed with exit status $?")
     state=ok
-    [ ! -e "$work/$stage.limited" ] || state=limited
+    [ ! -e "$WORK_DIR/$stage.limited" ] || state=limited
     printf 'done %s %s %s\n' "$stage" "$state" "$digest"
-    kept="${kept}stage $stage $digest $state$nl"
-  done <"$work/stages"
+    stage_lines="${stage_lines}stage $stage $digest $state$NL"
+  done <"$WORK_DIR/stages"
+  REPLY=$stage_lines
+}
+
+# in_stage STAGE COMMAND...: attributes the command's warnings and repairs to STAGE.
+in_stage() {
+  # shellcheck disable=SC2034  # read by warn and repair
+  CURRENT_STAGE=$1
+  shift
+  "$@"
 }
 
 # Syncs before the rename, so that after a power loss the marker never describes changes that were lost.
 write_marker() {
-  [ -d "${marker%/*}" ] || mkdir -p "${marker%/*}" || return 1
-  find_home
-  files=$(
-    HOME=$home
-    eval "$sum"
+  local uuid="$1" spec_hash="$2" stage_lines="$3" user="$4" checksum_command="$5" checksum
+  [ -d "${MARKER_FILE%/*}" ] || mkdir -p "${MARKER_FILE%/*}" || return 1
+  find_account "$user"
+  checksum=$(
+    HOME=${REPLY#* }
+    eval "$checksum_command"
   )
-  printf 'paddock-marker 1\nuuid %s\nspec-hash %s\n%sfiles %s\nend\n' "$uuid" "$spec_hash" "$kept" "$files" >"$marker.new" || return 1
+  printf 'paddock-marker 1\nuuid %s\nspec-hash %s\n%sfiles %s\nend\n' "$uuid" "$spec_hash" "$stage_lines" "$checksum" >"$MARKER_FILE.new" || return 1
   # Sync only this file system. A global sync would hang on a share whose server has exited.
-  sync -f "$marker.new"
-  mv -f "$marker.new" "$marker"
+  sync -f "$MARKER_FILE.new"
+  mv -f "$MARKER_FILE.new" "$MARKER_FILE"
 }
 
-read_input || {
-  echo 'the setup input has an invalid header' >&2
-  exit 1
-}
-[ -z "$seed" ] || reseed_kernel "$seed" || echo unseeded
-run_stages
-write_marker 2>"$work/output" || {
-  echo "the marker $marker cannot be written ($(last_error))" >&2
-  exit 1
-}
+main

@@ -181,13 +181,11 @@ function script(root: string, which: 'set-up' | 'reset-disk' | 'grow-disks'): st
   const texts = guestScripts[which].map((name) => readFileSync(join(shippedPath, `${name}.sh`), 'utf8'));
   const main = texts.pop() ?? '';
   const find = `find_device() {
-  device=$(cat ${root}/device 2>/dev/null) || return 1
-  name=\${device##*/}
-  number=$(cat "/sys/block/$name/dev")
+  REPLY=$(cat ${root}/device 2>/dev/null)
 }
-count_sectors() {
-  read -r _ _ _ _ _ _ sectors _ <"/sys/block/$name/stat"
-  sectors=$((sectors - $(cat ${root}/sectors)))
+count_written_sectors() {
+  read -r _ _ _ _ _ _ REPLY _ <"/sys/block/\${1##*/}/stat"
+  REPLY=$((REPLY - $(cat ${root}/sectors)))
 }
 `;
   return [...texts, find, main]
@@ -198,6 +196,6 @@ count_sectors() {
     .replaceAll('/sbin/mount.paddock', `${root}/mount.paddock`)
     .replaceAll('/run/paddock', `${root}/run-paddock`)
     .replaceAll('/var/lib/paddock', `${root}/var/paddock`)
-    .replace('check_timeout=45', `check_timeout=$(cat ${root}/limit 2>/dev/null || echo 45)`)
-    .replace('mount_timeout=60', `mount_timeout=$(cat ${root}/limit 2>/dev/null || echo 60)`);
+    .replace('CHECK_TIMEOUT_SECONDS=45', `CHECK_TIMEOUT_SECONDS=$(cat ${root}/limit 2>/dev/null || echo 45)`)
+    .replace('MOUNT_TIMEOUT_SECONDS=60', `MOUNT_TIMEOUT_SECONDS=$(cat ${root}/limit 2>/dev/null || echo 60)`);
 }

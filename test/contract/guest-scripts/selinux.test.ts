@@ -23,8 +23,8 @@ test('a replaced file is relabeled under its final name, only with SELinux', () 
 });
 
 test('shares get a mount context, only with SELinux', () => {
-  expect(run({ hasSelinux: true }, 'detect_transport; echo "$options"')).toContain(
+  expect(run({ hasSelinux: true }, 'share_options virtiofs rw; echo "$REPLY"')).toContain(
     ',context=system_u:object_r:nfs_t:s0',
   );
-  expect(run({ hasSelinux: false }, 'detect_transport; echo "$options"')).not.toContain('context');
+  expect(run({ hasSelinux: false }, 'share_options virtiofs rw; echo "$REPLY"')).not.toContain('context');
 });
