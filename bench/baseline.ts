@@ -24,7 +24,7 @@ const consolePollMs = 10;
 const listeningMessage = 'Not backgrounding';
 
 export function baselineVm(lab: Lab, vm: VmProcess): BaselineVm {
-  const record = lab.document().nodes[vm.name];
+  const record = lab.state().nodes[vm.name];
   if (record === undefined) throw new Error(`${vm.name} is not in the state`);
   const cwd = `/proc/${vm.pid}/cwd`;
   const words = readFileSync(`/proc/${vm.pid}/cmdline`, 'utf8').split('\0').slice(0, -1);
@@ -96,7 +96,7 @@ function newRootDisk(lab: Lab, record: NodeRecord): void {
 async function login(lab: Lab, record: NodeRecord): Promise<void> {
   const connection = {
     uuid: record.uuid,
-    user: lab.document().deployment?.envelope.user ?? '',
+    user: lab.state().lab?.envelope.user ?? '',
     port: record.sshPort ?? 0,
   };
   const files = { loginKey: 'login', knownHosts: 'known_hosts' };

@@ -2,7 +2,7 @@ import { open, readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import type { Instant, NodeName } from '../src/core/base/primitives.ts';
-import { emptyState, type NodeRecord, type StateDocument } from '../src/core/state/model.ts';
+import { emptyState, type NodeRecord, type LabState } from '../src/core/state/model.ts';
 import { newNodeRecord } from '../src/core/state/nodes.ts';
 import { createIdentifiers } from '../src/host/system/clock-ids.ts';
 import { ensureDirectory } from '../src/host/files/atomic-write.ts';
@@ -39,7 +39,7 @@ function node(index: number): NodeRecord {
     },
     uuid: identifiers.uuid(),
     createdAt: '2026-01-01T00:00:00.000Z' as Instant,
-    madeFor: {
+    labSettings: {
       envelope: { subnet: '10.10.10.0/24', user: 'dba', arch: 'native', image: 'local-mini:stable' },
       runtime: { accel: 'auto', network: 'user' },
     },
@@ -51,7 +51,7 @@ function node(index: number): NodeRecord {
   });
 }
 
-function document(): StateDocument {
+function document(): LabState {
   const nodes = Array.from({ length: 20 }, (_, index) => node(index));
   return { ...emptyState('bench'), nodes: Object.fromEntries(nodes.map((each) => [each.name, each])) };
 }
@@ -73,7 +73,7 @@ async function timed(work: () => Promise<void>): Promise<number> {
 }
 
 const next = document();
-let base: StateDocument | null = null;
+let base: LabState | null = null;
 
 async function commit(): Promise<void> {
   const committed = await store.commit(base, next);

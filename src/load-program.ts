@@ -13,7 +13,7 @@ export interface Program {
 
 export interface LoadedProgram extends Program {
   /** Whether V8 accepted the code cache. */
-  readonly cache: 'used' | 'not_used';
+  readonly usesCache: boolean;
   /** Returns the contents for `program.cache`, covering every function that has run so far. */
   createCodeCache(): Buffer;
 }
@@ -55,7 +55,7 @@ export function loadProgram(directory: string): LoadedProgram {
   return {
     runProgram,
     runWorker,
-    cache: script.cachedDataRejected === false ? 'used' : 'not_used',
+    usesCache: script.cachedDataRejected === false,
     createCodeCache() {
       const payload = script.createCachedData();
       return Buffer.concat([digest(bytes, payload), payload]);

@@ -88,7 +88,7 @@ export function vagrantSkipReason(): string | null {
 /** Reads the hardware from QEMU's arguments, so that the copy follows Paddock's choices for this host. */
 function describeGuest(lab: Lab) {
   const [vm] = lab.vms();
-  const { nodes, deployment } = lab.document();
+  const { nodes, lab: labRecord } = lab.state();
   const { spec, folder, image } = nodes[vm.name];
   const argv = readFileSync(`/proc/${vm.pid}/cmdline`, 'utf8').split('\0');
   const option = (name: string) => argv[argv.indexOf(name) + 1];
@@ -97,7 +97,7 @@ function describeGuest(lab: Lab) {
     image: image.path,
     seed: join(lab.home, labPaths.seed(folder)),
     loginKey: join(lab.home, labPaths.loginKey),
-    user: deployment.envelope.user,
+    user: labRecord.envelope.user,
     driver: option('-accel').startsWith('kvm') ? 'kvm' : 'qemu',
     machine: option('-machine').split(',')[0],
     cpu: option('-cpu'),

@@ -38,9 +38,12 @@ export async function compose(environment: Environment): Promise<Result<LabPorts
   const adapters = createAdapters(environment, state.value, hostInfo(environment));
   const manifests = withProjectManifest(adapters.manifests, environment);
   const approver = withLabName(adapters.approver, environment);
-  const discardGuard: LabPorts['discardGuard'] = async (document, discarded) => {
+  const discardGuard: LabPorts['discardGuard'] = async (labState, discarded) => {
     const { requireOwnData } = await import('./discard-guard.ts');
-    return requireOwnData({ store: state.value.store, directories, labRegistry }, environment, { document, discarded });
+    return requireOwnData({ store: state.value.store, directories, labRegistry }, environment, {
+      state: labState,
+      discarded,
+    });
   };
   return ok({
     version,

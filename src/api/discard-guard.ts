@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import type { Uuid } from '../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { findCreation } from '../core/plan/discarded-data.ts';
-import type { Operation, StateDocument } from '../core/state/model.ts';
+import type { Operation, LabState } from '../core/state/model.ts';
 import type { Directories, LabRegistry } from '../ports/labs.ts';
 import type { StateStore } from '../ports/state.ts';
 import type { LabLocation } from './environment.ts';
@@ -23,7 +23,7 @@ interface GuardPorts {
 export async function requireOwnData(
   { store, directories, labRegistry }: GuardPorts,
   { selected, cwd, env }: LabLocation,
-  { document, discarded }: { readonly document: StateDocument | null; readonly discarded: readonly Uuid[] },
+  { state, discarded }: { readonly state: LabState | null; readonly discarded: readonly Uuid[] },
 ): Promise<Result<void>> {
   if (selected?.selectedBy !== 'directory' || cwd === null) return ok(undefined);
   const { name, project: owner } = selected;
@@ -33,7 +33,7 @@ export async function requireOwnData(
   const archive = await store.operations();
   const history = (archive.ok ? archive.value.operations : []).map(({ operation }) => operation);
   // An interrupted `up` is still open.
-  if (document?.operation) history.unshift(document.operation);
+  if (state?.operation) history.unshift(state.operation);
   const manifestNames = new Set(history.flatMap(manifestPaths).map((path) => basename(path)));
   const projectOf = async (start: string): Promise<string | null> => {
     for (const directory of directories.ancestorsOf(directories.realPath(start))) {

@@ -1,7 +1,7 @@
 // Finds the groups of a lab for the commands that apply no manifest.
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { existingNodeNames, type GroupMembers, isImplicitGroup, recordedGroups } from '../core/state/groups.ts';
-import type { StateDocument } from '../core/state/model.ts';
+import type { LabState } from '../core/state/model.ts';
 import { readStateOrLastValid } from '../engine/inspect/orphans.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import { lastManifest, loadManifest } from './manifest.ts';
@@ -9,7 +9,7 @@ import { lastManifest, loadManifest } from './manifest.ts';
 type GroupPorts = Pick<ReadOnlyPorts, 'manifests' | 'store'>;
 
 interface LabGroups {
-  readonly state: StateDocument;
+  readonly state: LabState;
   readonly groups: GroupMembers;
 }
 
@@ -25,10 +25,10 @@ interface GroupQuery {
  */
 export async function readLabGroups(ports: GroupPorts, { names, cwd }: GroupQuery): Promise<Result<LabGroups | null>> {
   const read = await readStateOrLastValid(ports);
-  const state = read.ok ? read.value.document : null;
-  if (!state?.deployment) return ok(null);
+  const state = read.ok ? read.value.state : null;
+  if (!state?.lab) return ok(null);
   const groups = recordedGroups(state);
-  const hasRecord = state.deployment.groups !== undefined;
+  const hasRecord = state.lab.groups !== undefined;
   const known = new Set([...groups.keys(), ...(groups.get('all') ?? []), ...existingNodeNames(state)]);
   for (const { node } of state.retained) known.add(node);
   const unknown = names?.filter((name) => !known.has(name)) ?? [];

@@ -17,8 +17,8 @@ import { type Warning, warning } from '../core/warnings/catalog.ts';
 import { labHosts } from '../engine/commands/access.ts';
 import { status } from '../engine/commands/status.ts';
 import { failWithoutLab } from '../engine/runtime/mutation.ts';
-import { readHostsFile, rewriteScript } from './adapters.ts';
-import { directories } from './compose.ts';
+import { readHostsFile, rewriteScript } from '../host/network/hosts-file.ts';
+import { directories } from '../host/state/lab-registry.ts';
 import type { LabPorts } from './environment.ts';
 import { loadManifestOrApplied, type ManifestLocation, readExtraHosts } from './manifest.ts';
 
@@ -92,8 +92,8 @@ async function bridgeStatus(
 export async function planHostsInstall(ports: LabPorts, location: ManifestLocation): Promise<Result<HostChange>> {
   const state = await ports.store.read();
   if (!state.ok) return state;
-  const deployment = state.value?.deployment ?? null;
-  if (deployment === null) return failWithoutLab(ports, 'hosts install');
+  const lab = state.value?.lab ?? null;
+  if (lab === null) return failWithoutLab(ports, 'hosts install');
   const extra = await readExtraHosts(ports, location);
   if (!extra.ok) return extra;
   const hosts = [...labHosts(state.value), ...extra.value];
@@ -101,7 +101,7 @@ export async function planHostsInstall(ports: LabPorts, location: ManifestLocati
     ports,
     hosts.map(({ name, address, aliases }) => ({ address, names: [name, ...aliases] })),
   );
-  if (!change.ok || deployment.runtime.network === 'bridge') return change;
+  if (!change.ok || lab.runtime.network === 'bridge') return change;
   return ok({ ...change.value, warnings: [...change.value.warnings, warning('addresses_not_bridged', {})] });
 }
 
@@ -130,10 +130,10 @@ async function bridgedNodes(
   const state = await ports.store.read();
   if (!state.ok) return { nodes: [], problems: state.failures };
   const manifest = await loadManifestOrApplied(ports, location);
-  const desired = manifest.ok ? manifest.value.deployment : null;
+  const desired = manifest.ok ? manifest.value.desired : null;
   const nodes = [
     ...(state.value === null ? [] : allInstances(state.value)).filter(
-      ({ life, madeFor }) => life !== 'destroyed' && madeFor.runtime.network === 'bridge',
+      ({ phase, labSettings }) => phase !== 'destroyed' && labSettings.runtime.network === 'bridge',
     ),
     ...(desired?.runtime.network === 'bridge' ? desired.nodes.map(({ spec }) => spec) : []),
   ];

@@ -22,7 +22,7 @@ export interface ManifestLocation {
 }
 
 export interface LoadedManifest {
-  readonly deployment: ResolvedLab;
+  readonly desired: ResolvedLab;
   readonly source: PlanSource;
   readonly groups: GroupMembers;
   /** Bytes of the user-data files, by their SHA-256. */
@@ -31,7 +31,7 @@ export interface LoadedManifest {
 
 /** Replaces a missing manifest: the specs in the state are the desired specs. */
 export type AppliedSpecs = Pick<LoadedManifest, 'groups' | 'userData'> & {
-  readonly deployment: null;
+  readonly desired: null;
   readonly source: { readonly kind: 'applied' };
 };
 
@@ -62,7 +62,7 @@ export async function loadManifest(
   if (!absolute.ok) return absolute;
   const source: PlanSource = path === null ? { kind: 'stdin', sha256 } : { kind: 'file', path, sha256 };
   return ok({
-    deployment: withAbsoluteUserData(withUserData(absolute.value, userData.value), folder),
+    desired: withAbsoluteUserData(withUserData(absolute.value, userData.value), folder),
     source,
     groups: resolved.value.groups,
     userData: new Map([...userData.value.values()].map(({ sha256: digest, bytes }) => [digest, bytes])),
@@ -80,11 +80,11 @@ export async function loadManifestOrApplied(
     ({ reason }) => reason === 'manifest_not_found' || reason === 'working_directory_gone',
   );
   if (!absent) return desired;
-  const document = await ports.store.read();
-  if (!document.ok) return document;
-  if (!document.value?.deployment) return desired;
-  const groups = restrictGroups(recordedGroups(document.value), existingNodeNames(document.value));
-  return ok({ deployment: null, source: { kind: 'applied' }, groups, userData: new Map() });
+  const state = await ports.store.read();
+  if (!state.ok) return state;
+  if (!state.value?.lab) return desired;
+  const groups = restrictGroups(recordedGroups(state.value), existingNodeNames(state.value));
+  return ok({ desired: null, source: { kind: 'applied' }, groups, userData: new Map() });
 }
 
 /**
@@ -115,14 +115,14 @@ export async function readExtraHosts(
 ): Promise<Result<readonly LabHost[]>> {
   if (location.file !== null) {
     const manifest = await loadManifest(ports, location);
-    return manifest.ok ? ok(distinctHosts(manifest.value.deployment)) : manifest;
+    return manifest.ok ? ok(distinctHosts(manifest.value.desired)) : manifest;
   }
   const last = await lastManifest(ports.store);
   const candidates =
     last === null ? [null] : [last.path, last.savedCopy].filter((file) => file !== '-' && file !== null);
   for (const file of candidates) {
     const desired = await loadManifest(ports, { file, cwd: location.cwd });
-    if (desired.ok) return ok(distinctHosts(desired.value.deployment));
+    if (desired.ok) return ok(distinctHosts(desired.value.desired));
   }
   return ok([]);
 }
@@ -148,23 +148,23 @@ function distinctHosts({ nodes }: ResolvedLab): readonly LabHost[] {
 }
 
 /** The saved copy of a manifest is in another directory, so its user-data paths must be absolute. */
-function withAbsoluteUserData(deployment: ResolvedLab, folder: string | null): ResolvedLab {
-  const nodes = deployment.nodes.map((node) => {
+function withAbsoluteUserData(desired: ResolvedLab, folder: string | null): ResolvedLab {
+  const nodes = desired.nodes.map((node) => {
     const path = node.userDataFile === null ? null : resolve(folder ?? '/', node.userDataFile);
     // Keep the original path if the absolute path would make the saved manifest invalid, and so useless to recovery.
     return path !== null && isFilePath(path) ? { ...node, userDataFile: path } : node;
   });
-  return { ...deployment, nodes };
+  return { ...desired, nodes };
 }
 
 /** Makes the host path of every share absolute. `folder` is the manifest's directory, or null if that was deleted. */
 async function withAbsoluteShares(
-  deployment: ResolvedLab,
+  desired: ResolvedLab,
   manifests: ManifestFiles,
   folder: string | null,
 ): Promise<Result<ResolvedLab>> {
   const nodes: ResolvedNode[] = [];
-  for (const node of deployment.nodes) {
+  for (const node of desired.nodes) {
     const shares: ShareSpec[] = [];
     for (const share of node.spec.shares) {
       const host = isAbsolute(share.host) ? resolve(share.host) : await manifests.expandPath(share.host, folder);
@@ -179,5 +179,5 @@ async function withAbsoluteShares(
     }
     nodes.push({ ...node, spec: { ...node.spec, shares } });
   }
-  return ok({ ...deployment, nodes });
+  return ok({ ...desired, nodes });
 }

@@ -8,7 +8,7 @@ import type { Plan } from '../core/plan/model.ts';
 import { isOutdatedState } from '../core/recovery/adopt.ts';
 import { operationNote } from '../core/report/history.ts';
 import { cacheNotices, lockNotices, type SharingNode } from '../core/spec/share-semantics.ts';
-import type { StateDocument } from '../core/state/model.ts';
+import type { LabState } from '../core/state/model.ts';
 import { describeWarning } from '../core/warnings/catalog.ts';
 import { addFileBlockers } from '../engine/commands/apply-assess.ts';
 import { computePlan } from '../engine/commands/apply.ts';
@@ -34,19 +34,19 @@ interface LabPlan extends Awaited<ReturnType<typeof checkPlanImages>> {
 export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: PlanOptions): Promise<Result<LabPlan>> {
   const state = await readCurrentState(ports);
   if (!state.ok) return state;
-  const document = state.value;
-  const labExists = (document?.deployment ?? null) !== null;
+  const labState = state.value;
+  const labExists = (labState?.lab ?? null) !== null;
   if (!labExists) {
-    const nodes = await requireNoOrphans(ports, document);
+    const nodes = await requireNoOrphans(ports, labState);
     if (!nodes.ok) return nodes;
   }
 
   const manifest = await loadManifestOrApplied(ports, location);
   if (!manifest.ok) return manifest;
-  const { deployment, source, groups } = manifest.value;
-  const selected = expandGroups(scope, groups, document);
+  const { desired, source, groups } = manifest.value;
+  const selected = expandGroups(scope, groups, labState);
   if (!selected.ok) return selected;
-  const plan = computePlan(ports, { desired: deployment, source, document, scope: selected.value });
+  const plan = computePlan(ports, { desired, source, state: labState, scope: selected.value });
   if (!plan.ok) return plan;
 
   // `up` refuses to create a node over an orphaned VM or disk, so the plan reports the same conflict.
@@ -54,18 +54,18 @@ export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: Plan
     .filter(({ outcome, committed }) => outcome === 'create' && committed === null)
     .map(({ name }) => name);
   if (newNodes.length > 0) {
-    const nodes = labExists ? await requireNoOrphans(ports, document) : ok(null);
+    const nodes = labExists ? await requireNoOrphans(ports, labState) : ok(null);
     if (!nodes.ok) return nodes;
-    const disks = await requireDisksRegistered(await ports.inspection(), document, newNodes);
+    const disks = await requireDisksRegistered(await ports.inspection(), labState, newNodes);
     if (!disks.ok) return disks;
   }
 
-  const checked = await addFileBlockers(plan.value, document, ports.inspection);
-  const shares = await checkPlannedShares(ports, checked, document);
+  const checked = await addFileBlockers(plan.value, labState, ports.inspection);
+  const shares = await checkPlannedShares(ports, checked, labState);
   const bridge = await checkPlannedBridge(ports, checked);
   const blocked = [...checked.blocked, ...[...shares.failures, ...bridge].map(blockedBy)];
   const withImages = await checkPlanImages(await ports.inspection(), { ...checked, blocked });
-  const at = deployment?.nodes.find(({ spec }) => spec.shares.some(({ readonly }) => !readonly))?.at;
+  const at = desired?.nodes.find(({ spec }) => spec.shares.some(({ readonly }) => !readonly))?.at;
   const warnings = shares.warnings.flatMap((each): Notice[] =>
     at === undefined
       ? []
@@ -78,16 +78,16 @@ export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: Plan
           },
         ],
   );
-  const limits = await shareLimitNotices(ports, deployment?.nodes ?? [], checked, document);
-  const notices = [...(deployment?.notices ?? []), ...warnings, ...limits];
-  return ok({ ...withImages, note: operationNote(document, ports.processes), notices });
+  const limits = await shareLimitNotices(ports, desired?.nodes ?? [], checked, labState);
+  const notices = [...(desired?.notices ?? []), ...warnings, ...limits];
+  return ok({ ...withImages, note: operationNote(labState, ports.processes), notices });
 }
 
 async function shareLimitNotices(
   ports: ReadOnlyPorts,
   desired: readonly Omit<SharingNode, 'record'>[],
   plan: Plan,
-  document: StateDocument | null,
+  state: LabState | null,
 ): Promise<readonly Notice[]> {
   const replaced = new Set(plan.nodes.filter(({ outcome }) => outcome === 'recreate').map(({ name }) => name));
   const nodes = desired
@@ -95,7 +95,7 @@ async function shareLimitNotices(
     .map(({ spec, at }) => ({
       spec,
       at,
-      record: replaced.has(spec.name) ? null : (document?.nodes[spec.name] ?? null),
+      record: replaced.has(spec.name) ? null : (state?.nodes[spec.name] ?? null),
     }));
   if (nodes.length === 0) return [];
   const { hypervisor } = await ports.inspection();
@@ -115,7 +115,7 @@ async function checkPlannedBridge(ports: ReadOnlyPorts, { runtime, nodes }: Plan
 async function checkPlannedShares(
   ports: ReadOnlyPorts,
   { envelope, nodes }: Plan,
-  document: StateDocument | null,
+  state: LabState | null,
 ): ReturnType<typeof checkShareTransport> {
   const inspection = await ports.inspection();
   return checkShareTransport(inspection, {
@@ -128,12 +128,12 @@ async function checkPlannedShares(
       .flatMap(({ desired }) => desired?.spec ?? []),
     starts: nodes
       .filter(({ outcome, effects }) => outcome === 'unchanged' && effects.starts)
-      .flatMap(({ name }) => document?.nodes[name] ?? []),
+      .flatMap(({ name }) => state?.nodes[name] ?? []),
   });
 }
 
 /** Reads the state, and fails if the history shows that it is an outdated copy. */
-async function readCurrentState(ports: ReadOnlyPorts): Promise<Result<StateDocument | null>> {
+async function readCurrentState(ports: ReadOnlyPorts): Promise<Result<LabState | null>> {
   // Read the history first, so that a concurrent operation cannot make the state appear outdated.
   const lastOperation = await ports.store.lastClosed();
   const state = await ports.store.read();
@@ -143,7 +143,7 @@ async function readCurrentState(ports: ReadOnlyPorts): Promise<Result<StateDocum
   return owned.ok ? fail(failure('state_outdated', {})) : owned;
 }
 
-async function requireNoOrphans(ports: ReadOnlyPorts, state: StateDocument | null): Promise<Result<unknown>> {
+async function requireNoOrphans(ports: ReadOnlyPorts, state: LabState | null): Promise<Result<unknown>> {
   const inspection = await ports.inspection();
   // An unused lab directory has no VMs, so the process scan can be skipped.
   return (await inspection.home.isUnused()) ? ok(null) : requireRegistered(inspection, state, 'all');

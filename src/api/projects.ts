@@ -3,7 +3,8 @@ import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { defaultLabName } from '../core/state/paths.ts';
-import { composeState, askUser, directories, labRegistry } from './compose.ts';
+import { directories, labRegistry } from '../host/state/lab-registry.ts';
+import { composeState, askUser } from './compose.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { unusedLabName } from './lab-name.ts';
 import { isWithin, labOfProject, type LabQuery, readLabs, selectByName } from './select-lab.ts';
@@ -80,7 +81,7 @@ async function isVacant({ home }: SelectedLab, { env, cwd }: Location): Promise<
   if ((await labRegistry.contents(home)) === 'data') return false;
   const ports = composeState({ env, cwd, home });
   const state = ports.ok ? await ports.value.store.read() : ports;
-  return state.ok && Object.values(state.value?.nodes ?? {}).every(({ life }) => life === 'destroyed');
+  return state.ok && Object.values(state.value?.nodes ?? {}).every(({ phase }) => phase === 'destroyed');
 }
 
 /** Records a project that is known only from the lab's history, before a change deletes that history. Best effort. */

@@ -1,6 +1,6 @@
 // The registry of the user's labs, and the directory queries that select a lab.
 import type { Result } from '../core/errors/result.ts';
-import type { StateDocument } from '../core/state/model.ts';
+import type { LabState } from '../core/state/model.ts';
 
 type Env = { readonly [name: string]: string | undefined };
 
@@ -31,7 +31,7 @@ export interface LabRegistry {
 /** Read-only access to labs other than the selected lab. */
 export interface OtherLabs {
   /** Returns null if the directory has no state that this user can read. An unregistered lab has no name. */
-  readonly read: (home: string) => Promise<{ readonly name: string | null; readonly state: StateDocument } | null>;
+  readonly read: (home: string) => Promise<{ readonly name: string | null; readonly state: LabState } | null>;
 }
 
 export interface Directories {

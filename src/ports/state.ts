@@ -3,7 +3,7 @@ import type { Instant, NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { ActionOf } from '../core/plan/actions.ts';
 import type { VmSockets } from '../core/spec/vm.ts';
-import type { ArchivedOperation, Operation, StateDocument } from '../core/state/model.ts';
+import type { ArchivedOperation, Operation, LabState } from '../core/state/model.ts';
 import type { Running } from '../core/state/permits.ts';
 import type { DirectoryOwner } from '../core/state/serialize.ts';
 
@@ -13,27 +13,27 @@ export interface StateStore {
    * Returns the latest state, or null if there is none. An older schema is migrated in memory only. Fails with
    * `state_damaged`, which reports the last good version, or `state_newer_schema`.
    */
-  read(): Promise<Result<StateDocument | null>>;
+  read(): Promise<Result<LabState | null>>;
   /** Returns the latest readable state, or null. For commands that only display information. */
-  readLastGood(): Promise<Result<StateDocument | null>>;
+  readLastGood(): Promise<Result<LabState | null>>;
   /**
    * Atomically and durably commits `next` as the version after `base`, which is null for the first commit. A base with
    * an older schema is backed up first. Fails with `state_stale` if another commit won, and with `state_not_durable` if
    * the version is visible but the directory sync failed. Other write errors leave the state unchanged.
    */
-  commit(base: StateDocument | null, next: StateDocument, options?: WriteOptions): Promise<Result<StateDocument>>;
+  commit(base: LabState | null, next: LabState, options?: WriteOptions): Promise<Result<LabState>>;
   /** If the state was read from an older schema, returns that schema and the path of the next commit's backup. */
-  schemaBackupOf(document: StateDocument): SchemaBackup | null;
+  schemaBackupOf(state: LabState): SchemaBackup | null;
   /**
    * Commits `next` on top of a damaged latest version, which is kept. Fails with `state_stale` if the latest version is
    * readable or another commit won. Never supersedes a newer schema.
    */
-  rebuild(next: StateDocument): Promise<Result<StateDocument>>;
+  rebuild(next: LabState): Promise<Result<LabState>>;
   /**
    * Finishes a purge by deleting all versions. `last` must be empty and the latest, or this fails with `state_stale`.
    * Deletes the oldest first, so a crash leaves the empty state.
    */
-  discard(last: StateDocument): Promise<Result<void>>;
+  discard(last: LabState): Promise<Result<void>>;
   /**
    * Writes a closed operation to `operations/<id>/operation.json` and keeps the last 200. If the lock was lost, fails
    * with `fenced` without overwriting files or recreating directories.

@@ -165,8 +165,8 @@ function forwardLines(ports: readonly PortForward[]): readonly string[] {
 }
 
 function describeVmEffect({ outcome, committed, effects, settled, desired }: PlanNode): string | null {
-  if (committed?.life === 'destroying') return 'an earlier destroy did not finish';
-  if (committed?.life === 'creating' && outcome !== 'create') return 'creation did not finish';
+  if (committed?.phase === 'destroying') return 'an earlier destroy did not finish';
+  if (committed?.phase === 'creating' && outcome !== 'create') return 'creation did not finish';
   switch (outcome) {
     case 'create':
       return committed === null && desired !== null ? describeSpec(desired.spec) : 'resumes the unfinished creation';

@@ -1,7 +1,10 @@
 import { createHash } from 'node:crypto';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { stateSchemaVersion } from '../../src/core/state/model.ts';
+import { decodeStateFile, encodeStateFile } from '../../src/core/state/serialize.ts';
+import { toStored } from '../../src/core/state/stored-format.ts';
 import { openFileStore } from '../contract/host/state/store/open-file-store.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import type { Lab } from '../lab/open-lab.ts';
@@ -33,6 +36,23 @@ test('a state keeps its snapshots, suspended node and network faults', { timeout
   }
 });
 
+test('every state in the current schema is encoded to the same bytes through the model', () => {
+  const golden = join(import.meta.dirname, 'golden');
+  const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
+  const files = readdirSync(golden, { recursive: true, encoding: 'utf8' })
+    .filter((name) => /(^|\/)state-[^/]*\.json$/u.test(name))
+    .map((name) => ({ name, text: readFileSync(join(golden, name), 'utf8') }))
+    .filter(({ text }) => JSON.parse(text).schema === stateSchemaVersion);
+  expect(files.length).toBeGreaterThanOrEqual(3);
+  for (const { name, text } of files) {
+    const decoded = decodeStateFile(text, { version: JSON.parse(text).version, sha256 });
+    expect(decoded, name).toMatchObject({ kind: 'good' });
+    // A decoded node remembers its stored form. Only a copy is mapped back.
+    expect(encodeStateFile(structuredClone(decoded.state), sha256), name).toBe(text);
+    expect(encodeStateFile(decoded.state, sha256), name).toBe(text);
+  }
+});
+
 /** Opens a state in an empty lab directory. Returns the plan's outcomes, and the matching values of other commands. */
 async function inspectState(text: string, commands: Record<string, RegExp> = {}): Promise<string[]> {
   const { version, deployment, nodes, retained } = JSON.parse(text) as Record<string, unknown>;
@@ -43,7 +63,9 @@ async function inspectState(text: string, commands: Record<string, RegExp> = {})
   const run = async (command: string): Promise<unknown> =>
     JSON.parse((await lab.run([...command.split(' '), '--home', home, '--json'], { cwd: home })).stdout);
 
-  expect(await openFileStore(home).read()).toMatchObject({ ok: true, value: { deployment, nodes, retained } });
+  const read = await openFileStore(home).read();
+  expect(read).toMatchObject({ ok: true });
+  expect(toStored(read.value)).toMatchObject({ deployment, nodes, retained });
   const plan = await run('plan');
   expect(plan).toMatchObject({ envelope: { drift: [] } });
   const lines = valuesOf(plan, /\.(specHash|outcome)$/u);
@@ -73,7 +95,7 @@ async function recordSavedMemory(): Promise<string> {
 }
 
 /** The latest state file, with the paths and IDs of the recording host replaced and the checksum updated. */
-function portableState({ home, folder, cache, document }: Lab): string {
+function portableState({ home, folder, cache, state: document }: Lab): string {
   const json = readFileSync(stateFile(home, document().version), 'utf8')
     .trimEnd()
     .replace(/^\{"checksum":"\w+",/u, '{')

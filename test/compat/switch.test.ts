@@ -67,7 +67,7 @@ async function request(message: object): Promise<{ socket: string }[]> {
 
 /** Names each port for its node, whose UUID begins the name of the socket. */
 function portLines(ports: { socket: string }[]): string[] {
-  return Object.values(lab.document().nodes).flatMap(({ name, uuid }) => {
+  return Object.values(lab.state().nodes).flatMap(({ name, uuid }) => {
     const { socket: _, ...conditions } = ports.find(({ socket }) => socket.includes(uuid.slice(0, 8))) ?? {};
     return Object.entries(conditions).map(([key, value]) => `${name}: ${key} = ${JSON.stringify(value)}`);
   });

@@ -3,7 +3,7 @@ import { loadProgram } from '../../src/load-program.ts';
 /** Loads the program from a directory. Prints whether the code cache was used and the location of a thrown error. */
 const directory = process.argv[2];
 if (directory === undefined) throw new Error('usage: load-program.program FOLDER');
-const { cache, runProgram } = loadProgram(directory);
+const { usesCache, runProgram } = loadProgram(directory);
 let stack = '';
 try {
   // Omitting the arguments is a caller bug, so the program throws.
@@ -11,4 +11,4 @@ try {
 } catch (error) {
   stack = error instanceof Error ? (error.stack ?? '') : '';
 }
-process.stdout.write(JSON.stringify({ cache, stack }));
+process.stdout.write(JSON.stringify({ usesCache, stack }));

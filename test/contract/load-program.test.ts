@@ -22,7 +22,7 @@ function node(...args: readonly string[]) {
 function load(...flags: readonly string[]) {
   const { stdout, stderr } = node(...flags, script.path, dist);
   expect(stderr).toBe('');
-  return JSON.parse(stdout) as { readonly cache: string; readonly stack: string };
+  return JSON.parse(stdout) as { readonly usesCache: boolean; readonly stack: string };
 }
 
 function help() {
@@ -60,9 +60,9 @@ function flipped(at: number): Buffer {
 
 describe('the code cache', () => {
   it('is used after a build and after regeneration', () => {
-    expect(load().cache).toBe('used');
+    expect(load().usesCache).toBe(true);
     writeFileSync(cache, rewriteDigest(process.version));
-    expect(load().cache).toBe('used');
+    expect(load().usesCache).toBe(true);
   });
 
   it('preserves the program name in stack traces', () => {
@@ -136,20 +136,20 @@ describe('the code cache', () => {
   it.each(corruptions)('is ignored when it %s', (_, damage) => {
     const before = help();
     damage();
-    expect(load().cache).toBe('not_used');
+    expect(load().usesCache).toBe(false);
     expect(help()).toEqual({ ...before, status: 0, stderr: '' });
   });
 
   it('is ignored when the program changes but keeps its length', () => {
     const before = help();
     writeFileSync(program, readFileSync(program, 'utf8').replaceAll('Manifest, or -', 'MANIFEST, or -'));
-    expect(load().cache).toBe('not_used');
+    expect(load().usesCache).toBe(false);
     expect(help()).toEqual({ ...before, stdout: before.stdout.replace('Manifest, or -', 'MANIFEST, or -') });
     expect(help().stdout).toContain('MANIFEST');
   });
 
   it('is ignored under different V8 flags', () => {
-    expect(load('--no-lazy').cache).toBe('not_used');
+    expect(load('--no-lazy').usesCache).toBe(false);
     expect(node('--no-lazy', join(dist, 'paddock.cjs'), 'validate', '--help')).toEqual(help());
   });
 });

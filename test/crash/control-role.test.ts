@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import type { StateDocument } from '../../src/core/state/model.ts';
+import type { LabState } from '../../src/core/state/model.ts';
+import { allResources } from '../../src/core/state/resources.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import { converge } from '../../src/engine/commands/apply.ts';
 import { destroy } from '../../src/engine/commands/destroy.ts';
@@ -44,8 +45,8 @@ test.each(ways)(
     expect(whole.passed).toBeGreaterThan(20);
     for (let point = 1; point <= whole.passed; point += 1) {
       const it = cloneLab(begun);
-      const life = createCrashTrigger(point);
-      const where = await Promise.race([run(withCrashPoints(it.ports, life)), life.death]);
+      const trigger = createCrashTrigger(point);
+      const where = await Promise.race([run(withCrashPoints(it.ports, trigger)), trigger.death]);
       const name = `killed ${where} (point ${point})`;
       expect(['meta', heir], name).toContain(holderOf(it));
       expect(peersOf(it), name).toEqual(peers);
@@ -57,30 +58,30 @@ test.each(ways)(
   },
 );
 
-function documentOf(it: Lab): StateDocument {
-  const document = it.store.history.at(-1);
-  if (document === undefined) throw new Error('no document');
-  return document;
+function documentOf(it: Lab): LabState {
+  const state = it.store.history.at(-1);
+  if (state === undefined) throw new Error('no document');
+  return state;
 }
 
 /** Returns the control node, which must exist and be unique. */
 function holderOf(it: Lab): string | null {
-  const { deployment, nodes } = documentOf(it);
-  const control = deployment?.control ?? null;
-  expect(control === null ? null : nodes[control]?.life).not.toBe('destroyed');
+  const { lab: labRecord, nodes } = documentOf(it);
+  const control = labRecord?.control ?? null;
+  expect(control === null ? null : nodes[control]?.phase).not.toBe('destroyed');
   return control;
 }
 
 /** The peer properties that a change of control node must not affect. */
 function peersOf(it: Lab): readonly (readonly string[])[] {
   const others = Object.values(documentOf(it).nodes).filter(({ name }) => name !== 'meta');
-  return others.map(({ name, uuid, parts }) => [name, uuid, ...parts.flatMap(({ file }) => file ?? [])]);
+  return others.map((node) => [node.name, node.uuid, ...allResources(node).flatMap(({ file }) => file ?? [])]);
 }
 
 function expectOneKey(it: Lab, { heir, name }: { readonly heir: string; readonly name: string }): void {
-  const { deployment, nodes } = documentOf(it);
-  const key = String(deployment?.controlKey);
-  const living = Object.values(nodes).filter(({ life }) => life === 'committed');
+  const { lab: labRecord, nodes } = documentOf(it);
+  const key = String(labRecord?.controlKey);
+  const living = Object.values(nodes).filter(({ phase }) => phase === 'committed');
   for (const { name: node, uuid } of living) {
     const control = (it.host.guests.get(uuid) ?? []).filter((line) => line.startsWith('# control '));
     const told = control.filter((line) => !/^# control (?:peer|self) /u.test(line));

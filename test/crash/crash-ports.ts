@@ -4,9 +4,9 @@ import type { CrashTrigger } from './crash-trigger.ts';
 import { isMutator, type MutatedPort, mutatedPorts } from './mutators.ts';
 
 /** Adds a crash point before and after every commit and effect of the ports. */
-export function withCrashPoints<P extends EnginePorts>(ports: P, life: Pick<CrashTrigger, 'reach'>): P {
-  const halt = halting(life);
-  const wrapped = mutatedPorts.map((port) => [port, withPoints(ports[port], { port, life: halt })]);
+export function withCrashPoints<P extends EnginePorts>(ports: P, trigger: Pick<CrashTrigger, 'reach'>): P {
+  const halt = halting(trigger);
+  const wrapped = mutatedPorts.map((port) => [port, withPoints(ports[port], { port, trigger: halt })]);
   const clock: Clock = {
     ...ports.clock,
     async sleep(ms, signal) {
@@ -37,7 +37,7 @@ function halting({ reach }: Pick<CrashTrigger, 'reach'>) {
 
 function withPoints(
   inner: object,
-  points: { readonly port: MutatedPort; readonly life: Pick<CrashTrigger, 'reach'> },
+  points: { readonly port: MutatedPort; readonly trigger: Pick<CrashTrigger, 'reach'> },
 ): object {
   return new Proxy(inner, {
     get: (target, name) => {
@@ -47,9 +47,9 @@ function withPoints(
         return (...words: unknown[]): unknown => Reflect.apply(member, target, words);
       return async (...words: unknown[]): Promise<unknown> => {
         const where = [`${points.port}.${name}`, ...subjectOf(words[0])].join(' ');
-        await points.life.reach(`before ${where}`);
+        await points.trigger.reach(`before ${where}`);
         const result: unknown = await Reflect.apply(member, target, words);
-        await points.life.reach(`after ${where}`);
+        await points.trigger.reach(`after ${where}`);
         return result;
       };
     },

@@ -22,9 +22,9 @@ const stride = process.env['PADDOCK_TEST_FULL'] === '1' ? 1 : 3;
 /** Returns the lab after killing recreate at this point, or null if it has fewer points. */
 async function killedAt(begun: Lab, point: number): Promise<Lab | null> {
   const it = cloneLab(begun);
-  const life = createCrashTrigger(point);
-  const ended = commands.recreate(withCrashPoints(it.ports, life)).then(() => null);
-  return (await Promise.race([ended, life.death])) === null ? null : it;
+  const trigger = createCrashTrigger(point);
+  const ended = commands.recreate(withCrashPoints(it.ports, trigger)).then(() => null);
+  return (await Promise.race([ended, trigger.death])) === null ? null : it;
 }
 
 /** The instance directories that a killed recreate left behind. */
@@ -55,7 +55,7 @@ test('the suggested commands recover a killed recreate whose instance files were
   const begun = lab();
   await bringUp(begun, manifest);
   const diskOf = ({ store }: Lab): unknown =>
-    store.history.at(-1)?.nodes['meta']?.parts.find((part) => part.disk === 'data')?.diskUuid;
+    store.history.at(-1)?.nodes['meta']?.disks.find((resource) => resource.disk === 'data')?.diskUuid;
   let tried = 0;
   for (let point = 1; ; point += stride) {
     const left = await killedAt(begun, point);

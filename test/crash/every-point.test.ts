@@ -21,11 +21,11 @@ afterAll(() => {
 test.each(modelCases)('$name recovers from a kill at every point', async (command) => {
   const begun = await begin(command);
   const whole = cloneLab(begun);
-  const life = createCrashTrigger(null);
-  valueOf(await command.run(withCrashPoints(whole.ports, life)));
+  const trigger = createCrashTrigger(null);
+  valueOf(await command.run(withCrashPoints(whole.ports, trigger)));
   const right = endState(whole.host, whole.store.history.at(-1));
-  expect(life.passed).toBeGreaterThan(10);
-  for (let point = 1; point <= life.passed; point += 1) {
+  expect(trigger.passed).toBeGreaterThan(10);
+  for (let point = 1; point <= trigger.passed; point += 1) {
     const { it, where } = await killedAt(command, { begun, point });
     const again = await command.run(modelPorts(it.host, { store: it.store, pid: 3 }));
     const name = `${command.name} killed ${where} (point ${point})`;
@@ -43,9 +43,9 @@ test.each(modelCases)('$name recovers from a second kill during recovery', async
   for (let point = 2; point <= whole.passed; point += 9) {
     for (let second = 1 + (seed % secondStride); second <= 9; second += secondStride) {
       const { it, where } = await killedAt(command, { begun, point });
-      const life = createCrashTrigger(second);
-      const ports = withCrashPoints(modelPorts(it.host, { store: it.store, pid: 3 }), life);
-      await Promise.race([command.run(ports), life.death]);
+      const trigger = createCrashTrigger(second);
+      const ports = withCrashPoints(modelPorts(it.host, { store: it.store, pid: 3 }), trigger);
+      await Promise.race([command.run(ports), trigger.death]);
       kills += 1;
       const again = await command.run(modelPorts(it.host, { store: it.store, pid: 4 }));
       const name = `${command.name} killed ${where} (point ${point}) and at ${second}`;
@@ -66,9 +66,9 @@ async function killedAt(
   { begun, point }: { readonly begun: Lab; readonly point: number },
 ): Promise<{ readonly it: Lab; readonly where: string }> {
   const it = cloneLab(begun);
-  const life = createCrashTrigger(point);
-  const ports = withCrashPoints(modelPorts(it.host, { store: it.store, pid: 2 }), life);
-  const where = await Promise.race([command.run(ports).then(() => 'not at all'), life.death]);
+  const trigger = createCrashTrigger(point);
+  const ports = withCrashPoints(modelPorts(it.host, { store: it.store, pid: 2 }), trigger);
+  const where = await Promise.race([command.run(ports).then(() => 'not at all'), trigger.death]);
   kills += 1;
   // Release the killed command's pending waits, or thousands of them stay in memory.
   await new Promise((resolve) => setImmediate(resolve));

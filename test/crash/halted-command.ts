@@ -82,7 +82,7 @@ function isStopped(pid: number): boolean {
 
 function ownerOf(lab: ChainLab['lab']): number | null {
   try {
-    return lab.document().fence.owner?.identity.pid ?? null;
+    return lab.state().fence.owner?.identity.pid ?? null;
   } catch {
     return null;
   }

@@ -28,7 +28,7 @@ async function halted(words: readonly string[], at: string, env: object = {}): P
 
 test('a suspended command keeps the lock and finishes when resumed', async () => {
   const old = await halted(['up'], 'before hypervisor.launch');
-  const { document } = lab.lab;
+  const { state: document } = lab.lab;
   const { fence, version } = document();
   const env = { ...lab.env, PADDOCK_CLOCK_SPEED: '300' };
   const other = await lab.lab.run(['up'], { env });
@@ -46,7 +46,7 @@ test('one of two concurrent takeovers wins, and the other commit is stale', asyn
   const old = await halted(['stop'], 'before hypervisor.stop');
   const env = { PADDOCK_TAKEN_FOR_GONE: String(old.pid) };
   const rivals = await Promise.all([1, 2].map(() => halted(['stop'], 'before store.commit', env)));
-  const { epoch } = lab.lab.document().fence;
+  const { epoch } = lab.lab.state().fence;
   const ends = await Promise.all(rivals.map((rival) => rival.resume()));
   expect(
     ends.map(({ exit }) => exit),
@@ -55,7 +55,7 @@ test('one of two concurrent takeovers wins, and the other commit is stale', asyn
   const lost = ends.map(({ points }) => points.filter((point) => point === 'commit: state_stale').length);
   expect(lost.toSorted()).toEqual([0, 1]);
   // The loser ran after the winner.
-  expect(lab.lab.document().fence).toEqual({ epoch: epoch + 2, owner: null });
+  expect(lab.lab.state().fence).toEqual({ epoch: epoch + 2, owner: null });
   expect((await old.resume()).stderr).toContain('another command took over the lab lock');
   expect(lab.lab.vms()).toEqual([]);
 });

@@ -85,16 +85,16 @@ function argumentsOf(command: SerialCommand): readonly string[] {
 }
 
 function seen({ lab }: FakeLab): LabModel {
-  const { nodes, operation, fence } = lab.document();
+  const { nodes, operation, fence } = lab.state();
   expect([operation, fence.owner]).toEqual([null, null]);
   const node = nodes['meta'];
   const runs = lab.vms().length === 1;
-  if (node === undefined || node.life === 'destroyed') {
+  if (node === undefined || node.phase === 'destroyed') {
     expect(runs).toBe(false);
     return { node: 'absent', size: 'small' };
   }
-  const part = node.parts.find(({ kind }) => kind === 'vm');
-  expect(part?.outputs['power']).toBe(runs ? 'running' : 'stopped');
+  const resource = node.vm;
+  expect(resource?.outputs['power']).toBe(runs ? 'running' : 'stopped');
   return { node: runs ? 'running' : 'stopped', size: node.spec.cpus === 2 ? 'large' : 'small' };
 }
 

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { StateDocument } from '../../src/core/state/model.ts';
+import type { LabState } from '../../src/core/state/model.ts';
 import { pendingGuestUpdates } from '../../src/core/guest/pending.ts';
 import { converge } from '../../src/engine/commands/apply.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
@@ -46,7 +46,7 @@ async function runOk(words: readonly string[]): Promise<void> {
   expect(ended.exit, ended.stderr).toBe(0);
 }
 
-const documentNow = (): StateDocument => fakeLab.lab.document();
+const documentNow = (): LabState => fakeLab.lab.state();
 
 /** The peer keys last sent to the control node, and the expected keys. */
 function keys() {
@@ -57,13 +57,13 @@ function keys() {
         .split('\n')
         .filter((line) => line.startsWith('peer '))
     : [];
-  const key = nodes['node-1']?.parts.find(({ kind }) => kind === 'host_key')?.outputs['publicKey'];
+  const key = nodes['node-1']?.hostKey.outputs['publicKey'];
   return { told, wanted: [`peer node-1,10.10.10.11 ${key}`] };
 }
 
 function pendingUpdates(): readonly string[] {
-  const document = documentNow();
-  return Object.values(document.nodes).flatMap((node) => pendingGuestUpdates(node, document));
+  const state = documentNow();
+  return Object.values(state.nodes).flatMap((node) => pendingGuestUpdates(node, state));
 }
 
 test('on the fake QEMU, up completes a peer introduction killed at any point, and nothing is lost', async () => {
@@ -87,9 +87,9 @@ test('on the fake QEMU, up completes a peer introduction killed at any point, an
       told: keys().wanted,
     });
     expectNoDuplicateVms(fakeLab);
-    const { uuid, process: vm, parts } = documentNow().nodes['meta'] ?? {};
+    const { uuid, process: vm, guestSetup } = documentNow().nodes['meta'] ?? {};
     expect({ uuid, vm }, name).toEqual({ uuid: control.uuid, vm: control.process });
-    expect(parts?.find(({ kind }) => kind === 'guest')?.state, name).toBe('complete');
+    expect(guestSetup?.state, name).toBe('complete');
   }
 }, 600_000);
 
@@ -110,8 +110,8 @@ test('on the model host, a rerun or up completes a peer introduction killed at a
   for (const next of ['recreate', 'up'] as const) {
     for (let at = from + 1; at <= points.length; at += 1) {
       const it = cloneLab(begun);
-      const life = createCrashTrigger(at);
-      await Promise.race([again.recreate(withCrashPoints(it.ports, life)), life.death]);
+      const trigger = createCrashTrigger(at);
+      await Promise.race([again.recreate(withCrashPoints(it.ports, trigger)), trigger.death]);
       const ended = valueOf(await again[next](modelPorts(it.host, { store: it.store, pid: 3 })));
       const name = `killed ${points[at - 1]}, then ${next}`;
       expect(ended.status, name).toBe('complete');

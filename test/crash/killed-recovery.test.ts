@@ -52,7 +52,7 @@ async function succeed(...words: readonly string[]): Promise<void> {
 
 /** The logged operation events. Each must appear once, regardless of kills. */
 function operationEvents(): readonly string[] {
-  return it.lab.document().events.flatMap(({ kind, operationId }) => {
+  return it.lab.state().events.flatMap(({ kind, operationId }) => {
     return kind.startsWith('operation.') ? [`${kind} ${operationId}`] : [];
   });
 }
@@ -89,11 +89,11 @@ test('a verdict that leaves its operation open survives a killed recovery and is
   // The commit of the verdict is the second one; nothing is archived, because the stop is still to be finished.
   const died = await run(['recover'], '4');
   expect([died.signal, died.points.at(-1)]).toEqual(['SIGKILL', 'after store.commit']);
-  const told = it.lab.document().events.filter(({ kind }) => kind === 'step.retry');
-  expect([told.length, it.lab.document().operation?.command]).toEqual([1, 'stop']);
+  const told = it.lab.state().events.filter(({ kind }) => kind === 'step.retry');
+  expect([told.length, it.lab.state().operation?.command]).toEqual([1, 'stop']);
   const again = await it.lab.run(['recover', '--json'], it);
   expect(JSON.parse(again.stdout)).toMatchObject({ operations: [{ steps: [{ kind: 'stop_vm', verdict: 'retry' }] }] });
-  expect(it.lab.document().events.filter(({ kind }) => kind === 'step.retry')).toEqual(told);
+  expect(it.lab.state().events.filter(({ kind }) => kind === 'step.retry')).toEqual(told);
   expect(it.lab.vms()).toEqual([vm]);
   await succeed('stop');
   expect(await labState(it)).toEqual(stopped);

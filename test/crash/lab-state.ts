@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import type { StatusReport } from '../../src/core/report/reports.ts';
-import type { StateDocument } from '../../src/core/state/model.ts';
+import type { LabState } from '../../src/core/state/model.ts';
 import type { Lab } from '../lab/open-lab.ts';
 import type { ChainLab } from './chain-runner.ts';
 import { processesOf } from './processes-of.ts';
@@ -28,9 +28,9 @@ export async function labState({ lab, env }: ChainLab): Promise<object> {
 }
 
 /** Purge deletes the lab directory, which is equivalent to an empty state. */
-function newestDocument(lab: Lab): Pick<StateDocument, 'operation' | 'fence' | 'retained'> {
+function newestDocument(lab: Lab): Pick<LabState, 'operation' | 'fence' | 'retained'> {
   return existsSync(join(lab.home, 'state'))
-    ? lab.document()
+    ? lab.state()
     : { operation: null, fence: { epoch: 0, owner: null }, retained: [] };
 }
 

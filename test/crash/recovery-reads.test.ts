@@ -44,9 +44,9 @@ function requestOf(changes: Partial<RecoverRequest> = {}): RecoverRequest {
 async function killedAt(command: ModelCase, begun: Lab, point: number): Promise<(() => ModelPorts) | null> {
   const host = structuredClone(begun.host);
   const store = createMemoryStore({ history: begun.store.history });
-  const life = createCrashTrigger(point);
-  const ended = command.run(withCrashPoints(modelPorts(host, { store, pid: 2 }), life)).then(() => null);
-  if ((await Promise.race([ended, life.death])) === null) return null;
+  const trigger = createCrashTrigger(point);
+  const ended = command.run(withCrashPoints(modelPorts(host, { store, pid: 2 }), trigger)).then(() => null);
+  if ((await Promise.race([ended, trigger.death])) === null) return null;
   return () => {
     const copy = structuredClone(host);
     return modelPorts(copy, { store: createMemoryStore({ history: store.history }), pid: 3 });

@@ -27,7 +27,7 @@ it.each(['', ' --no-wait'])('a failed recreate%s restarts the old node with its 
   const old = running(cli);
   expect((await cli.run(`recreate meta --yes${option}`)).answer).toMatchObject({ reason: 'qemu_exited' });
   expect([running(cli), served(cli)]).toEqual([old, ['/srv/old']]);
-  expect(cli.document()?.replacements).toEqual({});
+  expect(cli.state()?.replacements).toEqual({});
 });
 
 it('a failing recreate that is killed at any point can be repeated', async () => {
@@ -38,7 +38,7 @@ it('a failing recreate that is killed at any point can be repeated', async () =>
     if (point === null) break;
     cli.host.failing.clear();
     expect(await cli.run('recreate meta --yes'), point).toMatchObject({ exit: 0 });
-    expect([running(cli), served(cli)], point).toEqual([[cli.document()?.nodes['meta']?.uuid], ['/srv/new']]);
+    expect([running(cli), served(cli)], point).toEqual([[cli.state()?.nodes['meta']?.uuid], ['/srv/new']]);
   }
   expect(at).toBeGreaterThan(40);
 }, 120_000);

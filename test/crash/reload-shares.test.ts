@@ -51,7 +51,7 @@ describe.each([
       const point = await cli.killedAt('reload --shares', at);
       if (point === null) break;
       expect(await cli.run('reload --shares'), point).toMatchObject({ exit: 0 });
-      expect(endState(cli.host, cli.document()), point).toEqual(endState(whole.host, whole.document()));
+      expect(endState(cli.host, cli.state()), point).toEqual(endState(whole.host, whole.state()));
       expect([served(cli), tags(cli)], point).toEqual([after, tags(whole)]);
     }
     expect(at).toBeGreaterThan(20);

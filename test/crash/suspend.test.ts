@@ -48,7 +48,7 @@ describe('after a kill at any point', { timeout: 180_000 }, () => {
     const whole = await labAfter(...before, command);
     for await (const { cli, point } of killedLabs(before, command)) {
       await succeed(cli, command, point);
-      expect(endState(cli.host, cli.document()), point).toEqual(endState(whole.host, whole.document()));
+      expect(endState(cli.host, cli.state()), point).toEqual(endState(whole.host, whole.state()));
       await succeed(cli, 'start', point);
       expect([memories(cli), leftovers(cli)], point).toEqual([expected, []]);
     }
@@ -130,7 +130,7 @@ it('keeps the machine type of a suspended node if QEMU no longer has it', async 
   const cli = await labAfter('suspend');
   cli.ports.hypervisor.features = async () => ok({ ...modelFeatures, machines: ['pc-q35-14.0'] });
   expect((await cli.run('resume meta')).answer.reason).toBe('saved_memory_unusable');
-  expect(cli.document().nodes['meta'].machine.type).toBe('pc-q35-7.2');
+  expect(cli.state().nodes['meta'].machine.type).toBe('pc-q35-7.2');
 });
 
 it('restoring a snapshot replaces the memory of a suspended node', async () => {

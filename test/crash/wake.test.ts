@@ -43,7 +43,7 @@ async function labAfter(commands: string[], manifest = oneNode) {
   };
   for (const command of ['up', ...commands]) await run(command);
   Object.assign(log, { seeds: [], logins: 0 });
-  const pending = () => pendingGuestUpdates(cli.document().nodes['meta'], cli.document());
+  const pending = () => pendingGuestUpdates(cli.state().nodes['meta'], cli.state());
   return { cli, run, guests, log, pending };
 }
 
@@ -75,7 +75,7 @@ describe('reseeding', { timeout: 180_000 }, () => {
       const point = await cli.killedAt(load, at);
       if (point === null) break;
       const [vm] = cli.host.vms.values();
-      const isSetUp = cli.document().nodes['meta'].parts.at(-1).state === 'complete';
+      const isSetUp = cli.state().nodes['meta'].guestSetup.state === 'complete';
       if (vm === original || vm?.state !== 'running' || isSetUp) continue;
       unseededKills += 1;
       expect(pending(), point).toEqual(['reseed']);

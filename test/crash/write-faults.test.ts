@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { encodeStateFile } from '../../src/core/state/serialize.ts';
-import type { StateDocument } from '../../src/core/state/model.ts';
+import type { LabState } from '../../src/core/state/model.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import type { CommitFaults, CommitPoint } from '../../src/host/state/commit.ts';
 import { createIdentifiers } from '../../src/host/system/clock-ids.ts';
@@ -177,7 +177,7 @@ class FileWorld {
     };
   }
 
-  async #document(): Promise<StateDocument | null> {
+  async #document(): Promise<LabState | null> {
     const read = await openFileStore(this.#home).read();
     if (!read.ok) throw new Error(JSON.stringify(read));
     return read.value;

@@ -1,26 +1,27 @@
 import { isDeepStrictEqual } from 'node:util';
 import { fail, failure, type Failure, ok, type Result } from '../../src/core/errors/result.ts';
-import { type Operation, type StateDocument, stateSchemaVersion } from '../../src/core/state/model.ts';
+import { type Operation, type LabState, stateSchemaVersion } from '../../src/core/state/model.ts';
 import { validateState } from '../../src/core/state/serialize.ts';
 import { holdsFence } from '../../src/core/state/operations.ts';
+import { toStored } from '../../src/core/state/stored-format.ts';
 import type { ArchiveOptions, SaveManifestOptions, ArchivedOperations, StateStore } from '../../src/ports/state.ts';
 
 export interface MemoryStore extends StateStore {
   /** Every committed document, oldest first. */
-  readonly history: readonly StateDocument[];
+  readonly history: readonly LabState[];
   readonly archived: readonly Operation[];
   readonly inputs: ReadonlyMap<string, string>;
   /** Failures for the next commits, one each. `state_not_durable` still publishes the document. */
   failNext(...failures: readonly Failure[]): void;
   /** Runs before every commit, for example to simulate a competing owner. */
-  beforeCommit: ((next: StateDocument) => void | Promise<void>) | null;
+  beforeCommit: ((next: LabState) => void | Promise<void>) | null;
 }
 
 /** An in-memory StateStore. Documents are serialized and parsed, so invalid documents are rejected as on disk. */
 export function createMemoryStore(
   options: {
     readonly version?: string;
-    readonly history?: readonly StateDocument[];
+    readonly history?: readonly LabState[];
     readonly archived?: readonly Operation[];
     readonly inputs?: MemoryStore['inputs'];
   } = {},
@@ -32,7 +33,7 @@ export function createMemoryStore(
 }
 
 class Memory implements MemoryStore {
-  readonly history: StateDocument[];
+  readonly history: LabState[];
   readonly archived: Operation[] = [];
   readonly inputs = new Map<string, string>();
   beforeCommit: MemoryStore['beforeCommit'] = null;
@@ -40,7 +41,7 @@ class Memory implements MemoryStore {
   #failures: Failure[] = [];
   readonly #unowned = new Set<string>();
 
-  constructor(version: string, history: readonly StateDocument[]) {
+  constructor(version: string, history: readonly LabState[]) {
     this.#version = version;
     this.history = [...history];
   }
@@ -49,24 +50,24 @@ class Memory implements MemoryStore {
     this.#failures.push(...failures);
   }
 
-  read(): Promise<Result<StateDocument | null>> {
+  read(): Promise<Result<LabState | null>> {
     return Promise.resolve(ok(this.history.at(-1) ?? null));
   }
 
-  readLastGood(): Promise<Result<StateDocument | null>> {
+  readLastGood(): Promise<Result<LabState | null>> {
     return this.read();
   }
 
-  async commit(base: StateDocument | null, next: StateDocument): Promise<Result<StateDocument>> {
+  async commit(base: LabState | null, next: LabState): Promise<Result<LabState>> {
     await this.beforeCommit?.(next);
     const fault = this.#failures.shift();
     if (fault !== undefined && fault.reason !== 'state_not_durable') return fail(fault);
     const version = (base?.version ?? 0) + 1;
     if (!isDeepStrictEqual(this.history.at(-1) ?? null, base)) return fail(failure('state_stale', { version }));
-    const document: StateDocument = { ...next, schema: stateSchemaVersion, version, writtenBy: this.#version };
-    assertParses(document);
-    this.history.push(document);
-    return fault === undefined ? ok(document) : fail(fault);
+    const state: LabState = { ...next, schema: stateSchemaVersion, version, writtenBy: this.#version };
+    assertParses(state);
+    this.history.push(state);
+    return fault === undefined ? ok(state) : fail(fault);
   }
 
   /** In-memory state never comes from another lab directory. */
@@ -75,11 +76,11 @@ class Memory implements MemoryStore {
   }
 
   /** In-memory state is always readable. */
-  rebuild(): Promise<Result<StateDocument>> {
+  rebuild(): Promise<Result<LabState>> {
     return Promise.resolve(fail(failure('state_stale', { version: this.history.length + 1 })));
   }
 
-  discard(last: StateDocument): Promise<Result<void>> {
+  discard(last: LabState): Promise<Result<void>> {
     if (this.history.at(-1)?.version !== last.version) {
       return Promise.resolve(fail(failure('state_stale', { version: last.version + 1 })));
     }
@@ -134,7 +135,7 @@ class Memory implements MemoryStore {
 }
 
 /** Only validates. Like the real store, this one keeps the given object, so versions share their unchanged parts. */
-function assertParses(document: StateDocument): void {
-  const decoded = validateState({ ...document }, document.version);
+function assertParses(state: LabState): void {
+  const decoded = validateState({ ...toStored(state) }, state.version);
   if (decoded.kind !== 'good') throw new Error(`the document cannot be parsed: ${JSON.stringify(decoded)}`);
 }

@@ -1,7 +1,7 @@
 import type { Instant, NodeName, SpecHash, Uuid } from '../../src/core/base/primitives.ts';
 import type { Action } from '../../src/core/plan/actions.ts';
 import type { NodeSpec, SharedPolicy } from '../../src/core/spec/spec.ts';
-import { emptyState, type Operation, type StateDocument, type StepRecord } from '../../src/core/state/model.ts';
+import { emptyState, type Operation, type LabState, type StepRecord } from '../../src/core/state/model.ts';
 import { acquireFence } from '../../src/core/state/operations.ts';
 import { newNodeRecord } from '../../src/core/state/nodes.ts';
 import { fakeIdentity } from './fake-processes.ts';
@@ -34,7 +34,7 @@ const shared: SharedPolicy = {
 };
 
 /** The state of a lab that is being created, with every field set and every step pending. */
-export function modelDocument(nodes = 1): StateDocument {
+export function modelDocument(nodes = 1): LabState {
   const specs = Array.from({ length: nodes }, (_, index) =>
     testSpec(index === 0 ? 'meta' : `node-${index}`, 10 + index),
   );
@@ -43,7 +43,7 @@ export function modelDocument(nodes = 1): StateDocument {
       spec,
       uuid: testUuid(index + 1),
       createdAt: at,
-      madeFor: shared,
+      labSettings: shared,
       machine: {
         type: 'pc-q35-7.2',
         arch: 'amd64',
@@ -60,7 +60,7 @@ export function modelDocument(nodes = 1): StateDocument {
   const actions = records.flatMap((record) => nodeActions(record.name, record.uuid));
   return {
     ...acquireFence(emptyState('test'), { identity: fakeIdentity(1), token: 'ours', command: 'up', since: at }),
-    deployment: {
+    lab: {
       id: testUuid(9000),
       createdAt: at,
       ...shared,

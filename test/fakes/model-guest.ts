@@ -156,7 +156,7 @@ function resized(
     case 'grow-disks':
       return run.words
         .map((word) => word.split('='))
-        .map(([serial = '', bytes = '']) => `${serial} ${host.notGrown.get(serial) ?? `grown ${bytes}`}\n`)
+        .map(([serial = '', bytes = '']) => `${serial} ${host.growthBlocker.get(serial) ?? `grown ${bytes}`}\n`)
         .join('');
     default:
       return '';

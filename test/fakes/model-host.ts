@@ -38,7 +38,7 @@ export interface ModelHost {
   /** Serials of the data disks that guests report as damaged. */
   readonly damaged: Set<string>;
   /** The diagnostic that a guest returns instead of expanding a grown disk, by serial. */
-  readonly notGrown: Map<string, string>;
+  readonly growthBlocker: Map<string, string>;
   nextPid: number;
   /** The most that a guest accepts, regardless of the size of its VM. */
   readonly guestLimits: { cpus: number; memoryBytes: number };
@@ -57,7 +57,7 @@ export function modelHost(): ModelHost {
     failing: new Map(),
     silent: new Set(),
     damaged: new Set(),
-    notGrown: new Map(),
+    growthBlocker: new Map(),
     nextPid: 1000,
     guestLimits: { cpus: Infinity, memoryBytes: Infinity },
     usedMemoryBytes: 0,

@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import type { Uuid } from '../../src/core/base/primitives.ts';
 import type { ActionKind } from '../../src/core/plan/actions.ts';
-import type { Operation, ProcessIdentity, StateDocument } from '../../src/core/state/model.ts';
+import type { Operation, ProcessIdentity, LabState } from '../../src/core/state/model.ts';
+import { withOutputs } from '../../src/core/state/resources.ts';
 import type { Lab } from './open-lab.ts';
 import { archivedOperations } from './archived-operations.ts';
-import { writeDocument } from './write-state.ts';
+import { writeState } from './write-state.ts';
 
 export interface Interruption {
   readonly step: ActionKind;
@@ -20,27 +21,25 @@ export function interrupt(lab: Lab, { step, state, process }: Interruption): voi
     .filter(({ action }) => action.kind === step)
     .map((each) => ({ ...each, state, endedAt: null }));
   const operation: Operation = { ...past, id: randomUUID() as Uuid, steps, status: 'open', endedAt: null };
-  writeDocument(lab, (document) => {
-    const open = { ...document, operation };
+  writeState(lab, (labState) => {
+    const open = { ...labState, operation };
     return process === undefined ? open : withProcess(open, process);
   });
 }
 
 /** Also records the VM as launched, as `start` does, because the process of a stopped VM is ignored. */
-function withProcess(document: StateDocument, change: Partial<ProcessIdentity>): StateDocument {
+function withProcess(state: LabState, change: Partial<ProcessIdentity>): LabState {
   const nodes = Object.fromEntries(
-    Object.entries(document.nodes).map(([name, record]) => [
+    Object.entries(state.nodes).map(([name, record]) => [
       name,
       {
         ...record,
         process: record.process === null ? null : { ...record.process, ...change },
-        parts: record.parts.map((part) =>
-          part.kind === 'vm' ? { ...part, outputs: { ...part.outputs, power: 'launched' } } : part,
-        ),
+        vm: withOutputs(record.vm, { power: 'launched' }),
       },
     ]),
   );
-  return { ...document, nodes };
+  return { ...state, nodes };
 }
 
 function lastWith(lab: Lab, step: ActionKind): Operation {

@@ -1,12 +1,13 @@
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StateDocument } from '../../src/core/state/model.ts';
+import type { LabState } from '../../src/core/state/model.ts';
 import { prepareMiniImage } from './mini-image.ts';
 import { openNetworkNamespace } from './network-namespace.ts';
 import { type Finished, type RunningCommand, spawnCommand } from './run-command.ts';
 import { asOrdinaryUser, type HostOptions, prepareTestHost, withPrivateHostFiles } from './test-host.ts';
 import { type VmProcess, vmProcesses } from './vm-processes.ts';
+import { parseState } from './parse-state.ts';
 
 export interface LabOptions extends HostOptions {
   /** The contents of `paddock.yml` in the working directory. */
@@ -54,9 +55,9 @@ export interface Lab {
   readonly start: (words: readonly string[], options?: CommandOptions) => RunningCommand;
   readonly run: (words: readonly string[], options?: CommandOptions) => Promise<Finished>;
   /** The stored state versions, oldest first. */
-  readonly documents: () => readonly StateDocument[];
+  readonly documents: () => readonly LabState[];
   /** The latest state. */
-  readonly document: () => StateDocument;
+  readonly state: () => LabState;
   readonly vms: () => readonly VmProcess[];
   /** Kills the lab's processes, runs the test's cleanup and deletes the directory. Call it even after a failure. */
   readonly close: (undo?: () => void) => Promise<void>;
@@ -92,11 +93,11 @@ export function openLab(options: LabOptions): Lab {
     children.push(command);
     return command;
   };
-  const documents = (): readonly StateDocument[] => documentFiles(join(home, 'state')).map(readDocument);
+  const documents = (): readonly LabState[] => documentFiles(join(home, 'state')).map(readDocument);
   return {
     ...{ folder, home, cache, manifest, env: usual, enterNetwork, enterHost, uid, start, documents },
     run: (words, how) => start(words, how).finished,
-    document: () => newestDocument(join(home, 'state')),
+    state: () => newestDocument(join(home, 'state')),
     vms: () => vmProcesses(folder),
     close: (undo) => close(folder, { children, undo }).finally(() => network?.close()),
   };
@@ -119,12 +120,12 @@ function documentFiles(folder: string): readonly string[] {
   return names.sort().map((name) => join(folder, name));
 }
 
-function readDocument(file: string): StateDocument {
-  return JSON.parse(readFileSync(file, 'utf8')) as StateDocument;
+function readDocument(file: string): LabState {
+  return parseState(readFileSync(file, 'utf8'));
 }
 
 /** Ignores older versions, which may be unreadable. */
-function newestDocument(folder: string): StateDocument {
+function newestDocument(folder: string): LabState {
   const last = documentFiles(folder).at(-1);
   if (last === undefined) throw new Error('the lab has no state');
   return readDocument(last);

@@ -22,7 +22,7 @@ async function run(command: string, env = {}) {
   return result.stdout;
 }
 
-const node = () => lab.document().nodes['meta'];
+const node = () => lab.state().nodes['meta'];
 const nodeFile = (name: string) => join(lab.home, node().folder, name);
 const qemuImg = (...args: string[]) => execFileSync('qemu-img', args, { encoding: 'utf8' });
 const formatOf = (name: string) => JSON.parse(qemuImg('info', '-U', '--output=json', nodeFile(name))).format;
@@ -73,7 +73,7 @@ test('no command uses the network once the image is cached', async () => {
 });
 
 test('image update causes no drift', async () => {
-  const before = lab.document();
+  const before = lab.state();
   const newer = join(scratch, 'newer.qcow2');
   writeFileSync(newer, readFileSync(mini));
   qemuImg('resize', newer, '+1M');
@@ -84,7 +84,7 @@ test('image update causes no drift', async () => {
   expect(pinned).not.toContain(node().image.digest);
   await run('plan --exit-code');
   await run('up');
-  expect(lab.document()).toEqual(before);
+  expect(lab.state()).toEqual(before);
 });
 
 test('a node backed by the cache, with a raw variable store, resizes and starts after the cache moved', async () => {

@@ -28,7 +28,7 @@ test('the commands in the README work', async () => {
   const { lab, output } = await follow(readme);
   expect(output.get('paddock exec meta -- uname -a')).toMatch(/^Linux meta /u);
   expect(output.get('paddock exec meta -- ping -c 1 db')).toContain('from db (10.10.10.11)');
-  expect(lab.document().retained).toHaveLength(1);
+  expect(lab.state().retained).toHaveLength(1);
   expect(lab.vms()).toEqual([]);
 });
 

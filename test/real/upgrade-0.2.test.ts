@@ -35,10 +35,10 @@ test('a running lab of 0.2 with a port forward and a share is taken over without
   await released('up');
   await released('ssh-config', '--install');
   expect(sshConfig()).toContain('GSSAPI');
-  const [state, vms] = [lab.document(), lab.vms()];
+  const [state, vms] = [lab.state(), lab.vms()];
 
   await expectWorking('before');
-  expect(lab.document()).toEqual(state);
+  expect(lab.state()).toEqual(state);
   const unchanged = { nodes: names.map(() => ({ warnings: [] })) };
   expect(JSON.parse(await current('status', '--check', '--json'))).toMatchObject(unchanged);
   // An operation would mean that a guest was set up again, or that a forward was replaced.

@@ -22,13 +22,13 @@ test('a lab created by 0.1 has no drift and keeps its data', { timeout: 20 * 60_
   for (const name of names)
     await released('exec', name, '--', 'sudo', 'sh', '-c', `echo ${name} | tee /marker /data/marker`);
   await released('stop', 'stopped');
-  const [state, vms] = [lab.document(), lab.vms()];
+  const [state, vms] = [lab.state(), lab.vms()];
   expect(vms).toMatchObject([{ name: 'running' }]);
 
   await expectNoDrift(names);
   await current('status');
   await expectData('running');
-  expect(lab.document()).toEqual(state);
+  expect(lab.state()).toEqual(state);
 
   appendFileSync(lab.manifest, '    10.10.10.12: { nodename: added, vm_disks: [] }\n');
   await current('up', 'added');

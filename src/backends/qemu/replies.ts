@@ -235,7 +235,7 @@ export interface ExitEvidence {
   /** The end of QEMU's log, or null if it is unreadable. */
   readonly log: string | null;
   /** QEMU deletes its sockets on a clean exit. */
-  readonly sockets: 'there' | 'gone';
+  readonly hasSockets: boolean;
 }
 
 /** Written to QEMU's log before each launch. Existing logs contain this text, so it must not change. */
@@ -273,13 +273,13 @@ export function parseLoadError(log: string | null): string | null {
 }
 
 /** Determines why the most recently launched QEMU exited. It must be proven gone. */
-export function parseExitCause({ log, sockets }: ExitEvidence): VmExit {
+export function parseExitCause({ log, hasSockets }: ExitEvidence): VmExit {
   const lastRun = lastRunLines(log);
   const signal = lastRun.findLast((line) => line.includes('terminating on signal'));
   if (signal !== undefined) return { kind: 'by_signal', output: signal };
   const event = lastRun.findLast((line) => line.includes(shutdownEvent));
   const kind = shutdownCauses[/reason=(\d+)/u.exec(event ?? '')?.[1] ?? ''];
   if (kind !== undefined) return { kind, output: null };
-  if (sockets === 'there') return { kind: 'killed', output: lastRun.at(-1) ?? null };
+  if (hasSockets) return { kind: 'killed', output: lastRun.at(-1) ?? null };
   return { kind: 'unexplained', output: null };
 }

@@ -48,14 +48,14 @@ export const validateCommand: Command = {
   async run(invocation) {
     const ports = invocation.readOnlyPorts();
     if (!ports.ok) return ports;
-    const desired = await loadManifest(ports.value, manifestLocation(invocation));
-    if (!desired.ok) return desired;
-    const { deployment, source } = desired.value;
-    const specs = deployment.nodes.map(({ spec }) => spec);
+    const manifest = await loadManifest(ports.value, manifestLocation(invocation));
+    if (!manifest.ok) return manifest;
+    const { desired, source } = manifest.value;
+    const specs = desired.nodes.map(({ spec }) => spec);
     const { findMissingImages } = await import('../../engine/preflight/images.ts');
-    const { missingImages } = await findMissingImages(await ports.value.inspection(), specs, deployment.envelope.arch);
-    const document = validateJson(deployment, source, missingImages);
-    return withNotices(success({ document, text: validateText(document) }), deployment.notices);
+    const { missingImages } = await findMissingImages(await ports.value.inspection(), specs, desired.envelope.arch);
+    const document = validateJson(desired, source, missingImages);
+    return withNotices(success({ document, text: validateText(document) }), desired.notices);
   },
 };
 
@@ -187,14 +187,14 @@ async function applyManifest(prefetch: Prefetch, context: ApplyContext): Promise
   const { ports, command } = context;
   const desired = await loadManifestOrApplied(ports, manifestLocation(context.invocation));
   if (!desired.ok) return desired;
-  const state = prefetch.document.ok ? prefetch.document.value : null;
+  const state = prefetch.state.ok ? prefetch.state.value : null;
   const scope = expandGroups(selectedNodes(context.invocation), desired.value.groups, state);
   if (!scope.ok) return scope;
   const invocation = { ...context.invocation, arguments: scope.value ?? [] };
-  if (desired.value.deployment === null) {
+  if (desired.value.desired === null) {
     ports.events.emit({ kind: 'note', text: 'no manifest found; using the last applied configuration' });
   }
-  const notices = desired.value.deployment?.notices ?? [];
+  const notices = desired.value.desired?.notices ?? [];
   for (const notice of notices) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
   const { converge } = await import('../../engine/commands/apply.ts');
   const result = await converge(ports, applyRequest(desired.value, { invocation, command }), prefetch);
@@ -211,20 +211,20 @@ async function applyManifest(prefetch: Prefetch, context: ApplyContext): Promise
 }
 
 function applyRequest(
-  { deployment, source, userData }: LoadedManifest | AppliedSpecs,
+  { desired, source, userData }: LoadedManifest | AppliedSpecs,
   { invocation, command }: Pick<ApplyContext, 'invocation' | 'command'>,
 ): PlannedRequest {
   const { cwd } = invocation;
   const isInManifestDirectory = source.kind === 'file' && dirname(source.path) === cwd;
   return {
     command,
-    desired: deployment,
+    desired,
     source,
     ...(cwd !== null && !isInManifestDirectory && { workingDirectory: cwd }),
     userData,
     scope: selectedNodes(invocation),
     expectPlan: textOption(invocation, 'expectPlan'),
-    savedManifest: deployment === null ? null : renderSavedManifest(deployment),
+    savedManifest: desired === null ? null : renderSavedManifest(desired),
     onFailure: invocation.options['rollback'] === true ? 'undo' : 'keep',
     yes: invocation.options['yes'] === true,
     wait: invocation.options['wait'] === false ? 'running' : 'ready',

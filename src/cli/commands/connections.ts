@@ -6,7 +6,7 @@ import { shellQuote } from '../../core/base/text.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { AnsibleHost } from '../../core/guest/ansible.ts';
 import { checkSshPath, hostsLines, includeLine } from '../../core/guest/ssh.ts';
-import type { StateDocument } from '../../core/state/model.ts';
+import type { LabState } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { SshConfigPorts } from '../../engine/commands/access.ts';
 import type { SshNameConflict } from '../../ports/host.ts';
@@ -130,17 +130,14 @@ function accountHome(): string | null {
 }
 
 /** Reads the state of an existing lab. The full set of ports is built only to diagnose a missing lab. */
-async function readLab(
-  invocation: Invocation,
-  command: string,
-): Promise<Result<{ layout: Layout; state: StateDocument }>> {
+async function readLab(invocation: Invocation, command: string): Promise<Result<{ layout: Layout; state: LabState }>> {
   const ports = invocation.sshConfigPorts();
   if (!ports.ok) return ports;
   const { readStateOrLastValid } = await import('../../engine/inspect/orphans.ts');
   const read = await readStateOrLastValid(ports.value);
   if (!read.ok) return read;
-  const state = read.value.document;
-  if (state?.deployment) return ok({ layout: ports.value.layout, state });
+  const state = read.value.state;
+  if (state?.lab) return ok({ layout: ports.value.layout, state });
   const allPorts = await invocation.ports();
   if (!allPorts.ok) return allPorts;
   const { failWithoutLab } = await import('../../engine/runtime/mutation.ts');
@@ -223,7 +220,7 @@ async function buildInventory(invocation: Invocation): Promise<CommandResult> {
   if (!manifest.ok) return manifest;
 
   const connections = sshConfigHosts(state);
-  const hosts = manifest.value.deployment.nodes.map(
+  const hosts = manifest.value.desired.nodes.map(
     ({ hostKey, spec }): AnsibleHost => ({
       hostKey,
       address: spec.address,

@@ -93,13 +93,13 @@ async function eventLog(
   const { matchesEventQuery, followEvents } = await import('../../engine/commands/history.ts');
   const read = await readStateOrLastValid(ports);
   if (!read.ok) return read;
-  const { document, note } = read.value;
+  const { state, note } = read.value;
   if (note !== null) ports.events.emit({ kind: 'note', text: note });
-  if (document === null) {
+  if (state === null) {
     const registered = await requireRegistered(ports, null, 'all');
     if (!registered.ok) return registered;
   }
-  const seen = document?.events ?? [];
+  const seen = state?.events ?? [];
   const all = seen.filter((event) => matchesEventQuery(event, { nodes }));
   const recent = lines === 0 ? [] : all.slice(-lines);
   if (follow) {

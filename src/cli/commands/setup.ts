@@ -200,7 +200,7 @@ export function completionCommand(commands: () => readonly Command[]): Command {
 async function manifestArch(ports: LabPorts, cwd: string | null): Promise<'native' | 'amd64' | 'arm64'> {
   const { loadManifest } = await import('../../api/manifest.ts');
   const manifest = await loadManifest(ports, { file: null, cwd });
-  return manifest.ok ? manifest.value.deployment.envelope.arch : 'native';
+  return manifest.ok ? manifest.value.desired.envelope.arch : 'native';
 }
 
 function setupText({ status, missing, packages, command }: SetUpHostReport): string {

@@ -1,6 +1,5 @@
 // Determines from the state alone which updates `up` still has to make in a guest.
-import type { NodeRecord, StateDocument } from '../state/model.ts';
-import { resourceOutputs } from '../state/queries.ts';
+import type { NodeRecord, LabState } from '../state/model.ts';
 import { isReseedDue } from './wake.ts';
 
 /**
@@ -13,14 +12,14 @@ export type PendingUpdate = 'control_revoke' | 'peer_keys' | 'reseed';
 /** Compares keys instead of timestamps, because a clock that was set back would hide an update. */
 export function pendingGuestUpdates(
   record: NodeRecord,
-  { deployment, nodes }: Pick<StateDocument, 'deployment' | 'nodes'>,
+  { lab, nodes }: Pick<LabState, 'lab' | 'nodes'>,
 ): readonly PendingUpdate[] {
-  const { name, guest, life } = record;
-  if (guest === null || deployment === null || life !== 'committed') return [];
+  const { name, guest, phase } = record;
+  if (guest === null || lab === null || phase !== 'committed') return [];
   const pending: PendingUpdate[] = [];
-  if (guest.controlKey !== null && guest.controlKey !== deployment.controlKey) pending.push('control_revoke');
-  const peers = Object.values(nodes).filter((node) => node.name !== name && node.life === 'committed');
-  if (deployment.control === name && peers.some((peer) => !knowsPeer(record, peer))) pending.push('peer_keys');
+  if (guest.controlKey !== null && guest.controlKey !== lab.controlKey) pending.push('control_revoke');
+  const peers = Object.values(nodes).filter((node) => node.name !== name && node.phase === 'committed');
+  if (lab.control === name && peers.some((peer) => !knowsPeer(record, peer))) pending.push('peer_keys');
   if (isReseedDue(record)) pending.push('reseed');
   return pending;
 }
@@ -29,10 +28,13 @@ export function pendingGuestUpdates(
 const keyTagLength = 16;
 
 /** True if the control node has received the peer's current host key, or the peer has no key yet. */
-export function knowsPeer(control: Pick<NodeRecord, 'parts'>, peer: Pick<NodeRecord, 'name' | 'parts'>): boolean {
-  const { publicKey } = resourceOutputs(peer, 'host_key');
+export function knowsPeer(
+  control: Pick<NodeRecord, 'guestSetup'>,
+  peer: Pick<NodeRecord, 'name' | 'hostKey'>,
+): boolean {
+  const { publicKey } = peer.hostKey.outputs;
   if (typeof publicKey !== 'string') return true;
-  const { peers } = resourceOutputs(control, 'guest');
+  const { peers } = control.guestSetup.outputs;
   return typeof peers === 'string' && peers.split(' ').includes(peerKeyTag(peer.name, publicKey));
 }
 

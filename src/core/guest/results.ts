@@ -3,7 +3,8 @@ import type { NodeName, Uuid } from '../base/primitives.ts';
 import { oneLine } from '../base/text.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { clearedReformatOutputs } from '../spec/disks.ts';
-import { type GuestStage, isGuestStage, type NodeRecord, type Resource } from '../state/model.ts';
+import { type GuestStage, isGuestStage, type NodeRecord } from '../state/model.ts';
+import type { Resource } from '../state/resources.ts';
 
 /** `late` timed out, `refused` never started, and `cut_off` may have run partly or completely. */
 type ScriptOutput =
@@ -246,13 +247,12 @@ export interface DiskObservations {
  * both on healthy disks.
  */
 export function recordDiskObservations(record: NodeRecord, { findings, mounted }: DiskObservations): NodeRecord {
-  const parts = record.parts.map((part) => {
-    if (part.kind !== 'data_disk') return part;
-    const finding = findings.find(({ disk }) => disk === part.disk);
-    const outputs = applyFinding(part.outputs, finding);
-    return { ...part, outputs: mounted.includes(part.disk ?? '') ? markRepaired(outputs) : outputs };
+  const disks = record.disks.map((resource) => {
+    const finding = findings.find(({ disk }) => disk === resource.disk);
+    const outputs = applyFinding(resource.outputs, finding);
+    return { ...resource, outputs: mounted.includes(resource.disk) ? markRepaired(outputs) : outputs };
   });
-  return { ...record, parts };
+  return { ...record, disks };
 }
 
 /**
@@ -265,12 +265,12 @@ function markRepaired(outputs: Resource['outputs']): Resource['outputs'] {
 }
 
 function applyFinding(
-  { damage: _, notReset, ...others }: Resource['outputs'],
+  { damage: _, reformatBlocker, ...others }: Resource['outputs'],
   finding?: DiskFinding,
 ): Resource['outputs'] {
   if (finding === undefined) return others;
   // While the damage remains, the previous reason for not reformatting still applies.
-  const reason = finding.problem ?? notReset ?? null;
+  const reason = finding.problem ?? reformatBlocker ?? null;
   const outputs = { ...others, ...(finding.proof === null ? {} : { damage: finding.proof }) };
-  return reason === null ? outputs : { ...outputs, notReset: reason };
+  return reason === null ? outputs : { ...outputs, reformatBlocker: reason };
 }

@@ -7,8 +7,7 @@ import type { Plan } from '../plan/model.ts';
 import { diskSerial } from '../spec/devices.ts';
 import { shareTag } from '../spec/shares.ts';
 import { type Envelope, hashSpec, type NodeSpec, type ShareSpec, sizesOf, withSizes } from '../spec/spec.ts';
-import { type GuestRecord, type GuestStage, guestStages, type NodeRecord, type StateDocument } from '../state/model.ts';
-import { resourceOutputs } from '../state/queries.ts';
+import { type GuestRecord, type GuestStage, guestStages, type NodeRecord, type LabState } from '../state/model.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import { filesChecksumCommand } from './commands.ts';
@@ -30,7 +29,7 @@ interface DesiredStage {
 }
 
 export interface SetupContext {
-  readonly document: StateDocument;
+  readonly state: LabState;
   readonly lab: LabView;
   readonly sha256: Sha256;
 }
@@ -77,9 +76,9 @@ function digest(lines: readonly string[], sha256: Sha256): string {
 }
 
 /** The nodes in address order, including those not yet created and excluding those being destroyed. */
-function labMembers({ document, lab }: SetupContext): readonly NodeSpec[] {
+function labMembers({ state, lab }: SetupContext): readonly NodeSpec[] {
   return Object.values(lab.specs)
-    .filter(({ name }) => document.nodes[name]?.life !== 'destroying')
+    .filter(({ name }) => state.nodes[name]?.phase !== 'destroying')
     .sort((a, b) => compareText(sortableAddress(a.address), sortableAddress(b.address)));
 }
 
@@ -96,13 +95,13 @@ function namesOf({ name, aliases }: NodeSpec): readonly string[] {
  * node needs neither.
  */
 function controlLines(record: NodeRecord, context: SetupContext): readonly string[] {
-  const { document, lab } = context;
+  const { state, lab } = context;
   const all = labMembers(context);
   if (all.length < 2 || lab.control === null) return [];
-  const key = controlKeyId(document, lab);
+  const key = controlKeyId(state, lab);
   if (record.name !== lab.control) return [`accept ${key}`];
   const linesOf = (keyword: 'peer' | 'self', isWanted: (node: NodeSpec) => boolean) =>
-    all.filter(isWanted).flatMap((node) => knownHostLines(node, document).map((line) => `${keyword} ${line}`));
+    all.filter(isWanted).flatMap((node) => knownHostLines(node, state).map((line) => `${keyword} ${line}`));
   const peers = linesOf('peer', ({ name }) => name !== record.name);
   // Tools such as Ansible run against the whole inventory, so the control node also logs in to itself.
   const self = linesOf('self', ({ name }) => name === record.name);
@@ -110,15 +109,14 @@ function controlLines(record: NodeRecord, context: SetupContext): readonly strin
 }
 
 /** Returns a placeholder until the planned control node and its key are in the state. */
-function controlKeyId({ deployment }: StateDocument, lab: LabView): string {
-  return deployment?.control === lab.control ? (deployment.controlKey ?? 'to-be-made') : 'to-be-made';
+function controlKeyId({ lab: labRecord }: LabState, lab: LabView): string {
+  return labRecord?.control === lab.control ? (labRecord.controlKey ?? 'to-be-made') : 'to-be-made';
 }
 
 /** Empty if the node has no host key yet. The digest changes once it does, so the stage runs again. */
-function knownHostLines(node: NodeSpec, { nodes }: StateDocument): readonly string[] {
+function knownHostLines(node: NodeSpec, { nodes }: LabState): readonly string[] {
   const record = nodes[node.name];
-  const parts = record === undefined || record.life === 'destroyed' ? [] : record.parts;
-  const hostKey = parts.find((part) => part.kind === 'host_key')?.outputs.publicKey;
+  const hostKey = record?.phase === 'destroyed' ? null : record?.hostKey.outputs.publicKey;
   if (typeof hostKey !== 'string') return [];
   return [`${[...namesOf(node), node.address].join(',')} ${hostKey}`];
 }
@@ -265,36 +263,36 @@ function controlInput(line: string, key: RuntimeInputs['controlKey']): readonly 
  */
 export function staleHostsWarnings(
   record: NodeRecord,
-  { document, sha256 }: { readonly document: StateDocument; readonly sha256: Sha256 },
+  { state, sha256 }: { readonly state: LabState; readonly sha256: Sha256 },
 ): readonly Warning[] {
-  const { names } = resourceOutputs(record, 'guest');
-  if (typeof names !== 'string' || record.life !== 'committed' || document.deployment === null) return [];
-  const { stages } = desiredSetup(record, { document, lab: appliedLab(document), sha256 });
+  const { names } = record.guestSetup.outputs;
+  if (typeof names !== 'string' || record.phase !== 'committed' || state.lab === null) return [];
+  const { stages } = desiredSetup(record, { state, lab: appliedLab(state), sha256 });
   return stages.names.digest === names ? [] : [warning('hosts_file_outdated', { node: record.name })];
 }
 
 /** The lab as it was last applied. The lab must exist. */
-export function appliedLab({ deployment, nodes }: StateDocument): LabView {
-  if (deployment === null) throw new Error('the state has no lab');
-  const existing = Object.values(nodes).filter(({ life }) => life !== 'destroyed' && life !== 'destroying');
+export function appliedLab({ lab, nodes }: LabState): LabView {
+  if (lab === null) throw new Error('the state has no lab');
+  const existing = Object.values(nodes).filter(({ phase }) => phase !== 'destroyed' && phase !== 'destroying');
   const recorded = existing.map((record) => [record.name, record.spec] as const);
-  const applied = Object.values(deployment.applied).map(({ spec }) => [spec.name, spec] as const);
-  const control = deployment.control;
+  const applied = Object.values(lab.applied).map(({ spec }) => [spec.name, spec] as const);
+  const control = lab.control;
   const specs = [...recorded, ...applied].map(
     ([name, spec]) => [name, { ...spec, control: name === control }] as const,
   );
-  return { envelope: deployment.envelope, control, specs: Object.fromEntries(specs) };
+  return { envelope: lab.envelope, control, specs: Object.fromEntries(specs) };
 }
 
 /** The lab after a plan is applied. Nodes outside its scope keep their applied specs. */
-export function plannedLab(plan: Plan, state: StateDocument | null): LabView {
-  const before = state === null || state.deployment === null ? {} : appliedLab(state).specs;
+export function plannedLab(plan: Plan, state: LabState | null): LabView {
+  const before = state === null || state.lab === null ? {} : appliedLab(state).specs;
   const wanted = plan.nodes.flatMap(({ desired }) =>
     desired === null ? [] : [[desired.spec.name, desired.spec] as const],
   );
   return {
     envelope: plan.envelope,
-    control: effectiveControlNode(plan, state?.deployment ?? null),
+    control: effectiveControlNode(plan, state?.lab ?? null),
     specs: { ...before, ...Object.fromEntries(wanted) },
   };
 }

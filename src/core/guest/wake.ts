@@ -1,7 +1,9 @@
 // Tracks the consequences of loading a guest's saved memory: its random number generator repeats itself until it is
 // reseeded, and its clock is behind until it is set. The user can choose to keep that clock.
-import type { NodeRecord, Resource } from '../state/model.ts';
-import { resourceOutputs } from '../state/queries.ts';
+import type { NodeRecord } from '../state/model.ts';
+import type { GuestOutputs } from '../state/outputs.ts';
+import { recordedPower } from '../state/power.ts';
+import { withOutputs } from '../state/resources.ts';
 import type { ObservedGuest } from './results.ts';
 
 /** Commit this before the guest runs. Only setup clears the mark. */
@@ -11,18 +13,18 @@ export function withReseedDue(record: NodeRecord): NodeRecord {
 
 /** True if the VM runs from loaded memory, and no reseed has been recorded since. */
 export function isReseedDue(record: NodeRecord): boolean {
-  return resourceOutputs(record, 'guest').reseedDue === true && resourceOutputs(record, 'vm').power !== 'stopped';
+  return record.guestSetup.outputs.reseedDue === true && recordedPower(record) !== 'stopped';
 }
 
 /** Starts or stops keeping the guest's clock. The next setup ties a kept clock to the guest's current boot. */
 export function withKeptClock(record: NodeRecord, { isKept }: { readonly isKept: boolean }): NodeRecord {
-  if (!isKept && resourceOutputs(record, 'guest').keepClock !== true) return record;
+  if (!isKept && record.guestSetup.outputs.keepClock !== true) return record;
   return withGuestOutputs(record, { keepClock: isKept ? true : null, clockBootId: null });
 }
 
 /** A reboot from inside the guest ends a kept clock without Paddock's involvement, so the boot IDs must match. */
 export function isClockKept(record: NodeRecord, { bootId }: Pick<ObservedGuest, 'bootId'>): boolean {
-  const { keepClock, clockBootId = null } = resourceOutputs(record, 'guest');
+  const { keepClock, clockBootId = null } = record.guestSetup.outputs;
   return keepClock === true && (clockBootId === null || clockBootId === bootId);
 }
 
@@ -32,8 +34,8 @@ export function ignoreKeptClock(record: NodeRecord, observed: ObservedGuest): Ob
 }
 
 /** The outputs with which setup ties a kept clock to this boot, or ends it after a reboot. */
-export function keptClockOutputs(record: NodeRecord, observed: ObservedGuest): Resource['outputs'] {
-  if (resourceOutputs(record, 'guest').keepClock !== true) return {};
+export function keptClockOutputs(record: NodeRecord, observed: ObservedGuest): GuestOutputs {
+  if (record.guestSetup.outputs.keepClock !== true) return {};
   return isClockKept(record, observed)
     ? { clockBootId: observed.bootId ?? null }
     : { keepClock: null, clockBootId: null };
@@ -41,13 +43,10 @@ export function keptClockOutputs(record: NodeRecord, observed: ObservedGuest): R
 
 /** Returns the record itself if a boot has nothing to clear. */
 export function withColdBoot(record: NodeRecord): NodeRecord {
-  const { reseedDue } = resourceOutputs(record, 'guest');
+  const { reseedDue } = record.guestSetup.outputs;
   return withKeptClock(reseedDue === true ? withGuestOutputs(record, { reseedDue: null }) : record, { isKept: false });
 }
 
-function withGuestOutputs(record: NodeRecord, outputs: Resource['outputs']): NodeRecord {
-  const parts = record.parts.map((part) =>
-    part.kind === 'guest' ? { ...part, outputs: { ...part.outputs, ...outputs } } : part,
-  );
-  return { ...record, parts };
+function withGuestOutputs(record: NodeRecord, outputs: GuestOutputs): NodeRecord {
+  return { ...record, guestSetup: withOutputs(record.guestSetup, outputs) };
 }

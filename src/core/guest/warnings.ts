@@ -1,6 +1,7 @@
 // The warnings that follow from a node's state: those of its last setup, its disks and its pending updates.
 import { diskPath, reformatSnapshots } from '../spec/disks.ts';
-import type { GuestStage, NodeRecord, Resource, StateDocument } from '../state/model.ts';
+import type { GuestStage, NodeRecord, LabState } from '../state/model.ts';
+import type { Resource } from '../state/resources.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import { type PendingUpdate, pendingGuestUpdates } from './pending.ts';
 
@@ -23,10 +24,7 @@ export function isWarningOf(stored: string, part: SetupPart, mountPoint?: string
   return stored.startsWith(storedWarning(part, mountPoint === undefined ? '' : `${mountPoint}: `));
 }
 
-export function guestWarnings(
-  record: NodeRecord,
-  state: Pick<StateDocument, 'deployment' | 'nodes'>,
-): readonly Warning[] {
+export function guestWarnings(record: NodeRecord, state: Pick<LabState, 'lab' | 'nodes'>): readonly Warning[] {
   const node = record.name;
   const setup = (record.guest?.warnings ?? []).map((detail) =>
     isWarningOf(detail, 'setup')
@@ -39,25 +37,25 @@ export function guestWarnings(
 
 /** Only a fully created node (`committed`) has disks that the user can restore. */
 function diskWarnings(record: NodeRecord): readonly Warning[] {
-  if (record.life !== 'committed') return [];
-  return record.parts.flatMap((part) => {
-    if (part.kind === 'root_disk') return growthWarnings('vm_disk', part);
-    if (part.kind !== 'data_disk') return [];
-    const path = diskPath(record.spec, part.disk ?? '');
-    return [...growthWarnings(`vm_disks[${path}].size`, part), ...reformatWarnings(record.name, path, part)];
-  });
+  if (record.phase !== 'committed') return [];
+  const warnings = [...growthWarnings('vm_disk', record.rootDisk)];
+  for (const disk of record.disks) {
+    const path = diskPath(record.spec, disk.disk);
+    warnings.push(...growthWarnings(`vm_disks[${path}].size`, disk), ...reformatWarnings(record.name, path, disk));
+  }
+  return warnings;
 }
 
 /** Stored outputs: `growthDue` means that the file system has yet to grow, and `notGrown` says why it did not. */
-function growthWarnings(variable: string, { outputs: { growthDue, notGrown } }: Resource): readonly Warning[] {
-  if (growthDue !== true || typeof notGrown !== 'string') return [];
-  return [warning('file_system_not_grown', { variable, problem: notGrown })];
+function growthWarnings(variable: string, { outputs: { growthDue, growthBlocker } }: Resource): readonly Warning[] {
+  if (growthDue !== true || typeof growthBlocker !== 'string') return [];
+  return [warning('file_system_not_grown', { variable, problem: growthBlocker })];
 }
 
 function reformatWarnings(node: string, path: string, { outputs }: Resource): readonly Warning[] {
   const warnings: Warning[] = [];
-  if (typeof outputs.notReset === 'string')
-    warnings.push(warning('disk_not_reformatted', { path, problem: outputs.notReset }));
+  if (typeof outputs.reformatBlocker === 'string')
+    warnings.push(warning('disk_not_reformatted', { path, problem: outputs.reformatBlocker }));
   const snapshots = reformatSnapshots(outputs);
   if (snapshots.length > 0 || outputs.reset === 'failed')
     warnings.push(warning('disk_damaged', { node, path, outcome: describeReformat(outputs), snapshots }));

@@ -3,7 +3,7 @@ import type { NodeName } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { existingNodeNames, type GroupMembers } from '../state/groups.ts';
-import type { StateDocument } from '../state/model.ts';
+import type { LabState } from '../state/model.ts';
 import type { Manifest } from './inventory.ts';
 import type { ResolvedNode } from './model.ts';
 
@@ -14,7 +14,7 @@ import type { ResolvedNode } from './model.ts';
 export function expandGroups(
   scope: readonly string[] | null,
   groups: GroupMembers,
-  state: StateDocument | null,
+  state: LabState | null,
 ): Result<readonly string[] | null> {
   if (scope === null) return ok(null);
   const names: string[] = [];
@@ -35,7 +35,7 @@ export function expandGroups(
 export function findGroup(
   name: string,
   groups: GroupMembers,
-  state: StateDocument | null,
+  state: LabState | null,
 ): Result<readonly NodeName[] | null> {
   const members = groups.get(name);
   const nodes: readonly string[] = [...existingNodeNames(state), ...(groups.get('all') ?? [])];

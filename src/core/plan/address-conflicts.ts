@@ -1,48 +1,45 @@
 // Finds IP addresses that a node needs while another node (the holder) has them, and the commands that free them.
 import type { NodeName } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
-import type { NodeRecord, StateDocument } from '../state/model.ts';
+import type { NodeRecord, LabState } from '../state/model.ts';
+import { recordedPower } from '../state/power.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
-import { recordedPower } from './diff.ts';
 import type { DesiredNode, TakenAddress } from './model.ts';
 
 export type HeldAddress = Omit<TakenAddress, 'next'>;
 
 /** Finds desired addresses that another existing node holds. `desiredNodes` must cover the whole lab, regardless of scope. */
-export function heldAddresses(
-  desiredNodes: readonly DesiredNode[],
-  nodes: StateDocument['nodes'],
-): readonly HeldAddress[] {
+export function heldAddresses(desiredNodes: readonly DesiredNode[], nodes: LabState['nodes']): readonly HeldAddress[] {
   return desiredNodes.flatMap(({ spec: { name: node, address } }): readonly HeldAddress[] => {
     const holder = holderOf({ node, address }, nodes);
     if (holder === undefined) return [];
     const held = { node, address, holder: holder.name, freedBy: freedBy(holder, desiredNodes) };
-    const isNew = (nodes[node]?.life ?? 'destroyed') === 'destroyed';
-    const isRename = isNew && held.freedBy === 'destroy' && holder.life === 'committed';
+    const isNew = (nodes[node]?.phase ?? 'destroyed') === 'destroyed';
+    const isRename = isNew && held.freedBy === 'destroy' && holder.phase === 'committed';
     return [isRename ? { ...held, isRename } : held];
   });
 }
 
 function holderOf(
   { node, address }: Pick<HeldAddress, 'node' | 'address'>,
-  nodes: StateDocument['nodes'],
+  nodes: LabState['nodes'],
 ): NodeRecord | undefined {
   const own = nodes[node];
-  if (own !== undefined && own.life !== 'destroyed' && own.address === address) {
+  if (own !== undefined && own.phase !== 'destroyed' && own.address === address) {
     return nodes[sharedAddress(nodes, own)?.holder ?? ''];
   }
-  return Object.values(nodes).find((record) => record.life !== 'destroyed' && record.address === address);
+  return Object.values(nodes).find((record) => record.phase !== 'destroyed' && record.address === address);
 }
 
 function freedBy(holder: NodeRecord, desiredNodes: readonly DesiredNode[]): HeldAddress['freedBy'] {
   const next = desiredNodes.find(({ spec }) => spec.name === holder.name);
-  if (holder.life !== 'committed' || next === undefined) return 'destroy';
+  if (holder.phase !== 'committed' || next === undefined) return 'destroy';
   // Without a manifest, both nodes want their current address.
   return next.spec.address === holder.address ? 'change_own_address' : 'recreate';
 }
 
 interface AddressContext {
-  readonly drift: 'drift' | 'no drift';
+  readonly drifts: boolean;
   /** Nodes that have blockers. */
   readonly blocked: readonly NodeName[];
   /** Nodes that must be recreated together to resolve drift. */
@@ -56,14 +53,14 @@ export function takenAddresses(held: readonly HeldAddress[], context: AddressCon
 
 function freeingCommand(
   { holder, freedBy, isRename }: HeldAddress,
-  { drift, blocked, outdatedNodes, held }: AddressContext & { readonly held: readonly HeldAddress[] },
+  { drifts, blocked, outdatedNodes, held }: AddressContext & { readonly held: readonly HeldAddress[] },
 ): TakenAddress['next'] {
   const unlessBlocked = (command: string, names: readonly NodeName[]) =>
     names.some((name) => blocked.includes(name)) ? null : [command, ...names];
   // Restoring the name keeps the holder's data, and is an edit instead of a command.
   if (freedBy === 'change_own_address' || isRename === true) return null;
   if (freedBy === 'destroy') return unlessBlocked('destroy', [holder]);
-  if (drift === 'drift' && outdatedNodes.length === 0) return blocked.length > 0 ? null : ['recreate'];
+  if (drifts && outdatedNodes.length === 0) return blocked.length > 0 ? null : ['recreate'];
   return unlessBlocked('recreate', withHolders([holder, ...outdatedNodes], held));
 }
 
@@ -89,23 +86,23 @@ interface SharedAddress {
  * Finds another node with priority on the same address, as after an interrupted address swap. A running node has
  * priority. If neither runs, the newer one has, so that one can always start.
  */
-export function sharedAddress(nodes: StateDocument['nodes'], record: NodeRecord): SharedAddress | null {
+export function sharedAddress(nodes: LabState['nodes'], record: NodeRecord): SharedAddress | null {
   const others = Object.values(nodes).filter(
-    ({ name, life, address }) => name !== record.name && life !== 'destroyed' && address === record.address,
+    ({ name, phase, address }) => name !== record.name && phase !== 'destroyed' && address === record.address,
   );
-  const running = others.find(isRecordedRunning);
-  const holder = running ?? (isRecordedRunning(record) ? undefined : others.find((other) => isOlder(record, other)));
+  const running = others.find(mayBeRunning);
+  const holder = running ?? (mayBeRunning(record) ? undefined : others.find((other) => isOlder(record, other)));
   if (holder === undefined) return null;
   return { holder: holder.name, older: isOlder(record, holder) ? record.name : holder.name };
 }
 
-export function sharedAddressWarnings(nodes: StateDocument['nodes'], record: NodeRecord): readonly Warning[] {
+export function sharedAddressWarnings(nodes: LabState['nodes'], record: NodeRecord): readonly Warning[] {
   const shared = sharedAddress(nodes, record);
   return shared === null ? [] : [warning('address_shared', shared)];
 }
 
-function isRecordedRunning(record: NodeRecord): boolean {
-  return recordedPower(record) === 'running';
+function mayBeRunning(record: NodeRecord): boolean {
+  return recordedPower(record) !== 'stopped';
 }
 
 function isOlder(one: NodeRecord, other: NodeRecord): boolean {

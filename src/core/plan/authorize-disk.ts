@@ -4,13 +4,8 @@ import { compareText } from '../base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import type { DiskSpec } from '../spec/spec.ts';
 import { retainedDisksOf } from '../state/disks.ts';
-import {
-  isPersistentDisk,
-  type NodeRecord,
-  type Resource,
-  type RetainedDisk,
-  type StateDocument,
-} from '../state/model.ts';
+import { isPersistentDisk, type NodeRecord, type RetainedDisk, type LabState } from '../state/model.ts';
+import type { Resource } from '../state/resources.ts';
 import type { Action, Authorized, Grant } from './actions.ts';
 import { suspensionFailures } from './blockers.ts';
 import { selectNodes } from './desired.ts';
@@ -20,7 +15,7 @@ export type DiskCommand = 'disk restore' | 'disk delete-snapshot';
 export interface NamedDisk {
   readonly record: NodeRecord;
   readonly spec: DiskSpec;
-  readonly part: Resource;
+  readonly resource: Resource;
   readonly diskUuid: Uuid;
 }
 
@@ -30,15 +25,15 @@ export interface AuthorizedDisk extends NamedDisk {
 
 /** Finds the requested data disk and authorizes a snapshot command on it. */
 export function authorizeDisk(
-  document: StateDocument,
+  state: LabState,
   request: { readonly command: DiskCommand; readonly node: string; readonly path: string },
 ): Result<AuthorizedDisk> {
-  const selected = selectNodes([request.node], { nodes: Object.values(document.nodes), skipped: [] });
+  const selected = selectNodes([request.node], { nodes: Object.values(state.nodes), skipped: [] });
   if (!selected.ok) return selected;
-  const record = document.nodes[request.node];
+  const record = state.nodes[request.node];
   if (record === undefined) throw new Error(`selected node ${request.node} has no record`);
   const named = findDataDisk(record, request.path);
-  const authority: DiskAuthority = diskAuthorityTable[request.command][record.life];
+  const authority: DiskAuthority = diskAuthorityTable[request.command][record.phase];
   if ('refuse' in authority) return fail(diskRefusal(authority.refuse, { record, named, path: request.path }));
   if (named === null) return fail(unknownDisk(record, request.path));
   const suspended = authority.grant === 'restore_disk' ? suspensionFailures(record) : [];
@@ -68,7 +63,7 @@ export const diskAuthorityTable = {
     destroying: partlyDestroyed,
     destroyed: { refuse: 'disk_retained' },
   },
-} as const satisfies { readonly [C in DiskCommand]: { readonly [L in NodeRecord['life']]: DiskAuthority } };
+} as const satisfies { readonly [C in DiskCommand]: { readonly [L in NodeRecord['phase']]: DiskAuthority } };
 
 function diskRefusal(
   reason: Extract<DiskAuthority, { refuse: string }>['refuse'],
@@ -77,16 +72,18 @@ function diskRefusal(
   const { record, named, path } = target;
   if (reason === 'not_created') return failure(reason, { nodes: [record.name], blocked: [] });
   if (reason !== 'disk_retained') return failure(reason, { nodes: [record.name] });
-  return named?.part.state === 'retained' ? failure(reason, { node: record.name, path }) : unknownDisk(record, path);
+  return named?.resource.state === 'retained'
+    ? failure(reason, { node: record.name, path })
+    : unknownDisk(record, path);
 }
 
 /** Builds the action for a disk grant. A restore first saves the disk as the snapshot `before`. */
 export function diskAction(
-  { grant, record, part, diskUuid, spec }: AuthorizedDisk,
+  { grant, record, resource, diskUuid, spec }: AuthorizedDisk,
   { snapshot, before }: { readonly snapshot: string; readonly before: string },
 ): Authorized<Action> {
   const target = { node: record.name, uuid: record.uuid, disk: spec.id, diskUuid, snapshot };
-  const size = part.outputs.virtualSizeBytes;
+  const size = resource.outputs.virtualSizeBytes;
   const sizeBytes = typeof size === 'number' ? size : spec.sizeBytes;
   const action: Action =
     grant.kind === 'delete_snapshot'
@@ -104,16 +101,16 @@ interface AuthorizedRetainedDisk {
 
 /** Authorizes deleting the most recently retained disk with this node name and mount path. */
 export function authorizeRetainedDisk(
-  document: StateDocument,
+  state: LabState,
   { node, path }: { readonly node: string; readonly path: string },
 ): Result<AuthorizedRetainedDisk> {
-  const retained = retainedDisksOf(document, node);
+  const retained = retainedDisksOf(state, node);
   const disk = retained.find((each) => each.path === path);
-  if (disk !== undefined && document.deployment?.applied[disk.node]?.protect === true) {
+  if (disk !== undefined && state.lab?.applied[disk.node]?.protect === true) {
     return fail(failure('node_protected', { nodes: [disk.node], command: 'disk delete' }));
   }
   if (disk !== undefined) return ok({ disk, grant: { kind: 'delete_retained', node: null } as DeletionGrant });
-  const records = Object.values(document.nodes);
+  const records = Object.values(state.nodes);
   const record = records.find(({ name }) => name === node);
   // A retained disk can outlive the record of its node.
   const name = record?.name ?? retained[0]?.node;
@@ -134,15 +131,15 @@ export function authorizeRetainedDisk(
 /** Finds a data disk by mount path, even if it has been deleted or retained. */
 export function findDataDisk(record: NodeRecord, path: string): NamedDisk | null {
   const spec = record.spec.disks.find((disk) => disk.path === path);
-  const part = record.parts.find((each) => each.kind === 'data_disk' && each.disk === spec?.id);
-  if (spec === undefined || part === undefined || part.diskUuid === null) return null;
-  return { record, spec, part, diskUuid: part.diskUuid };
+  const resource = record.disks.find((each) => each.disk === spec?.id);
+  if (spec === undefined || resource === undefined) return null;
+  return { record, spec, resource, diskUuid: resource.diskUuid };
 }
 
 /** Finds a data disk by mount path, unless it has been deleted or retained. */
 export function attachedDisk(record: NodeRecord, path: string): NamedDisk | null {
   const named = findDataDisk(record, path);
-  const isGone = named === null || named.part.state === 'destroyed' || named.part.state === 'retained';
+  const isGone = named === null || named.resource.state === 'destroyed' || named.resource.state === 'retained';
   return isGone ? null : named;
 }
 

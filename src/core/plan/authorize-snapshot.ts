@@ -2,7 +2,7 @@
 import { fail, type Failed, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { finishRecreateCommand } from '../report/history.ts';
 import { unfinishedRestores } from '../state/disks.ts';
-import type { NodeRecord, StateDocument } from '../state/model.ts';
+import type { NodeRecord, LabState } from '../state/model.ts';
 import { isResizeOpen } from '../state/resize.ts';
 import { type LabSnapshot, type SavedNode, snapshotNamePattern, snapshotTag } from '../state/saved-vm.ts';
 import { findLabSnapshot, labSnapshots, lostNodes, restorableNodes } from '../state/snapshots.ts';
@@ -31,22 +31,22 @@ export interface AuthorizedSnapshot<Grant> {
 
 /** Authorizes saving all selected nodes or none. An incomplete snapshot with the same name is replaced. */
 export function authorizeSave(
-  document: StateDocument,
+  state: LabState,
   { name, scope }: { readonly name: string; readonly scope: readonly string[] | null },
 ): Result<AuthorizedSave> {
   if (!snapshotNamePattern.test(name)) {
     const problem = `snapshot name ${JSON.stringify(name)}: use up to 40 lowercase letters, digits, dots, hyphens and underscores, starting with a letter or digit`;
     return fail(failure('usage_error', { problem }));
   }
-  const existing = findLabSnapshot(document, name);
+  const existing = findLabSnapshot(state, name);
   if (existing?.complete === true) return fail(failure('snapshot_name_taken', { snapshot: name }));
-  const selected = selectStartable(document, scope);
+  const selected = selectStartable(state, scope);
   if (!selected.ok) return selected;
   const records = selected.value;
   if (records.length === 0) return fail(failure('no_deployment', { command: 'snapshot save' }));
   const failures = records.flatMap(saveFailures);
   if (failures.length > 0) return fail(...failures);
-  const holders = existing === undefined ? [] : dataHolders(document, existing);
+  const holders = existing === undefined ? [] : dataHolders(state, existing);
   return ok({
     grants: records.map((record) => ({ snapshot: name, record }) as SnapshotGrant),
     leftovers: holders.filter(({ record }) => !records.includes(record)),
@@ -63,42 +63,42 @@ function saveFailures(record: NodeRecord): readonly Failure[] {
 }
 
 /** Selects nodes by the rules of `start`. A pending replacement is refused, because it shares the persistent disks. */
-function selectStartable(document: StateDocument, scope: readonly string[] | null): Result<readonly NodeRecord[]> {
-  const grants = authorizeState({ command: 'start', document, scope, force: false, deletePersistent: false });
+function selectStartable(state: LabState, scope: readonly string[] | null): Result<readonly NodeRecord[]> {
+  const grants = authorizeState({ command: 'start', state, scope, force: false, deletePersistent: false });
   if (!grants.ok) return grants;
-  const records = grants.value.flatMap(({ node }) => (node === null ? [] : (document.nodes[node] ?? [])));
+  const records = grants.value.flatMap(({ node }) => (node === null ? [] : (state.nodes[node] ?? [])));
   const failures = records
-    .filter(({ name }) => (document.replacements[name]?.coming ?? null) !== null)
+    .filter(({ name }) => (state.replacements[name]?.replacement ?? null) !== null)
     .map(({ name: node }) =>
-      failure('change_unfinished', { node, change: 'recreate', next: finishRecreateCommand(document, node) }),
+      failure('change_unfinished', { node, change: 'recreate', next: finishRecreateCommand(state, node) }),
     );
   return failures.length > 0 ? fail(...failures) : ok(records);
 }
 
 /** Authorizes restoring the named nodes of a snapshot, or all of them if `scope` is null. */
 export function authorizeRestore(
-  document: StateDocument,
+  state: LabState,
   name: string,
   scope: readonly string[] | null,
 ): Result<AuthorizedSnapshot<RestoreGrant>> {
-  const snapshot = findLabSnapshot(document, name);
-  if (snapshot?.complete !== true) return notFound(document, name);
-  const chosen = selectSavedNodes(document, snapshot, scope);
+  const snapshot = findLabSnapshot(state, name);
+  if (snapshot?.complete !== true) return notFound(state, name);
+  const chosen = selectSavedNodes(state, snapshot, scope);
   if (!chosen.ok) return chosen;
   const nodes = chosen.value;
   const names = nodes.map((saved) => saved.name);
-  const selected = selectStartable(document, names);
+  const selected = selectStartable(state, names);
   if (!selected.ok) return selected;
-  const protectedNodes = names.filter((node) => document.deployment?.applied[node]?.protect === true);
+  const protectedNodes = names.filter((node) => state.lab?.applied[node]?.protect === true);
   if (protectedNodes.length > 0)
     return fail(failure('node_protected', { nodes: protectedNodes, command: 'snapshot restore' }));
-  const grants = nodes.map((saved) => ({ snapshot: name, record: document.nodes[saved.name], saved }) as RestoreGrant);
+  const grants = nodes.map((saved) => ({ snapshot: name, record: state.nodes[saved.name], saved }) as RestoreGrant);
   return ok({ snapshot, grants });
 }
 
 /** The nodes of an unfinished restore are selected together, so that none starts before all are rewound. */
 function selectSavedNodes(
-  document: StateDocument,
+  state: LabState,
   snapshot: LabSnapshot,
   scope: readonly string[] | null,
 ): Result<readonly SavedNode[]> {
@@ -109,10 +109,10 @@ function selectSavedNodes(
     const problem = `snapshot ${snapshot.name} has no node ${JSON.stringify(unknown)}; it has ${saved.join(', ')}`;
     return fail(failure('usage_error', { problem }));
   }
-  const lost = lostNodes(document, snapshot).filter((name) => requested.includes(name));
-  const restorable = restorableNodes(document, snapshot);
+  const lost = lostNodes(state, snapshot).filter((name) => requested.includes(name));
+  const restorable = restorableNodes(state, snapshot);
   const intact = restorable.filter((name) => requested.includes(name));
-  const unfinished = restorable.filter((name) => document.nodes[name]?.restoring === snapshot.name);
+  const unfinished = restorable.filter((name) => state.nodes[name]?.restoring === snapshot.name);
   // If a node was destroyed during an unfinished restore, its peers must still be able to finish.
   const isFinishing = intact.some((name) => unfinished.includes(name));
   if (lost.length > 0 && !isFinishing)
@@ -122,10 +122,10 @@ function selectSavedNodes(
 }
 
 /** Authorizes deleting a complete or incomplete snapshot, unless a node still needs it to finish a restore. */
-export function authorizeDelete(document: StateDocument, name: string): Result<AuthorizedSnapshot<SnapshotGrant>> {
-  const snapshot = findLabSnapshot(document, name);
-  if (snapshot === undefined) return notFound(document, name);
-  const grants = dataHolders(document, snapshot);
+export function authorizeDelete(state: LabState, name: string): Result<AuthorizedSnapshot<SnapshotGrant>> {
+  const snapshot = findLabSnapshot(state, name);
+  if (snapshot === undefined) return notFound(state, name);
+  const grants = dataHolders(state, snapshot);
   const failures = grants.flatMap(({ record: { name: node, restoring, suspended } }): readonly Failure[] => {
     if (restoring === name) return [failure('snapshot_restore_unfinished', { node, snapshot: name })];
     return suspended?.tag === snapshotTag(name) ? [failure('node_suspended', { node })] : [];
@@ -134,26 +134,26 @@ export function authorizeDelete(document: StateDocument, name: string): Result<A
 }
 
 /** Matches nodes by name, because a later instance inherits the persistent disks with their snapshots. */
-function dataHolders(document: StateDocument, snapshot: LabSnapshot): readonly SnapshotGrant[] {
+function dataHolders(state: LabState, snapshot: LabSnapshot): readonly SnapshotGrant[] {
   return snapshot.nodes
-    .flatMap(({ name }) => document.nodes[name] ?? [])
-    .filter(({ life }) => life === 'committed')
+    .flatMap(({ name }) => state.nodes[name] ?? [])
+    .filter(({ phase }) => phase === 'committed')
     .map((record) => ({ snapshot: snapshot.name, record }) as SnapshotGrant);
 }
 
-function notFound(document: StateDocument, snapshot: string): Failed {
-  const known = labSnapshots(document).flatMap(({ name, complete }) => (complete ? [name] : []));
+function notFound(state: LabState, snapshot: string): Failed {
+  const known = labSnapshots(state).flatMap(({ name, complete }) => (complete ? [name] : []));
   return fail(failure('snapshot_not_found', { snapshot, known }));
 }
 
 /** Refuses to delete a single disk's part of a lab snapshot or of a suspended node. */
 export function requireUnusedDiskSnapshot(
-  document: StateDocument,
+  state: LabState,
   { record, path, tag }: { readonly record: NodeRecord; readonly path: string; readonly tag: string },
 ): Result<void> {
   const { name: node } = record;
   if (record.suspended?.tag === tag) return fail(failure('node_suspended', { node }));
-  const owner = labSnapshots(document).find(
+  const owner = labSnapshots(state).find(
     ({ name, nodes }) => snapshotTag(name) === tag && nodes.some(({ uuid }) => uuid === record.uuid),
   );
   return owner === undefined

@@ -2,7 +2,7 @@
 import type { NodeName } from '../base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { unfinishedRestores } from '../state/disks.ts';
-import type { NodeRecord, StateDocument } from '../state/model.ts';
+import type { NodeRecord, LabState } from '../state/model.ts';
 import type { Authorized, Grant } from './actions.ts';
 import { sharedAddress } from './address-conflicts.ts';
 import { suspensionFailures } from './blockers.ts';
@@ -12,7 +12,7 @@ export type StateCommand = 'start' | 'stop' | 'restart' | 'suspend' | 'resume' |
 
 interface AuthorizeStateRequest {
   readonly command: StateCommand;
-  readonly document: StateDocument | null;
+  readonly state: LabState | null;
   /** Node names from the command line, or null for the whole lab. */
   readonly scope: readonly string[] | null;
   readonly force: boolean;
@@ -30,21 +30,21 @@ interface StateDecision {
  * repeating a destroy succeeds.
  */
 export function authorizeState(request: AuthorizeStateRequest): Result<readonly Authorized<Grant>[]> {
-  const { command, scope, document } = request;
+  const { command, scope, state } = request;
   const usageFailures = scopeFailures(request);
   if (usageFailures.length > 0) return fail(...usageFailures);
-  const records = sortedNodeRecords(document);
+  const records = sortedNodeRecords(state);
   const selected = selectNodes(scope, { nodes: records, skipped: [] });
   if (!selected.ok) return selected;
-  const chosen = records.filter(({ name, life }) => selected.value?.includes(name) ?? life !== 'destroyed');
+  const chosen = records.filter(({ name, phase }) => selected.value?.includes(name) ?? phase !== 'destroyed');
   const decisions = chosen.map(
-    (record): StateDecision => ({ record, authority: stateAuthorityTable[command][record.life] }),
+    (record): StateDecision => ({ record, authority: stateAuthorityTable[command][record.phase] }),
   );
   const failures = [
     ...phaseFailures(decisions),
     ...(command === 'restart' ? chosen.flatMap(suspensionFailures) : []),
     ...destroyProtectionFailures(decisions, request),
-    ...sharedAddressFailures(decisions, document),
+    ...sharedAddressFailures(decisions, state),
     ...unfinishedRestoreFailures(decisions, request),
   ];
   if (failures.length > 0) return fail(...failures);
@@ -52,7 +52,7 @@ export function authorizeState(request: AuthorizeStateRequest): Result<readonly 
   return ok([...grants, ...labGrants(request)]);
 }
 
-type Phase = NodeRecord['life'];
+type Phase = NodeRecord['phase'];
 type StateAuthority =
   | { readonly grant: 'start' | 'stop' | 'restart' | 'suspend' | 'destroy' }
   | { readonly refuse: 'not_created' | 'destruction_unfinished' }
@@ -108,23 +108,20 @@ function phaseFailures(decisions: readonly StateDecision[]): readonly Failure[] 
 
 function destroyProtectionFailures(
   decisions: readonly StateDecision[],
-  { command, document }: AuthorizeStateRequest,
+  { command, state }: AuthorizeStateRequest,
 ): readonly Failure[] {
   const nodes = decisions
     .filter(({ authority }) => 'grant' in authority && authority.grant === 'destroy')
     .map(({ record }) => record.name)
-    .filter((name) => document?.deployment?.applied[name]?.protect === true);
+    .filter((name) => state?.lab?.applied[name]?.protect === true);
   return nodes.length > 0 ? [failure('node_protected', { nodes, command })] : [];
 }
 
 /** Refuses to start a node whose address another node holds. */
-function sharedAddressFailures(
-  decisions: readonly StateDecision[],
-  document: StateDocument | null,
-): readonly Failure[] {
+function sharedAddressFailures(decisions: readonly StateDecision[], state: LabState | null): readonly Failure[] {
   return decisions.flatMap(({ record, authority }): readonly Failure[] => {
     const starts = 'grant' in authority && (authority.grant === 'start' || authority.grant === 'restart');
-    const shared = starts ? sharedAddress(document?.nodes ?? {}, record) : null;
+    const shared = starts ? sharedAddress(state?.nodes ?? {}, record) : null;
     if (shared === null) return [];
     const { name: node, address } = record;
     const { holder, older } = shared;
@@ -140,7 +137,7 @@ function unfinishedRestoreFailures(
 ): readonly Failure[] {
   if (command !== 'destroy' || deletePersistent) return [];
   return decisions
-    .filter(({ record }) => record.life === 'committed')
+    .filter(({ record }) => record.phase === 'committed')
     .flatMap(({ record }) => unfinishedRestores(record))
     .flatMap((each) => (each.persistent ? [each.failure] : []));
 }
@@ -164,9 +161,9 @@ function stateGrants(
   }
 }
 
-function labGrants({ command, document, deletePersistent }: AuthorizeStateRequest): readonly Authorized<Grant>[] {
+function labGrants({ command, state, deletePersistent }: AuthorizeStateRequest): readonly Authorized<Grant>[] {
   if (command === 'purge') return [authorized({ kind: 'purge', node: null })];
-  const hasRetained = (document?.retained ?? []).length > 0;
+  const hasRetained = (state?.retained ?? []).length > 0;
   if (command !== 'destroy' || !deletePersistent || !hasRetained) return [];
   return [authorized({ kind: 'delete_retained', node: null })];
 }

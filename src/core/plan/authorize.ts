@@ -140,11 +140,11 @@ function unfinishedFailures(decisions: readonly PlanDecision[]): readonly Failur
 
 /** True if the node's creation was interrupted and its manifest entry has changed since. */
 function isChangedCreation(node: PlanNode): boolean {
-  return node.committed?.life === 'creating' && node.outcome !== 'create' && node.outcome !== 'missing';
+  return node.committed?.phase === 'creating' && node.outcome !== 'create' && node.outcome !== 'missing';
 }
 
 function isDestruction(node: PlanNode): boolean {
-  return node.committed?.life === 'destroying';
+  return node.committed?.phase === 'destroying';
 }
 
 /** Reports the refusals from the table, one failure per reason. Interrupted nodes are reported separately. */

@@ -2,7 +2,7 @@
 import { type NodeName, unreachable, type Uuid } from '../base/primitives.ts';
 import { failure, type Failure } from '../errors/result.ts';
 import type { SharedPolicy } from '../spec/spec.ts';
-import type { NodeRecord, RegistrationStatus, StateDocument } from '../state/model.ts';
+import type { NodeRecord, RegistrationStatus, LabState } from '../state/model.ts';
 import { hasSucceeded } from '../state/operations.ts';
 import { compareEnvelope } from './diff.ts';
 import { findDiskMismatches } from './disks.ts';
@@ -13,10 +13,10 @@ import { sharedAddress } from './address-conflicts.ts';
 type Planned = Pick<PlanNode, 'name' | 'outcome' | 'committed' | 'desired'>;
 
 /** Returns the blockers of a node that are visible in the state, without probing the host. */
-export function findBlockers(node: Planned, document: StateDocument | null): readonly Blocker[] {
+export function findBlockers(node: Planned, state: LabState | null): readonly Blocker[] {
   const { name, outcome, committed, desired } = node;
-  if (document === null || committed?.life === 'destroying' || committed?.life === 'creating') return [];
-  const wasProtected = document.deployment?.applied[name]?.protect === true;
+  if (state === null || committed?.phase === 'destroying' || committed?.phase === 'creating') return [];
+  const wasProtected = state.lab?.applied[name]?.protect === true;
   const hasProtection = desired === null ? wasProtected : isProtected({ desired, wasProtected });
   switch (outcome) {
     case 'missing':
@@ -25,10 +25,10 @@ export function findBlockers(node: Planned, document: StateDocument | null): rea
     case 'envelope-drift':
       return [
         ...(hasProtection ? [{ kind: 'protected', command: 'recreate' } as const] : []),
-        ...retainedDiskBlockers(desired, document),
+        ...retainedDiskBlockers(desired, state),
       ];
     case 'create':
-      return retainedDiskBlockers(desired, document);
+      return retainedDiskBlockers(desired, state);
     case 'resize':
     case 'unchanged':
       return [];
@@ -37,9 +37,9 @@ export function findBlockers(node: Planned, document: StateDocument | null): rea
   }
 }
 
-function retainedDiskBlockers(desired: DesiredNode | null, document: StateDocument): readonly Blocker[] {
+function retainedDiskBlockers(desired: DesiredNode | null, state: LabState): readonly Blocker[] {
   if (desired === null) return [];
-  return findDiskMismatches(desired.spec, document).map((mismatch) => ({ kind: 'kept_disk', ...mismatch }) as const);
+  return findDiskMismatches(desired.spec, state).map((mismatch) => ({ kind: 'kept_disk', ...mismatch }) as const);
 }
 
 /** Applied protection lasts until the manifest says `vm_protect: false`, so that deleting a line cannot cost a disk. */
@@ -74,7 +74,7 @@ function isProtectedFrom({ obstacles }: BlockedNode, command: 'recreate' | 'dest
 
 /** Builds the failure for a command that needs a running VM. */
 export function notRunning(
-  document: Pick<StateDocument, 'nodes' | 'replacements'> | null,
+  state: Pick<LabState, 'nodes' | 'replacements'> | null,
   record: NodeRecord,
   registration: RegistrationStatus,
 ): Failure {
@@ -82,15 +82,15 @@ export function notRunning(
     suspensionFailures(record)[0] ??
     failure('vm_not_running', {
       node: record.name,
-      unfinished: findUnfinishedChange(document, record),
+      unfinished: findUnfinishedChange(state, record),
       registration,
     })
   );
 }
 
 /** Refuses a suspended node, for commands that need its guest or would invalidate its memory. */
-export function suspensionFailures({ name: node, life, suspended, restoring }: NodeRecord): readonly Failure[] {
-  if (life !== 'committed' || suspended === undefined) return [];
+export function suspensionFailures({ name: node, phase, suspended, restoring }: NodeRecord): readonly Failure[] {
+  if (phase !== 'committed' || suspended === undefined) return [];
   // A node cannot resume until the restore that suspended it has finished.
   if (restoring !== undefined) return [failure('snapshot_restore_unfinished', { node, snapshot: restoring })];
   return [failure('node_suspended', { node })];
@@ -98,14 +98,14 @@ export function suspensionFailures({ name: node, life, suspended, restoring }: N
 
 /** Returns the unfinished change of a node. Losing its address to a newer node implies an unfinished recreate. */
 export function findUnfinishedChange(
-  document: Pick<StateDocument, 'nodes' | 'replacements'> | null,
+  state: Pick<LabState, 'nodes' | 'replacements'> | null,
   record: NodeRecord,
 ): UnfinishedChange {
-  const { name, life } = record;
-  if (life === 'destroying') return 'destruction';
-  if (life === 'creating') return 'creation';
-  const hasToMove = sharedAddress(document?.nodes ?? {}, record)?.older === name;
-  return hasToMove || (document?.replacements[name]?.coming ?? null) !== null ? 'recreate' : null;
+  const { name, phase } = record;
+  if (phase === 'destroying') return 'destruction';
+  if (phase === 'creating') return 'creation';
+  const hasToMove = sharedAddress(state?.nodes ?? {}, record)?.older === name;
+  return hasToMove || (state?.replacements[name]?.replacement ?? null) !== null ? 'recreate' : null;
 }
 
 /**
@@ -116,26 +116,26 @@ type RecreateMode = 'resume' | 'finish' | 'fresh';
 
 /** Decides how a recreate continues from an interrupted one. `lost` lists the instances whose files are missing. */
 export function chooseRecreateMode(
-  document: StateDocument | null,
+  state: LabState | null,
   wanted: { readonly desired: DesiredNode; readonly shared: SharedPolicy; readonly lost: ReadonlySet<Uuid> },
 ): RecreateMode {
   const { desired, shared, lost } = wanted;
   const { name } = desired.spec;
-  const replacement = document?.replacements[name];
-  if (document === null || replacement === undefined) return 'fresh';
-  const { coming, going } = replacement;
-  const instance = coming?.record ?? document.nodes[name];
-  const applied = coming?.applied ?? document.deployment?.applied[name];
+  const replacement = state?.replacements[name];
+  if (state === null || replacement === undefined) return 'fresh';
+  const { replacement: next, superseded } = replacement;
+  const instance = next?.record ?? state.nodes[name];
+  const applied = next?.applied ?? state.lab?.applied[name];
   if (instance === undefined || applied?.specHash !== desired.specHash) return 'fresh';
   if (lost.has(instance.uuid)) return 'fresh';
-  if (compareEnvelope(instance.madeFor, shared).length > 0) return 'fresh';
-  if (coming !== null) return 'resume';
+  if (compareEnvelope(instance.labSettings, shared).length > 0) return 'fresh';
+  if (next !== null) return 'resume';
   // A successful --no-wait recreate also leaves a superseded instance. Repeating it requests a new instance.
-  if (hasSucceeded(document, findCreatingOperation(document, name))) return 'fresh';
-  return going.some((record) => record.life === 'destroying') ? 'finish' : 'fresh';
+  if (hasSucceeded(state, findCreatingOperation(state, name))) return 'fresh';
+  return superseded.some((record) => record.phase === 'destroying') ? 'finish' : 'fresh';
 }
 
 /** Returns the operation that created the latest instance, or null if its event has been pruned. */
-export function findCreatingOperation({ events }: Pick<StateDocument, 'events'>, name: NodeName): Uuid | null {
+export function findCreatingOperation({ events }: Pick<LabState, 'events'>, name: NodeName): Uuid | null {
   return events.findLast(({ node, text }) => node === name && text === creationBegan)?.operationId ?? null;
 }

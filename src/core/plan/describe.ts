@@ -1,7 +1,7 @@
 // Describes the effect of recreate, destroy and purge on each disk, for confirmation prompts.
 import { type Instant, unreachable, type Uuid } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
-import type { StateDocument } from '../state/model.ts';
+import type { LabState } from '../state/model.ts';
 import { dependentSnapshots } from '../state/snapshots.ts';
 import type { Grant } from './actions.ts';
 import { chooseRecreateMode } from './blockers.ts';
@@ -16,7 +16,7 @@ import type { LabPlan } from './model.ts';
 
 /** Describes a recreate with one line per disk, using the sizes in the state. */
 export function replacementLines(
-  document: StateDocument | null,
+  state: LabState | null,
   plan: LabPlan,
   context: { readonly grants: readonly Grant[]; readonly written: LastWritten; readonly lost: ReadonlySet<Uuid> },
 ): readonly string[] {
@@ -28,12 +28,12 @@ export function replacementLines(
     if (planned === undefined || planned.desired === null) return [];
     const { name, address, desired } = planned;
     if (grant.kind === 'create') {
-      return [`node ${name} (${address}) is created`, ...diskLines(creationDispositions(desired.spec, document))];
+      return [`node ${name} (${address}) is created`, ...diskLines(creationDispositions(desired.spec, state))];
     }
-    const current = document?.nodes[name];
-    if (grant.kind !== 'recreate' || document === null || current === undefined) return [];
-    const mode = chooseRecreateMode(document, { desired, shared: plan, lost });
-    const superseded = document.replacements[name]?.going ?? [];
+    const current = state?.nodes[name];
+    if (grant.kind !== 'recreate' || state === null || current === undefined) return [];
+    const mode = chooseRecreateMode(state, { desired, shared: plan, lost });
+    const superseded = state.replacements[name]?.superseded ?? [];
     const leftovers = diskLines(superseded.flatMap((instance) => supersededDispositions(instance, [current])));
     if (mode === 'finish') {
       const persistentDisks = supersededDispositions(current, []).flatMap((disk) =>
@@ -49,8 +49,8 @@ export function replacementLines(
     return [
       `node ${name} (${title})`,
       ...leftovers,
-      ...diskLines(replacementDispositions(current, desired.spec, document)),
-      ...dependentSnapshots(document, [name]).map((snapshot) => unusableSnapshotLine(snapshot, name)),
+      ...diskLines(replacementDispositions(current, desired.spec, state)),
+      ...dependentSnapshots(state, [name]).map((snapshot) => unusableSnapshotLine(snapshot, name)),
     ];
   });
 }

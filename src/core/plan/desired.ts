@@ -8,9 +8,10 @@ import { type Envelope, hashSpec, type RuntimePolicy, type SharedPolicy, sizesOf
 import { compareAddresses } from '../spec/units.ts';
 import { markDisksPersistent } from '../state/disks.ts';
 import { recordGroups } from '../state/groups.ts';
-import type { AppliedNode, Deployment, NodeRecord, StateDocument } from '../state/model.ts';
+import type { AppliedNode, LabRecord, NodeRecord, LabState } from '../state/model.ts';
+import { recordedPower } from '../state/power.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
-import { compareEnvelope, recordedPower } from './diff.ts';
+import { compareEnvelope } from './diff.ts';
 import type { DesiredNode, Plan, LabPlan } from './model.ts';
 
 export interface DesiredLab {
@@ -68,19 +69,19 @@ function assignControl(
 }
 
 /** Uses the applied specs as the desired state. Partly created nodes are included, since no manifest removed them. */
-export function desiredFromApplied(document: StateDocument, deployment: Deployment, sha256: Sha256): DesiredLab {
-  const applied = Object.values(deployment.applied).sort((a, b) => a.order - b.order);
-  const unfinished = Object.values(document.nodes)
-    .filter((record) => record.life !== 'destroyed' && deployment.applied[record.name] === undefined)
+export function desiredFromApplied(state: LabState, lab: LabRecord, sha256: Sha256): DesiredLab {
+  const applied = Object.values(lab.applied).sort((a, b) => a.order - b.order);
+  const unfinished = Object.values(state.nodes)
+    .filter((record) => record.phase !== 'destroyed' && lab.applied[record.name] === undefined)
     .sort((a, b) => compareText(a.name, b.name));
   const nodes = [
-    ...applied.map((node) => fromApplied(node, document.nodes[node.spec.name], { deployment, sha256 })),
-    ...unfinished.map((record) => fromRecord(record, deployment.envelope, sha256)),
+    ...applied.map((node) => fromApplied(node, state.nodes[node.spec.name], { lab, sha256 })),
+    ...unfinished.map((record) => fromRecord(record, lab.envelope, sha256)),
   ];
   return {
-    envelope: deployment.envelope,
-    runtime: deployment.runtime,
-    control: deployment.control,
+    envelope: lab.envelope,
+    runtime: lab.runtime,
+    control: lab.control,
     skipped: [],
     nodes: nodes.map((node, order) => ({ ...node, order })),
   };
@@ -92,17 +93,17 @@ type UnorderedNode = Omit<DesiredNode, 'order'>;
 function fromApplied(
   applied: AppliedNode,
   record: NodeRecord | undefined,
-  { deployment, sha256 }: { readonly deployment: Deployment; readonly sha256: Sha256 },
+  { lab, sha256 }: { readonly lab: LabRecord; readonly sha256: Sha256 },
 ): UnorderedNode {
   const unhashed = { protect: applied.protect, removesProtection: false, ports: applied.ports, userDataFile: null };
   const isResizing = record !== undefined && isResizeOpen(record);
-  const control = applied.spec.name === deployment.control;
+  const control = applied.spec.name === lab.control;
   if (!isResizing && applied.spec.control === control) {
     return { spec: applied.spec, specHash: applied.specHash, ...unhashed };
   }
   const sized = isResizing ? withSizes(applied.spec, sizesOf(requestedSpec(record))) : applied.spec;
   const spec = { ...sized, control };
-  return { spec, specHash: hashSpec({ envelope: deployment.envelope, node: spec }, sha256), ...unhashed };
+  return { spec, specHash: hashSpec({ envelope: lab.envelope, node: spec }, sha256), ...unhashed };
 }
 
 function fromRecord(record: NodeRecord, envelope: Envelope, sha256: Sha256): UnorderedNode {
@@ -111,40 +112,40 @@ function fromRecord(record: NodeRecord, envelope: Envelope, sha256: Sha256): Uno
 }
 
 /** Records the given nodes, the control role and the groups as applied. Other nodes keep their applied specs. */
-export function commitApplied(document: StateDocument, plan: Plan, names: readonly NodeName[]): StateDocument {
-  if (document.deployment === null) return document;
-  const applied: { [name: string]: AppliedNode } = { ...document.deployment.applied };
-  const nodes: { [name: string]: NodeRecord } = { ...document.nodes };
+export function commitApplied(state: LabState, plan: Plan, names: readonly NodeName[]): LabState {
+  if (state.lab === null) return state;
+  const applied: { [name: string]: AppliedNode } = { ...state.lab.applied };
+  const nodes: { [name: string]: NodeRecord } = { ...state.nodes };
   for (const { name, desired } of plan.nodes) {
     if (desired === null || !names.includes(name)) continue;
     applied[name] = appliedNode(desired);
     const record = nodes[name];
     if (record !== undefined) nodes[name] = markDisksPersistent(record, desired.spec.disks);
   }
-  const deployment: Deployment = {
-    ...withPlannedGroups(document.deployment, document, plan),
-    ...settingsToCommit(document, plan),
+  const lab: LabRecord = {
+    ...withPlannedGroups(state.lab, state, plan),
+    ...settingsToCommit(state, plan),
     applied,
-    control: effectiveControlNode(plan, document.deployment),
+    control: effectiveControlNode(plan, state.lab),
   };
-  return { ...document, deployment, nodes };
+  return { ...state, lab, nodes };
 }
 
-function withPlannedGroups(deployment: Deployment, document: StateDocument, { groups }: Plan): Deployment {
-  return groups === null ? deployment : recordGroups(deployment, document, groups);
+function withPlannedGroups(lab: LabRecord, state: LabState, { groups }: Plan): LabRecord {
+  return groups === null ? lab : recordGroups(lab, state, groups);
 }
 
 /**
  * Lab-wide settings are committed once every node matches them. The default image is not drift, so it is always
  * committed.
  */
-function settingsToCommit(document: StateDocument, plan: Plan): Partial<SharedPolicy> {
+function settingsToCommit(state: LabState, plan: Plan): Partial<SharedPolicy> {
   const { envelope, runtime } = plan;
-  const hasDrift = Object.values(document.nodes).some(
-    (node) => node.life !== 'destroyed' && compareEnvelope(node.madeFor, plan).length > 0,
+  const hasDrift = Object.values(state.nodes).some(
+    (node) => node.phase !== 'destroyed' && compareEnvelope(node.labSettings, plan).length > 0,
   );
   if (!hasDrift) return { envelope, runtime };
-  return document.deployment === null ? {} : { envelope: { ...document.deployment.envelope, image: envelope.image } };
+  return state.lab === null ? {} : { envelope: { ...state.lab.envelope, image: envelope.image } };
 }
 
 export function appliedNode(desired: DesiredNode): AppliedNode {
@@ -158,15 +159,15 @@ export function appliedNode(desired: DesiredNode): AppliedNode {
 }
 
 /** True if committing the plan would change the applied specs, settings or groups. */
-export function appliedDiffers(document: StateDocument, plan: Plan): boolean {
-  const deployment = document.deployment;
-  if (deployment === null) return true;
-  if (deployment.control !== effectiveControlNode(plan, deployment)) return true;
-  if (deployment.controlKey === null && deployment.control !== null) return true;
-  if (plan.drift.length === 0 && compareEnvelope(deployment, plan).length > 0) return true;
-  if (stringify(deployment.groups) !== stringify(withPlannedGroups(deployment, document, plan).groups)) return true;
+export function appliedDiffers(state: LabState, plan: Plan): boolean {
+  const lab = state.lab;
+  if (lab === null) return true;
+  if (lab.control !== effectiveControlNode(plan, lab)) return true;
+  if (lab.controlKey === null && lab.control !== null) return true;
+  if (plan.drift.length === 0 && compareEnvelope(lab, plan).length > 0) return true;
+  if (stringify(lab.groups) !== stringify(withPlannedGroups(lab, state, plan).groups)) return true;
   return plan.nodes.some((node) => {
-    const applied = deployment.applied[node.name];
+    const applied = lab.applied[node.name];
     if (node.desired === null || node.outcome !== 'unchanged') return false;
     return applied === undefined || stringify(applied) !== stringify(appliedNode(node.desired));
   });
@@ -224,29 +225,29 @@ function emptyNameFailure(nodes: readonly Selectable[]): Failure {
  */
 export function peerUpdateTiming(
   record: NodeRecord,
-  { controlKey }: Pick<Deployment, 'controlKey'>,
+  { controlKey }: Pick<LabRecord, 'controlKey'>,
 ): 'now' | 'stopped' | 'never' {
-  const { life, guest, parts } = record;
-  const isSetUp = life === 'committed' && guest !== null && controlKey !== null;
+  const { phase, guest, guestSetup } = record;
+  const isSetUp = phase === 'committed' && guest !== null && controlKey !== null;
   if (!isSetUp || (guest.controlKey !== null && guest.controlKey !== controlKey)) return 'never';
   if (recordedPower(record) === 'stopped') return 'stopped';
-  return parts.some(({ kind, state }) => kind === 'guest' && state === 'complete') ? 'now' : 'never';
+  return guestSetup.state === 'complete' ? 'now' : 'never';
 }
 
 /** Returns the control node after the plan runs. The role moves only if the new holder is in scope. */
 export function effectiveControlNode(
   plan: Pick<LabPlan, 'control' | 'scope'>,
-  deployment: Pick<Deployment, 'control'> | null,
+  lab: Pick<LabRecord, 'control'> | null,
 ): NodeName | null {
-  if (plan.scope === null || deployment === null || deployment.control === null) return plan.control;
-  return plan.control !== null && plan.scope.includes(plan.control) ? plan.control : deployment.control;
+  if (plan.scope === null || lab === null || lab.control === null) return plan.control;
+  return plan.control !== null && plan.scope.includes(plan.control) ? plan.control : lab.control;
 }
 
 /** Returns applied nodes in manifest order, then the rest by address. */
-export function sortedNodeRecords(document: StateDocument | null): readonly NodeRecord[] {
-  const applied = document?.deployment?.applied ?? {};
+export function sortedNodeRecords(state: LabState | null): readonly NodeRecord[] {
+  const applied = state?.lab?.applied ?? {};
   const position = (record: NodeRecord): number => applied[record.name]?.order ?? Number.MAX_SAFE_INTEGER;
-  return Object.values(document?.nodes ?? {}).sort(
+  return Object.values(state?.nodes ?? {}).sort(
     (a, b) => position(a) - position(b) || compareAddresses(a.address, b.address),
   );
 }

@@ -1,14 +1,9 @@
 // Works out which disks and files a destructive command deletes.
 import type { NodeName, Uuid } from '../base/primitives.ts';
-import {
-  isDiskResource,
-  type NodeRecord,
-  type Resource,
-  type RetainedDisk,
-  type StateDocument,
-} from '../state/model.ts';
+import { type NodeRecord, type RetainedDisk, type LabState } from '../state/model.ts';
 import { labDirectories, labPaths } from '../state/paths.ts';
 import { findInstance, nonCurrentInstances } from '../state/queries.ts';
+import { type Resource, allDisks } from '../state/resources.ts';
 import { dependentSnapshots } from '../state/snapshots.ts';
 import type { Action, ActionOf, Grant } from './actions.ts';
 import { sortedNodeRecords } from './desired.ts';
@@ -46,29 +41,29 @@ export interface AffectedDisk {
 }
 
 /** Derives the preview from the actions that would run, so that the two cannot disagree. */
-export function planDestruction(document: StateDocument | null, grants: readonly Grant[]): Destruction {
+export function planDestruction(state: LabState | null, grants: readonly Grant[]): Destruction {
   const erased = grants.some((grant) => grant.kind === 'purge');
   const retainedOutcome = erased || grants.some((grant) => grant.kind === 'delete_retained') ? 'deleted' : 'kept';
   const nodes = grants.flatMap((grant): readonly DestroyedNode[] => {
-    const record = grant.kind === 'destroy' ? document?.nodes[grant.node] : undefined;
+    const record = grant.kind === 'destroy' ? state?.nodes[grant.node] : undefined;
     if (grant.kind !== 'destroy' || record === undefined) return [];
     const disks = destructionActions(record, grant).flatMap((action) => affectedDisks(record, action));
     // Instances left by a recreate are destroyed with the node.
-    const others = (document === null ? [] : nonCurrentInstances(document, record.name)).flatMap((instance) =>
+    const others = (state === null ? [] : nonCurrentInstances(state, record.name)).flatMap((instance) =>
       removalActions(instance, [record], grant).flatMap((action) => affectedDisks(instance, action)),
     );
     return [{ name: record.name, uuid: record.uuid, address: record.address, disks: [...disks, ...others] }];
   });
   const unusableSnapshots = dependentSnapshots(
-    document,
+    state,
     nodes.map(({ name }) => name),
   );
   return {
     nodes,
     ...(unusableSnapshots.length === 0 ? {} : { unusableSnapshots }),
-    retained: (document?.retained ?? []).map((disk) => affectedRetainedDisk(disk, retainedOutcome)),
-    untouched: sortedNodeRecords(document)
-      .filter(({ name, life }) => life !== 'destroyed' && !nodes.some((node) => node.name === name))
+    retained: (state?.retained ?? []).map((disk) => affectedRetainedDisk(disk, retainedOutcome)),
+    untouched: sortedNodeRecords(state)
+      .filter(({ name, phase }) => phase !== 'destroyed' && !nodes.some((node) => node.name === name))
       .map(({ name }) => name),
     home: erased ? 'erased' : 'kept',
   };
@@ -77,8 +72,7 @@ export function planDestruction(document: StateDocument | null, grants: readonly
 function affectedDisks(record: NodeRecord, action: Action): readonly AffectedDisk[] {
   switch (action.kind) {
     case 'remove_root_disk': {
-      const part = record.parts.find(({ kind }) => kind === 'root_disk');
-      const sizeBytes = recordedSizeBytes(part) ?? record.spec.rootDiskBytes;
+      const sizeBytes = recordedSizeBytes(record.rootDisk) ?? record.spec.rootDiskBytes;
       return [{ node: record.name, path: null, sizeBytes, file: labPaths.rootDisk(record.folder), end: 'deleted' }];
     }
     case 'remove_data_disk':
@@ -99,15 +93,15 @@ function dataDisk(
   return {
     node: record.name,
     path: spec?.path ?? disk,
-    sizeBytes: recordedSizeBytes(record.parts.find((each) => each.diskUuid === diskUuid)) ?? spec?.sizeBytes ?? 0,
+    sizeBytes: recordedSizeBytes(record.disks.find((each) => each.diskUuid === diskUuid)) ?? spec?.sizeBytes ?? 0,
     file: labPaths.dataDisk(diskUuid),
     end,
   };
 }
 
 /** After an interrupted resize, the image can be larger than the spec says. */
-function recordedSizeBytes(part: Resource | undefined): number | null {
-  const size = part?.outputs.virtualSizeBytes;
+function recordedSizeBytes(resource: Resource | undefined): number | null {
+  const size = resource?.outputs.virtualSizeBytes;
   return typeof size === 'number' ? size : null;
 }
 
@@ -116,12 +110,11 @@ function affectedRetainedDisk(disk: RetainedDisk, end: AffectedDisk['end']): Aff
 }
 
 /** The paths that an action deletes or discards data from, relative to the lab directory. */
-export function deletedPaths(document: StateDocument, action: Action): readonly string[] {
-  const folder = findInstance(document, action)?.folder ?? labPaths.nodeFolder(action.node, action.uuid);
+export function deletedPaths(state: LabState, action: Action): readonly string[] {
+  const instance = findInstance(state, action);
+  const folder = instance?.folder ?? labPaths.nodeFolder(action.node, action.uuid);
   const disk = 'diskUuid' in action ? [labPaths.dataDisk(action.diskUuid)] : [];
-  const allDisks = (findInstance(document, action)?.parts ?? [])
-    .filter(isDiskResource)
-    .flatMap(({ file }) => file ?? []);
+  const diskFiles = instance === undefined ? [] : allDisks(instance).flatMap(({ file }) => file ?? []);
   const key = labPaths.hostKey(action.uuid);
   const lastFiles = [
     labPaths.nodeRecord(folder),
@@ -140,8 +133,8 @@ export function deletedPaths(document: StateDocument, action: Action): readonly 
     remove_retained_disk: disk,
     restore_data_disk: disk,
     delete_snapshot: disk,
-    revert_disks: allDisks,
-    delete_saved_vm: allDisks,
+    revert_disks: diskFiles,
+    delete_saved_vm: diskFiles,
     erase_home: Object.values(labDirectories),
   };
   return paths[action.kind] ?? [];

@@ -21,29 +21,29 @@ import {
   withSizes,
 } from '../spec/spec.ts';
 import { formatSize } from '../spec/units.ts';
-import type { NodeRecord, StateDocument } from '../state/model.ts';
-import { formatForwards, resourceOutputs } from '../state/queries.ts';
+import type { NodeRecord, LabState } from '../state/model.ts';
+import { formatForwards } from '../state/queries.ts';
 import { requestedSpec, isResizeOpen, observedSpec } from '../state/resize.ts';
 import type { Change, CommittedNode, DesiredNode, ClassifiedChange, Outcome, PlanNode } from './model.ts';
 
 interface Difference {
   /** Null when nothing exists. */
   readonly committed: CommittedNode | null;
-  readonly wanted: 'wanted' | 'not wanted';
-  readonly drift: 'drift' | 'no drift';
+  readonly isWanted: boolean;
+  readonly drifts: boolean;
   readonly changes: readonly ClassifiedChange[];
 }
 
 /** Returns the most disruptive outcome that applies to a node. */
-export function classify({ committed, wanted, drift, changes }: Difference): Outcome {
+export function classify({ committed, isWanted, drifts, changes }: Difference): Outcome {
   if (committed === null) return 'create';
-  if (wanted === 'not wanted') return 'missing';
-  if (drift === 'drift') return 'envelope-drift';
+  if (!isWanted) return 'missing';
+  if (drifts) return 'envelope-drift';
   // Some of its files are already deleted.
-  if (committed.life === 'destroying') return 'recreate';
+  if (committed.phase === 'destroying') return 'recreate';
   if (changes.some((change) => change.needs === 'recreate')) return 'recreate';
   if (changes.some((change) => change.needs === 'resize')) return 'resize';
-  return committed.life === 'creating' ? 'create' : 'unchanged';
+  return committed.phase === 'creating' ? 'create' : 'unchanged';
 }
 
 /** True if only shares make the outcome `recreate`, so that `reload --shares` can keep the disks instead. */
@@ -52,7 +52,7 @@ export function canReloadShares({
   committed,
   changes,
 }: Pick<PlanNode, 'outcome' | 'committed' | 'changes'>): boolean {
-  if (outcome !== 'recreate' || committed?.life !== 'committed') return false;
+  if (outcome !== 'recreate' || committed?.phase !== 'committed') return false;
   return changes.every(({ needs, path }) => needs !== 'recreate' || path.startsWith('vm_shares['));
 }
 
@@ -67,30 +67,21 @@ export interface ExistingNode extends CommittedNode {
  * Indexes the nodes that are not destroyed. Each is compared by its applied spec, or by its creation spec if it is only
  * partly created.
  */
-export function existingNodes(document: StateDocument | null): ReadonlyMap<string, ExistingNode> {
+export function existingNodes(state: LabState | null): ReadonlyMap<string, ExistingNode> {
   const existing = new Map<string, ExistingNode>();
-  for (const record of Object.values(document?.nodes ?? {})) {
-    if (record.life === 'destroyed') continue;
-    const applied = document?.deployment?.applied[record.name];
-    const finished = applied !== undefined && record.life !== 'creating';
+  for (const record of Object.values(state?.nodes ?? {})) {
+    if (record.phase === 'destroyed') continue;
+    const applied = state?.lab?.applied[record.name];
+    const finished = applied !== undefined && record.phase !== 'creating';
     const compared = {
       spec: finished ? applied.spec : record.spec,
       protect: applied?.protect ?? false,
       ports: finished ? applied.ports : [],
     };
-    const hasPendingUpdates = document !== null && pendingGuestUpdates(record, document).length > 0;
-    existing.set(record.name, { uuid: record.uuid, life: record.life, record, compared, hasPendingUpdates });
+    const hasPendingUpdates = state !== null && pendingGuestUpdates(record, state).length > 0;
+    existing.set(record.name, { uuid: record.uuid, phase: record.phase, record, compared, hasPendingUpdates });
   }
   return existing;
-}
-
-/** Returns the recorded power state without probing the VM. */
-export function recordedPower(record: NodeRecord): 'running' | 'stopped' {
-  const vm = record.parts.find((part) => part.kind === 'vm');
-  if (vm === undefined || vm.state === 'destroyed') return 'stopped';
-  // Prefer the output, because a running or failed step does not imply a power state.
-  const power = vm.outputs.power ?? (vm.state === 'complete' ? 'running' : 'stopped');
-  return power === 'stopped' ? 'stopped' : 'running';
 }
 
 /**
@@ -208,7 +199,7 @@ export function findDrift(existing: Iterable<ExistingNode>, wanted: SharedPolicy
   const changes = new Map<string, Change>();
   const outdatedNodes = new Set<NodeName>();
   for (const { record } of existing) {
-    for (const change of compareEnvelope(record.madeFor, wanted)) {
+    for (const change of compareEnvelope(record.labSettings, wanted)) {
       outdatedNodes.add(record.name);
       if (!changes.has(change.path)) changes.set(change.path, change);
     }
@@ -272,8 +263,8 @@ function memoryResizeMode(from: number, to: number, limits: HotplugLimits): Resi
 
 /** Reads the limits recorded at the last start. */
 export function hotplugLimits(record: NodeRecord): HotplugLimits {
-  const outputs = resourceOutputs(record, 'vm');
-  const guest = resourceOutputs(record, 'guest');
+  const outputs = record.vm.outputs;
+  const guest = record.guestSetup.outputs;
   // Under TCG, recent kernels ignore QEMU's spare CPU slots.
   const cpuLimits = [outputs.maxCpus ?? null, guest.possibleCpus ?? null].filter((limit) => limit !== null);
   return {

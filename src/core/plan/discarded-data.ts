@@ -1,16 +1,16 @@
 // Identifies the data that a command discards, by the UUIDs of the instances and disks that hold it.
 import type { Uuid } from '../base/primitives.ts';
 import { persistentDisks } from '../state/disks.ts';
-import type { NodeRecord, Operation, StateDocument } from '../state/model.ts';
+import type { NodeRecord, Operation, LabState } from '../state/model.ts';
 import type { Grant } from './actions.ts';
 
-export function discardedByGrants(document: StateDocument | null, grants: readonly Grant[]): readonly Uuid[] {
+export function discardedByGrants(state: LabState | null, grants: readonly Grant[]): readonly Uuid[] {
   const discarded: Uuid[] = [];
   for (const grant of grants) {
     if (grant.kind === 'purge' || grant.kind === 'delete_retained')
-      discarded.push(...(document?.retained ?? []).map(({ diskUuid }) => diskUuid));
-    const record = grant.node === null ? undefined : document?.nodes[grant.node];
-    if (record === undefined || record.life === 'destroyed') continue;
+      discarded.push(...(state?.retained ?? []).map(({ diskUuid }) => diskUuid));
+    const record = grant.node === null ? undefined : state?.nodes[grant.node];
+    if (record === undefined || record.phase === 'destroyed') continue;
     if (grant.kind === 'destroy') discarded.push(...(grant.deletePersistent ? allDataOf(record) : [record.uuid]));
     const discardsMemory = grant.kind === 'stop' && grant.force && record.suspended !== undefined;
     if (grant.kind === 'recreate' || discardsMemory) discarded.push(record.uuid);

@@ -1,7 +1,8 @@
 // Determines what happens to each disk when a node is created or recreated.
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { retainedDiskProblem, retainedDisksOf, reattachableDisks } from '../state/disks.ts';
-import type { NodeRecord, Resource, RetainedDisk, StateDocument } from '../state/model.ts';
+import type { NodeRecord, RetainedDisk, LabState } from '../state/model.ts';
+import { type Resource, allDisks } from '../state/resources.ts';
 import type { Deletable, RetainedDiskProblem, DiskMismatch } from './model.ts';
 import { teardownActions } from './step-sequences.ts';
 
@@ -22,7 +23,7 @@ export interface DiskDisposition {
 }
 
 /** Covers the disks of a new or partly created node. */
-export function creationDispositions(spec: NodeSpec, document: StateDocument | null): readonly DiskDisposition[] {
+export function creationDispositions(spec: NodeSpec, state: LabState | null): readonly DiskDisposition[] {
   const root: DiskDisposition = {
     end: 'made',
     path: null,
@@ -30,18 +31,18 @@ export function creationDispositions(spec: NodeSpec, document: StateDocument | n
     currentBytes: null,
     targetBytes: spec.rootDiskBytes,
   };
-  return [root, ...newDispositions(spec.disks, document === null ? [] : reattachCandidates(spec, document))];
+  return [root, ...newDispositions(spec.disks, state === null ? [] : reattachCandidates(spec, state))];
 }
 
 /** Covers the existing disks of a recreated node, then the added ones. */
 export function replacementDispositions(
   current: NodeRecord,
   to: NodeSpec,
-  document: StateDocument,
+  state: LabState,
 ): readonly DiskDisposition[] {
-  const candidates = reattachableDisks(document, to);
+  const candidates = reattachableDisks(state, to);
   const reattached = matchRetainedDisks(to.disks, candidates).map(({ disk }) => disk);
-  const old = current.parts.flatMap((resource) => existingDisposition(resource, { current, to, reattached }));
+  const old = allDisks(current).flatMap((resource) => existingDisposition(resource, { current, to, reattached }));
   const inUse = new Set(old.filter(({ end }) => end === 'kept' || end === 'replaced').map(({ path }) => path));
   const added = to.disks.filter(({ path }) => !inUse.has(path));
   return [...old, ...newDispositions(added, candidates)];
@@ -52,17 +53,17 @@ export function supersededDispositions(
   instance: NodeRecord,
   survivors: readonly NodeRecord[],
 ): readonly DiskDisposition[] {
-  const inUse = new Set(survivors.flatMap(({ parts }) => parts.flatMap(({ diskUuid }) => diskUuid ?? [])));
-  const parts = instance.parts.filter(({ diskUuid }) => diskUuid === null || !inUse.has(diskUuid));
-  return parts.flatMap((resource) => existingDisposition(resource, { current: instance, to: null, reattached: [] }));
+  const inUse = new Set(survivors.flatMap(({ disks }) => disks.map(({ diskUuid }) => diskUuid)));
+  const unused = allDisks(instance).filter(({ diskUuid }) => diskUuid === null || !inUse.has(diskUuid));
+  return unused.flatMap((resource) => existingDisposition(resource, { current: instance, to: null, reattached: [] }));
 }
 
 /** A resumed creation reattaches only the disks that it originally chose. */
-function reattachCandidates(spec: NodeSpec, document: StateDocument): readonly RetainedDisk[] {
-  const candidates = reattachableDisks(document, spec);
-  const current = document.nodes[spec.name];
-  if (current === undefined || current.life === 'destroyed') return candidates;
-  const chosen = new Set(current.parts.filter(wasReattached).map(({ diskUuid }) => diskUuid));
+function reattachCandidates(spec: NodeSpec, state: LabState): readonly RetainedDisk[] {
+  const candidates = reattachableDisks(state, spec);
+  const current = state.nodes[spec.name];
+  if (current === undefined || current.phase === 'destroyed') return candidates;
+  const chosen = new Set(current.disks.filter(wasReattached).map(({ diskUuid }) => diskUuid));
   return candidates.filter(({ diskUuid }) => chosen.has(diskUuid));
 }
 
@@ -125,12 +126,9 @@ function sizeOf(resource: Resource, specBytes: number): number {
 }
 
 /** Lists the retained disks that are incompatible with the spec. */
-export function findDiskMismatches(
-  spec: Pick<NodeSpec, 'name' | 'disks'>,
-  document: StateDocument,
-): readonly DiskMismatch[] {
-  return matchRetainedDisks(spec.disks, reattachableDisks(document, spec)).flatMap(({ disk, problem }) =>
-    problem === null ? [] : [{ path: disk.path, ...problem, deletable: whenDeletable(document, disk) }],
+export function findDiskMismatches(spec: Pick<NodeSpec, 'name' | 'disks'>, state: LabState): readonly DiskMismatch[] {
+  return matchRetainedDisks(spec.disks, reattachableDisks(state, spec)).flatMap(({ disk, problem }) =>
+    problem === null ? [] : [{ path: disk.path, ...problem, deletable: whenDeletable(state, disk) }],
   );
 }
 
@@ -158,10 +156,10 @@ export function matchRetainedDisks(
 }
 
 export function whenDeletable(
-  document: Pick<StateDocument, 'retained'>,
+  state: Pick<LabState, 'retained'>,
   { node, path, diskUuid }: Pick<RetainedDisk, 'node' | 'path' | 'diskUuid'>,
 ): Deletable {
-  const retained = retainedDisksOf(document, node).filter((disk) => disk.path === path);
+  const retained = retainedDisksOf(state, node).filter((disk) => disk.path === path);
   if (retained.every((disk) => disk.diskUuid !== diskUuid)) return 'after_its_node';
   return retained[0]?.diskUuid === diskUuid ? 'now' : 'after_later_ones';
 }

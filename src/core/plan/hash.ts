@@ -6,7 +6,7 @@ import type { PlanFailures } from '../errors/plan.ts';
 import { failure, type FailureOf } from '../errors/result.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import type { Destruction } from './destroy.ts';
-import type { LabPlan, PlanNode } from './model.ts';
+import type { CommittedNode, LabPlan, PlanNode } from './model.ts';
 
 /** Hashes the effects and their target instances. The manifest text, node order and suggested commands are excluded. */
 export function planHash(plan: LabPlan, sha256: Sha256): string {
@@ -20,7 +20,12 @@ function hashedNodeFields({ outcome, changes, effects, committed, desired }: Pla
     desired === null ? null : { specHash: desired.specHash, protect: desired.protect, ports: desired.ports };
   // `needs` is omitted, because the outcome and effects already cover it.
   const hashedChanges = changes.map(({ path, from, to }) => ({ path, from, to }));
-  return { outcome, changes: hashedChanges, effects, committed, wanted };
+  return { outcome, changes: hashedChanges, effects, committed: committed && hashedInstance(committed), wanted };
+}
+
+/** Keeps the key `life`, so that a hash from a released version still matches. */
+function hashedInstance({ phase, ...rest }: CommittedNode): unknown {
+  return { ...rest, life: phase };
 }
 
 /** Excludes unaffected nodes, and modification times because a running guest writes constantly. */

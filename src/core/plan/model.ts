@@ -65,10 +65,10 @@ export interface DesiredNode {
   readonly order: number;
 }
 
-/** The existing instance of a node. `life` is its lifecycle phase. */
+/** The existing instance of a node. */
 export interface CommittedNode {
   readonly uuid: Uuid;
-  readonly life: Exclude<NodeRecord['life'], 'destroyed'>;
+  readonly phase: Exclude<NodeRecord['phase'], 'destroyed'>;
   /** Absent unless true, because this object is part of the plan hash. */
   readonly suspended?: true;
 }

@@ -6,7 +6,8 @@ import { fail, failure, type Failure, ok, type Result } from '../errors/result.t
 import type { ResolvedLab } from '../manifest/model.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { compareAddresses } from '../spec/units.ts';
-import { type AppliedNode, isPersistentDisk, type NodeRecord, type StateDocument } from '../state/model.ts';
+import { type AppliedNode, isPersistentDisk, type NodeRecord, type LabState } from '../state/model.ts';
+import { recordedPower } from '../state/power.ts';
 import { isResizeOpen, isStartDue, observedSpec } from '../state/resize.ts';
 import { authorize } from './authorize.ts';
 import { type HeldAddress, heldAddresses, takenAddresses, withHolders } from './address-conflicts.ts';
@@ -28,7 +29,6 @@ import {
   type ExistingNode,
   existingNodes,
   findDrift,
-  recordedPower,
   hotplugLimits,
   chooseResizeMode,
 } from './diff.ts';
@@ -57,7 +57,7 @@ export interface PlanRequest {
   /** Null without a manifest, in which case the applied specs are used. */
   readonly desired: ResolvedLab | null;
   readonly source: PlanSource;
-  readonly document: StateDocument | null;
+  readonly state: LabState | null;
   /** Names as typed, or null for all. */
   readonly scope: readonly string[] | null;
   readonly sha256: Sha256;
@@ -68,10 +68,10 @@ export interface PlanRequest {
  * manifest nor a lab.
  */
 export function makePlan(request: PlanRequest): Result<Plan> {
-  const { document, sha256 } = request;
+  const { state, sha256 } = request;
   const desired = resolveDesiredLab(request);
   if (desired === null) return fail(failure('nothing_desired', { command: 'plan' }));
-  const existing = existingNodes(document);
+  const existing = existingNodes(state);
   const missing = [...existing.values()]
     .filter((node) => !desired.nodes.some(({ spec }) => spec.name === node.record.name))
     .sort((a, b) => compareAddresses(a.record.address, b.record.address));
@@ -82,10 +82,10 @@ export function makePlan(request: PlanRequest): Result<Plan> {
   return ok({ ...planned, planHash: planHash(planned, sha256), blocked: predictRefusals(planned) });
 }
 
-function resolveDesiredLab({ desired, document, sha256 }: PlanRequest): DesiredLab | null {
-  const deployment = document?.deployment ?? null;
-  if (desired !== null) return desiredFromManifest(desired, { appliedControl: deployment?.control ?? null, sha256 });
-  return document === null || deployment === null ? null : desiredFromApplied(document, deployment, sha256);
+function resolveDesiredLab({ desired, state, sha256 }: PlanRequest): DesiredLab | null {
+  const lab = state?.lab ?? null;
+  if (desired !== null) return desiredFromManifest(desired, { appliedControl: lab?.control ?? null, sha256 });
+  return state === null || lab === null ? null : desiredFromApplied(state, lab, sha256);
 }
 
 interface Comparison {
@@ -96,23 +96,23 @@ interface Comparison {
 }
 
 function planLab(request: PlanRequest, compared: Comparison): LabPlan {
-  const { document } = request;
+  const { state } = request;
   const { desired, existing, scope } = compared;
   const { changes, outdatedNodes } = findDrift(existing.values(), desired);
-  const keyRecipient = findKeyRecipient(compared, document);
-  const all = classifyNodes(compared, { document, outdatedNodes, keyRecipient });
+  const keyRecipient = findKeyRecipient(compared, state);
+  const all = classifyNodes(compared, { state, outdatedNodes, keyRecipient });
   const inScope = all.filter(({ name }) => scope === null || scope.includes(name));
-  const drift = changes.length > 0 ? 'drift' : 'no drift';
+  const drifts = changes.length > 0;
   const blocked = all.filter(({ obstacles }) => obstacles.length > 0).map(({ name }) => name);
-  const addressConflicts = heldAddresses(desired.nodes, document?.nodes ?? {});
+  const addressConflicts = heldAddresses(desired.nodes, state?.nodes ?? {});
   const driftGroup = findDriftGroup(compared, { outdatedNodes, blocked, addressConflicts });
-  const taken = takenAddresses(addressConflicts, { drift, blocked, outdatedNodes: driftGroup.outdatedNodes });
-  const currentControl = document?.deployment?.control ?? null;
-  const hasNoConflicts = drift === 'no drift' && taken.length === 0;
+  const taken = takenAddresses(addressConflicts, { drifts, blocked, outdatedNodes: driftGroup.outdatedNodes });
+  const currentControl = state?.lab?.control ?? null;
+  const hasNoConflicts = !drifts && taken.length === 0;
   const upSuffices = hasNoConflicts && inScope.every(({ outcome }) => outcome === 'unchanged' || outcome === 'create');
   const context = {
-    drift,
-    role: upSuffices && currentControl !== null && currentControl !== desired.control ? 'moves' : 'stays',
+    drifts,
+    movesControlRole: upSuffices && currentControl !== null && currentControl !== desired.control,
     driftCommand: driftGroup.blockedNodes.length > 0 ? null : ['recreate', ...driftGroup.outdatedNodes],
     takenAddresses: taken,
   } as const;
@@ -172,33 +172,33 @@ function heldNames(
 function classifyNodes(
   { desired, existing, missing }: Comparison,
   {
-    document,
+    state,
     outdatedNodes,
     keyRecipient,
-  }: Pick<PlanRequest, 'document'> & Pick<Drift, 'outdatedNodes'> & Pick<NodeContext, 'keyRecipient'>,
+  }: Pick<PlanRequest, 'state'> & Pick<Drift, 'outdatedNodes'> & Pick<NodeContext, 'keyRecipient'>,
 ): readonly Omit<PlanNode, 'next'>[] {
   const wanted = desired.nodes.map((node) =>
     planDesired(node, {
       existing: existing.get(node.spec.name),
-      applied: document?.deployment?.applied[node.spec.name],
-      document,
-      drift: outdatedNodes.has(node.spec.name) ? 'drift' : 'no drift',
+      applied: state?.lab?.applied[node.spec.name],
+      state,
+      drifts: outdatedNodes.has(node.spec.name),
       keyRecipient,
     }),
   );
   return [...wanted, ...missing.map(planMissing)].map((node) => ({
     ...node,
-    obstacles: findBlockers(node, document),
+    obstacles: findBlockers(node, state),
   }));
 }
 
 /** A newly assigned control node is excluded, because it receives host keys during its own setup. */
-function findKeyRecipient({ desired, scope }: Comparison, document: StateDocument | null): NodeName | null {
-  const deployment = document?.deployment ?? null;
-  const name = effectiveControlNode({ control: desired.control, scope }, deployment);
-  if (deployment === null || name === null || name !== deployment.control) return null;
-  const record = document?.nodes[name];
-  return record !== undefined && peerUpdateTiming(record, deployment) === 'now' ? name : null;
+function findKeyRecipient({ desired, scope }: Comparison, state: LabState | null): NodeName | null {
+  const lab = state?.lab ?? null;
+  const name = effectiveControlNode({ control: desired.control, scope }, lab);
+  if (lab === null || name === null || name !== lab.control) return null;
+  const record = state?.nodes[name];
+  return record !== undefined && peerUpdateTiming(record, lab) === 'now' ? name : null;
 }
 
 /** Converts a failure to a predicted refusal. */
@@ -224,23 +224,23 @@ function nodesOf(each: Failure): readonly string[] {
 interface NodeContext {
   readonly existing: ExistingNode | undefined;
   readonly applied: AppliedNode | undefined;
-  readonly document: StateDocument | null;
-  readonly drift: 'drift' | 'no drift';
+  readonly state: LabState | null;
+  readonly drifts: boolean;
   readonly keyRecipient: NodeName | null;
 }
 
 type ClassifiedNode = Omit<PlanNode, 'next' | 'obstacles'>;
 
 function planDesired(desired: DesiredNode, context: NodeContext): ClassifiedNode {
-  const { existing, applied, document, drift, keyRecipient } = context;
+  const { existing, applied, state, drifts, keyRecipient } = context;
   const { name, address } = desired.spec;
   const changes = existing === undefined ? [] : compareExisting(existing, desired);
   const committed = existing === undefined ? null : committedNode(existing);
-  const outcome = classify({ committed, wanted: 'wanted', drift, changes });
+  const outcome = classify({ committed, isWanted: true, drifts, changes });
   const effects =
     outcome === 'create' || existing === undefined
-      ? creationEffects(desired.spec, { document, keyRecipient })
-      : effectsOn(outcome, { existing, to: desired.spec, document, keyRecipient });
+      ? creationEffects(desired.spec, { state, keyRecipient })
+      : effectsOn(outcome, { existing, to: desired.spec, state, keyRecipient });
   const matchesApplied = applied?.specHash === desired.specHash && changes.length === 0;
   const isDone = !effects.starts && effects.removes.length === 0;
   const settled =
@@ -252,7 +252,7 @@ function planDesired(desired: DesiredNode, context: NodeContext): ClassifiedNode
 /** Plans a node that was removed from the manifest. */
 function planMissing(existing: ExistingNode): ClassifiedNode {
   const { name, address } = existing.record;
-  const effects = effectsOn('missing', { existing, to: null, document: null, keyRecipient: null });
+  const effects = effectsOn('missing', { existing, to: null, state: null, keyRecipient: null });
   const committed = committedNode(existing);
   return {
     name,
@@ -267,12 +267,12 @@ function planMissing(existing: ExistingNode): ClassifiedNode {
   };
 }
 
-function committedNode({ uuid, life, record }: ExistingNode): CommittedNode {
-  return record.suspended === undefined ? { uuid, life } : { uuid, life, suspended: true };
+function committedNode({ uuid, phase, record }: ExistingNode): CommittedNode {
+  return record.suspended === undefined ? { uuid, phase } : { uuid, phase, suspended: true };
 }
 
 function guestIsSetUp({ record, hasPendingUpdates }: ExistingNode): boolean {
-  return !hasPendingUpdates && record.parts.some((part) => part.kind === 'guest' && part.state === 'complete');
+  return !hasPendingUpdates && record.guestSetup.state === 'complete';
 }
 
 const rootDisk = 'root disk';
@@ -283,12 +283,12 @@ const noEffects: Effects = { starts: false, restarts: false, ...noDisks, introdu
 type KeyRecipient = NodeName | null;
 
 interface EffectContext {
-  readonly document: StateDocument | null;
+  readonly state: LabState | null;
   readonly keyRecipient: KeyRecipient;
 }
 
-function creationEffects(spec: NodeSpec, { document, keyRecipient }: EffectContext): Effects {
-  const disks = diskEffects(creationDispositions(spec, document));
+function creationEffects(spec: NodeSpec, { state, keyRecipient }: EffectContext): Effects {
+  const disks = diskEffects(creationDispositions(spec, state));
   return { ...noEffects, starts: true, ...disks, introducedTo: hostKeyRecipientFor(spec, keyRecipient) };
 }
 
@@ -300,15 +300,15 @@ interface NodeChange extends EffectContext {
 
 /** Returns the effects of the resolving command on an existing node. */
 function effectsOn(outcome: Exclude<Outcome, 'create'>, change: NodeChange): Effects {
-  const { existing, to, document, keyRecipient } = change;
+  const { existing, to, state, keyRecipient } = change;
   const { record } = existing;
-  const running = recordedPower(record) === 'running';
-  if (outcome === 'unchanged') return { ...noEffects, starts: !running, removes: replacedDisks(record, document) };
-  if (to === null || document === null || existing.life !== 'committed') {
+  const running = recordedPower(record) !== 'stopped';
+  if (outcome === 'unchanged') return { ...noEffects, starts: !running, removes: replacedDisks(record, state) };
+  if (to === null || state === null || existing.phase !== 'committed') {
     return destructionEffects(record, existing.compared.spec);
   }
   if (outcome === 'resize') return resizeEffects(existing, to);
-  const disks = diskEffects(replacementDispositions(record, to, document));
+  const disks = diskEffects(replacementDispositions(record, to, state));
   return {
     ...noEffects,
     ...disks,
@@ -319,8 +319,8 @@ function effectsOn(outcome: Exclude<Outcome, 'create'>, change: NodeChange): Eff
 }
 
 /** Lists the superseded disks that finishing an interrupted recreate would delete. */
-function replacedDisks(record: NodeRecord, document: StateDocument | null): readonly string[] {
-  const superseded = document?.replacements[record.name]?.going ?? [];
+function replacedDisks(record: NodeRecord, state: LabState | null): readonly string[] {
+  const superseded = state?.replacements[record.name]?.superseded ?? [];
   return diskEffects(superseded.flatMap((instance) => supersededDispositions(instance, [record]))).removes.map(
     (disk) => `replaced ${disk}`,
   );
@@ -332,7 +332,7 @@ function hostKeyRecipientFor({ name }: NodeSpec, keyRecipient: KeyRecipient): Ke
 
 function resizeEffects(existing: ExistingNode, to: NodeSpec): Effects {
   const { record, compared } = existing;
-  const running = recordedPower(record) === 'running';
+  const running = recordedPower(record) !== 'stopped';
   const from = isResizeOpen(record) ? observedSpec(record) : compared.spec;
   const restarts = running && chooseResizeMode(from, to, hotplugLimits(record)) === 'restart';
   const starts = !running && isStartDue(record);
@@ -370,10 +370,10 @@ function diskLabel({ path }: Pick<DiskSpec, 'path'> | DiskDisposition): string {
 }
 
 interface NextContext {
-  readonly drift: 'drift' | 'no drift';
+  readonly drifts: boolean;
   readonly takenAddresses: readonly TakenAddress[];
   /** `moves` if the control role changes and a whole-lab `up` can apply everything. */
-  readonly role: 'moves' | 'stays';
+  readonly movesControlRole: boolean;
   /** The command that resolves drift. Null if it is blocked. */
   readonly driftCommand: readonly string[] | null;
 }
@@ -384,16 +384,16 @@ function nextCommand(node: Omit<PlanNode, 'next'>, context: NextContext): readon
   if (taken === undefined && canReloadShares(node)) return ['reload', '--shares', node.name];
   if (node.settled || node.obstacles.length > 0) return null;
   const { name, outcome, committed, effects } = node;
-  if (committed?.life === 'destroying') return ['destroy', name];
-  if (committed?.life === 'creating' && outcome !== 'create') return ['destroy', name];
+  if (committed?.phase === 'destroying') return ['destroy', name];
+  if (committed?.phase === 'creating' && outcome !== 'create') return ['destroy', name];
   switch (outcome) {
     case 'create':
       if (taken !== undefined) return taken.next;
-      if (context.drift === 'drift') return context.driftCommand;
+      if (context.drifts) return context.driftCommand;
       return ['up', name];
     case 'unchanged':
       if (taken !== undefined) return taken.next;
-      return context.role === 'moves' ? ['up'] : ['up', name];
+      return context.movesControlRole ? ['up'] : ['up', name];
     case 'resize':
       return taken !== undefined && (effects.starts || effects.restarts) ? taken.next : ['resize', name];
     case 'recreate':

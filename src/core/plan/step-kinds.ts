@@ -1,11 +1,11 @@
 // The properties of each step kind, in one table.
-import type { ResourceKind } from '../state/model.ts';
+import type { ResourceKind } from '../state/resources.ts';
 import type { ActionKind } from './actions.ts';
 
 /** Describes a step kind for state transitions, crash recovery, the event log and progress output. */
 export interface StepKind {
   /** The node resource whose state follows the step, if any. */
-  readonly part: ResourceKind | null;
+  readonly resource: ResourceKind | null;
   /** What the step does to `part`. A `change` leaves the resource usable even if the step fails or is interrupted. */
   readonly effect: 'make' | 'use' | 'change' | 'remove' | 'retain';
   /** Resources that are destroyed together with `part`. */
@@ -37,7 +37,7 @@ export const creationBegan = 'creation began';
 
 const table = {
   write_node_record: {
-    part: 'node_record',
+    resource: 'node_record',
     effect: 'make',
     recovery: 'makes_file',
     event: creationBegan,
@@ -45,21 +45,21 @@ const table = {
     milestone: true,
   },
   create_host_key: {
-    part: 'host_key',
+    resource: 'host_key',
     effect: 'make',
     recovery: 'makes_file',
     label: 'generating the SSH host key',
     milestone: false,
   },
   create_root_disk: {
-    part: 'root_disk',
+    resource: 'root_disk',
     effect: 'make',
     recovery: 'makes_file',
     label: 'creating the root disk',
     milestone: false,
   },
   create_data_disk: {
-    part: 'data_disk',
+    resource: 'data_disk',
     effect: 'make',
     recovery: 'makes_file',
     event: 'data disk made',
@@ -67,14 +67,14 @@ const table = {
     milestone: false,
   },
   write_seed: {
-    part: 'seed',
+    resource: 'seed',
     effect: 'make',
     recovery: 'makes_file',
     label: 'writing the cloud-init seed',
     milestone: false,
   },
   create_firmware_vars: {
-    part: 'firmware_vars',
+    resource: 'firmware_vars',
     effect: 'make',
     recovery: 'makes_file',
     label: 'copying the firmware variables',
@@ -82,7 +82,7 @@ const table = {
   },
   // Has no part, because it adds or removes the `shares` resource.
   set_shares: {
-    part: null,
+    resource: null,
     effect: 'change',
     recovery: 'repeatable',
     event: 'shares changed',
@@ -91,14 +91,14 @@ const table = {
   },
   // Stops any leftover servers first, so it is safe to repeat.
   start_shares: {
-    part: 'shares',
+    resource: 'shares',
     effect: 'make',
     recovery: 'repeatable',
     label: 'starting the shared directory servers',
     milestone: false,
   },
   start_vm: {
-    part: 'vm',
+    resource: 'vm',
     effect: 'make',
     recovery: 'starts_vm',
     event: 'VM started',
@@ -107,7 +107,7 @@ const table = {
     result: 'running',
   },
   set_up_guest: {
-    part: 'guest',
+    resource: 'guest',
     effect: 'make',
     recovery: 'works_in_vm',
     event: 'guest ready',
@@ -118,7 +118,7 @@ const table = {
   },
   // The effect records its own event.
   introduce_peers: {
-    part: 'guest',
+    resource: 'guest',
     effect: 'change',
     recovery: 'repeatable',
     label: 'updating known SSH hosts',
@@ -126,7 +126,7 @@ const table = {
   },
   // Has no part: the VM keeps running if a port cannot be forwarded.
   forward_ports: {
-    part: null,
+    resource: null,
     effect: 'use',
     recovery: 'repeatable',
     event: 'ports forwarded',
@@ -135,7 +135,7 @@ const table = {
   },
   // A stopped VM still exists. Only remove_runtime destroys it.
   stop_vm: {
-    part: 'vm',
+    resource: 'vm',
     effect: 'use',
     recovery: 'stops_vm',
     event: 'VM stopped',
@@ -144,7 +144,7 @@ const table = {
     result: 'stopped',
   },
   suspend_vm: {
-    part: 'vm',
+    resource: 'vm',
     effect: 'change',
     recovery: 'repeatable',
     event: 'VM suspended',
@@ -153,14 +153,14 @@ const table = {
     result: 'suspended',
   },
   discard_memory: {
-    part: 'vm',
+    resource: 'vm',
     effect: 'change',
     recovery: 'repeatable',
     label: 'deleting the saved memory',
     milestone: false,
   },
   plug_cpus: {
-    part: 'vm',
+    resource: 'vm',
     effect: 'change',
     recovery: 'repeatable',
     event: 'CPUs added',
@@ -169,7 +169,7 @@ const table = {
     result: 'resized',
   },
   set_memory: {
-    part: 'vm',
+    resource: 'vm',
     effect: 'change',
     recovery: 'repeatable',
     event: 'memory changed',
@@ -178,7 +178,7 @@ const table = {
     result: 'resized',
   },
   grow_root_disk: {
-    part: 'root_disk',
+    resource: 'root_disk',
     effect: 'change',
     recovery: 'repeatable',
     event: 'root disk grown',
@@ -187,7 +187,7 @@ const table = {
     result: 'resized',
   },
   grow_data_disk: {
-    part: 'data_disk',
+    resource: 'data_disk',
     effect: 'change',
     recovery: 'repeatable',
     event: 'data disk grown',
@@ -197,7 +197,7 @@ const table = {
   },
   // Tracked on the root disk, because a failure does not invalidate guest setup.
   grow_guest_disks: {
-    part: 'root_disk',
+    resource: 'root_disk',
     effect: 'change',
     recovery: 'repeatable',
     event: 'file systems grown',
@@ -207,14 +207,14 @@ const table = {
   },
   // Checks for its snapshot and confirms the damage on every run. The effect records its own event.
   reset_data_disk: {
-    part: 'data_disk',
+    resource: 'data_disk',
     effect: 'change',
     recovery: 'repeatable',
     label: 'reformatting a damaged data disk',
     milestone: true,
   },
   restore_data_disk: {
-    part: 'data_disk',
+    resource: 'data_disk',
     effect: 'change',
     recovery: 'repeatable',
     event: 'data disk restored from a snapshot',
@@ -222,7 +222,7 @@ const table = {
     milestone: true,
   },
   delete_snapshot: {
-    part: 'data_disk',
+    resource: 'data_disk',
     effect: 'change',
     recovery: 'repeatable',
     event: 'snapshot of a data disk deleted',
@@ -230,9 +230,9 @@ const table = {
     milestone: true,
   },
   // The steps of a lab snapshot have no part, because they span the VM and all of its disks.
-  pause_vm: { part: null, effect: 'change', recovery: 'repeatable', label: 'pausing the VM', milestone: false },
+  pause_vm: { resource: null, effect: 'change', recovery: 'repeatable', label: 'pausing the VM', milestone: false },
   save_vm: {
-    part: null,
+    resource: null,
     effect: 'change',
     recovery: 'repeatable',
     event: 'memory and disks saved in a snapshot',
@@ -240,16 +240,22 @@ const table = {
     milestone: true,
   },
   save_disks: {
-    part: null,
+    resource: null,
     effect: 'change',
     recovery: 'repeatable',
     event: 'disks saved in a snapshot',
     label: 'saving the disks',
     milestone: true,
   },
-  continue_vm: { part: null, effect: 'change', recovery: 'repeatable', label: 'continuing the VM', milestone: false },
+  continue_vm: {
+    resource: null,
+    effect: 'change',
+    recovery: 'repeatable',
+    label: 'continuing the VM',
+    milestone: false,
+  },
   revert_disks: {
-    part: null,
+    resource: null,
     effect: 'change',
     recovery: 'repeatable',
     event: 'disks restored from a snapshot',
@@ -257,7 +263,7 @@ const table = {
     milestone: true,
   },
   delete_saved_vm: {
-    part: null,
+    resource: null,
     effect: 'change',
     recovery: 'repeatable',
     event: 'snapshot data deleted',
@@ -265,7 +271,7 @@ const table = {
     milestone: true,
   },
   remove_runtime: {
-    part: 'vm',
+    resource: 'vm',
     effect: 'remove',
     children: ['guest', 'shares'],
     recovery: 'repeatable',
@@ -273,7 +279,7 @@ const table = {
     milestone: false,
   },
   remove_root_disk: {
-    part: 'root_disk',
+    resource: 'root_disk',
     effect: 'remove',
     recovery: 'removes_file',
     event: 'root disk deleted',
@@ -281,7 +287,7 @@ const table = {
     milestone: true,
   },
   remove_data_disk: {
-    part: 'data_disk',
+    resource: 'data_disk',
     effect: 'remove',
     recovery: 'removes_file',
     event: 'data disk deleted',
@@ -290,7 +296,7 @@ const table = {
   },
   // Changes only the state.
   retain_data_disk: {
-    part: 'data_disk',
+    resource: 'data_disk',
     effect: 'retain',
     recovery: 'repeatable',
     event: 'data disk kept',
@@ -298,28 +304,28 @@ const table = {
     milestone: true,
   },
   remove_seed: {
-    part: 'seed',
+    resource: 'seed',
     effect: 'remove',
     recovery: 'removes_file',
     label: 'deleting the cloud-init seed',
     milestone: false,
   },
   remove_firmware_vars: {
-    part: 'firmware_vars',
+    resource: 'firmware_vars',
     effect: 'remove',
     recovery: 'removes_file',
     label: 'deleting the firmware variables',
     milestone: false,
   },
   remove_host_key: {
-    part: 'host_key',
+    resource: 'host_key',
     effect: 'remove',
     recovery: 'removes_file',
     label: 'deleting the SSH host key',
     milestone: false,
   },
   remove_node_record: {
-    part: 'node_record',
+    resource: 'node_record',
     effect: 'remove',
     recovery: 'removes_file',
     event: 'destroyed',
@@ -328,7 +334,7 @@ const table = {
     result: 'destroyed',
   },
   remove_other_life: {
-    part: 'node_record',
+    resource: 'node_record',
     effect: 'remove',
     recovery: 'removes_file',
     label: 'deleting the unused instance',
@@ -337,7 +343,7 @@ const table = {
   },
   // The node that owned the disk may no longer have a record.
   remove_retained_disk: {
-    part: 'data_disk',
+    resource: 'data_disk',
     effect: 'remove',
     recovery: 'removes_file',
     event: 'kept data disk deleted',
@@ -345,7 +351,7 @@ const table = {
     milestone: true,
   },
   erase_home: {
-    part: null,
+    resource: null,
     effect: 'remove',
     recovery: 'repeatable',
     label: 'deleting keys and state',

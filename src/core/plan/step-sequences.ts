@@ -1,8 +1,9 @@
 // Orders the steps that create, start, resize, replace and destroy an instance.
 import type { NodeSpec } from '../spec/spec.ts';
-import { isPersistentDisk, type NodeRecord, type Resource, type StateDocument } from '../state/model.ts';
-import { resourceOutputs } from '../state/queries.ts';
+import { isPersistentDisk, type NodeRecord, type LabState } from '../state/model.ts';
+import { recordedPower, settledPower } from '../state/power.ts';
 import { requestedSpec, isStartDue, observedSpec } from '../state/resize.ts';
+import { type Resource, allResources, allDisks } from '../state/resources.ts';
 import { hasSuspendData } from '../state/suspension.ts';
 import type { Action } from './actions.ts';
 
@@ -34,7 +35,7 @@ const processResources: readonly Resource['kind'][] = ['shares', 'vm'];
 /** Skips complete resources, except for processes that are no longer running. */
 function missingResourceActions(record: NodeRecord, vm: 'running' | 'not_running'): readonly Action[] {
   return creationOrder.flatMap(([kind, stepKind]) =>
-    record.parts
+    allResources(record)
       // Never create over a reattached disk, even if a step on it failed.
       .filter((resource) => resource.kind === kind && resource.outputs.reattached !== true)
       .filter((resource) => resource.state !== 'complete' || (processResources.includes(kind) && vm !== 'running'))
@@ -72,15 +73,14 @@ interface DiskGrowth {
 }
 
 function reattachedDiskGrowth(record: NodeRecord): DiskGrowth {
-  const { name: node, uuid, spec, parts } = record;
+  const { name: node, uuid, spec, disks } = record;
   const images = spec.disks.flatMap(({ id: disk, sizeBytes }): readonly Action[] => {
-    const resource = parts.find((each) => each.disk === disk && each.outputs.reattached === true);
+    const resource = disks.find((each) => each.disk === disk && each.outputs.reattached === true);
     const size = resource?.outputs.virtualSizeBytes;
-    if (resource === undefined || resource.diskUuid === null || typeof size !== 'number' || size >= sizeBytes)
-      return [];
+    if (resource === undefined || typeof size !== 'number' || size >= sizeBytes) return [];
     return [{ kind: 'grow_data_disk', node, uuid, disk, diskUuid: resource.diskUuid, sizeBytes }];
   });
-  return { images, guest: images.length > 0 ? [{ kind: 'grow_guest_disks', node, uuid }] : guestGrowthActions(record) };
+  return { images, guest: images.length > 0 ? [growGuestStep(record)] : guestGrowthActions(record) };
 }
 
 /** Starts a stopped VM, sets up its guest and grows its file systems if needed. */
@@ -102,10 +102,8 @@ export function suspendCleanupActions(record: NodeRecord): readonly Action[] {
 }
 
 /** Grows guest file systems if any disk has pending growth. */
-export function guestGrowthActions({ name: node, uuid, parts }: NodeRecord): readonly Action[] {
-  return parts.some((resource) => resource.outputs.growthDue === true)
-    ? [{ kind: 'grow_guest_disks', node, uuid }]
-    : [];
+export function guestGrowthActions(record: NodeRecord): readonly Action[] {
+  return allDisks(record).some((resource) => resource.outputs.growthDue === true) ? [growGuestStep(record)] : [];
 }
 
 interface ResizeContext {
@@ -125,7 +123,7 @@ export function resizeActions(record: NodeRecord, context: ResizeContext): reado
   const start = startActions(record).filter((action) => action.kind !== 'grow_guest_disks');
   const guest = disks.length > 0 ? [growGuestStep(record)] : guestGrowthActions(record);
   // A paused VM may never have run. In that case the steps query its sizes.
-  const hasRun = context.vm === 'running' || (context.launched && resourceOutputs(record, 'vm').power === 'running');
+  const hasRun = context.vm === 'running' || (context.launched && recordedPower(record) === 'running');
   if (hasRun && context.restart) return [...disks, stopStep(record), ...start, ...guest];
   if (context.vm === 'running') return withGuestSetup(record, [...disks, ...vmActions(record), ...guest]);
   if (context.launched) return [...disks, ...start, ...vmActions(record), ...guest];
@@ -140,10 +138,9 @@ function stopStep({ name: node, uuid }: NodeRecord): Action {
  * Setup normally runs last, to update the guest marker. A guest that was never set up needs it first, to confirm the
  * new sizes.
  */
-function withGuestSetup({ name: node, uuid, parts }: NodeRecord, changes: readonly Action[]): readonly Action[] {
+function withGuestSetup({ name: node, uuid, guestSetup }: NodeRecord, changes: readonly Action[]): readonly Action[] {
   const setUp: Action = { kind: 'set_up_guest', node, uuid };
-  const isSetUp = parts.some((resource) => resource.kind === 'guest' && resource.state === 'complete');
-  return isSetUp ? [...changes, setUp] : [setUp, ...changes];
+  return guestSetup.state === 'complete' ? [...changes, setUp] : [setUp, ...changes];
 }
 
 function growGuestStep({ name: node, uuid }: NodeRecord): Action {
@@ -165,7 +162,7 @@ function vmActions(record: NodeRecord): readonly Action[] {
 }
 
 function diskActions(record: NodeRecord): readonly Action[] {
-  const { name: node, uuid, spec, parts } = record;
+  const { name: node, uuid, spec, disks } = record;
   const requested = requestedSpec(record);
   const observed = observedSpec(record);
   const grows = (to: number, sizes: readonly (number | undefined)[]): boolean => sizes.some((size) => size !== to);
@@ -175,8 +172,8 @@ function diskActions(record: NodeRecord): readonly Action[] {
     : [];
   const data = requested.disks.flatMap((disk): readonly Action[] => {
     const sizes = [spec, observed].map((each) => each.disks.find((one) => one.id === disk.id)?.sizeBytes);
-    const diskUuid = parts.find((resource) => resource.disk === disk.id)?.diskUuid;
-    if (diskUuid === undefined || diskUuid === null || !grows(disk.sizeBytes, sizes)) return [];
+    const diskUuid = disks.find((resource) => resource.disk === disk.id)?.diskUuid;
+    if (diskUuid === undefined || !grows(disk.sizeBytes, sizes)) return [];
     return [{ kind: 'grow_data_disk', node, uuid, disk: disk.id, diskUuid, sizeBytes: disk.sizeBytes }];
   });
   return [...root, ...data];
@@ -184,8 +181,8 @@ function diskActions(record: NodeRecord): readonly Action[] {
 
 interface ReplacementContext {
   readonly current: NodeRecord;
-  readonly coming: NodeRecord;
-  readonly going: OtherInstances['going'];
+  readonly replacement: NodeRecord;
+  readonly superseded: OtherInstances['superseded'];
   readonly vm: 'running' | 'not_running' | 'unknown';
 }
 
@@ -193,13 +190,13 @@ interface ReplacementContext {
  * Replaces the current instance. Files are created before the old VM stops, so that little can fail afterwards. The old
  * instance is deleted only once the new guest is ready.
  */
-export function replacementActions({ current, coming, going, vm }: ReplacementContext): readonly Action[] {
-  const creation = missingResourceActions(coming, 'not_running');
+export function replacementActions({ current, replacement, superseded, vm }: ReplacementContext): readonly Action[] {
+  const creation = missingResourceActions(replacement, 'not_running');
   const startIndex = creation.findIndex((action) => action.kind === 'start_vm');
   const stop: Action = { kind: 'stop_vm', node: current.name, uuid: current.uuid, force: false };
-  const isStopped = recordedStopped(current) && vm === 'not_running';
+  const isStopped = settledPower(current) === 'stopped' && vm === 'not_running';
   // Reattached disks can grow only after the old VM releases them.
-  const growth = reattachedDiskGrowth(coming);
+  const growth = reattachedDiskGrowth(replacement);
   return [
     ...creation.slice(0, startIndex),
     ...(isStopped ? [] : [stop]),
@@ -207,26 +204,26 @@ export function replacementActions({ current, coming, going, vm }: ReplacementCo
     ...growth.images,
     ...creation.slice(startIndex),
     ...growth.guest,
-    ...going.flatMap((record) => removalActions(record, [current, coming])),
+    ...superseded.flatMap((record) => removalActions(record, [current, replacement])),
     // This comes last, because the old record marks the recreate as unfinished.
-    ...removalActions(current, [coming]),
+    ...removalActions(current, [replacement]),
   ];
 }
 
 /** The replacement (`coming`) and superseded (`going`) instances of a node. */
 export interface OtherInstances {
   /** Only a recreate resumes the replacement. Other commands ignore or remove it. */
-  readonly coming: NodeRecord | null;
-  readonly going: readonly NodeRecord[];
+  readonly replacement: NodeRecord | null;
+  readonly superseded: readonly NodeRecord[];
 }
 
-export function findOtherInstances(document: StateDocument | null, name: string): OtherInstances {
-  const replacement = document?.replacements[name];
-  return { coming: replacement?.coming?.record ?? null, going: replacement?.going ?? [] };
+export function findOtherInstances(state: LabState | null, name: string): OtherInstances {
+  const replacement = state?.replacements[name];
+  return { replacement: replacement?.replacement?.record ?? null, superseded: replacement?.superseded ?? [] };
 }
 
-export function possiblyRunningInstances({ coming, going }: OtherInstances): readonly NodeRecord[] {
-  return [...(coming === null ? [] : [coming]), ...going].filter(mayHaveVm);
+export function possiblyRunningInstances({ replacement, superseded }: OtherInstances): readonly NodeRecord[] {
+  return [...(replacement === null ? [] : [replacement]), ...superseded].filter(mayHaveVm);
 }
 
 /**
@@ -249,7 +246,7 @@ export function removalActions(
   survivors: readonly NodeRecord[],
   { deletePersistent }: { readonly deletePersistent: boolean } = { deletePersistent: false },
 ): readonly Action[] {
-  const kept = new Set(survivors.flatMap(({ parts }) => parts.flatMap((resource) => resource.diskUuid ?? [])));
+  const kept = new Set(survivors.flatMap(({ disks }) => disks.map(({ diskUuid }) => diskUuid)));
   return teardownActions(record).flatMap((action): readonly Action[] => {
     if (action.kind === 'stop_vm' || action.kind === 'discard_memory') return [];
     if ('diskUuid' in action && kept.has(action.diskUuid)) return [];
@@ -260,9 +257,9 @@ export function removalActions(
 
 /** Tears down an instance. If it never ran, its new disks are deleted and its reattached disks are retained. */
 export function teardownActions(record: NodeRecord): readonly Action[] {
-  const neverRan = record.life === 'creating';
+  const neverRan = record.phase === 'creating';
   const reattached = new Set(
-    record.parts.flatMap((resource) => (resource.outputs.reattached === true ? (resource.diskUuid ?? []) : [])),
+    record.disks.filter(({ outputs }) => outputs.reattached === true).map(({ diskUuid }) => diskUuid),
   );
   return destructionActions(record, { force: neverRan, deletePersistent: neverRan })
     .filter((action) => action.kind !== 'stop_vm' || mayHaveVm(record))
@@ -275,13 +272,12 @@ export function teardownActions(record: NodeRecord): readonly Action[] {
 
 /** Only a recorded stop rules out a VM. A start can be missing from a restored copy of the state. */
 function mayHaveVm(record: NodeRecord): boolean {
-  return !recordedStopped(record);
+  return settledPower(record) !== 'stopped';
 }
 
 /** Reliable if the state is current, because a start is recorded before QEMU launches. */
-export function wasNeverStarted({ parts }: NodeRecord): boolean {
-  const vm = parts.find((resource) => resource.kind === 'vm');
-  return vm?.state === 'pending' || vm?.state === 'claimed';
+export function wasNeverStarted({ vm }: NodeRecord): boolean {
+  return vm.state === 'pending' || vm.state === 'claimed';
 }
 
 /**
@@ -294,7 +290,7 @@ export function destructionActions(
 ): readonly Action[] {
   const target = { node: record.name, uuid: record.uuid };
   const remaining = (kind: Resource['kind']): readonly Resource[] =>
-    record.parts.filter(
+    allResources(record).filter(
       (resource) => resource.kind === kind && resource.state !== 'destroyed' && resource.state !== 'retained',
     );
   return [
@@ -322,20 +318,6 @@ function diskTeardownKind(
   const spec = record.spec.disks.find((disk) => disk.id === resource.disk);
   // A disk missing from the spec is retained, because its deletion was never approved.
   return spec === undefined || isPersistentDisk(record, resource.disk) ? 'retain_data_disk' : 'remove_data_disk';
-}
-
-/** True if the VM is recorded as stopped or removed. */
-export function recordedStopped(record: NodeRecord): boolean {
-  const vm = record.parts.find((resource) => resource.kind === 'vm');
-  return vm === undefined || vm.state === 'destroyed' || (vm.state === 'complete' && vm.outputs.power === 'stopped');
-}
-
-/**
- * For a VM seen running, true if the state disagrees, as after a failed stop or a restored state file. The start step
- * corrects the state.
- */
-export function needsPowerReconciliation(record: NodeRecord): boolean {
-  return recordedStopped(record) || record.parts.some(({ kind, state }) => kind === 'vm' && state === 'error');
 }
 
 function diskOf({ disk, diskUuid }: Resource): {

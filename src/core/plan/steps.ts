@@ -2,8 +2,9 @@
 import { type Instant, type NodeName, unreachable, type Uuid } from '../base/primitives.ts';
 import { snapshotName } from '../spec/disks.ts';
 import type { PortForward, ShareSpec } from '../spec/spec.ts';
-import type { NodeRecord, Resource, RetainedDisk, StateDocument } from '../state/model.ts';
+import type { NodeRecord, RetainedDisk, LabState } from '../state/model.ts';
 import { withShares } from '../state/nodes.ts';
+import { settledPower } from '../state/power.ts';
 import { stopDiscardsMemory } from '../state/suspension.ts';
 import { type Action, type ActionOf, type Authorized, type Grant, noNode } from './actions.ts';
 import { sharedAddress } from './address-conflicts.ts';
@@ -13,7 +14,6 @@ import {
   teardownActions,
   guestGrowthActions,
   type OtherInstances,
-  recordedStopped,
   removalActions,
   replacementActions,
   resizeActions,
@@ -42,7 +42,7 @@ interface NodeObservation {
   readonly forwards?: readonly PortForward[];
 }
 
-const noOtherInstances: OtherInstances = { coming: null, going: [] };
+const noOtherInstances: OtherInstances = { replacement: null, superseded: [] };
 
 /** Returns the steps for a grant in execution order. */
 export function stepActions(grant: Authorized<StepGrant>, observed: NodeObservation): readonly Authorized<Action>[] {
@@ -70,11 +70,11 @@ export function labCleanupActions(
 
 function actionsOf(grant: StepGrant, observed: NodeObservation): readonly Action[] {
   const current = currentInstanceActions(grant, observed);
-  const { coming, going } = observed.others ?? noOtherInstances;
-  const others = coming === null ? going : [coming, ...going];
+  const { replacement, superseded } = observed.others ?? noOtherInstances;
+  const others = replacement === null ? superseded : [replacement, ...superseded];
   switch (grant.kind) {
     case 'recreate':
-      return coming === null ? withInstanceCleanup(current, observed) : [...stopActions(going), ...current];
+      return replacement === null ? withInstanceCleanup(current, observed) : [...stopActions(superseded), ...current];
     case 'converge':
       return withInstanceCleanup(current, observed);
     case 'destroy':
@@ -100,7 +100,7 @@ function withInstanceCleanup(
   current: readonly Action[],
   { record, others = noOtherInstances }: NodeObservation,
 ): readonly Action[] {
-  const instances = others.coming === null ? others.going : [others.coming, ...others.going];
+  const instances = others.replacement === null ? others.superseded : [others.replacement, ...others.superseded];
   return [
     ...stopActions(instances),
     ...current,
@@ -144,7 +144,7 @@ function powerOffActions({ record, vm }: NodeObservation, { force }: { readonly 
   const target = { node: record.name, uuid: record.uuid };
   const stop: Action = { kind: 'stop_vm', ...target, force };
   if (stopDiscardsMemory(record, { force })) return [stop, { kind: 'discard_memory', ...target }];
-  return recordedStopped(record) && vm === 'not_running' ? [] : [stop];
+  return settledPower(record) === 'stopped' && vm === 'not_running' ? [] : [stop];
 }
 
 function startWithShares(record: NodeRecord, shares: readonly ShareSpec[] | undefined): readonly Action[] {
@@ -156,12 +156,12 @@ function startWithShares(record: NodeRecord, shares: readonly ShareSpec[] | unde
 /** If the replacement is already current, only its start and setup remain. */
 function recreateActions(observed: NodeObservation): readonly Action[] {
   const { record: current, vm, others } = observed;
-  if (others === undefined || others.coming === null) {
+  if (others === undefined || others.replacement === null) {
     return requireKnownPower(observed) === 'running'
       ? [...forwardActions(observed), ...pendingGuestActions(observed)]
       : startActions(current);
   }
-  return replacementActions({ current, vm, coming: others.coming, going: others.going });
+  return replacementActions({ current, vm, replacement: others.replacement, superseded: others.superseded });
 }
 
 function forwardActions({ record, forwards }: NodeObservation): readonly Action[] {
@@ -170,9 +170,8 @@ function forwardActions({ record, forwards }: NodeObservation): readonly Action[
 }
 
 function pendingGuestActions({ record, guest }: NodeObservation): readonly Action[] {
-  const { name: node, uuid, parts } = record;
-  const part: Resource | undefined = parts.find((each) => each.kind === 'guest');
-  const isSetUp = part?.state === 'complete' && guest !== 'silent';
+  const { name: node, uuid, guestSetup } = record;
+  const isSetUp = guestSetup.state === 'complete' && guest !== 'silent';
   return [
     ...suspendCleanupActions(record),
     ...(isSetUp ? [] : [{ kind: 'set_up_guest', node, uuid } as const]),
@@ -192,21 +191,23 @@ function requireKnownPower({ vm, record }: NodeObservation): 'running' | 'not_ru
  */
 export function recreateRollbackActions(
   grant: Authorized<Extract<Grant, { kind: 'recreate' }>>,
-  document: StateDocument,
+  state: LabState,
   before: { readonly vm: 'running' | 'not_running' },
 ): readonly Authorized<Action>[] {
-  const current = document.nodes[grant.node];
-  const coming = document.replacements[grant.node]?.coming ?? null;
-  if (current === undefined || coming === null) return [];
+  const current = state.nodes[grant.node];
+  const replacement = state.replacements[grant.node]?.replacement ?? null;
+  if (current === undefined || replacement === null) return [];
   const restarts =
-    before.vm === 'running' && !isRecordedRunning(current) && sharedAddress(document.nodes, current) === null;
+    before.vm === 'running' &&
+    (settledPower(current) ?? 'stopped') === 'stopped' &&
+    sharedAddress(state.nodes, current) === null;
   const start = restarts ? startActions(current) : [];
   const launchLength = start.findIndex(({ kind }) => kind === 'start_vm') + 1;
   // The new VM holds the disks and port, so it stops first. The old VM starts before cleanup.
   const actions = [
-    ...stopActions([coming.record]),
+    ...stopActions([replacement.record]),
     ...start.slice(0, launchLength),
-    ...removalActions(coming.record, [current]),
+    ...removalActions(replacement.record, [current]),
     ...start.slice(launchLength),
   ];
   return actions.map((action) => action as Authorized<Action>);
@@ -215,17 +216,12 @@ export function recreateRollbackActions(
 /** Rolls back an uncommitted creation. Reattached disks are retained. */
 export function creationRollbackActions(
   grant: Authorized<Extract<Grant, { kind: 'create' }>>,
-  document: StateDocument,
+  state: LabState,
 ): readonly Authorized<Action>[] {
   const name: NodeName = grant.node;
-  const record = document.nodes[name];
-  if (record?.life !== 'creating') return [];
+  const record = state.nodes[name];
+  if (record?.phase !== 'creating') return [];
   return teardownActions(record).map((action) => action as Authorized<Action>);
-}
-
-function isRecordedRunning(current: NodeRecord): boolean {
-  const vm = current.parts.find((part) => part.kind === 'vm');
-  return vm?.state === 'complete' && !recordedStopped(current);
 }
 
 interface ReformatContext {
@@ -243,10 +239,10 @@ export function reformatActions(
   _setUp: Authorized<ActionOf<'set_up_guest'>>,
   { record, at, existingSnapshots }: ReformatContext,
 ): readonly Authorized<Action>[] {
-  const { name: node, uuid, parts } = record;
-  const reformats = parts.flatMap(({ disk, diskUuid, outputs }): readonly Action[] => {
+  const { name: node, uuid, disks } = record;
+  const reformats = disks.flatMap(({ disk, diskUuid, outputs }): readonly Action[] => {
     const { damage: proof } = outputs;
-    if (disk === null || diskUuid === null || typeof proof !== 'string') return [];
+    if (typeof proof !== 'string') return [];
     const snapshot = snapshotName('reset', { at, taken: existingSnapshots.get(diskUuid) ?? [] });
     return [{ kind: 'reset_data_disk', node, uuid, disk, diskUuid, snapshot, proof }];
   });

@@ -7,14 +7,14 @@ import {
   type MachineRecord,
   type NodeRecord,
   type Operation,
-  type ResourceKind,
   type ProcessIdentity,
-  type StateDocument,
+  type LabState,
 } from '../state/model.ts';
 import { removeInstance } from '../state/nodes.ts';
 import { type NodeIdentity, type MisplacedDirectory, describeMisplaced } from '../state/orphans.ts';
 import { labPaths } from '../state/paths.ts';
 import { allInstances } from '../state/queries.ts';
+import type { ResourceKind } from '../state/resources.ts';
 import type { NodeFile } from '../state/serialize.ts';
 
 /** A node directory with a valid node.json, and what was observed about the node. */
@@ -55,20 +55,20 @@ interface Claim {
 
 /** Lists conflicts that the user must resolve before adoption: nodes from different labs, or overlapping claims. */
 export function adoptionConflicts(
-  base: StateDocument,
+  base: LabState,
   found: readonly FoundNode[],
   directories: ReadonlySet<string>,
 ): readonly string[] {
   const instances = allInstances(base);
   const missing = found.filter(({ file }) => !instances.some(({ uuid }) => uuid === file.uuid));
   const ids = new Set(missing.map(({ file }) => file.deploymentId));
-  const existing = instances.filter((instance) => instance.life !== 'destroyed' && directories.has(instance.folder));
-  const { deployment } = base;
-  const isOtherLab = deployment !== null && existing.length > 0 && !ids.has(deployment.id) && ids.size > 0;
+  const existing = instances.filter((instance) => instance.phase !== 'destroyed' && directories.has(instance.folder));
+  const { lab } = base;
+  const isOtherLab = lab !== null && existing.length > 0 && !ids.has(lab.id) && ids.size > 0;
   return [
     ...(ids.size > 1 ? [`the node directories belong to ${ids.size} labs: ${[...ids].join(', ')}`] : []),
     ...(isOtherLab
-      ? [`the state belongs to lab ${deployment.id}, but the node directories belong to ${[...ids].join(', ')}`]
+      ? [`the state belongs to lab ${lab.id}, but the node directories belong to ${[...ids].join(', ')}`]
       : []),
     ...describeCollisions(
       existing.map((instance) => recordedClaim(instance, found)),
@@ -78,13 +78,13 @@ export function adoptionConflicts(
 }
 
 function recordedClaim(
-  { name, uuid, folder, spec, sshPort, createdAt, parts }: NodeRecord,
+  { name, uuid, folder, spec, sshPort, createdAt, disks }: NodeRecord,
   found: readonly FoundNode[],
 ): Claim {
   const seen = found.find(({ file }) => file.uuid === uuid);
-  const disks = parts.flatMap(({ kind, diskUuid }) => (kind === 'data_disk' && diskUuid !== null ? [diskUuid] : []));
+  const diskUuids = disks.map(({ diskUuid }) => diskUuid);
   return {
-    keys: exclusiveKeys(name, spec.address, sshPort, disks),
+    keys: exclusiveKeys(name, spec.address, sshPort, diskUuids),
     description: `${folder}: recorded, created ${createdAt}${seen === undefined ? '' : `, ${describeRootDisk(seen)}`}`,
   };
 }
@@ -131,7 +131,7 @@ export interface PlacedNodes {
 }
 
 /** Separates out copied and renamed directories. The state, if any, must belong to this lab. */
-export function partitionByPlacement(found: readonly FoundNode[], state: StateDocument | null): PlacedNodes {
+export function partitionByPlacement(found: readonly FoundNode[], state: LabState | null): PlacedNodes {
   const onDisk = found.map(({ folder, file }) => ({ name: folder.slice('nodes/'.length), identity: file }));
   const misplaced = findMisplacedDirectories(onDisk, state);
   return {
@@ -150,7 +150,7 @@ export function partitionByPlacement(found: readonly FoundNode[], state: StateDo
  */
 export function findMisplacedDirectories(
   directories: readonly NodeDirectory[],
-  state: StateDocument | null,
+  state: LabState | null,
 ): ReadonlyMap<string, MisplacedDirectory> {
   const onDisk = new Map(directories.map(({ name, identity }) => [`nodes/${name}`, identity]));
   const instances = new Map((state === null ? [] : allInstances(state)).map((instance) => [instance.uuid, instance]));
@@ -161,7 +161,7 @@ export function findMisplacedDirectories(
     const expected = instance?.folder ?? labPaths.nodeFolder(identity.name, identity.uuid);
     if (folder === expected) continue;
     const originalExists = onDisk.get(expected)?.uuid === identity.uuid;
-    found.set(folder, { of: expected, kind: originalExists || instance?.life === 'destroyed' ? 'copy' : 'renamed' });
+    found.set(folder, { of: expected, kind: originalExists || instance?.phase === 'destroyed' ? 'copy' : 'renamed' });
   }
   return found;
 }
@@ -170,13 +170,13 @@ export function findMisplacedDirectories(
  * True if the state belongs to another lab, according to the lab ids in node.json. Directory names prove nothing.
  * Checks the directories that the state refers to, or all directories if none of those exist.
  */
-export function isForeignState(state: StateDocument | null, directories: readonly NodeDirectory[]): boolean {
-  const deployment = state?.deployment ?? null;
-  if (state === null || deployment === null) return false;
-  const existing = new Set(allInstances(state).flatMap(({ life, folder }) => (life === 'destroyed' ? [] : [folder])));
+export function isForeignState(state: LabState | null, directories: readonly NodeDirectory[]): boolean {
+  const lab = state?.lab ?? null;
+  if (state === null || lab === null) return false;
+  const existing = new Set(allInstances(state).flatMap(({ phase, folder }) => (phase === 'destroyed' ? [] : [folder])));
   const recorded = directories.filter(({ name }) => existing.has(`nodes/${name}`));
   const ids = (recorded.length > 0 ? recorded : directories).flatMap(({ identity }) => identity?.deploymentId ?? []);
-  return ids.length > 0 && !ids.includes(deployment.id);
+  return ids.length > 0 && !ids.includes(lab.id);
 }
 
 /**
@@ -184,7 +184,7 @@ export function isForeignState(state: StateDocument | null, directories: readonl
  * An operation is archived just before it is closed, so a crash can leave it both open and archived with equal steps.
  * The steps may differ only if recovery archived it, in which case it has no end time.
  */
-export function isOutdatedState({ operation: open, events }: StateDocument, last: Operation | null): boolean {
+export function isOutdatedState({ operation: open, events }: LabState, last: Operation | null): boolean {
   if (last === null) return false;
   if (open?.id === last.id) {
     const states = ({ steps }: Operation): string => steps.map(({ id, state }) => `${id} ${state}`).join();
@@ -199,15 +199,15 @@ export function isOutdatedState({ operation: open, events }: StateDocument, last
  * Drops instances that never started according to the state, but whose directories show that they have booted. Returns
  * the same object if there are none.
  */
-export function dropOutdatedInstances(state: StateDocument, bootedDirectories: ReadonlySet<string>): StateDocument {
+export function dropOutdatedInstances(state: LabState, bootedDirectories: ReadonlySet<string>): LabState {
   const outdated = allInstances(state).filter(
-    (record) => record.life !== 'destroyed' && wasNeverStarted(record) && bootedDirectories.has(record.folder),
+    (record) => record.phase !== 'destroyed' && wasNeverStarted(record) && bootedDirectories.has(record.folder),
   );
   return outdated.reduce(dropInstance, state);
 }
 
 /** Also drops the open operation, which has since ended and been archived. */
-function dropInstance(state: StateDocument, { name, uuid }: NodeRecord): StateDocument {
+function dropInstance(state: LabState, { name, uuid }: NodeRecord): LabState {
   const { [name]: current, ...others } = state.nodes;
   const nodes = current?.uuid === uuid ? others : state.nodes;
   return { ...removeInstance(state, { node: name, uuid }), nodes, operation: null };

@@ -12,9 +12,10 @@ import {
   describeHalt,
   type Halt,
 } from '../spec/vm.ts';
-import type { NodeRecord, Resource, ProcessIdentity } from '../state/model.ts';
-import { resourceOutputs } from '../state/queries.ts';
+import type { NodeRecord, ProcessIdentity } from '../state/model.ts';
+import { recordedPower } from '../state/power.ts';
 import { isResizeOpen } from '../state/resize.ts';
+import type { Resource } from '../state/resources.ts';
 
 /** The observed status of a VM. `unknown` must never be treated as `not_running`. */
 export type Evidence =
@@ -335,11 +336,11 @@ export function describeDiscrepancy(record: NodeRecord, evidence: Evidence, deta
     const hint = `. If you know that it has stopped, run recover --accept ${record.name}`;
     return `${evidence.why}: ${evidence.detail}${evidence.trace === 'none' ? hint : ''}`;
   }
-  if (record.life === 'destroying') return null;
+  if (record.phase === 'destroying') return null;
   // `up` refuses a node with an open resize.
   const startCommand = isResizeOpen(record) ? 'resize' : 'up';
   // Prefer `start`, because the manifest may need more space than is free. Only `up` can finish a creation.
-  const resumeCommand = startCommand === 'up' && record.life !== 'creating' ? 'start' : startCommand;
+  const resumeCommand = startCommand === 'up' && record.phase !== 'creating' ? 'start' : startCommand;
   if (evidence.kind === 'running') {
     if (evidence.halt !== undefined) {
       const remedy = needsReboot(evidence) ? startCommand : 'restart';
@@ -362,8 +363,7 @@ export function describeReplacementVm(evidence: Evidence): string {
 
 /** True if the VM has exited although the state says that it is running. */
 export function exitedUnexpectedly(record: NodeRecord, evidence: Evidence): boolean {
-  const { power } = resourceOutputs(record, 'vm');
-  return evidence.kind === 'not_running' && (power === 'running' || power === 'launched');
+  return evidence.kind === 'not_running' && recordedPower(record) !== 'stopped';
 }
 
 function describePause(live: VmDetails['live'], command: 'start' | 'up' | 'resize'): string {

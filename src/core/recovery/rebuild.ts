@@ -8,25 +8,25 @@ import type { MutatingCommand } from '../plan/actions.ts';
 import { canonicalJson, hashSpec, type NodeSpec, type PortForward } from '../spec/spec.ts';
 import {
   type AppliedNode,
-  type Deployment,
+  type LabRecord,
   emptyState,
   isPersistentDisk,
   type NodeRecord,
   type Operation,
-  type Resource,
   recordEvent,
   type RetainedDisk,
-  type StateDocument,
+  type LabState,
 } from '../state/model.ts';
 import { newNodeRecord } from '../state/nodes.ts';
 import { labPaths } from '../state/paths.ts';
 import { allInstances, formatForwards } from '../state/queries.ts';
+import { type Resource, mapResources } from '../state/resources.ts';
 import type { NodeFile } from '../state/serialize.ts';
 import { adoptionConflicts, type FoundNode, isForeignState } from './adopt.ts';
 
 export interface RebuildInput {
   /** The newest readable state, if any. */
-  readonly base: StateDocument | null;
+  readonly base: LabState | null;
   readonly found: readonly FoundNode[];
   /** Retained disks that are missing from the state. */
   readonly retained: readonly RetainedDisk[];
@@ -47,14 +47,14 @@ export interface RebuildInput {
  * Adds every node that exists on disk but not in the state. An existing entry is replaced only if its directory is
  * gone, and another lab's state only if all of its directories are gone. Other overlaps fail with `adoption_conflict`.
  */
-export function reconstructState(input: RebuildInput): Result<StateDocument> {
+export function reconstructState(input: RebuildInput): Result<LabState> {
   const { base, found, folders, at } = input;
   const start = dropForeignLab(base, found) ?? emptyState(input.version);
   const missing = found.filter(({ file }) => !allInstances(start).some((instance) => instance.uuid === file.uuid));
   const problems = adoptionConflicts(start, found, folders);
   if (problems.length > 0) return fail(failure('adoption_conflict', { problems }));
   const [first] = missing;
-  const kept = first === undefined || start.deployment?.id === first.file.deploymentId ? start : withoutLab(start);
+  const kept = first === undefined || start.lab?.id === first.file.deploymentId ? start : withoutLab(start);
   const records = Object.fromEntries(
     missing.map((each) => {
       const applied = input.appliedConfigs.get(each.file.uuid);
@@ -63,36 +63,36 @@ export function reconstructState(input: RebuildInput): Result<StateDocument> {
     }),
   );
   const nodes = { ...kept.nodes, ...records };
-  const rebuilt = first === undefined ? kept.deployment : rebuildLab(kept, missing, input);
-  const deployment = rebuilt === null ? null : mergeRecoveredConfig(rebuilt, { ...kept, nodes }, input);
+  const rebuilt = first === undefined ? kept.lab : rebuildLab(kept, missing, input);
+  const lab = rebuilt === null ? null : mergeRecoveredConfig(rebuilt, { ...kept, nodes }, input);
   const retained = [...kept.retained, ...input.retained];
-  return ok(recordAdoptions({ ...kept, deployment, nodes, retained }, Object.values(records), at));
+  return ok(recordAdoptions({ ...kept, lab, nodes, retained }, Object.values(records), at));
 }
 
 /** Clears the state if it describes a different lab than the node directories do. */
-export function dropForeignLab(state: StateDocument | null, found: readonly FoundNode[]): StateDocument | null {
+export function dropForeignLab(state: LabState | null, found: readonly FoundNode[]): LabState | null {
   const directories = found.map(({ folder, file }) => ({ name: folder.slice('nodes/'.length), identity: file }));
   return state !== null && isForeignState(state, directories) ? withoutLab(state) : state;
 }
 
 /** Keeps only the events, the lock and the version information. */
-export function withoutLab(state: StateDocument): StateDocument {
-  return { ...state, deployment: null, nodes: {}, replacements: {}, retained: [], operation: null };
+export function withoutLab(state: LabState): LabState {
+  return { ...state, lab: null, nodes: {}, replacements: {}, retained: [], operation: null };
 }
 
 function rebuildLab(
-  state: StateDocument,
+  state: LabState,
   missing: readonly FoundNode[],
   { sha256, appliedConfigs, control }: Pick<RebuildInput, 'sha256' | 'appliedConfigs' | 'control'>,
-): Deployment | null {
+): LabRecord | null {
   const [first] = missing;
-  if (first === undefined) return state.deployment;
-  const { madeFor, deploymentId } = first.file;
-  const known = state.deployment ?? {
+  if (first === undefined) return state.lab;
+  const { madeFor: labSettings, deploymentId } = first.file;
+  const known = state.lab ?? {
     id: deploymentId,
     // The oldest node gives the best available estimate.
     createdAt: missing.map(({ file }) => file.createdAt).reduce((one, other) => (other < one ? other : one)),
-    ...madeFor,
+    ...labSettings,
     control: null,
     controlKey: control.key,
     applied: {},
@@ -118,27 +118,27 @@ function rebuildLab(
 
 /** The surviving state may be older than the archive, so add missing applied configurations and protection. */
 function mergeRecoveredConfig(
-  deployment: Deployment,
-  { nodes }: Pick<StateDocument, 'nodes'>,
+  lab: LabRecord,
+  { nodes }: Pick<LabState, 'nodes'>,
   { appliedConfigs, sha256 }: Pick<RebuildInput, 'appliedConfigs' | 'sha256'>,
-): Deployment {
-  let order = Math.max(-1, ...Object.values(deployment.applied).map((each) => each.order));
-  const applied: { [name: string]: AppliedNode } = { ...deployment.applied };
-  for (const { name, uuid, spec, madeFor } of Object.values(nodes)) {
+): LabRecord {
+  let order = Math.max(-1, ...Object.values(lab.applied).map((each) => each.order));
+  const applied: { [name: string]: AppliedNode } = { ...lab.applied };
+  for (const { name, uuid, spec, labSettings } of Object.values(nodes)) {
     const recovered = appliedConfigs.get(uuid);
     if (recovered?.isArchived !== true) continue;
     const { protect, ports } = recovered;
     const before = applied[name];
-    const specHash = hashSpec({ envelope: madeFor.envelope, node: spec }, sha256);
+    const specHash = hashSpec({ envelope: labSettings.envelope, node: spec }, sha256);
     applied[name] =
       before === undefined
         ? { spec, specHash, protect, ports, order: (order += 1) }
         : { ...before, protect: before.protect || protect };
   }
-  return { ...deployment, applied };
+  return { ...lab, applied };
 }
 
-function recordAdoptions(state: StateDocument, records: readonly NodeRecord[], at: Instant): StateDocument {
+function recordAdoptions(state: LabState, records: readonly NodeRecord[], at: Instant): LabState {
   return records.reduce(
     (next, { uuid, name }) =>
       recordEvent(next, {
@@ -167,7 +167,7 @@ export function rebuildNodeRecord(
     spec,
     uuid: file.uuid,
     createdAt: file.createdAt,
-    madeFor: file.madeFor,
+    labSettings: file.madeFor,
     machine: {
       ...(file.machine ?? { type: '', arch: 'amd64', firmware: 'bios' }),
       accelerator: vm?.accelerator ?? 'tcg',
@@ -180,25 +180,29 @@ export function rebuildNodeRecord(
     retained: [],
   });
   const isCommitted = found.hasRun || vm !== null;
-  const exists = (part: Resource): boolean =>
-    part.kind === 'data_disk' ? present.disks.has(part.disk ?? '') : present.kinds.has(part.kind);
-  const parts = created.parts.map((part): Resource => {
-    if (part.kind === 'vm') return { ...part, ...observedVmResource(found, forwards) };
-    if (part.kind === 'guest') return part;
-    const known: Resource = { ...part, state: exists(part) || isCommitted ? 'complete' : 'pending', outputs: {} };
-    if (part.kind === 'host_key' && publicKey !== null) return { ...known, outputs: { publicKey } };
+  const exists = (resource: Resource): boolean =>
+    resource.kind === 'data_disk' ? present.disks.has(resource.disk ?? '') : present.kinds.has(resource.kind);
+  const observed = mapResources(created, (resource): Resource => {
+    if (resource.kind === 'vm') return { ...resource, ...observedVmResource(found, forwards) };
+    if (resource.kind === 'guest') return resource;
+    const known: Resource = {
+      ...resource,
+      state: exists(resource) || isCommitted ? 'complete' : 'pending',
+      outputs: {},
+    };
+    if (resource.kind === 'host_key' && publicKey !== null) return { ...known, outputs: { publicKey } };
     return !isCommitted && mayBeReattached(created, known) ? { ...known, outputs: { reattached: true } } : known;
   });
   return {
-    ...created,
+    ...observed,
     folder,
-    life: isCommitted ? 'committed' : 'creating',
+    phase: isCommitted ? 'committed' : 'creating',
     machine: file.machine === null ? null : created.machine,
     image: file.image,
     sshPort: file.sshPort,
     ...(file.firstShareTag === undefined ? {} : { firstShareTag: file.firstShareTag }),
     process: vm?.identity ?? null,
-    parts: parts.map((part) => (part.kind === 'node_record' ? { ...part, file: labPaths.nodeRecord(folder) } : part)),
+    recordFile: { ...observed.recordFile, file: labPaths.nodeRecord(folder) },
   };
 }
 

@@ -8,15 +8,15 @@ import { possiblyRunningInstances, type OtherInstances } from '../plan/step-sequ
 import {
   type NodeRecord,
   type Operation,
-  type Resource,
   type ProcessIdentity,
   recordEvent,
-  type StateDocument,
+  type LabState,
   type StepRecord,
 } from '../state/model.ts';
 import { applyRemoval, updateInstance, promoteReplacement } from '../state/nodes.ts';
 import { closeOperation } from '../state/operations.ts';
 import { findInstance } from '../state/queries.ts';
+import { type Resource, mapResources } from '../state/resources.ts';
 import { isActionTarget, stateAfterSuccess, stateAfterFailure } from '../state/steps.ts';
 import type { Evidence, FileEvidence, StepEvidence } from './evidence.ts';
 
@@ -43,16 +43,16 @@ export interface InterruptedOperation {
 }
 
 /** Returns the open operation, if any. Does not check whether its command is still running. */
-export function findInterruptedOperation(state: StateDocument | null): InterruptedOperation | null {
+export function findInterruptedOperation(state: LabState | null): InterruptedOperation | null {
   const operation = state?.operation ?? null;
   if (operation === null) return null;
   return { operation, open: operation.steps.filter((step) => step.state === 'claimed' || step.state === 'running') };
 }
 
-export function intentOf(state: StateDocument, operation: Operation, step: StepRecord): Intent {
+export function intentOf(state: LabState, operation: Operation, step: StepRecord): Intent {
   const record = findInstance(state, step.action);
   const { command } = operation;
-  if (record?.life === 'destroying' || command === 'destroy' || command === 'purge') return 'destroy';
+  if (record?.phase === 'destroying' || command === 'destroy' || command === 'purge') return 'destroy';
   return command === 'stop' ? 'stop' : 'none';
 }
 
@@ -162,7 +162,7 @@ export interface ClassifiedStep {
 }
 
 interface RecoveryResult {
-  readonly document: StateDocument;
+  readonly state: LabState;
   /** The finished operation, to be archived. Null if a step keeps it open. */
   readonly closed: Operation | null;
 }
@@ -178,9 +178,9 @@ interface RecoveryInput extends Pick<ClosingCommands, 'by'> {
  * Applies each verdict to its step and node, records an event for it, and closes the operation. A blocking step gets
  * only the event, and keeps the operation open.
  */
-export function recoverOperation(state: StateDocument, input: RecoveryInput): RecoveryResult {
+export function recoverOperation(state: LabState, input: RecoveryInput): RecoveryResult {
   const { operation } = state;
-  if (operation === null) return { document: state, closed: null };
+  if (operation === null) return { state, closed: null };
   const { judged, at, by, archived } = input;
   const commands = { by, interrupted: operation.command };
   const isOpen = blockingSteps(judged, commands).length > 0;
@@ -195,10 +195,10 @@ export function recoverOperation(state: StateDocument, input: RecoveryInput): Re
     // `endedAt` stays null because the end was not observed.
     return end === null ? step : { ...step, state: end };
   });
-  if (isOpen) return { document: { ...next, operation: { ...operation, steps } }, closed: null };
+  if (isOpen) return { state: { ...next, operation: { ...operation, steps } }, closed: null };
   // Prefer the archived copy, which was written by the command that saw the result.
   const closed = archived ?? { ...operation, steps, ...finalOperationStatus(steps, judged) };
-  return { document: closeOperation(next, { status: closed.status, at }), closed };
+  return { state: closeOperation(next, { status: closed.status, at }), closed };
 }
 
 /** These commands stop VMs anyway, so they can take over an interrupted start or stop. */
@@ -280,7 +280,7 @@ interface RecoveredStep extends ClassifiedStep {
   readonly end: 'complete' | 'lost' | null;
 }
 
-function recordVerdict(state: StateDocument, recovered: RecoveredStep): StateDocument {
+function recordVerdict(state: LabState, recovered: RecoveredStep): LabState {
   const { step, operation, at, verdict, end } = recovered;
   if (verdict === 'stays' || verdict === 'resolved') return state;
   const kind = eventKind(recovered);
@@ -302,7 +302,7 @@ function eventKind({ verdict, end, accepted }: RecoveredStep): string {
   return `step.${end ?? verdict}`;
 }
 
-function applyToNode(state: StateDocument, recovered: RecoveredStep, end: 'complete' | 'lost'): StateDocument {
+function applyToNode(state: LabState, recovered: RecoveredStep, end: 'complete' | 'lost'): LabState {
   const { step, found } = recovered;
   const changed = updateInstance(step.action, (record) => applyToInstance(record, recovered, end))(state);
   // A replacement becomes the current instance once its guest has run.
@@ -314,16 +314,18 @@ function applyToInstance(record: NodeRecord, recovered: RecoveredStep, end: 'com
   const { found, accepted, step } = recovered;
   const stepKind = stepKinds[step.action.kind];
   const state = end === 'complete' ? stateAfterSuccess[stepKind.effect] : stateAfterFailure(step.action.kind, 'lost');
-  const parts = record.parts.map((part): Resource => {
-    if (isActionTarget(part, step.action))
-      return { ...part, state, outputs: { ...part.outputs, ...recoveredOutputs(recovered) } };
-    return state === 'destroyed' && stepKind.children?.includes(part.kind) === true ? { ...part, state } : part;
+  const updated = mapResources(record, (resource): Resource => {
+    if (isActionTarget(resource, step.action))
+      return { ...resource, state, outputs: { ...resource.outputs, ...recoveredOutputs(recovered) } };
+    return state === 'destroyed' && stepKind.children?.includes(resource.kind) === true
+      ? { ...resource, state }
+      : resource;
   });
   // Forget a process whose exit the user confirmed, so that recovery does not ask again.
   const process = accepted ? null : (found?.identity ?? record.process);
   // A guest that has run may have written data, so it must never be rolled back.
-  const life = found !== null && !found.paused && record.life === 'creating' ? 'committed' : record.life;
-  return { ...record, parts, process, life };
+  const phase = found !== null && !found.paused && record.phase === 'creating' ? 'committed' : record.phase;
+  return { ...updated, process, phase };
 }
 
 function recoveredOutputs({ verdict, step, found, evidence }: RecoveredStep): Resource['outputs'] {

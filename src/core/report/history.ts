@@ -5,14 +5,7 @@ import { type MutatingCommand, noNode } from '../plan/actions.ts';
 import { compareEnvelope } from '../plan/diff.ts';
 import { stepKinds } from '../plan/step-kinds.ts';
 import type { ClassifiedStep } from '../recovery/verdicts.ts';
-import type {
-  CommandOption,
-  ArchivedOperation,
-  NodeRecord,
-  Operation,
-  StateDocument,
-  StepRecord,
-} from '../state/model.ts';
+import type { CommandOption, ArchivedOperation, NodeRecord, Operation, LabState, StepRecord } from '../state/model.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import type { OperationHistory, PastOperation, PastStep, RecoveredOperation, RecoveredStep } from './reports.ts';
 
@@ -20,15 +13,15 @@ import type { OperationHistory, PastOperation, PastStep, RecoveredOperation, Rec
 export function recoveredOperation(
   operation: Operation,
   classified: readonly ClassifiedStep[],
-  now: Pick<RecoveredOperation, 'status'> & Pick<RecoveryContext, 'document'>,
+  now: Pick<RecoveredOperation, 'status'> & Pick<RecoveryContext, 'state'>,
 ): RecoveredOperation {
   const { id, command } = operation;
-  const { status, document } = now;
+  const { status, state } = now;
   return {
     id,
     command,
     status,
-    steps: classified.map((each) => recoveredStep({ operation, document, classified: each })),
+    steps: classified.map((each) => recoveredStep({ operation, state, classified: each })),
   };
 }
 
@@ -90,7 +83,7 @@ function manualCheck({ step, evidence }: ClassifiedStep): string {
 interface RecoveryContext {
   readonly operation: Operation;
   /** The state with the verdicts applied. */
-  readonly document: StateDocument;
+  readonly state: LabState;
   readonly classified: ClassifiedStep;
 }
 
@@ -105,7 +98,7 @@ export function finishPowerChangeCommand(operation: Operation, steps: readonly S
 }
 
 /** Suggests the least disruptive command that finishes the work, without repeating a stop or replacement. */
-function resumeCommand({ operation, document, classified }: RecoveryContext): readonly string[] {
+function resumeCommand({ operation, state, classified }: RecoveryContext): readonly string[] {
   const { command } = operation;
   const { node, kind } = classified.step.action;
   const original = originalCommand(operation, [node]);
@@ -117,7 +110,7 @@ function resumeCommand({ operation, document, classified }: RecoveryContext): re
     return finishPowerChangeCommand(operation, [classified.step]);
   switch (command) {
     case 'recreate':
-      return [...finishRecreateCommand(document, node), ...options];
+      return [...finishRecreateCommand(state, node), ...options];
     case 'reload':
       // `up` cannot apply shares that are still pending.
       if (options.includes('--shares')) return original;
@@ -193,16 +186,13 @@ function repeatCommand({ operation, inputs }: ArchivedOperation): readonly strin
 }
 
 /** Warns about an unfinished recreate. */
-export function recreateWarnings(
-  document: Pick<StateDocument, 'nodes' | 'replacements'>,
-  node: string,
-): readonly Warning[] {
-  const replacement = document.replacements[node];
+export function recreateWarnings(state: Pick<LabState, 'nodes' | 'replacements'>, node: string): readonly Warning[] {
+  const replacement = state.replacements[node];
   if (replacement === undefined) return [];
-  if (replacement.coming === null) return [warning('superseded_instance_left', { node })];
-  const finishing = finishRecreateCommand(document, node);
+  if (replacement.replacement === null) return [warning('superseded_instance_left', { node })];
+  const finishing = finishRecreateCommand(state, node);
   // Rollback is possible while the old instance is still current.
-  const canRollBack = finishing[0] === 'recreate' && document.nodes[node]?.life === 'committed';
+  const canRollBack = finishing[0] === 'recreate' && state.nodes[node]?.phase === 'committed';
   return [warning('recreate_incomplete', { node, finish: finishing, canRollBack })];
 }
 
@@ -230,15 +220,17 @@ function durationMs(from: Instant | null, to: Instant | null): number | null {
 
 /** Once the replacement is current, `up` can finish guest setup and cleanup. */
 export function finishRecreateCommand(
-  { nodes, replacements }: Pick<StateDocument, 'nodes' | 'replacements'>,
+  { nodes, replacements }: Pick<LabState, 'nodes' | 'replacements'>,
   node: string,
 ): NextCommand {
   const current = nodes[node];
-  const replacement = replacements[node]?.coming ?? null;
-  if (current === undefined || current.life === 'destroyed') return ['recreate', node];
+  const replacement = replacements[node]?.replacement ?? null;
+  if (current === undefined || current.phase === 'destroyed') return ['recreate', node];
   if (replacement === null) return ['up', node];
   // Lab-wide settings need a whole-lab recreate.
-  return compareEnvelope(current.madeFor, replacement.record.madeFor).length > 0 ? ['recreate'] : ['recreate', node];
+  return compareEnvelope(current.labSettings, replacement.record.labSettings).length > 0
+    ? ['recreate']
+    : ['recreate', node];
 }
 
 /** Rebuilds the command line for these nodes. `--delete-persistent` takes no node arguments. */
@@ -257,25 +249,25 @@ function originalOptions({ asked, steps }: Operation): readonly CommandOption[] 
   return steps.some(({ action }) => action.kind === 'stop_vm' && action.force) ? ['--force'] : [];
 }
 
-type LockOwnerIdentity = NonNullable<StateDocument['fence']['owner']>['identity'];
+type LockOwnerIdentity = NonNullable<LabState['fence']['owner']>['identity'];
 
 /** Describes the running or interrupted operation, if any. */
 export function operationNote(
-  document: Pick<StateDocument, 'operation' | 'fence'> | null,
+  state: Pick<LabState, 'operation' | 'fence'> | null,
   processes: { checkLiveness(owner: LockOwnerIdentity): 'alive' | 'gone' | 'unverifiable' },
 ): string | null {
-  const operation = document?.operation ?? null;
+  const operation = state?.operation ?? null;
   if (operation === null) return null;
   const steps = operation.steps.filter((step) => step.state === 'running').map((step) => step.id);
   const at = steps.length === 0 ? '' : `, at ${steps.join(', ')}`;
-  const owner = document?.fence.owner ?? null;
+  const owner = state?.fence.owner ?? null;
   const isRunning = owner !== null && processes.checkLiveness(owner.identity) === 'alive';
   return `${operation.command} (operation ${operation.id}) ${isRunning ? 'is running' : 'has not finished'}${at}`;
 }
 
 /** Warns about an unfinished destroy. */
-export function destructionWarnings({ name, life }: Pick<NodeRecord, 'name' | 'life'>): readonly Warning[] {
-  return life === 'destroying' ? [warning('destroy_incomplete', { node: name })] : [];
+export function destructionWarnings({ name, phase }: Pick<NodeRecord, 'name' | 'phase'>): readonly Warning[] {
+  return phase === 'destroying' ? [warning('destroy_incomplete', { node: name })] : [];
 }
 
 export type DiskCommandName = Extract<MutatingCommand, `disk ${string}`>;

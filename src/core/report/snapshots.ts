@@ -3,7 +3,7 @@ import type { Instant, NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
 import { type AuthorizedSnapshot, detachesShares, type RestoreGrant } from '../plan/authorize-snapshot.ts';
 import { diskPath } from '../spec/disks.ts';
-import { isPersistentDisk, type StateDocument } from '../state/model.ts';
+import { isPersistentDisk, type LabState } from '../state/model.ts';
 import type { LabSnapshot } from '../state/saved-vm.ts';
 import { labSnapshots, lostNodes } from '../state/snapshots.ts';
 
@@ -25,8 +25,8 @@ interface ListedSnapshot {
   readonly lostNodes: readonly NodeName[];
 }
 
-export function snapshotListReport(document: StateDocument | null): SnapshotListReport {
-  const all = labSnapshots(document);
+export function snapshotListReport(state: LabState | null): SnapshotListReport {
+  const all = labSnapshots(state);
   const snapshots = all
     .filter(({ complete }) => complete)
     .map((snapshot) => ({
@@ -41,18 +41,18 @@ export function snapshotListReport(document: StateDocument | null): SnapshotList
         running: wasRunning,
         memory: memory !== null,
       })),
-      lostNodes: lostNodes(document, snapshot),
+      lostNodes: lostNodes(state, snapshot),
     }));
   return { snapshots, incomplete: all.filter(({ complete }) => !complete).map(({ name }) => name) };
 }
 
 /** Lists every disk that a restore rewinds, and the nodes that it leaves alone. */
 export function restoreLines(
-  document: StateDocument,
+  state: LabState,
   { snapshot, grants }: AuthorizedSnapshot<RestoreGrant>,
 ): readonly string[] {
-  const others = Object.values(document.nodes)
-    .filter(({ name, life }) => life !== 'destroyed' && grants.every(({ record }) => record.name !== name))
+  const others = Object.values(state.nodes)
+    .filter(({ name, phase }) => phase !== 'destroyed' && grants.every(({ record }) => record.name !== name))
     .map(({ name }) => `  keeps    node ${name}, which is not restored`);
   return [
     title(snapshot),

@@ -15,8 +15,8 @@ export interface MulticastGroup {
  * Derives the private network from the lab id, to isolate labs. The formula must not change, or new VMs could not reach
  * running ones.
  */
-export function multicastGroup(deployment: Uuid, sha256: Sha256): MulticastGroup {
-  const digest = sha256(`multicast ${deployment}`);
+export function multicastGroup(labId: Uuid, sha256: Sha256): MulticastGroup {
+  const digest = sha256(`multicast ${labId}`);
   const byteAt = (index: number): number => Number.parseInt(digest.slice(index * 2, index * 2 + 2), 16);
   // 239.192.0.0/14 is the part of multicast space that RFC 2365 leaves to an organisation.
   const group = [239, 192 + (byteAt(0) & 3), byteAt(1), byteAt(2)].join('.');
@@ -25,7 +25,7 @@ export function multicastGroup(deployment: Uuid, sha256: Sha256): MulticastGroup
 }
 
 interface NicIdentity {
-  readonly deployment: Uuid;
+  readonly labId: Uuid;
   /** Dotted decimal. */
   readonly address: string;
   readonly nic: 'management' | 'private';
@@ -36,7 +36,7 @@ interface NicIdentity {
  * unique in the lab.
  */
 export function macAddress(identity: NicIdentity, sha256: Sha256): string {
-  const digest = sha256(`mac ${identity.deployment}`);
+  const digest = sha256(`mac ${identity.labId}`);
   const byteAt = (index: number): number => Number.parseInt(digest.slice(index * 2, index * 2 + 2), 16);
   const nicBit = identity.nic === 'private' ? 1 : 0;
   const lastOctet = Number(identity.address.split('.').at(-1));

@@ -1,6 +1,6 @@
 // Rules for reformatting damaged data disks and naming their safety snapshots.
 import type { Instant } from '../base/primitives.ts';
-import type { Resource } from '../state/model.ts';
+import type { Resource } from '../state/resources.ts';
 import { isSavedVmTag } from '../state/saved-vm.ts';
 import type { NodeSpec } from './spec.ts';
 import { formatSize } from './units.ts';
@@ -71,7 +71,7 @@ export const clearedReformatOutputs = { reset: null, resetProof: null, resetWhy:
 export function withoutSnapshot(outputs: Outputs, snapshot: string): Outputs {
   return {
     ...outputs,
-    notReset: null,
+    reformatBlocker: null,
     ...reformatSnapshotOutput(reformatSnapshots(outputs).filter((name) => name !== snapshot)),
   };
 }

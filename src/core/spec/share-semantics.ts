@@ -2,7 +2,6 @@
 import { findCatalogImage } from '../image/catalog.ts';
 import type { Notice } from '../manifest/diagnostics.ts';
 import type { NodeRecord } from '../state/model.ts';
-import { resourceOutputs } from '../state/queries.ts';
 import type { ShareServer } from './shares.ts';
 import type { NodeSpec } from './spec.ts';
 
@@ -14,7 +13,7 @@ const oldKernelFamilies: ReadonlySet<string> = new Set(['u22', 'd12', 'el8', 'el
  * is assumed to have a current kernel, because a failed mmap is visible and a truncated read is not.
  */
 export function canMapUncached(spec: Pick<NodeSpec, 'image'>, record: NodeRecord | null): boolean {
-  const { kernel = null, instanceId = null } = record === null ? {} : resourceOutputs(record, 'guest');
+  const { kernel = null, instanceId = null } = record === null ? {} : record.guestSetup.outputs;
   if (kernel !== null) {
     const [major = 0, minor = 0] = kernel.split('.').map(Number);
     return major > 6 || (major === 6 && minor >= 6);

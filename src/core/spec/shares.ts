@@ -3,7 +3,6 @@ import type { NodeName } from '../base/primitives.ts';
 import { parseJson } from '../base/schema.ts';
 import type { Failure } from '../errors/result.ts';
 import { type NodeRecord, type ProcessIdentity, processIdentitySchema } from '../state/model.ts';
-import { resourceOutputs } from '../state/queries.ts';
 import type { ShareTransport } from './devices.ts';
 import { loginUid, type ShareSpec } from './spec.ts';
 import type { VmSockets } from './vm.ts';
@@ -72,8 +71,8 @@ export const serverOutput = (index: number): `server${string}` => `server${index
 /** Output key for the identity of the shared directory. */
 export const sourceOutput = (index: number): `source${string}` => `source${index}`;
 
-export function recordedServer(record: Pick<NodeRecord, 'parts'>, index: number): ProcessIdentity | null {
-  const recorded = resourceOutputs(record, 'shares')[serverOutput(index)];
+export function recordedServer(record: Pick<NodeRecord, 'shareServers'>, index: number): ProcessIdentity | null {
+  const recorded = record.shareServers?.outputs[serverOutput(index)];
   if (typeof recorded !== 'string') return null;
   return processIdentitySchema.safeParse(parseJson(recorded)).data ?? null;
 }
@@ -120,14 +119,14 @@ export const firstOrdinaryIds: LoginIds = { uid: 1000, gid: 1000 };
 
 /** Returns the IDs that the guest last reported for its login user, or else the IDs that it is expected to assign. */
 export function loginIds(record: NodeRecord): LoginIds {
-  const reported = resourceOutputs(record, 'guest');
-  const seeded = resourceOutputs(record, 'seed').loginUid ?? loginUid(record.madeFor.envelope, null);
+  const reported = record.guestSetup.outputs;
+  const seeded = record.seed.outputs.loginUid ?? loginUid(record.labSettings.envelope, null);
   return { uid: reported.loginUid ?? seeded ?? firstOrdinaryIds.uid, gid: reported.loginGid ?? firstOrdinaryIds.gid };
 }
 
 /** Whether the node has had virtiofs shares without ID mapping. Its files on the host then carry guest IDs. */
 export function hasUnmappedShares(record: NodeRecord): boolean {
-  const outputs = resourceOutputs(record, 'shares');
+  const outputs = record.shareServers?.outputs ?? {};
   return outputs[serverOutput(0)] !== undefined && outputs.loginUid === undefined;
 }
 
@@ -143,8 +142,7 @@ export function shareTag(index: number): string {
   return `paddock-share-${index}`;
 }
 
-/** The state stores the transport as the output `way`. Defaults to virtiofs if no transport was recorded. */
-export function recordedShareTransport({ parts }: Pick<NodeRecord, 'parts'>): ShareTransport {
-  const part = parts.find(({ kind }) => kind === 'shares');
-  return part?.outputs.way === '9p' ? '9p' : 'virtiofs';
+/** Defaults to virtiofs if no transport was recorded. */
+export function recordedShareTransport({ shareServers }: Pick<NodeRecord, 'shareServers'>): ShareTransport {
+  return shareServers?.outputs.transport ?? 'virtiofs';
 }

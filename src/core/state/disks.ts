@@ -11,25 +11,25 @@ import {
   isPersistentDisk,
   type NodeRecord,
   type Operation,
-  type Resource,
   type RetainedDisk,
-  type StateDocument,
+  type LabState,
 } from './model.ts';
 import { labPaths } from './paths.ts';
 import { findInstance } from './queries.ts';
+import type { Resource } from './resources.ts';
 
 /**
  * Lists the disks that a new instance of a node could reattach, in order of preference: those of the current instance,
  * those of an unfinished replacement, and then retained disks.
  */
 export function reattachableDisks(
-  state: StateDocument,
+  state: LabState,
   { name, disks }: Pick<NodeSpec, 'name' | 'disks'>,
 ): readonly RetainedDisk[] {
   const current = state.nodes[name];
   const retained = retainedDisksOf(state, name);
-  if (current === undefined || current.life === 'destroyed') return retained;
-  const replacement = state.replacements[name]?.coming?.record;
+  if (current === undefined || current.phase === 'destroyed') return retained;
+  const replacement = state.replacements[name]?.replacement?.record;
   return [
     ...persistentDisks(current),
     ...newlyPersistentDisks(current, disks),
@@ -39,16 +39,16 @@ export function reattachableDisks(
 }
 
 /** The retained disks of a node, newest first. For equal timestamps, the later entry counts as newer. */
-export function retainedDisksOf(state: Pick<StateDocument, 'retained'>, name: string): readonly RetainedDisk[] {
+export function retainedDisksOf(state: Pick<LabState, 'retained'>, name: string): readonly RetainedDisk[] {
   const disks = state.retained.filter((disk) => disk.node === name);
   return disks.toReversed().sort((a, b) => Date.parse(b.retainedAt) - Date.parse(a.retainedAt));
 }
 
 /** The persistent disks of an instance that may contain data. */
 export function persistentDisks(record: NodeRecord): readonly RetainedDisk[] {
-  return record.parts.flatMap((part) => {
-    if (part.kind !== 'data_disk' || !isPersistentDisk(record, part.disk) || !mayHoldData(part.state)) return [];
-    return toRetainedDisk(record, part, record.createdAt) ?? [];
+  return record.disks.flatMap((resource) => {
+    if (!isPersistentDisk(record, resource.disk) || !mayHoldData(resource.state)) return [];
+    return toRetainedDisk(record, resource, record.createdAt) ?? [];
   });
 }
 
@@ -64,9 +64,9 @@ function newlyPersistentDisks(current: NodeRecord, wanted: readonly DiskSpec[]):
 
 /** The disks that an instance inherited. If the instance is abandoned, they pass to the next one. */
 function reattachedDisks(record: NodeRecord): readonly RetainedDisk[] {
-  return record.parts.flatMap((part) => {
-    if (part.outputs.reattached !== true || part.state !== 'complete') return [];
-    return toRetainedDisk(record, part, record.createdAt) ?? [];
+  return record.disks.flatMap((resource) => {
+    if (resource.outputs.reattached !== true || resource.state !== 'complete') return [];
+    return toRetainedDisk(record, resource, record.createdAt) ?? [];
   });
 }
 
@@ -77,32 +77,32 @@ function mayHoldData(state: Resource['state']): boolean {
 
 /** Adds a persistent disk to the list of retained disks. */
 export function retainDisk(
-  state: StateDocument,
+  state: LabState,
   { action, at }: { readonly action: ActionOf<'retain_data_disk'>; readonly at: Instant },
-): StateDocument {
+): LabState {
   const { diskUuid } = action;
   const record = findInstance(state, action);
-  const part = record?.parts.find((each) => each.diskUuid === diskUuid);
-  const retained = record === undefined || part === undefined ? null : toRetainedDisk(record, part, at);
+  const resource = record?.disks.find((each) => each.diskUuid === diskUuid);
+  const retained = record === undefined || resource === undefined ? null : toRetainedDisk(record, resource, at);
   if (retained === null) return state;
   return { ...state, retained: [...state.retained.filter((each) => each.diskUuid !== diskUuid), retained] };
 }
 
 /** Returns null if the disk is not in the node's spec. */
-function toRetainedDisk(record: NodeRecord, part: Resource, retainedAt: Instant): RetainedDisk | null {
-  const spec = record.spec.disks.find((each) => each.id === part.disk);
-  if (spec === undefined || part.diskUuid === null) return null;
-  const size = part.outputs.virtualSizeBytes;
+function toRetainedDisk(record: NodeRecord, resource: Resource, retainedAt: Instant): RetainedDisk | null {
+  const spec = record.spec.disks.find((each) => each.id === resource.disk);
+  if (spec === undefined || resource.diskUuid === null) return null;
+  const size = resource.outputs.virtualSizeBytes;
   return {
-    diskUuid: part.diskUuid,
+    diskUuid: resource.diskUuid,
     node: record.name,
     disk: spec.id,
     path: spec.path,
     fs: spec.fs,
     virtualSizeBytes: typeof size === 'number' ? size : spec.sizeBytes,
-    file: part.file ?? labPaths.dataDisk(part.diskUuid),
+    file: resource.file ?? labPaths.dataDisk(resource.diskUuid),
     retainedAt,
-    ...diskMarks(part.outputs),
+    ...diskMarks(resource.outputs),
   };
 }
 
@@ -150,15 +150,15 @@ export function unfinishedRestores(record: NodeRecord): readonly {
   readonly persistent: boolean;
   readonly failure: FailureOf<'restore_unfinished'> | FailureOf<'snapshot_restore_unfinished'>;
 }[] {
-  const { name, spec, parts, restoring } = record;
+  const { name, spec, disks, restoring } = record;
   if (restoring !== undefined) {
     const persistent = persistentDisks(record).length > 0;
     return [{ persistent, failure: failure('snapshot_restore_unfinished', { node: name, snapshot: restoring }) }];
   }
-  return parts.flatMap(({ disk, outputs }) => {
+  return disks.flatMap(({ disk, outputs }) => {
     const { restoring: snapshot } = outputs;
     if (typeof snapshot !== 'string') return [];
-    const path = diskPath(spec, disk ?? '');
+    const path = diskPath(spec, disk);
     const persistent = isPersistentDisk(record, disk);
     return [{ persistent, failure: failure('restore_unfinished', { node: name, path, snapshot }) }];
   });

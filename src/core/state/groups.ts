@@ -1,7 +1,7 @@
 // The inventory groups that a lab records, so that commands can select a group without reading the manifest.
 import type { NodeName } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
-import type { Deployment, StateDocument } from './model.ts';
+import type { LabRecord, LabState } from './model.ts';
 
 /** The nodes of each group, including those of its child groups, in manifest order. */
 export type GroupMembers = ReadonlyMap<string, readonly NodeName[]>;
@@ -15,8 +15,8 @@ export function isImplicitGroup(name: string): boolean {
  * Replaces the lab's groups with those of a manifest. An existing node that the manifest omits stays in its groups, as
  * it keeps its applied spec. A lab that has only the implicit groups has no `groups` key.
  */
-export function recordGroups(deployment: Deployment, state: StateDocument, wanted: GroupMembers): Deployment {
-  const { groups: recorded = [], ...lab } = deployment;
+export function recordGroups(labRecord: LabRecord, state: LabState, wanted: GroupMembers): LabRecord {
+  const { groups: recorded = [], ...lab } = labRecord;
   const omitted = existingNodeNames(state).filter((name) => wanted.get('all')?.includes(name) !== true);
   const merged = new Map(wanted);
   for (const { name, nodes } of [...recorded, { name: 'all', nodes: omitted }]) {
@@ -29,8 +29,8 @@ export function recordGroups(deployment: Deployment, state: StateDocument, wante
 }
 
 /** The lab's groups, including members that are destroyed or not yet created. */
-export function recordedGroups({ deployment, nodes }: StateDocument): GroupMembers {
-  const groups = deployment?.groups ?? [{ name: 'all', nodes: Object.values(nodes).map(({ name }) => name) }];
+export function recordedGroups({ lab, nodes }: LabState): GroupMembers {
+  const groups = lab?.groups ?? [{ name: 'all', nodes: Object.values(nodes).map(({ name }) => name) }];
   return new Map(groups.map((group) => [group.name, group.nodes]));
 }
 
@@ -48,7 +48,7 @@ export function restrictGroups(groups: GroupMembers, present: readonly NodeName[
   return restricted;
 }
 
-export function existingNodeNames(state: StateDocument | null): readonly NodeName[] {
+export function existingNodeNames(state: LabState | null): readonly NodeName[] {
   const records = Object.values(state?.nodes ?? {});
-  return records.filter(({ life }) => life !== 'destroyed').map(({ name }) => name);
+  return records.filter(({ phase }) => phase !== 'destroyed').map(({ name }) => name);
 }

@@ -1,6 +1,7 @@
-// The schema and types of a lab's state. Stored keys use `deployment` for the lab, `life` for an instance's lifecycle
-// phase, and `parts` for its resources.
+// The model of a lab's state. stored-format.ts maps it to the state file. The records that have a schema here are
+// stored as they are.
 import * as z from 'zod';
+import type { Instant, NodeName, Uuid } from '../base/primitives.ts';
 import {
   flag,
   type Infer,
@@ -17,10 +18,18 @@ import {
   uuid,
 } from '../base/schema.ts';
 import { actionSchema, mutatingCommandSchema } from '../plan/actions.ts';
-import { diskSpecSchema, nodeSpecSchema, portForwardSchema, sharedPolicySchema } from '../spec/spec.ts';
+import {
+  diskSpecSchema,
+  nodeSpecSchema,
+  portForwardSchema,
+  sharedPolicySchema,
+  type NodeSpec,
+  type SharedPolicy,
+} from '../spec/spec.ts';
 import { networkFaultSchema } from './network-faults.ts';
-import { type DiskMarks, diskMarksSchema, resourceOutputsSchema } from './outputs.ts';
-import { labSnapshotSchema, snapshotNameSchema, suspensionSchema } from './saved-vm.ts';
+import { type DiskMarks, diskMarksSchema, type DiskOutputs } from './outputs.ts';
+import type { NodeResources } from './resources.ts';
+import { labSnapshotSchema, snapshotNameSchema, type suspensionSchema } from './saved-vm.ts';
 
 /** Version of the state format. Newer state is read-only, and older state is upgraded by serialize.ts. */
 export const stateSchemaVersion = 2;
@@ -34,7 +43,10 @@ export const guestStages = ['hostname', 'names', 'address', 'time', 'control', '
 export type GuestStage = (typeof guestStages)[number];
 
 /** A normalized relative path. Paths in the state select files to delete, so they must stay in the lab directory. */
-const labPath = matching(/^(?!.*(?:^|\/)\.{1,2}(?:\/|$))[^/\0]+(?:\/[^/\0]+)*$/, 'a path inside the lab directory');
+export const labPath = matching(
+  /^(?!.*(?:^|\/)\.{1,2}(?:\/|$))[^/\0]+(?:\/[^/\0]+)*$/,
+  'a path inside the lab directory',
+);
 
 /** Identifies a process even if its pid is reused. Unknown values are null and never count as a match. */
 export type ProcessIdentity = Infer<typeof processIdentitySchema>;
@@ -69,14 +81,14 @@ const failedCommandSchema = z.lazy(() =>
 );
 
 export type StepError = Infer<typeof stepErrorSchema>;
-const stepErrorSchema = z.strictObject({ reason: text, message: text, command: failedCommandSchema.nullable() });
+export const stepErrorSchema = z.strictObject({ reason: text, message: text, command: failedCommandSchema.nullable() });
 
 /**
  * A `claimed` step is selected to run, but its effect has not started. A step is committed as `running` before its
  * effect starts. A `lost` step was interrupted.
  */
 export type StepState = Infer<typeof stepStateSchema>;
-const stepStateSchema = z.enum(['pending', 'claimed', 'running', 'complete', 'error', 'lost']);
+export const stepStateSchema = z.enum(['pending', 'claimed', 'running', 'complete', 'error', 'lost']);
 
 export type StepRecord = Infer<typeof stepRecordSchema>;
 const stepRecordSchema = z.lazy(() =>
@@ -147,23 +159,6 @@ export interface ArchivedOperation {
   readonly inputs: string | null;
 }
 
-/** One component of an instance, such as a disk or the VM. Its state follows the last step that acted on it. */
-export type Resource = Infer<typeof resourceSchema>;
-const resourceSchema = z.strictObject({
-  kind: z.enum(['node_record', 'host_key', 'root_disk', 'data_disk', 'seed', 'firmware_vars', 'shares', 'vm', 'guest']),
-  /** DiskSpec.id for a data disk, otherwise null. */
-  disk: text.nullable(),
-  diskUuid: uuid.nullable(),
-  state: z.enum([...stepStateSchema.options, 'retained', 'destroyed']),
-  file: labPath.nullable(),
-  /** Values reported by steps. They are kept after a failure. */
-  outputs: resourceOutputsSchema,
-  error: stepErrorSchema.nullable(),
-});
-
-export type ResourceKind = Resource['kind'];
-export type ResourceState = Resource['state'];
-
 export type MachineRecord = Infer<typeof machineRecordSchema>;
 export const machineRecordSchema = z.strictObject({
   /** A versioned type such as `pc-q35-7.2`. The alias `q35` changes with QEMU. */
@@ -176,7 +171,7 @@ export const machineRecordSchema = z.strictObject({
 });
 
 export type ImageRecord = Infer<typeof imageRecordSchema>;
-const imageRecordSchema = z.strictObject({
+export const imageRecordSchema = z.strictObject({
   /** The requested selector, normalized. */
   selector: text,
   /** `sha256:<hex>` of the base image file. */
@@ -186,7 +181,7 @@ const imageRecordSchema = z.strictObject({
 });
 
 export type GuestRecord = Infer<typeof guestRecordSchema>;
-const guestRecordSchema = z.strictObject({
+export const guestRecordSchema = z.strictObject({
   /** The instance id that the guest reported. */
   instanceId: uuid,
   readyAt: instant,
@@ -203,37 +198,34 @@ const guestRecordSchema = z.strictObject({
 });
 
 /** One instance of a node. */
-export type NodeRecord = Infer<typeof nodeRecordSchema>;
-export const nodeRecordSchema = z.strictObject({
-  name: nodeName,
-  uuid,
-  address: text,
-  createdAt: instant,
+export interface NodeRecord extends NodeResources {
+  readonly name: NodeName;
+  readonly uuid: Uuid;
+  readonly address: string;
+  readonly createdAt: Instant;
   /** `creating` until the VM has run once. A rollback may delete artifacts only in that phase. */
-  life: z.enum(['creating', 'committed', 'destroying', 'destroyed']),
+  readonly phase: 'creating' | 'committed' | 'destroying' | 'destroyed';
   /** The spec that the artifacts were built from. */
-  spec: nodeSpecSchema,
+  readonly spec: NodeSpec;
   /** The lab-wide settings that the instance was created with. Its seed keeps them if the lab's settings change. */
-  madeFor: sharedPolicySchema,
+  readonly labSettings: SharedPolicy;
   /** Pinned at creation. */
-  machine: machineRecordSchema.nullable(),
-  image: imageRecordSchema.nullable(),
+  readonly machine: MachineRecord | null;
+  readonly image: ImageRecord | null;
   /** `nodes/<name>-<uuid8>`. */
-  folder: labPath,
-  /** The resources of the instance, such as its disks and its VM. */
-  parts: z.array(resourceSchema),
+  readonly folder: string;
   /** The most recently started VM process. Kept after it exits. */
-  process: processIdentitySchema.nullable(),
+  readonly process: ProcessIdentity | null;
   /** Loopback port that is forwarded to the guest's SSH server. */
-  sshPort: positiveInt.nullable(),
+  readonly sshPort: number | null;
   /** The number in the mount tag of the first share. Absent means 0. */
-  firstShareTag: nonNegativeInt.exactOptional(),
-  guest: guestRecordSchema.nullable(),
+  readonly firstShareTag?: number;
+  readonly guest: GuestRecord | null;
   /** The lab snapshot of an unfinished restore. The node must not start while this is set. */
-  restoring: snapshotNameSchema.exactOptional(),
+  readonly restoring?: Infer<typeof snapshotNameSchema>;
   /** The saved VM that the next start loads. The guest has not run since its disks were in that state. */
-  suspended: suspensionSchema.exactOptional(),
-});
+  readonly suspended?: Infer<typeof suspensionSchema>;
+}
 
 /**
  * Whether commands can act on a node. A `lost` node is missing from the state and needs `recover --adopt`. A `newer`
@@ -242,7 +234,7 @@ export const nodeRecordSchema = z.strictObject({
 export type RegistrationStatus = 'recorded' | 'lost' | 'newer';
 
 export type AppliedNode = Infer<typeof appliedNodeSchema>;
-const appliedNodeSchema = z.strictObject({
+export const appliedNodeSchema = z.strictObject({
   spec: nodeSpecSchema,
   specHash,
   protect: flag,
@@ -252,20 +244,21 @@ const appliedNodeSchema = z.strictObject({
 });
 
 /** A replacement under construction. Once its VM has run, it becomes current and owns the persistent disks. */
-export type ReplacementInstance = Infer<typeof replacementInstanceSchema>;
-const replacementInstanceSchema = z.strictObject({ record: nodeRecordSchema, applied: appliedNodeSchema });
+export interface ReplacementInstance {
+  readonly record: NodeRecord;
+  readonly applied: AppliedNode;
+}
 
-/** The instances of a node other than the current one. */
-export type Replacement = Infer<typeof replacementSchema>;
-const replacementSchema = z.strictObject({
-  /** The new instance that a recreate is building. Null once it has become current or was removed. */
-  coming: replacementInstanceSchema.nullable(),
+/** The instances that an unfinished recreate keeps beside the current one. */
+export interface Recreation {
+  /** The new instance. Null once it has become current or was removed. */
+  readonly replacement: ReplacementInstance | null;
   /** Replaced or abandoned instances. Their artifacts stay until the current guest is ready. */
-  going: z.array(nodeRecordSchema),
-});
+  readonly superseded: readonly NodeRecord[];
+}
 
-export type Deployment = Infer<typeof deploymentSchema>;
-const deploymentSchema = z.strictObject({
+export type LabRecord = Infer<typeof labRecordSchema>;
+export const labRecordSchema = z.strictObject({
   id: uuid,
   createdAt: instant,
   ...sharedPolicySchema.shape,
@@ -282,7 +275,7 @@ const deploymentSchema = z.strictObject({
 
 /** A data disk that outlived its node. */
 export type RetainedDisk = Infer<typeof retainedDiskSchema>;
-const retainedDiskSchema = z.lazy(() =>
+export const retainedDiskSchema = z.lazy(() =>
   z.strictObject({
     diskUuid: uuid,
     node: nodeName,
@@ -298,7 +291,7 @@ const retainedDiskSchema = z.lazy(() =>
 );
 
 export type RecordedEvent = Infer<typeof recordedEventSchema>;
-const recordedEventSchema = z.strictObject({
+export const recordedEventSchema = z.strictObject({
   /** Deduplicates events that are recorded twice. */
   key: text,
   at: instant,
@@ -319,53 +312,52 @@ const fenceOwnerSchema = z.strictObject({
 
 /** The state lock. Only the owner may write the state. The epoch increases with every takeover. */
 export type Fence = Infer<typeof fenceSchema>;
-const fenceSchema = z.strictObject({ epoch: nonNegativeInt, owner: fenceOwnerSchema.nullable() });
+export const fenceSchema = z.strictObject({ epoch: nonNegativeInt, owner: fenceOwnerSchema.nullable() });
 
-/** The state of a lab. Every change commits the whole document atomically, so a crash cannot leave it half updated. */
-export type StateDocument = Infer<typeof stateDocumentSchema>;
-export const stateDocumentSchema = z.strictObject({
-  schema: z.literal(stateSchemaVersion),
+/** The state of a lab. Every change commits all of it atomically, so a crash cannot leave it half updated. */
+export interface LabState {
+  readonly schema: typeof stateSchemaVersion;
   /** Commit number, which is also in the file name. */
-  version: positiveInt,
+  readonly version: number;
   /** The Paddock version that wrote the commit. */
-  writtenBy: text,
-  fence: fenceSchema,
+  readonly writtenBy: string;
+  readonly fence: Fence;
   /** Null before the first `up` and after the lab is destroyed. */
-  deployment: deploymentSchema.nullable(),
+  readonly lab: LabRecord | null;
   /** The current instance of each node, including destroyed nodes. */
-  nodes: recordOf(nodeNamePattern, memoized(nodeRecordSchema)),
+  readonly nodes: { readonly [name: string]: NodeRecord };
   /** Nodes that are being recreated. */
-  replacements: recordOf(nodeNamePattern, memoized(replacementSchema)),
-  retained: z.array(retainedDiskSchema),
+  readonly replacements: { readonly [name: string]: Recreation };
+  readonly retained: readonly RetainedDisk[];
   /** The running or interrupted operation. */
-  operation: operationSchema.nullable(),
+  readonly operation: Operation | null;
   /** Oldest first. */
-  events: z.array(memoized(recordedEventSchema)),
-});
+  readonly events: readonly RecordedEvent[];
+}
 
 /**
  * True if the spec marks the disk as persistent or the disk was reattached from an earlier instance. Such a disk is
  * deleted only on explicit request.
  */
-export function isPersistentDisk({ spec, parts }: Pick<NodeRecord, 'spec' | 'parts'>, disk: string | null): boolean {
+export function isPersistentDisk({ spec, disks }: Pick<NodeRecord, 'spec' | 'disks'>, disk: string | null): boolean {
   const isPersistent = spec.disks.some(({ id, persistent }) => id === disk && persistent);
-  return isPersistent || parts.some((part) => part.disk === disk && part.outputs.reattached === true);
+  return isPersistent || disks.some((each) => each.disk === disk && each.outputs.reattached === true);
 }
 
 /** Appends an event unless its key is already present, and drops the oldest events beyond the limit. */
-export function recordEvent(state: StateDocument, event: RecordedEvent): StateDocument {
+export function recordEvent(state: LabState, event: RecordedEvent): LabState {
   if (state.events.some((each) => each.key === event.key)) return state;
   return { ...state, events: [...state.events, event].slice(-maxEvents) };
 }
 
 /** The state of a lab before its first commit. */
-export function emptyState(writtenBy: string): StateDocument {
+export function emptyState(writtenBy: string): LabState {
   return {
     schema: stateSchemaVersion,
     version: 0,
     writtenBy,
     fence: { epoch: 0, owner: null },
-    deployment: null,
+    lab: null,
     nodes: {},
     replacements: {},
     retained: [],
@@ -375,15 +367,11 @@ export function emptyState(writtenBy: string): StateDocument {
 }
 
 /** Extracts the metadata that follows a disk between instances (`DiskMarks`) from outputs or a retained disk. */
-export function diskMarks(source: Pick<Resource['outputs'], keyof DiskMarks>): DiskMarks {
+export function diskMarks(source: Pick<DiskOutputs, keyof DiskMarks>): DiskMarks {
   const marks = diskMarksSchema.keyof().options.filter((name) => (source[name] ?? false) !== false);
   return Object.fromEntries(marks.map((name) => [name, source[name]]));
 }
 
 export function isGuestStage(name: string | undefined): name is GuestStage {
   return guestStages.some((stage) => stage === name);
-}
-
-export function isDiskResource({ kind }: Pick<Resource, 'kind'>): boolean {
-  return kind === 'root_disk' || kind === 'data_disk';
 }

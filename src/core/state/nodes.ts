@@ -6,25 +6,26 @@ import { hashSpec, type NodeSpec, type SharedPolicy, type ShareSpec } from '../s
 import { persistentDisks } from './disks.ts';
 import {
   type AppliedNode,
-  type Deployment,
+  type LabRecord,
   diskMarks,
   type ImageRecord,
   type MachineRecord,
   type NodeRecord,
   type ProcessIdentity,
-  type Resource,
   type RetainedDisk,
-  type StateDocument,
+  type LabState,
 } from './model.ts';
 import { removeFaults, updateFaults } from './network-faults.ts';
 import { labPaths } from './paths.ts';
-import { findInstance, type InstanceRef, resourceOutputs } from './queries.ts';
+import { recordedPower } from './power.ts';
+import { findInstance, type InstanceRef } from './queries.ts';
+import { type Resource, type NodeResources, type DataDisk, withOutputs } from './resources.ts';
 
 interface NewNode {
   readonly spec: NodeSpec;
   readonly uuid: Uuid;
   readonly createdAt: Instant;
-  readonly madeFor: SharedPolicy;
+  readonly labSettings: SharedPolicy;
   readonly machine: MachineRecord;
   readonly image: ImageRecord;
   readonly sshPort: number;
@@ -42,41 +43,39 @@ export function newNodeRecord(node: NewNode): NodeRecord {
     uuid: node.uuid,
     address: node.spec.address,
     createdAt: node.createdAt,
-    life: 'creating',
+    phase: 'creating',
     spec: node.spec,
-    madeFor: node.madeFor,
+    labSettings: node.labSettings,
     machine: node.machine,
     image: node.image,
     folder,
-    parts: initialResources(node, folder),
+    ...initialResources(node, folder),
     process: null,
     sshPort: node.sshPort,
     guest: null,
   };
 }
 
-function initialResources(node: NewNode, folder: string): readonly Resource[] {
-  const firmware: readonly Resource[] =
-    node.machine.firmware === 'uefi' ? [pendingResource('firmware_vars', labPaths.firmwareVars(folder))] : [];
-  const shares: readonly Resource[] = node.spec.shares.length > 0 ? [pendingResource('shares', null)] : [];
-  return [
-    pendingResource('node_record', labPaths.nodeRecord(folder)),
-    pendingResource('host_key', labPaths.hostKey(node.uuid)),
-    pendingResource('root_disk', labPaths.rootDisk(folder)),
-    ...node.spec.disks.map((disk) => dataDiskResource(node, disk.id)),
-    pendingResource('seed', labPaths.seed(folder)),
-    ...firmware,
-    ...shares,
-    pendingResource('vm', null),
-    pendingResource('guest', null),
-  ];
+function initialResources(node: NewNode, folder: string): NodeResources {
+  const isUefi = node.machine.firmware === 'uefi';
+  return {
+    recordFile: pendingResource('node_record', labPaths.nodeRecord(folder)),
+    hostKey: pendingResource('host_key', labPaths.hostKey(node.uuid)),
+    rootDisk: pendingResource('root_disk', labPaths.rootDisk(folder)),
+    disks: node.spec.disks.map((disk) => dataDiskResource(node, disk.id)),
+    seed: pendingResource('seed', labPaths.seed(folder)),
+    firmwareVars: isUefi ? pendingResource('firmware_vars', labPaths.firmwareVars(folder)) : null,
+    shareServers: node.spec.shares.length > 0 ? pendingResource('shares', null) : null,
+    vm: pendingResource('vm', null),
+    guestSetup: pendingResource('guest', null),
+  };
 }
 
 function pendingResource(kind: Resource['kind'], file: string | null): Resource {
   return { kind, disk: null, diskUuid: null, state: 'pending', file, outputs: {}, error: null };
 }
 
-function dataDiskResource(node: NewNode, disk: string): Resource {
+function dataDiskResource(node: NewNode, disk: string): DataDisk {
   const retainedDisk = node.retained.find((each) => each.node === node.spec.name && each.disk === disk);
   const diskUuid = retainedDisk?.diskUuid ?? node.diskUuids[disk];
   if (diskUuid === undefined) throw new Error(`no UUID was generated for disk ${disk}`);
@@ -99,44 +98,42 @@ function dataDiskResource(node: NewNode, disk: string): Resource {
  * are deleted. Persistent disks that the replacement does not use are retained. Does nothing if the target is not the
  * node's replacement.
  */
-export function promoteReplacement(state: StateDocument, { node, uuid }: InstanceRef, at: Instant): StateDocument {
+export function promoteReplacement(state: LabState, { node, uuid }: InstanceRef, at: Instant): LabState {
   const replacement = state.replacements[node];
   const old = state.nodes[node];
-  const coming = replacement?.coming ?? null;
-  if (replacement === undefined || old === undefined || coming?.record.uuid !== uuid) return state;
-  const record = { ...coming.record, life: 'committed' as const };
+  const next = replacement?.replacement ?? null;
+  if (replacement === undefined || old === undefined || next?.record.uuid !== uuid) return state;
+  const record = { ...next.record, phase: 'committed' as const };
   const retained = disksToRetain(old, record, at);
-  const going = [...replacement.going, supersedeInstance(old, [record], retained)];
-  const deployment =
-    state.deployment === null
-      ? null
-      : { ...state.deployment, applied: { ...state.deployment.applied, [node]: coming.applied } };
+  const superseded = [...replacement.superseded, supersedeInstance(old, [record], retained)];
+  const lab = state.lab === null ? null : { ...state.lab, applied: { ...state.lab.applied, [node]: next.applied } };
   return {
     ...state,
-    deployment,
+    lab,
     nodes: { ...state.nodes, [node]: record },
-    replacements: { ...state.replacements, [node]: { coming: null, going } },
+    replacements: { ...state.replacements, [node]: { replacement: null, superseded } },
     retained: [...state.retained, ...retained],
   };
 }
 
 /** Skips incomplete disks, which may have no file. The cleanup of the old instance handles those. */
 function disksToRetain(old: NodeRecord, next: NodeRecord, at: Instant): readonly RetainedDisk[] {
-  const reattached = new Set(next.parts.map(({ diskUuid }) => diskUuid));
-  const complete = old.parts.filter(({ state }) => state === 'complete').map(({ diskUuid }) => diskUuid);
+  const reattached = new Set(next.disks.map(({ diskUuid }) => diskUuid));
+  const complete = old.disks.filter(({ state }) => state === 'complete').map(({ diskUuid }) => diskUuid);
   return persistentDisks(old)
     .filter(({ diskUuid }) => !reattached.has(diskUuid) && complete.includes(diskUuid))
     .map((disk) => ({ ...disk, retainedAt: at }));
 }
 
 /** Removes a replacement or superseded instance from the state. */
-export function removeInstance(state: StateDocument, { node, uuid }: InstanceRef): StateDocument {
+export function removeInstance(state: LabState, { node, uuid }: InstanceRef): LabState {
   const replacement = state.replacements[node];
   if (replacement === undefined) return state;
-  const coming = replacement.coming?.record.uuid === uuid ? null : replacement.coming;
-  const going = replacement.going.filter((record) => record.uuid !== uuid);
+  const next = replacement.replacement?.record.uuid === uuid ? null : replacement.replacement;
+  const superseded = replacement.superseded.filter((record) => record.uuid !== uuid);
   const { [node]: _, ...others } = state.replacements;
-  const replacements = coming === null && going.length === 0 ? others : { ...others, [node]: { coming, going } };
+  const replacements =
+    next === null && superseded.length === 0 ? others : { ...others, [node]: { replacement: next, superseded } };
   return { ...state, replacements };
 }
 
@@ -146,21 +143,21 @@ export function supersedeInstance(
   survivors: readonly NodeRecord[],
   retained: readonly RetainedDisk[] = [],
 ): NodeRecord {
-  const kept = new Set([...survivors.flatMap(({ parts }) => parts), ...retained].map(({ diskUuid }) => diskUuid));
-  const parts = record.parts.map((part) =>
-    part.diskUuid !== null && kept.has(part.diskUuid) ? { ...part, state: 'retained' as const } : part,
+  const kept = new Set([...survivors.flatMap(({ disks }) => disks), ...retained].map(({ diskUuid }) => diskUuid));
+  const disks = record.disks.map((resource) =>
+    kept.has(resource.diskUuid) ? { ...resource, state: 'retained' as const } : resource,
   );
-  return { ...record, life: 'destroying', parts };
+  return { ...record, phase: 'destroying', disks };
 }
 
 /**
  * Marks running VMs as stopped if their process is proven gone, for example after a host reboot. This lets a plan show
  * that they will start, without querying QEMU.
  */
-export function markExitedVms(state: StateDocument, isGone: (process: ProcessIdentity) => boolean): StateDocument {
+export function markExitedVms(state: LabState, isGone: (process: ProcessIdentity) => boolean): LabState {
   const nodes = Object.entries(state.nodes).map(([name, record]) => {
     const { process } = record;
-    const isRunning = resourceOutputs(record, 'vm').power === 'running';
+    const isRunning = recordedPower(record) === 'running';
     return [name, isRunning && process !== null && isGone(process) ? markStopped(record) : record] as const;
   });
   return { ...state, nodes: Object.fromEntries(nodes) };
@@ -168,15 +165,11 @@ export function markExitedVms(state: StateDocument, isGone: (process: ProcessIde
 
 /** Records that the VM has exited, as a successful stop would. */
 export function markStopped(record: NodeRecord): NodeRecord {
-  const parts = record.parts.map((part): Resource => {
-    if (part.kind !== 'vm') return part;
-    return { ...part, state: 'complete', error: null, outputs: { ...part.outputs, power: 'stopped' } };
-  });
-  return { ...record, parts };
+  return { ...record, vm: { ...withOutputs(record.vm, { power: 'stopped' }), state: 'complete', error: null } };
 }
 
 /** Updates the node, instance and disk lists after a removal step completes. */
-export function applyRemoval(state: StateDocument, action: Action): StateDocument {
+export function applyRemoval(state: LabState, action: Action): LabState {
   switch (action.kind) {
     case 'remove_node_record': {
       const record = state.nodes[action.node];
@@ -192,31 +185,31 @@ export function applyRemoval(state: StateDocument, action: Action): StateDocumen
 }
 
 /** Records that the destruction of a node has started. Only `destroy` can finish it. */
-export function markDestroying(state: StateDocument, name: NodeName): StateDocument {
-  return updateNode(name, (record) => (record.life === 'destroyed' ? record : { ...record, life: 'destroying' }))(
+export function markDestroying(state: LabState, name: NodeName): LabState {
+  return updateNode(name, (record) => (record.phase === 'destroyed' ? record : { ...record, phase: 'destroying' }))(
     state,
   );
 }
 
 /** Marks a node as destroyed, drops its applied configuration and reassigns its control role. */
-export function markDestroyed(state: StateDocument, name: NodeName): StateDocument {
+export function markDestroyed(state: LabState, name: NodeName): LabState {
   const record = state.nodes[name];
   if (record === undefined) return state;
-  const nodes = { ...state.nodes, [name]: { ...record, life: 'destroyed' as const, guest: null, sshPort: null } };
+  const nodes = { ...state.nodes, [name]: { ...record, phase: 'destroyed' as const, guest: null, sshPort: null } };
   const lab = removeFromLab(state, name);
-  return { ...state, nodes, deployment: lab && updateFaults(lab, (faults) => removeFaults(faults, [name])) };
+  return { ...state, nodes, lab: lab && updateFaults(lab, (faults) => removeFaults(faults, [name])) };
 }
 
-function removeFromLab(state: StateDocument, name: NodeName): Deployment | null {
-  const deployment = state.deployment;
-  if (deployment === null) return null;
-  const remaining = Object.values(state.nodes).filter((node) => node.life !== 'destroyed' && node.name !== name);
+function removeFromLab(state: LabState, name: NodeName): LabRecord | null {
+  const lab = state.lab;
+  if (lab === null) return null;
+  const remaining = Object.values(state.nodes).filter((node) => node.phase !== 'destroyed' && node.name !== name);
   // Destroying the last node ends the lab. The next `up` gets a new lab id and private network.
   if (remaining.length === 0) return null;
-  const applied = Object.fromEntries(Object.entries(deployment.applied).filter(([key]) => key !== name));
-  if (deployment.control !== name) return { ...deployment, applied };
+  const applied = Object.fromEntries(Object.entries(lab.applied).filter(([key]) => key !== name));
+  if (lab.control !== name) return { ...lab, applied };
   // The next `up` generates a key for the new control node and revokes the old key.
-  return { ...deployment, applied, control: nextControlNode(applied, remaining), controlKey: null };
+  return { ...lab, applied, control: nextControlNode(applied, remaining), controlKey: null };
 }
 
 /** The first remaining node in manifest order. Nodes that are still being created come last. */
@@ -234,20 +227,17 @@ function nextControlNode(
  * already has the role and a key.
  */
 export function assignControlRole(
-  state: StateDocument,
+  state: LabState,
   role: { readonly control: NodeName | null; readonly controlKey: Uuid },
-): StateDocument {
-  const { deployment } = state;
-  if (deployment === null || role.control === null) return state;
-  if (deployment.control === role.control && deployment.controlKey !== null) return state;
-  return { ...state, deployment: { ...deployment, ...role } };
+): LabState {
+  const { lab } = state;
+  if (lab === null || role.control === null) return state;
+  if (lab.control === role.control && lab.controlKey !== null) return state;
+  return { ...state, lab: { ...lab, ...role } };
 }
 
 /** Returns a state update that changes the current instance of a node, if there is one. */
-export function updateNode(
-  name: NodeName,
-  change: (record: NodeRecord) => NodeRecord,
-): (state: StateDocument) => StateDocument {
+export function updateNode(name: NodeName, change: (record: NodeRecord) => NodeRecord): (state: LabState) => LabState {
   return (state) => {
     const uuid = state.nodes[name]?.uuid;
     return uuid === undefined ? state : updateInstance({ node: name, uuid }, change)(state);
@@ -258,7 +248,7 @@ export function updateNode(
 export function updateInstance(
   target: InstanceRef,
   change: (record: NodeRecord) => NodeRecord,
-): (state: StateDocument) => StateDocument {
+): (state: LabState) => LabState {
   return (state) => {
     const record = findInstance(state, target);
     if (record === undefined) return state;
@@ -267,26 +257,26 @@ export function updateInstance(
     if (state.nodes[node]?.uuid === uuid) return { ...state, nodes: { ...state.nodes, [node]: changed } };
     const replacement = state.replacements[node];
     if (replacement === undefined) return state;
-    const { coming, going } = replacement;
+    const { replacement: next, superseded } = replacement;
     const replaced = {
-      coming: coming?.record.uuid === changed.uuid ? { ...coming, record: changed } : coming,
-      going: going.map((each) => (each.uuid === changed.uuid ? changed : each)),
+      replacement: next?.record.uuid === changed.uuid ? { ...next, record: changed } : next,
+      superseded: superseded.map((each) => (each.uuid === changed.uuid ? changed : each)),
     };
     return { ...state, replacements: { ...state.replacements, [node]: replaced } };
   };
 }
 
 /** Updates the instance and its applied configuration together, so that a plan always sees the shares in effect. */
-export function commitShares(state: StateDocument, action: ActionOf<'set_shares'>, sha256: Sha256): StateDocument {
+export function commitShares(state: LabState, action: ActionOf<'set_shares'>, sha256: Sha256): LabState {
   const { node, shares } = action;
   const next = updateInstance(action, (record) => withShares(record, shares))(state);
-  const { deployment } = next;
-  const current = deployment?.applied[node];
-  if (deployment === null || current === undefined) return next;
+  const { lab } = next;
+  const current = lab?.applied[node];
+  if (lab === null || current === undefined) return next;
   const spec = { ...current.spec, shares };
-  const specHash = hashSpec({ envelope: deployment.envelope, node: spec }, sha256);
-  const applied = { ...deployment.applied, [node]: { ...current, spec, specHash } };
-  return { ...next, deployment: { ...deployment, applied } };
+  const specHash = hashSpec({ envelope: lab.envelope, node: spec }, sha256);
+  const applied = { ...lab.applied, [node]: { ...current, spec, specHash } };
+  return { ...next, lab: { ...lab, applied } };
 }
 
 /**
@@ -295,10 +285,7 @@ export function commitShares(state: StateDocument, action: ActionOf<'set_shares'
  */
 export function withShares(record: NodeRecord, shares: readonly ShareSpec[]): NodeRecord {
   // An existing resource records whether the node's IDs are mapped, which must not change.
-  const resource = record.parts.find(({ kind }) => kind === 'shares') ?? pendingResource('shares', null);
-  const parts = record.parts
-    .filter(({ kind }) => kind !== 'shares')
-    .flatMap((part) => (part.kind === 'vm' && shares.length > 0 ? [resource, part] : [part]));
+  const shareServers = shares.length === 0 ? null : (record.shareServers ?? pendingResource('shares', null));
   const firstShareTag = (record.firstShareTag ?? 0) + record.spec.shares.length;
-  return { ...record, spec: { ...record.spec, shares }, parts, firstShareTag };
+  return { ...record, spec: { ...record.spec, shares }, shareServers, firstShareTag };
 }

@@ -4,7 +4,7 @@ import type { Action, Authorized, MutatingCommand } from '../plan/actions.ts';
 import {
   type CommandArguments,
   type ReplacementInstance,
-  type Deployment,
+  type LabRecord,
   type Fence,
   type FenceOwner,
   type NodeRecord,
@@ -12,8 +12,8 @@ import {
   type OperationStatus,
   type ProcessIdentity,
   recordEvent,
-  type Replacement,
-  type StateDocument,
+  type Recreation,
+  type LabState,
   type StepRecord,
 } from './model.ts';
 import { updateInstance, supersedeInstance, markStopped } from './nodes.ts';
@@ -37,7 +37,7 @@ export function newOperation({ steps, ...operation }: NewOperation): Operation {
 }
 
 /** Appends steps to the open operation, for work that is discovered while it runs. */
-export function addSteps(state: StateDocument, steps: readonly Step<Authorized<Action>>[]): StateDocument {
+export function addSteps(state: LabState, steps: readonly Step<Authorized<Action>>[]): LabState {
   if (state.operation === null) throw new Error('no operation is open');
   const { operation } = state;
   return { ...state, operation: { ...operation, steps: [...operation.steps, ...steps.map(pendingStep)] } };
@@ -66,7 +66,7 @@ export function createSteps(
 interface OperationStart {
   readonly operation: Operation;
   /** Used only if the state has no lab yet. */
-  readonly deployment: Deployment | null;
+  readonly lab: LabRecord | null;
   /** New nodes. Each overwrites the entry of a destroyed node with the same name. */
   readonly created: readonly NodeRecord[];
   /** Replacements for existing nodes. An unfinished earlier replacement is abandoned. */
@@ -77,17 +77,17 @@ interface OperationStart {
  * Records an operation together with its new instances and the disks that they reattach, so that one commit precedes
  * the first mutation. No other operation may be open.
  */
-export function openOperation(state: StateDocument, start: OperationStart): StateDocument {
+export function openOperation(state: LabState, start: OperationStart): LabState {
   const replacementInstances = start.replacements ?? [];
   const instances = [...start.created, ...replacementInstances.map(({ record }) => record)];
-  const attachedDisks = new Set(instances.flatMap((node) => node.parts.map((part) => part.diskUuid)));
+  const attachedDisks = new Set(instances.flatMap((node) => node.disks.map((resource) => resource.diskUuid)));
   const nodes = { ...state.nodes };
   for (const record of start.created) nodes[record.name] = record;
   const replacements = { ...state.replacements };
   for (const instance of replacementInstances) replacements[instance.record.name] = addReplacement(state, instance);
   return {
     ...state,
-    deployment: state.deployment ?? start.deployment,
+    lab: state.lab ?? start.lab,
     nodes,
     replacements,
     retained: state.retained.filter((disk) => !attachedDisks.has(disk.diskUuid)),
@@ -95,15 +95,15 @@ export function openOperation(state: StateDocument, start: OperationStart): Stat
   };
 }
 
-function addReplacement(state: StateDocument, coming: ReplacementInstance): Replacement {
-  const name = coming.record.name;
+function addReplacement(state: LabState, replacement: ReplacementInstance): Recreation {
+  const name = replacement.record.name;
   const current = state.nodes[name];
-  const before = state.replacements[name] ?? { coming: null, going: [] };
+  const before = state.replacements[name] ?? { replacement: null, superseded: [] };
   const abandoned =
-    before.coming === null || current === undefined
+    before.replacement === null || current === undefined
       ? []
-      : [supersedeInstance(before.coming.record, [current, coming.record])];
-  return { coming, going: [...before.going, ...abandoned] };
+      : [supersedeInstance(before.replacement.record, [current, replacement.record])];
+  return { replacement, superseded: [...before.superseded, ...abandoned] };
 }
 
 /** Derives the final status from the steps. It is `partial` if some nodes, but not all, completed their steps. */
@@ -118,9 +118,9 @@ export function operationResult(operation: Operation, run: { readonly cancelled:
 
 /** Replaces the open operation with an event for its result. The caller archives the operation. */
 export function closeOperation(
-  state: StateDocument,
+  state: LabState,
   { status, at }: { readonly status: OperationStatus; readonly at: Instant },
-): StateDocument {
+): LabState {
   const { operation } = state;
   if (operation === null) return state;
   const wasInterrupted = status === 'lost' || status === 'superseded';
@@ -136,7 +136,7 @@ export function closeOperation(
 }
 
 /** True if the operation completed and its event is still in the state. */
-export function hasSucceeded({ events }: Pick<StateDocument, 'events'>, operationId: Uuid | null): boolean {
+export function hasSucceeded({ events }: Pick<LabState, 'events'>, operationId: Uuid | null): boolean {
   return operationId !== null && events.some(({ key }) => key === closeEventKey(operationId, 'complete'));
 }
 
@@ -161,15 +161,15 @@ export function classifyFence(
 }
 
 /** Sets a new owner and increases the epoch, which invalidates later commits by any previous owner. */
-export function acquireFence(state: StateDocument, owner: FenceOwner): StateDocument {
+export function acquireFence(state: LabState, owner: FenceOwner): LabState {
   return { ...state, fence: { epoch: state.fence.epoch + 1, owner } };
 }
 
-export function releaseFence(state: StateDocument): StateDocument {
+export function releaseFence(state: LabState): LabState {
   return { ...state, fence: { ...state.fence, owner: null } };
 }
 
-export function holdsFence(state: StateDocument, token: string): boolean {
+export function holdsFence(state: LabState, token: string): boolean {
   return state.fence.owner?.token === token;
 }
 
@@ -182,7 +182,7 @@ interface AcceptedExit {
 }
 
 /** Records a VM as stopped on the user's confirmation, unless it has been restarted since the prompt. */
-export function acceptVmExit(state: StateDocument, { record, detail, at }: AcceptedExit): StateDocument {
+export function acceptVmExit(state: LabState, { record, detail, at }: AcceptedExit): LabState {
   const instance = { node: record.name, uuid: record.uuid };
   const { pid, startTime } = record.process ?? {};
   const current = findInstance(state, instance)?.process ?? null;
@@ -198,7 +198,7 @@ export function acceptVmExit(state: StateDocument, { record, detail, at }: Accep
 }
 
 /** Links new or rebuilt state to the last archived operation, so that it is not mistaken for an outdated copy. */
-export function acknowledgeHistory(state: StateDocument, last: Operation | null, at: Instant): StateDocument {
+export function acknowledgeHistory(state: LabState, last: Operation | null, at: Instant): LabState {
   if (last === null) return state;
   return recordEvent(state, {
     key: `${last.id}/record.begun`,

@@ -3,10 +3,21 @@ import * as z from 'zod';
 import { flag, type Infer, recordOf, text } from '../base/schema.ts';
 
 /** The values that steps report about a resource. A step clears a value by setting it to null. */
-export type ResourceOutputs = { readonly [Name in keyof OutputFields]?: Infer<OutputFields[Name]> | null } & {
+type Outputs<Fields extends Record<string, z.ZodType>> = {
+  readonly [Name in keyof Fields]?: Infer<Fields[Name]> | null;
+};
+
+export type FileOutputs = Outputs<typeof fileOutputs>;
+export type DiskOutputs = Outputs<typeof diskOutputs>;
+export type VmOutputs = Outputs<typeof vmOutputs>;
+export type GuestOutputs = Outputs<typeof guestOutputs>;
+export type ShareOutputs = Outputs<typeof shareOutputs> & {
   /** By share index: the ProcessIdentity of the server as JSON, and the identity of the shared directory. */
   readonly [name: `${'server' | 'source'}${string}`]: string | null;
 };
+
+/** The outputs of a resource whose kind is not known. */
+export type ResourceOutputs = FileOutputs & DiskOutputs & VmOutputs & GuestOutputs & ShareOutputs;
 
 /** Metadata about the contents of a data disk. It follows the disk from one instance to the next. */
 export type DiskMarks = Infer<typeof diskMarksSchema>;
@@ -27,7 +38,11 @@ export const diskMarksSchema = z.strictObject({
 
 const number = z.number();
 
+/** The IDs of the login user: as the seed requests them, the guest reports them or the share servers map them. */
+const loginOutputs = { loginUid: number, loginGid: number };
+
 const fileOutputs = {
+  ...loginOutputs,
   /** The host key. */
   publicKey: text,
   /** Size of the seed. */
@@ -46,9 +61,9 @@ const diskOutputs = {
   /** Evidence of file system damage, until the disk is reformatted. */
   damage: text,
   /** Why a damaged disk was not reformatted. */
-  notReset: text,
+  reformatBlocker: text,
   /** Why the file system was not grown. */
-  notGrown: text,
+  growthBlocker: text,
   /** The snapshot of an unfinished restore. */
   restoring: text,
   /** The snapshot that holds the contents from before that restore. */
@@ -60,7 +75,7 @@ const vmOutputs = {
   power: z.enum(['launched', 'running', 'stopped']),
   pid: number,
   /** The guest was asked to shut down. */
-  leaving: flag,
+  isShuttingDown: flag,
   stoppedBy: z.enum(['already_gone', 'powerdown', 'quit', 'signal']),
   /** A suspend may have written data that has not been deleted. */
   suspendData: flag,
@@ -84,16 +99,15 @@ const vmOutputs = {
 };
 
 const shareOutputs = {
+  ...loginOutputs,
   /** The transport of the node's shares. */
-  way: z.enum(['virtiofs', '9p']),
+  transport: z.enum(['virtiofs', '9p']),
   /** Whether the servers bypass the guest's cache. Null if that choice does not depend on the guest kernel. */
   uncached: flag,
 };
 
 const guestOutputs = {
-  /** The IDs of the login user: as the seed requests them, the guest reports them or the share servers map them. */
-  loginUid: number,
-  loginGid: number,
+  ...loginOutputs,
   instanceId: text,
   /** The CPU limit of the guest kernel. */
   possibleCpus: number,
@@ -113,21 +127,20 @@ const guestOutputs = {
   clockBootId: text,
 };
 
-type OutputFields = typeof outputFields;
 const outputFields = { ...fileOutputs, ...diskOutputs, ...vmOutputs, ...shareOutputs, ...guestOutputs };
 const fieldsByName = new Map<string, z.ZodType>(Object.entries(outputFields));
 
 /** Checks only the outputs that are present, since a resource has few. Unknown scalars from other versions are kept. */
-export const resourceOutputsSchema = recordOf(
-  /^[a-zA-Z][a-zA-Z0-9]*$/,
-  z.custom(isScalar, 'is not a plain value'),
-).check(({ value, issues }) => {
-  for (const [name, input] of Object.entries(value)) {
-    const field = /^(server|source)\d+$/.test(name) ? text : fieldsByName.get(name);
-    if (input !== null && field?.safeParse(input).success === false)
-      issues.push({ code: 'custom', input, path: [name], message: 'is not valid for this output' });
-  }
-}) as z.ZodType<ResourceOutputs>;
+export function outputsSchema(modelName: (stored: string) => string): z.ZodType<ResourceOutputs> {
+  const scalars = recordOf(/^[a-zA-Z][a-zA-Z0-9]*$/, z.custom(isScalar, 'is not a plain value'));
+  return scalars.check(({ value, issues }) => {
+    for (const [name, input] of Object.entries(value)) {
+      const field = /^(server|source)\d+$/.test(name) ? text : fieldsByName.get(modelName(name));
+      if (input !== null && field?.safeParse(input).success === false)
+        issues.push({ code: 'custom', input, path: [name], message: 'is not valid for this output' });
+    }
+  }) as z.ZodType<ResourceOutputs>;
+}
 
 function isScalar(value: unknown): boolean {
   return value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value);

@@ -1,7 +1,9 @@
 // Read-only lookups in the state: instances, node status, resource outputs and port forwards.
 import type { NodeName, Uuid } from '../base/primitives.ts';
 import type { PortForward } from '../spec/spec.ts';
-import type { NodeRecord, Resource, StateDocument } from './model.ts';
+import type { NodeRecord, LabState } from './model.ts';
+import { recordedPower } from './power.ts';
+import { allResources } from './resources.ts';
 
 /** Identifies one instance of a node. */
 export interface InstanceRef {
@@ -10,7 +12,7 @@ export interface InstanceRef {
 }
 
 /** All current instances, followed by replacements and superseded instances. */
-export function allInstances(state: StateDocument): readonly NodeRecord[] {
+export function allInstances(state: LabState): readonly NodeRecord[] {
   return [
     ...Object.values(state.nodes),
     ...Object.keys(state.replacements).flatMap((name) => nonCurrentInstances(state, name)),
@@ -18,13 +20,13 @@ export function allInstances(state: StateDocument): readonly NodeRecord[] {
 }
 
 /** The replacement and the superseded instances of a node. */
-export function nonCurrentInstances(state: StateDocument, name: string): readonly NodeRecord[] {
+export function nonCurrentInstances(state: LabState, name: string): readonly NodeRecord[] {
   const replacement = Object.hasOwn(state.replacements, name) ? state.replacements[name] : undefined;
   if (replacement === undefined) return [];
-  return [...(replacement.coming === null ? [] : [replacement.coming.record]), ...replacement.going];
+  return [...(replacement.replacement === null ? [] : [replacement.replacement.record]), ...replacement.superseded];
 }
 
-export function findInstance(state: StateDocument, { node, uuid }: InstanceRef): NodeRecord | undefined {
+export function findInstance(state: LabState, { node, uuid }: InstanceRef): NodeRecord | undefined {
   const current = Object.hasOwn(state.nodes, node) ? state.nodes[node] : undefined;
   return current?.uuid === uuid ? current : nonCurrentInstances(state, node).find((record) => record.uuid === uuid);
 }
@@ -33,24 +35,16 @@ type RecordedState = 'running' | 'stopped' | 'suspended' | 'creating' | 'destroy
 
 /** Summarizes the status of an existing node from the state alone. */
 export function recordedState(record: NodeRecord): RecordedState {
-  if (record.life === 'destroying' || record.life === 'destroyed') return 'destroying';
-  if (record.parts.some((part) => part.state === 'error')) return 'error';
-  if (record.life === 'creating') return 'creating';
+  if (record.phase === 'destroying' || record.phase === 'destroyed') return 'destroying';
+  if (allResources(record).some((resource) => resource.state === 'error')) return 'error';
+  if (record.phase === 'creating') return 'creating';
   if (record.suspended !== undefined) return 'suspended';
-  return resourceOutputs(record, 'vm').power === 'running' ? 'running' : 'stopped';
-}
-
-/** The outputs of the resource of this kind. Empty if the instance has no such resource. */
-export function resourceOutputs(
-  record: Pick<NodeRecord, 'parts'>,
-  kind: Exclude<Resource['kind'], 'data_disk'>,
-): Resource['outputs'] {
-  return record.parts.find((part) => part.kind === kind)?.outputs ?? {};
+  return recordedPower(record) === 'running' ? 'running' : 'stopped';
 }
 
 /** The formatted forwards of the VM process, including changes since its launch. */
 export function activeForwards(record: NodeRecord): readonly string[] {
-  const recorded = resourceOutputs(record, 'vm').forwards;
+  const recorded = record.vm.outputs.forwards;
   return typeof recorded === 'string' && recorded !== '' ? recorded.split(' ') : [];
 }
 
@@ -71,8 +65,8 @@ export function hostPortKey(formatted: string): string {
 }
 
 /** Lists the lab's host ports and those of `planned`. The ports of stopped nodes would otherwise appear to be free. */
-export function reservedPorts(document: StateDocument, planned: readonly PortForward[]): number[] {
-  const applied = Object.values(document.deployment?.applied ?? {}).flatMap(({ ports }) => ports);
+export function reservedPorts(state: LabState, planned: readonly PortForward[]): number[] {
+  const applied = Object.values(state.lab?.applied ?? {}).flatMap(({ ports }) => ports);
   const forwarded = [...applied, ...planned].map(({ hostPort }) => hostPort);
-  return [...allInstances(document).flatMap(({ sshPort }) => sshPort ?? []), ...forwarded];
+  return [...allInstances(state).flatMap(({ sshPort }) => sshPort ?? []), ...forwarded];
 }

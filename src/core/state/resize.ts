@@ -3,9 +3,9 @@
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { hashSpec, type NodeSizes, type NodeSpec, sizesOf, withSizes } from '../spec/spec.ts';
 import { formatSize } from '../spec/units.ts';
-import type { NodeRecord, Resource, StateDocument } from './model.ts';
+import type { NodeRecord, LabState } from './model.ts';
 import { updateNode } from './nodes.ts';
-import { resourceOutputs } from './queries.ts';
+import { type Resource, withOutputs, mapResources } from './resources.ts';
 
 /** Records the requested sizes. `startDue` means that the VM is running and must run again afterwards. */
 export function beginResize(
@@ -13,48 +13,44 @@ export function beginResize(
   target: NodeSizes,
   { startDue }: { readonly startDue: boolean },
 ): NodeRecord {
-  const withTarget = (part: Resource): Resource => {
-    if (part.kind === 'vm')
-      return withOutputs(part, { askedCpus: target.cpus, askedMemoryBytes: target.memoryBytes, startDue });
-    if (part.kind === 'root_disk') return withOutputs(part, { askedBytes: target.rootDiskBytes });
-    const bytes = part.kind === 'data_disk' && part.disk !== null ? target.disks[part.disk] : undefined;
-    return bytes === undefined ? part : withOutputs(part, { askedBytes: bytes });
+  const withTarget = (resource: Resource): Resource => {
+    if (resource.kind === 'vm')
+      return withOutputs(resource, { askedCpus: target.cpus, askedMemoryBytes: target.memoryBytes, startDue });
+    if (resource.kind === 'root_disk') return withOutputs(resource, { askedBytes: target.rootDiskBytes });
+    const bytes = resource.kind === 'data_disk' && resource.disk !== null ? target.disks[resource.disk] : undefined;
+    return bytes === undefined ? resource : withOutputs(resource, { askedBytes: bytes });
   };
-  return { ...record, parts: record.parts.map(withTarget) };
-}
-
-function withOutputs(part: Resource, outputs: Resource['outputs']): Resource {
-  return { ...part, outputs: { ...part.outputs, ...outputs } };
+  return mapResources(record, withTarget);
 }
 
 /** Closes the resize by copying the requested sizes to each node's spec and applied configuration. */
-export function commitResize(state: StateDocument, nodes: readonly NodeName[], sha256: Sha256): StateDocument {
+export function commitResize(state: LabState, nodes: readonly NodeName[], sha256: Sha256): LabState {
   return nodes.reduce((next, name) => commitNodeResize(next, name, sha256), state);
 }
 
-function commitNodeResize(state: StateDocument, name: NodeName, sha256: Sha256): StateDocument {
+function commitNodeResize(state: LabState, name: NodeName, sha256: Sha256): LabState {
   const record = state.nodes[name];
-  const deployment = state.deployment;
-  const applied = deployment?.applied[name];
-  if (record === undefined || deployment === null || applied === undefined) return state;
+  const lab = state.lab;
+  const applied = lab?.applied[name];
+  if (record === undefined || lab === null || applied === undefined) return state;
   const spec = withSizes(applied.spec, sizesOf(requestedSpec(record)));
-  const specHash = hashSpec({ envelope: deployment.envelope, node: spec }, sha256);
-  const updated = { ...deployment, applied: { ...deployment.applied, [name]: { ...applied, spec, specHash } } };
-  return updateNode(name, endResize)({ ...state, deployment: updated });
+  const specHash = hashSpec({ envelope: lab.envelope, node: spec }, sha256);
+  const updated = { ...lab, applied: { ...lab.applied, [name]: { ...applied, spec, specHash } } };
+  return updateNode(name, endResize)({ ...state, lab: updated });
 }
 
 function endResize(record: NodeRecord): NodeRecord {
-  const parts = record.parts.map((part): Resource => {
+  const ended = mapResources(record, (resource): Resource => {
     const {
       askedCpus: _cpus,
       askedMemoryBytes: _memory,
       askedBytes: _bytes,
       startDue: _start,
       ...outputs
-    } = part.outputs;
-    return { ...part, outputs };
+    } = resource.outputs;
+    return { ...resource, outputs };
   });
-  return { ...record, spec: requestedSpec(record), parts };
+  return { ...ended, spec: requestedSpec(record) };
 }
 
 /** The requested and observed value of one manifest variable. */
@@ -89,7 +85,7 @@ function sizesByPath(spec: NodeSpec): ReadonlyMap<string, string | number> {
 }
 
 function limitToGuestUsage(record: NodeRecord, observed: NodeSpec): NodeSpec {
-  const vm = resourceOutputs(record, 'vm');
+  const vm = record.vm.outputs;
   if (vm.power === 'stopped') return observed;
   const cpus = Math.min(observed.cpus, vm.guestCpus ?? observed.cpus);
   const guestBytes = vm.guestMemoryBytes ?? observed.memoryBytes;
@@ -100,17 +96,17 @@ function limitToGuestUsage(record: NodeRecord, observed: NodeSpec): NodeSpec {
 
 /** True between `beginResize` and `commitResize`, which may happen in different commands. */
 export function isResizeOpen(record: NodeRecord): boolean {
-  return typeof resourceOutputs(record, 'vm').askedCpus === 'number';
+  return typeof record.vm.outputs.askedCpus === 'number';
 }
 
 /** True when a VM that was stopped for a resize has not been started again. */
 export function isStartDue(record: NodeRecord): boolean {
-  return resourceOutputs(record, 'vm').startDue === true;
+  return record.vm.outputs.startDue === true;
 }
 
 /** The node's spec with the sizes that an open resize requested. */
 export function requestedSpec(record: NodeRecord): NodeSpec {
-  const vm = resourceOutputs(record, 'vm');
+  const vm = record.vm.outputs;
   return withOutputSizes(record, 'askedBytes', {
     cpus: vm.askedCpus ?? null,
     memoryBytes: vm.askedMemoryBytes ?? null,
@@ -119,7 +115,7 @@ export function requestedSpec(record: NodeRecord): NodeSpec {
 
 /** The node's spec with the last observed sizes of its disks and, if it is running, of its VM. */
 export function observedSpec(record: NodeRecord): NodeSpec {
-  const vm = resourceOutputs(record, 'vm');
+  const vm = record.vm.outputs;
   const isUp = vm.power === 'running' || vm.power === 'launched';
   return withOutputSizes(record, 'virtualSizeBytes', isUp ? vm : {});
 }
@@ -130,14 +126,14 @@ function withOutputSizes(
   vm: Pick<Resource['outputs'], 'cpus' | 'memoryBytes'>,
 ): NodeSpec {
   const { spec } = record;
-  const disks = record.parts.flatMap(({ kind, disk, outputs }) => {
+  const disks = record.disks.flatMap(({ disk, outputs }) => {
     const bytes = outputs[diskOutput] ?? null;
-    return kind === 'data_disk' && disk !== null && bytes !== null ? [[disk, bytes] as const] : [];
+    return bytes === null ? [] : [[disk, bytes] as const];
   });
   return withSizes(spec, {
     cpus: vm.cpus ?? spec.cpus,
     memoryBytes: vm.memoryBytes ?? spec.memoryBytes,
-    rootDiskBytes: resourceOutputs(record, 'root_disk')[diskOutput] ?? spec.rootDiskBytes,
+    rootDiskBytes: record.rootDisk.outputs[diskOutput] ?? spec.rootDiskBytes,
     disks: Object.fromEntries(disks),
   });
 }

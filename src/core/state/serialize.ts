@@ -17,35 +17,35 @@ import { canonicalJson } from '../spec/spec.ts';
 import {
   machineRecordSchema,
   type NodeRecord,
-  nodeRecordSchema,
   type Operation,
   operationSchema,
-  type StateDocument,
-  stateDocumentSchema,
+  type LabState,
   stateSchemaVersion,
 } from './model.ts';
 import type { NodeIdentity } from './orphans.ts';
 import { nonCurrentInstances } from './queries.ts';
+import { fromStored, storedNodeSchema, type StoredState, storedStateSchema, toStored } from './stored-format.ts';
 
 export type DecodedState =
-  /** `schema` is the version in the file. `document` has been upgraded to the current version. */
-  | { readonly kind: 'good'; readonly document: StateDocument; readonly schema: number }
+  /** `schema` is the version in the file. `state` has been upgraded to the current version. */
+  | { readonly kind: 'good'; readonly state: LabState; readonly schema: number }
   | { readonly kind: 'newer'; readonly writtenBy: string }
   | { readonly kind: 'damaged'; readonly problem: string };
 
 const checksumPattern = /^\{"checksum":"([0-9a-f]{64})",/;
 
 /** Encodes the state as one line of canonical JSON, with the SHA-256 of that JSON inserted as the first key. */
-export function encodeStateFile(state: StateDocument, sha256: Sha256): string {
+export function encodeStateFile(state: LabState, sha256: Sha256): string {
   const json = stateJson(state);
   return `${checksumPrefix(sha256(json))}${json.slice(1)}\n`;
 }
 
 /** The canonical JSON that the checksum covers. Invalid state is a bug, and throwing keeps the last commit usable. */
-export function stateJson(state: StateDocument): string {
-  const checked = validate(stateDocumentSchema, state, 'document');
+export function stateJson(state: LabState): string {
+  const stored = toStored(state);
+  const checked = validate(storedStateSchema, stored, 'state');
   if (!checked.ok) throw new Error(`refusing to write invalid state: ${checked.error}`);
-  return stringify(state);
+  return stringify(stored);
 }
 
 /** The ASCII text that replaces the opening brace of the JSON in a state file. */
@@ -74,29 +74,30 @@ export function decodeStateFile(
     return damaged('the checksum does not match');
   const { checksum: _, ...stored } = value;
   if (stored['schema'] === stateSchemaVersion && expected.validHead?.startsWith(prefix) === true)
-    return checkConsistency(stored as StateDocument, expected.version, stateSchemaVersion);
+    return checkConsistency(stored as StoredState, expected.version, stateSchemaVersion);
   return validateState(stored, expected.version);
 }
 
 /** Upgrades and validates the fields of a state file. */
 export function validateState(stored: { readonly [key: string]: unknown }, version: number): DecodedState {
-  const state = validate(stateDocumentSchema, migrateState(stored), 'document');
+  const state = validate(storedStateSchema, migrateState(stored), 'state');
   return state.ok ? checkConsistency(state.value, version, Number(stored['schema'])) : damaged(state.error);
 }
 
-function checkConsistency(document: StateDocument, version: number, schema: number): DecodedState {
-  const problem = findInconsistency(document, version);
-  return problem === null ? { kind: 'good', document, schema } : damaged(problem);
+function checkConsistency(stored: StoredState, version: number, schema: number): DecodedState {
+  const state = fromStored(stored);
+  const problem = findInconsistency(state, version);
+  return problem === null ? { kind: 'good', state, schema } : damaged(problem);
 }
 
-function findInconsistency(state: StateDocument, version: number): string | null {
+function findInconsistency(state: LabState, version: number): string | null {
   if (state.version !== version) return `holds version ${state.version}`;
   const misplaced = Object.entries(state.nodes).find(([key, node]) => key !== node.name);
-  if (misplaced !== undefined) return `document.nodes.${misplaced[0]}: holds ${misplaced[1].name}`;
+  if (misplaced !== undefined) return `state.nodes.${misplaced[0]}: holds ${misplaced[1].name}`;
   const mismatched = Object.keys(state.replacements).find((key) =>
     nonCurrentInstances(state, key).some(({ name }) => name !== key),
   );
-  return mismatched === undefined ? null : `document.replacements.${mismatched}: holds another node`;
+  return mismatched === undefined ? null : `state.replacements.${mismatched}: holds another node`;
 }
 
 function damaged(problem: string): DecodedState {
@@ -105,7 +106,7 @@ function damaged(problem: string): DecodedState {
 
 /** The contents of node.json. */
 export type NodeFile = Infer<typeof nodeFileSchema>;
-const nodeFileSchema = nodeRecordSchema
+const nodeFileSchema = storedNodeSchema
   .pick({
     uuid: true,
     name: true,
@@ -133,7 +134,7 @@ export function encodeNodeFile(record: NodeRecord, deploymentId: Uuid): string {
 }
 
 function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
-  const { uuid, name, spec, createdAt, madeFor, machine, image, sshPort, parts } = record;
+  const { uuid, name, spec, createdAt, labSettings, machine, image, sshPort, disks } = record;
   return {
     format: 1,
     deploymentId,
@@ -141,15 +142,13 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
     name,
     createdAt,
     spec,
-    madeFor,
+    madeFor: labSettings,
     // The accelerator is omitted because each start selects it again.
     machine: machine === null ? null : { type: machine.type, arch: machine.arch, firmware: machine.firmware },
     image,
     sshPort,
     ...(record.firstShareTag === undefined ? {} : { firstShareTag: record.firstShareTag }),
-    disks: Object.fromEntries(
-      parts.flatMap(({ disk, diskUuid }) => (disk === null || diskUuid === null ? [] : [[disk, diskUuid]])),
-    ),
+    disks: Object.fromEntries(disks.map(({ disk, diskUuid }) => [disk, diskUuid])),
   };
 }
 

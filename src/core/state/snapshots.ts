@@ -2,54 +2,55 @@
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { clearedReformatOutputs } from '../spec/disks.ts';
 import type { NodeSizes } from '../spec/spec.ts';
-import { diskMarks, isDiskResource, type NodeRecord, type Resource, type StateDocument } from './model.ts';
+import { diskMarks, type NodeRecord, type LabState } from './model.ts';
 import { updateInstance, updateNode } from './nodes.ts';
 import { beginResize, commitResize, observedSpec } from './resize.ts';
+import { isDiskResource, type Resource, allDisks, mapResources } from './resources.ts';
 import { type LabSnapshot, type SavedDisk, type SavedNode, snapshotTag } from './saved-vm.ts';
 import { withSuspension } from './suspension.ts';
 
 /** Oldest first, including incomplete snapshots. */
-export function labSnapshots(state: StateDocument | null): readonly LabSnapshot[] {
-  return state?.deployment?.snapshots ?? [];
+export function labSnapshots(state: LabState | null): readonly LabSnapshot[] {
+  return state?.lab?.snapshots ?? [];
 }
 
-export function findLabSnapshot(state: StateDocument, name: string): LabSnapshot | undefined {
+export function findLabSnapshot(state: LabState, name: string): LabSnapshot | undefined {
   return labSnapshots(state).find((snapshot) => snapshot.name === name);
 }
 
 /** The saved nodes that have since been destroyed or recreated. */
-export function lostNodes(state: StateDocument | null, { nodes }: LabSnapshot): readonly NodeName[] {
+export function lostNodes(state: LabState | null, { nodes }: LabSnapshot): readonly NodeName[] {
   return nodes
-    .filter(({ name, uuid }) => state?.nodes[name]?.uuid !== uuid || state.nodes[name].life !== 'committed')
+    .filter(({ name, uuid }) => state?.nodes[name]?.uuid !== uuid || state.nodes[name].phase !== 'committed')
     .map(({ name }) => name);
 }
 
 /** The nodes that can return to this snapshot. */
-export function restorableNodes(state: StateDocument | null, snapshot: LabSnapshot): readonly NodeName[] {
+export function restorableNodes(state: LabState | null, snapshot: LabSnapshot): readonly NodeName[] {
   const lost = lostNodes(state, snapshot);
   return snapshot.complete ? snapshot.nodes.map(({ name }) => name).filter((name) => !lost.includes(name)) : [];
 }
 
 /** Names the snapshots to which any of these nodes can return. */
-export function dependentSnapshots(state: StateDocument | null, nodes: readonly NodeName[]): readonly string[] {
+export function dependentSnapshots(state: LabState | null, nodes: readonly NodeName[]): readonly string[] {
   return labSnapshots(state)
     .filter((snapshot) => restorableNodes(state, snapshot).some((name) => nodes.includes(name)))
     .map(({ name }) => name);
 }
 
 /** Replaces or adds the snapshot with this name. Null removes it. */
-export function setSnapshot(state: StateDocument, name: string, snapshot: LabSnapshot | null): StateDocument {
-  if (state.deployment === null) return state;
-  const { snapshots: before = [], ...deployment } = state.deployment;
+export function setSnapshot(state: LabState, name: string, snapshot: LabSnapshot | null): LabState {
+  if (state.lab === null) return state;
+  const { snapshots: before = [], ...lab } = state.lab;
   const snapshots = [...before.filter((each) => each.name !== name), ...(snapshot === null ? [] : [snapshot])];
-  return { ...state, deployment: snapshots.length === 0 ? deployment : { ...deployment, snapshots } };
+  return { ...state, lab: snapshots.length === 0 ? lab : { ...lab, snapshots } };
 }
 
 export function updateSnapshot(
-  state: StateDocument,
+  state: LabState,
   name: string,
   change: (snapshot: LabSnapshot) => LabSnapshot,
-): StateDocument {
+): LabState {
   const snapshot = findLabSnapshot(state, name);
   return snapshot === undefined ? state : setSnapshot(state, name, change(snapshot));
 }
@@ -58,7 +59,7 @@ export function updateSnapshot(
 export function newSavedNode(record: NodeRecord, observed: Pick<SavedNode, 'wasRunning' | 'diskBytes'>): SavedNode {
   const { name, uuid, spec } = record;
   const sizes = observedSpec(record);
-  const disks = record.parts.filter(isDiskResource).map(({ disk, outputs }) => ({
+  const disks = allDisks(record).map(({ disk, outputs }) => ({
     disk,
     sizeBytes: sizes.disks.find(({ id }) => id === disk)?.sizeBytes ?? sizes.rootDiskBytes,
     marks: diskMarks(outputs),
@@ -67,18 +68,18 @@ export function newSavedNode(record: NodeRecord, observed: Pick<SavedNode, 'wasR
 }
 
 /** Marks nodes whose disks may be from different moments, so that they can neither start nor resume. */
-export function beginRestore(state: StateDocument, snapshot: string, nodes: readonly NodeName[]): StateDocument {
+export function beginRestore(state: LabState, snapshot: string, nodes: readonly NodeName[]): LabState {
   const mark = (record: NodeRecord): NodeRecord => ({ ...withSuspension(record, null), restoring: snapshot });
   return nodes.reduce((next, name) => updateNode(name, mark)(next), state);
 }
 
 /** Clears the marks. A node with saved memory becomes suspended, so that its next start loads the memory. */
-export function finishRestore(state: StateDocument, snapshot: LabSnapshot, nodes: readonly NodeName[]): StateDocument {
+export function finishRestore(state: LabState, snapshot: LabSnapshot, nodes: readonly NodeName[]): LabState {
   const tag = snapshotTag(snapshot.name);
   const restored = snapshot.nodes.filter(({ name }) => nodes.includes(name));
   return restored.reduce((next, { name: node, uuid, memory }) => {
     const release = ({ restoring: _, ...record }: NodeRecord): NodeRecord =>
-      withSuspension(record, record.life === 'committed' ? { tag, memory } : null);
+      withSuspension(record, record.phase === 'committed' ? { tag, memory } : null);
     return updateInstance({ node, uuid }, release)(next);
   }, state);
 }
@@ -87,10 +88,10 @@ export function finishRestore(state: StateDocument, snapshot: LabSnapshot, nodes
  * Records that a node's disks were reverted. The saved sizes become its applied configuration and replace an unfinished
  * resize.
  */
-export function revertNode(state: StateDocument, saved: SavedNode, sha256: Sha256): StateDocument {
+export function revertNode(state: LabState, saved: SavedNode, sha256: Sha256): LabState {
   const revert = (record: NodeRecord): NodeRecord => {
-    const parts = record.parts.map((part) => revertResource(part, saved.disks));
-    return beginResize({ ...record, parts }, savedSizes(record, saved), { startDue: false });
+    const reverted = mapResources(record, (resource) => revertResource(resource, saved.disks));
+    return beginResize(reverted, savedSizes(record, saved), { startDue: false });
   };
   return commitResize(updateNode(saved.name, revert)(state), [saved.name], sha256);
 }
@@ -108,18 +109,21 @@ function savedSizes({ spec }: NodeRecord, { cpus, memoryBytes, disks }: SavedNod
 const clearedDiskOutputs = {
   ...clearedReformatOutputs,
   growthDue: null,
-  notGrown: null,
+  growthBlocker: null,
   damage: null,
-  notReset: null,
+  reformatBlocker: null,
   restoring: null,
   restoringBefore: null,
 };
 
-function revertResource(part: Resource, disks: readonly SavedDisk[]): Resource {
-  if (part.kind === 'vm') return { ...part, outputs: { ...part.outputs, guestMemoryBytes: null } };
-  const saved = isDiskResource(part) ? disks.find(({ disk }) => disk === part.disk) : undefined;
-  if (saved === undefined) return part;
+function revertResource(resource: Resource, disks: readonly SavedDisk[]): Resource {
+  if (resource.kind === 'vm') return { ...resource, outputs: { ...resource.outputs, guestMemoryBytes: null } };
+  const saved = isDiskResource(resource) ? disks.find(({ disk }) => disk === resource.disk) : undefined;
+  if (saved === undefined) return resource;
   // Reverting does not change which snapshots the disk holds.
   const { resetSnapshot: _, ...marks } = saved.marks;
-  return { ...part, outputs: { ...part.outputs, ...clearedDiskOutputs, ...marks, virtualSizeBytes: saved.sizeBytes } };
+  return {
+    ...resource,
+    outputs: { ...resource.outputs, ...clearedDiskOutputs, ...marks, virtualSizeBytes: saved.sizeBytes },
+  };
 }

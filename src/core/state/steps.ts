@@ -8,15 +8,14 @@ import type { Action, ActionKind } from '../plan/actions.ts';
 import { type StepKind, stepKinds } from '../plan/step-kinds.ts';
 import {
   type FailedCommand,
-  type Resource,
-  type ResourceState,
   recordEvent,
-  type StateDocument,
+  type LabState,
   type StepError,
   type StepRecord,
   type StepState,
 } from './model.ts';
 import { updateInstance } from './nodes.ts';
+import { type Resource, type ResourceState, mapResources } from './resources.ts';
 
 interface StepAt {
   /** StepRecord.id */
@@ -25,12 +24,12 @@ interface StepAt {
 }
 
 /** Marks a step as selected to run. Its effect has not started. */
-export function claimStep(state: StateDocument, step: string): StateDocument {
+export function claimStep(state: LabState, step: string): LabState {
   return updateStep(state, step, ['pending', 'claimed'], { state: 'claimed' });
 }
 
 /** Once this is committed, recovery must assume that the effect may have started. */
-export function startStep(state: StateDocument, { step, at }: StepAt): StateDocument {
+export function startStep(state: LabState, { step, at }: StepAt): LabState {
   const { action } = findStep(state, step);
   const started = updateStep(state, step, ['pending', 'claimed', 'error', 'lost'], {
     state: 'running',
@@ -41,35 +40,35 @@ export function startStep(state: StateDocument, { step, at }: StepAt): StateDocu
   const running = updateTarget(started, action, { state: 'running', error: null });
   if (action.kind !== 'start_vm') return running;
   // After each boot, the guest is not ready until setup has checked it again.
-  return mapResources(running, action, (part) =>
-    part.kind === 'guest' && part.state === 'complete' ? { ...part, state: 'pending' } : part,
+  return updateResources(running, action, (resource) =>
+    resource.kind === 'guest' && resource.state === 'complete' ? { ...resource, state: 'pending' } : resource,
   );
 }
 
 /** Merges the outputs of a running effect into its resource. */
-export function recordOutputs(state: StateDocument, step: string, outputs: Resource['outputs']): StateDocument {
+export function recordOutputs(state: LabState, step: string, outputs: Resource['outputs']): LabState {
   const { action } = findStep(state, step);
-  return mapResources(state, action, (part) =>
-    isActionTarget(part, action) ? { ...part, outputs: { ...part.outputs, ...outputs } } : part,
+  return updateResources(state, action, (resource) =>
+    isActionTarget(resource, action) ? { ...resource, outputs: { ...resource.outputs, ...outputs } } : resource,
   );
 }
 
 /** Records success. Removing a resource also removes its child resources. */
-export function completeStep(state: StateDocument, { step, at }: StepAt): StateDocument {
+export function completeStep(state: LabState, { step, at }: StepAt): LabState {
   const { action } = findStep(state, step);
   const { effect, children } = stepKinds[action.kind];
   let next = updateStep(state, step, ['running'], { state: 'complete', endedAt: at });
   next = updateTarget(next, action, { state: stateAfterSuccess[effect], error: null });
   if (effect === 'remove') {
-    next = mapResources(next, action, (part) =>
-      children?.includes(part.kind) === true ? { ...part, state: 'destroyed' } : part,
+    next = updateResources(next, action, (resource) =>
+      children?.includes(resource.kind) === true ? { ...resource, state: 'destroyed' } : resource,
     );
   }
   return recordStepEvent(next, { step, at }, null);
 }
 
 /** Records a failure. Outputs are kept, because a later cleanup needs them. */
-export function failStep(state: StateDocument, { step, at }: StepAt, error: StepError): StateDocument {
+export function failStep(state: LabState, { step, at }: StepAt, error: StepError): LabState {
   const { action } = findStep(state, step);
   const failed = updateStep(state, step, ['running'], { state: 'error', endedAt: at, error });
   const next = updateTarget(failed, action, { state: stateAfterFailure(action.kind, 'error'), error });
@@ -77,7 +76,7 @@ export function failStep(state: StateDocument, { step, at }: StepAt, error: Step
 }
 
 /** Returns a step to `pending` after it was cancelled while it was only waiting. Outputs are kept. */
-export function deferStep(state: StateDocument, step: string): StateDocument {
+export function deferStep(state: LabState, step: string): LabState {
   const { action } = findStep(state, step);
   const deferred = updateStep(state, step, ['running'], {
     state: 'pending',
@@ -89,19 +88,14 @@ export function deferStep(state: StateDocument, step: string): StateDocument {
   return updateTarget(deferred, action, { state: isIntact ? 'complete' : 'pending', error: null });
 }
 
-function findStep(state: StateDocument, step: string): StepRecord {
+function findStep(state: LabState, step: string): StepRecord {
   const found = state.operation?.steps.find((each) => each.id === step);
   if (found === undefined) throw new Error(`the open operation has no step ${step}`);
   return found;
 }
 
 /** Throws unless the step is in one of the `from` states. */
-function updateStep(
-  state: StateDocument,
-  step: string,
-  from: readonly StepState[],
-  changes: Partial<StepRecord>,
-): StateDocument {
+function updateStep(state: LabState, step: string, from: readonly StepState[], changes: Partial<StepRecord>): LabState {
   const found = findStep(state, step);
   if (!from.includes(found.state)) throw new Error(`step ${step} is ${found.state}`);
   if (state.operation === null) return state;
@@ -109,19 +103,21 @@ function updateStep(
   return { ...state, operation: { ...state.operation, steps } };
 }
 
-function updateTarget(state: StateDocument, action: Action, changes: Partial<Resource>): StateDocument {
-  return mapResources(state, action, (part) => (isActionTarget(part, action) ? { ...part, ...changes } : part));
+function updateTarget(state: LabState, action: Action, changes: Partial<Resource>): LabState {
+  return updateResources(state, action, (resource) =>
+    isActionTarget(resource, action) ? { ...resource, ...changes } : resource,
+  );
 }
 
 /** Affects only the instance that the action names. */
-function mapResources(state: StateDocument, action: Action, change: (part: Resource) => Resource): StateDocument {
-  return updateInstance(action, (record) => ({ ...record, parts: record.parts.map(change) }))(state);
+function updateResources(state: LabState, action: Action, change: (resource: Resource) => Resource): LabState {
+  return updateInstance(action, (record) => mapResources(record, change))(state);
 }
 
 /** True if the action operates on this resource. */
-export function isActionTarget(part: Resource, action: Action): boolean {
-  if (part.kind !== stepKinds[action.kind].part) return false;
-  return !('diskUuid' in action) || part.diskUuid === action.diskUuid;
+export function isActionTarget(resource: Resource, action: Action): boolean {
+  if (resource.kind !== stepKinds[action.kind].resource) return false;
+  return !('diskUuid' in action) || resource.diskUuid === action.diskUuid;
 }
 
 /** The state of a resource after its step completes, by type of effect. */
@@ -140,7 +136,7 @@ export function stateAfterFailure(action: ActionKind, state: 'error' | 'lost'): 
 }
 
 /** Records every failure, and the success of step kinds that define an event text. */
-function recordStepEvent(state: StateDocument, { step, at }: StepAt, error: StepError | null): StateDocument {
+function recordStepEvent(state: LabState, { step, at }: StepAt, error: StepError | null): LabState {
   const { operation } = state;
   const { action } = findStep(state, step);
   const { event } = stepKinds[action.kind];

@@ -1,6 +1,5 @@
 // Tracks suspended nodes. A node is suspended while its next start must load saved memory instead of booting.
 import type { NodeRecord } from './model.ts';
-import { resourceOutputs } from './queries.ts';
 import type { SavedVm } from './saved-vm.ts';
 
 /** Sets the saved VM that the next start loads. Without saved memory, the next start boots the guest. */
@@ -11,7 +10,7 @@ export function withSuspension(record: NodeRecord, saved: SavedVm | null): NodeR
 
 /** True if a suspend may have left data on the host, whether or not the node is still suspended. */
 export function hasSuspendData(record: NodeRecord): boolean {
-  return resourceOutputs(record, 'vm').suspendData === true;
+  return record.vm.outputs.suspendData === true;
 }
 
 /** Only a forced stop ends a suspension. Any stop deletes the data of a suspension that has ended. */

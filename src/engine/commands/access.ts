@@ -6,7 +6,7 @@ import { renderSshConfig, type SshConfigHost } from '../../core/guest/ssh.ts';
 import { findUnfinishedChange, notRunning } from '../../core/plan/blockers.ts';
 import { selectNodes, sortedNodeRecords } from '../../core/plan/desired.ts';
 import { type Evidence, unknownVmFailure, haltFailures } from '../../core/recovery/evidence.ts';
-import type { Deployment, NodeRecord, RegistrationStatus, StateDocument } from '../../core/state/model.ts';
+import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget, ScriptRequest, ScriptResult } from '../../ports/guest.ts';
@@ -29,8 +29,8 @@ interface NodeQuery {
 }
 
 interface FoundNode {
-  readonly document: StateDocument;
-  readonly deployment: Deployment;
+  readonly state: LabState;
+  readonly lab: LabRecord;
   readonly record: NodeRecord;
   /** Whether the node is in the state, is missing from it, or is in state that a newer Paddock wrote. */
   readonly registration: RegistrationStatus;
@@ -56,10 +56,10 @@ export async function findGuest(ports: EnginePorts, query: NodeQuery): Promise<R
 export async function findVm(ports: EnginePorts, query: NodeQuery): Promise<Result<FoundVm>> {
   const found = await findNode(ports, query);
   if (!found.ok) return found;
-  const { document, record, registration } = found.value;
+  const { state, record, registration } = found.value;
   const target = vmTarget(ports.layout, record);
   const evidence = await ports.hypervisor.observe(target);
-  if (evidence.kind === 'not_running') return fail(notRunning(document, record, registration));
+  if (evidence.kind === 'not_running') return fail(notRunning(state, record, registration));
   if (evidence.kind === 'unknown' && evidence.why === 'other_home')
     return fail(unknownVmFailure(record.name, evidence));
   warnIfMonitorUnavailable(ports, record.name, evidence);
@@ -70,16 +70,16 @@ export async function findVm(ports: EnginePorts, query: NodeQuery): Promise<Resu
 export async function findNode(ports: EnginePorts, query: NodeQuery): Promise<Result<FoundNode>> {
   const lab = await readLab(ports, query.command);
   if (!lab.ok) return lab;
-  const { document, deployment } = lab.value;
-  const nodes = Object.values(document.nodes).filter((node) => node.life !== 'destroyed');
-  const name = query.node ?? nodes.find((node) => node.name === deployment.control || nodes.length === 1)?.name;
+  const { state, lab: labRecord } = lab.value;
+  const nodes = Object.values(state.nodes).filter((node) => node.phase !== 'destroyed');
+  const name = query.node ?? nodes.find((node) => node.name === labRecord.control || nodes.length === 1)?.name;
   if (name === undefined)
     return fail(failure('usage_error', { problem: 'the lab has no control node; specify a node' }));
   const selected = selectNodes([name], { nodes, skipped: [] });
   if (!selected.ok) return selected;
   const record = nodes.find((node) => node.name === name);
   if (record === undefined) throw new Error(`selected node ${name} is not in the state`);
-  return ok({ document, deployment, record, registration: registrationStatus(lab.value, record.name) });
+  return ok({ state, lab: labRecord, record, registration: registrationStatus(lab.value, record.name) });
 }
 
 /** Returns the SSH targets of the selected nodes, or a failure for each node that is not running. */
@@ -89,7 +89,7 @@ export async function findGuests(
 ): Promise<Result<readonly GuestTarget[]>> {
   const lab = await readLab(ports, query.command);
   if (!lab.ok) return lab;
-  const nodes = existingNodes(lab.value.document);
+  const nodes = existingNodes(lab.value.state);
   const selected = selectNodes(query.scope, { nodes, skipped: [] });
   if (!selected.ok) return selected;
   const records = nodes.filter(({ name }) => selected.value?.includes(name) ?? true);
@@ -107,30 +107,25 @@ export async function findGuests(
 async function readLab(
   ports: EnginePorts,
   command: string,
-): Promise<Result<BestEffortState & Pick<FoundNode, 'document' | 'deployment'>>> {
+): Promise<Result<BestEffortState & Pick<FoundNode, 'state' | 'lab'>>> {
   const state = await readBestEffortState(ports);
   if (!state.ok) return markNothingChanged(state);
-  const { document, note } = state.value;
+  const { state: labState, note } = state.value;
   if (note !== null) ports.events.emit({ kind: 'note', text: note });
-  const deployment = document?.deployment ?? null;
-  if (document === null || deployment === null) return failWithoutLab(ports, command);
-  return ok({ ...state.value, document, deployment });
+  const lab = labState?.lab ?? null;
+  if (labState === null || lab === null) return failWithoutLab(ports, command);
+  return ok({ ...state.value, state: labState, lab });
 }
 
-function existingNodes(document: StateDocument | null): readonly NodeRecord[] {
-  return sortedNodeRecords(document).filter((record) => record.life !== 'destroyed');
+function existingNodes(state: LabState | null): readonly NodeRecord[] {
+  return sortedNodeRecords(state).filter((record) => record.phase !== 'destroyed');
 }
 
-function connectionFailures(
-  { document, record, registration }: FoundNode,
-  vm: Evidence | undefined,
-): readonly Failure[] {
-  if (vm?.kind === 'not_running') return [notRunning(document, record, registration)];
+function connectionFailures({ state, record, registration }: FoundNode, vm: Evidence | undefined): readonly Failure[] {
+  if (vm?.kind === 'not_running') return [notRunning(state, record, registration)];
   if (vm?.kind === 'unknown' && vm.why === 'other_home') return [unknownVmFailure(record.name, vm)];
   if (vm?.kind !== 'running' || !vm.paused || vm.halt !== undefined) return haltFailures(record.name, vm);
-  return [
-    failure('vm_paused', { node: record.name, unfinished: findUnfinishedChange(document, record), registration }),
-  ];
+  return [failure('vm_paused', { node: record.name, unfinished: findUnfinishedChange(state, record), registration })];
 }
 
 /** Runs a built-in guest script. If the guest is not ready, waits for it and retries once. */
@@ -186,8 +181,8 @@ async function removeInclude(ports: SshConfigPorts, config: string | null): Prom
 }
 
 /** Renders the ssh_config text for the lab's nodes. */
-export function renderLabSshConfig(layout: Layout, document: StateDocument | null): Result<string> {
-  return renderSshConfig(sshConfigHosts(document, layout.name), {
+export function renderLabSshConfig(layout: Layout, state: LabState | null): Result<string> {
+  return renderSshConfig(sshConfigHosts(state, layout.name), {
     home: layout.home,
     loginKey: layout.absolute(labPaths.loginKey),
     knownHosts: layout.absolute(labPaths.knownHosts),
@@ -195,13 +190,13 @@ export function renderLabSshConfig(layout: Layout, document: StateDocument | nul
 }
 
 /** Returns a Host entry for each node that has an SSH port. With a lab name, each entry also matches NODE.LAB. */
-export function sshConfigHosts(document: StateDocument | null, lab?: string): readonly SshConfigHost[] {
-  const hosts = new Map(labHosts(document).map((host) => [host.name, host]));
-  if (document === null || document.deployment === null) return [];
-  return existingNodes(document).flatMap(({ name, uuid, sshPort, address, madeFor }) => {
+export function sshConfigHosts(state: LabState | null, lab?: string): readonly SshConfigHost[] {
+  const hosts = new Map(labHosts(state).map((host) => [host.name, host]));
+  if (state === null || state.lab === null) return [];
+  return existingNodes(state).flatMap(({ name, uuid, sshPort, address, labSettings }) => {
     if (sshPort === null) return [];
     // The login user comes from the lab-wide settings that the node was created with.
-    const { user } = madeFor.envelope;
+    const { user } = labSettings.envelope;
     const qualified = lab === undefined ? [] : [`${name}.${lab}`];
     return [{ names: [name, ...(hosts.get(name)?.aliases ?? []), address, ...qualified], uuid, user, port: sshPort }];
   });
@@ -214,10 +209,10 @@ export interface LabHost {
 }
 
 /** Lists the existing nodes in manifest order, with their most recently applied aliases. */
-export function labHosts(document: StateDocument | null): readonly LabHost[] {
-  return existingNodes(document).map((record) => ({
+export function labHosts(state: LabState | null): readonly LabHost[] {
+  return existingNodes(state).map((record) => ({
     name: record.name,
     address: record.address,
-    aliases: (document?.deployment?.applied[record.name]?.spec ?? record.spec).aliases,
+    aliases: (state?.lab?.applied[record.name]?.spec ?? record.spec).aliases,
   }));
 }

@@ -10,7 +10,7 @@ import {
 } from '../../core/recovery/adopt.ts';
 import { dropForeignLab, reconstructState } from '../../core/recovery/rebuild.ts';
 import type { AdoptReport } from '../../core/report/reports.ts';
-import type { StateDocument } from '../../core/state/model.ts';
+import type { LabState } from '../../core/state/model.ts';
 import { acknowledgeHistory, classifyFence, releaseFence } from '../../core/state/operations.ts';
 import { type OrphanedNode, describeOrphanedNode, unknownVmPrefix } from '../../core/state/orphans.ts';
 import { allInstances } from '../../core/state/queries.ts';
@@ -40,7 +40,7 @@ type Damage = FailureOf<'state_damaged'>;
 /** The differences between the state and the lab directory, and the state that resolves them. */
 interface Adoption {
   /** The newest readable state. */
-  readonly base: StateDocument | null;
+  readonly base: LabState | null;
   readonly damage: Damage | null;
   /** True if the state is older than the lab's files or VMs. */
   readonly isOutdated: boolean;
@@ -56,7 +56,7 @@ interface Adoption {
   readonly appliedConfigs: AppliedSettings['appliedConfigs'];
   readonly vmsWithoutDirectory: readonly OrphanedNode[];
   /** The state to commit. */
-  readonly rebuiltState: StateDocument;
+  readonly rebuiltState: LabState;
 }
 
 /**
@@ -78,7 +78,7 @@ export async function adopt(ports: EnginePorts, request: AdoptRequest): Promise<
   const lock = { command: 'recover --adopt', signal: request.signal, whenFull: 'delete_old_versions' } as const;
   // Taking the lock normally truncates logs, but this command must change only the state.
   return withLock(withoutLogTruncation(ports), lock, async (session) => {
-    const locked = recheck(ports, await planAdoption(ports, session.document, null), confirmedHash);
+    const locked = recheck(ports, await planAdoption(ports, session.state, null), confirmedHash);
     if (!locked.ok) return locked;
     const committed = await session.commit(() => locked.value.rebuiltState);
     return committed.ok ? ok(adoptionReport(locked.value)) : committed;
@@ -110,19 +110,19 @@ function isRepairable(error: Failure): error is Damage {
 /** Compares the lab directory and the running VMs with `state`, and builds the corrected state. Read-only. */
 async function planAdoption(
   ports: EnginePorts,
-  state: StateDocument | null,
+  state: LabState | null,
   damage: Damage | null,
 ): Promise<Result<Adoption>> {
   const found = await findNodes(ports);
   if (!found.ok) return found;
   const comparison = await scanNodeDirectories(ports, state);
   if (!comparison.ok) return comparison;
-  const base = dropOutdatedNodes(comparison.value.document, found.value.nodes);
+  const base = dropOutdatedNodes(comparison.value.state, found.value.nodes);
   const ownState = dropForeignLab(base, found.value.nodes);
   const { nodes, misplaced } = partitionByPlacement(found.value.nodes, ownState);
   const { adoptable, unverifiable } = classifyUntracked(nodes, ownState);
   const attachedDisks = nodes.flatMap(({ file }) => Object.values(file.disks));
-  const disks = await findUntrackedDisks(ports, { document: ownState, referenced: attachedDisks });
+  const disks = await findUntrackedDisks(ports, { state: ownState, referenced: attachedDisks });
   if (!disks.ok) return disks;
   // The fallback for damaged state may predate the last apply, so the settings of all nodes are read again.
   const settings = await readAppliedSettings(ports, damage === null ? adoptable : nodes);
@@ -144,7 +144,7 @@ async function planAdoption(
   return ok({
     base,
     damage,
-    isOutdated: comparison.value.isOutdated || base !== comparison.value.document,
+    isOutdated: comparison.value.isOutdated || base !== comparison.value.state,
     found: found.value,
     misplaced,
     adoptable,
@@ -160,15 +160,15 @@ async function planAdoption(
  * Drops instances that the state records as never started although their VMs are running, so that they are adopted
  * again. The directory scan detects a past boot from the console log, so it misses a VM that has printed nothing yet.
  */
-function dropOutdatedNodes(document: StateDocument | null, found: readonly FoundNode[]): StateDocument | null {
+function dropOutdatedNodes(state: LabState | null, found: readonly FoundNode[]): LabState | null {
   const running = new Set(found.flatMap(({ folder, vm }) => (vm === null ? [] : [folder])));
-  return document === null ? null : dropOutdatedInstances(document, running);
+  return state === null ? null : dropOutdatedInstances(state, running);
 }
 
 /** An unverifiable VM must not be adopted as stopped: it could be started twice or lose a disk while it runs. */
 function classifyUntracked(
   nodes: readonly FoundNode[],
-  state: StateDocument | null,
+  state: LabState | null,
 ): Pick<Adoption, 'adoptable' | 'unverifiable'> {
   const instances = state === null ? [] : allInstances(state);
   const untracked = nodes.filter(({ file }) => !instances.some(({ uuid }) => uuid === file.uuid));

@@ -14,14 +14,14 @@ import {
   possiblyRunningInstances,
   type OtherInstances,
   findOtherInstances,
-  needsPowerReconciliation,
 } from '../../core/plan/step-sequences.ts';
 import type { StepGrant } from '../../core/plan/steps.ts';
 import { type Evidence, unknownVmFailure, needsReboot } from '../../core/recovery/evidence.ts';
 import { launchedInstance, type LaunchedInstance } from '../../core/recovery/verdicts.ts';
 import { type NodeSpec, sizesOf } from '../../core/spec/spec.ts';
 import { reattachableDisks } from '../../core/state/disks.ts';
-import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
+import type { NodeRecord, LabState } from '../../core/state/model.ts';
+import { needsPowerReconciliation } from '../../core/state/power.ts';
 import { formatForward, formatForwards, hostPortKey, activeForwards } from '../../core/state/queries.ts';
 import { beginResize, isStartDue, observedSpec } from '../../core/state/resize.ts';
 import { withShares } from '../../core/state/nodes.ts';
@@ -41,7 +41,7 @@ import { runWhenReady } from './access.ts';
 
 /** An authorized plan and the state that it was made from. */
 export interface ReviewedPlan {
-  readonly document: StateDocument | null;
+  readonly state: LabState | null;
   readonly plan: Plan;
   readonly grants: readonly Authorized<Grant>[];
   readonly userData: PlannedRequest['userData'];
@@ -76,7 +76,7 @@ export interface NodeNeed {
 }
 
 export interface AssessContext {
-  readonly document: StateDocument | null;
+  readonly state: LabState | null;
   /** Guest probes that are already in progress. */
   readonly probes: GuestProbes;
   readonly signal: AbortSignal;
@@ -97,7 +97,7 @@ export async function assessPlan(
   reviewed: ReviewedPlan,
   context: AssessContext,
 ): Promise<Result<readonly NodeNeed[]>> {
-  const nodes = plannedNodes(reviewed, context.document, await findUnresumableReplacements(ports, context.document));
+  const nodes = plannedNodes(reviewed, context.state, await findUnresumableReplacements(ports, context.state));
   const instances = nodes.flatMap(({ record, others }) => [record ?? [], possiblyRunningInstances(others)].flat());
   // VMs and guests are probed concurrently.
   const pendingEvidence = observeNodes(ports, instances, { retry: true });
@@ -144,20 +144,18 @@ export async function assessPlan(
 
 function plannedNodes(
   { plan, grants }: ReviewedPlan,
-  document: StateDocument | null,
+  state: LabState | null,
   unresumable: ReadonlySet<Uuid>,
 ): readonly PlannedNode[] {
   return grants.filter(isPlannedGrant).flatMap((grant) => {
     const planned = plan.nodes.find((node) => node.name === grant.node);
     if (planned === undefined || planned.desired === null) return [];
     const { name, desired } = planned;
-    const stored = document?.nodes[name];
-    const record = stored === undefined || stored.life === 'destroyed' ? null : stored;
-    const recreateMode = chooseRecreateMode(document, { desired, shared: plan, lost: unresumable });
+    const stored = state?.nodes[name];
+    const record = stored === undefined || stored.phase === 'destroyed' ? null : stored;
+    const recreateMode = chooseRecreateMode(state, { desired, shared: plan, lost: unresumable });
     const hasMissingFiles = record !== null && unresumable.has(record.uuid);
-    return [
-      { grant, name, desired, record, recreateMode, hasMissingFiles, others: findOtherInstances(document, name) },
-    ];
+    return [{ grant, name, desired, record, recreateMode, hasMissingFiles, others: findOtherInstances(state, name) }];
   });
 }
 
@@ -182,7 +180,7 @@ async function compareForwards(
   ports: EnginePorts,
   { record, desired, grant, vm }: PlannedNode & Pick<NodeNeed, 'vm'>,
 ): Promise<NodeNeed['forwards']> {
-  if (record?.life !== 'committed' || vm === 'not_running' || grant.kind !== 'converge') return 'agree';
+  if (record?.phase !== 'committed' || vm === 'not_running' || grant.kind !== 'converge') return 'agree';
   if (formatForwards(desired.ports).join() !== activeForwards(record).join()) return 'differ';
   return (await closedForwards(ports, record)).length > 0 ? 'differ' : 'agree';
 }
@@ -194,10 +192,10 @@ async function decideNeed(
   context: AssessContext,
 ): Promise<Result<Pick<NodeNeed, 'need' | 'others'>>> {
   const { grant, record } = node;
-  const { document, signal } = context;
+  const { state, signal } = context;
   // If the current instance has lost its files, the superseded instances hold the only data and must be kept.
-  const others = node.hasMissingFiles && grant.kind === 'converge' ? { ...node.others, going: [] } : node.others;
-  if (record === null || document === null || record.life === 'creating') return ok({ need: 'create', others });
+  const others = node.hasMissingFiles && grant.kind === 'converge' ? { ...node.others, superseded: [] } : node.others;
+  if (record === null || state === null || record.phase === 'creating') return ok({ need: 'create', others });
   const isRunning = node.vm === 'running';
   if (grant.kind === 'resize' && isRunning && !grant.allowRestart) {
     const spare = await checkSpareMemory(ports, record, node.desired.spec, signal);
@@ -207,29 +205,29 @@ async function decideNeed(
     const suspended = suspensionFailures(record);
     return suspended.length > 0 ? fail(...suspended) : ok({ need: grant.kind, others });
   }
-  const query = { document, lab: plannedLab(plan, document), probe: context.probes.get(record.uuid) };
+  const query = { state, lab: plannedLab(plan, state), probe: context.probes.get(record.uuid) };
   const guest = isRunning ? await checkGuest(ports, record, query) : ok(null);
   const isReady = guest.ok && guest.value === 'nothing';
-  const setupStates = record.parts.filter(({ kind }) => kind === 'guest').map(({ state }) => state);
+
   if (grant.kind === 'recreate') {
     if (node.recreateMode === 'resume') return ok({ need: 'replace', others });
     // A guest that failed to come up is replaced instead of being waited for again.
-    if (node.recreateMode === 'fresh' || (setupStates.includes('error') && !isReady)) {
+    if (node.recreateMode === 'fresh' || (record.guestSetup.state === 'error' && !isReady)) {
       return ok({ need: 'replace', others: abandonReplacement(others) });
     }
   }
   if (!guest.ok) return guest;
   if (!isRunning) return ok({ need: 'start', others });
   // A guest that became ready late still needs the setup step, which records that it is ready.
-  const isSetUp = setupStates.every((state) => state === 'complete');
+  const isSetUp = record.guestSetup.state === 'complete';
   if (!isSetUp || !isReady || guestGrowthActions(record).length > 0) return ok({ need: 'set_up', others });
-  if (others.coming !== null || others.going.length > 0) return ok({ need: 'finish', others });
+  if (others.replacement !== null || others.superseded.length > 0) return ok({ need: 'finish', others });
   return ok({ need: node.forwards === 'differ' ? 'forward' : 'nothing', others });
 }
 
 /** Adds an unfinished replacement to the instances that will be removed. */
-function abandonReplacement({ coming, going }: OtherInstances): OtherInstances {
-  return { coming: null, going: coming === null ? going : [...going, coming] };
+function abandonReplacement({ replacement, superseded }: OtherInstances): OtherInstances {
+  return { replacement: null, superseded: replacement === null ? superseded : [...superseded, replacement] };
 }
 
 const reportTimeoutMs = 10_000;
@@ -278,7 +276,7 @@ export function buildPreflightRequest(
   work: {
     readonly reviewed: ReviewedPlan;
     readonly needs: readonly NodeNeed[];
-    readonly document: StateDocument | null;
+    readonly state: LabState | null;
   },
 ): Omit<PreflightRequest, 'portConflicts'> | null {
   const { starting, replacing, resuming, existing, resizing } = groupByNeed(work.needs);
@@ -286,7 +284,7 @@ export function buildPreflightRequest(
   const { envelope, runtime } = work.reviewed.plan;
   return {
     arch: envelope.arch === 'native' ? ports.resources.arch() : envelope.arch,
-    deployment: work.document?.deployment?.id ?? null,
+    labId: work.state?.lab?.id ?? null,
     runtime,
     loginUid: envelope.uid,
     userData: work.reviewed.userData,
@@ -299,7 +297,7 @@ export function buildPreflightRequest(
     ),
     disksToReattach: starting
       .filter((node) => needsNewInstance(node) || node.need === 'replace')
-      .flatMap(({ desired }) => disksToReattach(desired.spec, work.document)),
+      .flatMap(({ desired }) => disksToReattach(desired.spec, work.state)),
     resizes: resizing.map(({ record }) => record),
     starts: [...existing, ...resuming, ...resizing.filter(({ record }) => isStartDue(record))]
       .filter(({ launched }) => launched === 'none')
@@ -318,7 +316,7 @@ function groupByNeed(needs: readonly NodeNeed[]) {
     replacing,
     // An unfinished replacement is checked like a partly created node.
     resuming: replacing.flatMap(({ others, launched }) =>
-      others.coming === null ? [] : [{ record: others.coming, launched }],
+      others.replacement === null ? [] : [{ record: others.replacement, launched }],
     ),
     existing: starting
       .filter(({ need }) => need !== 'replace')
@@ -347,7 +345,7 @@ const startsVm = {
 } as const satisfies { readonly [N in NodeNeed['need']]: boolean };
 
 export function needsNewInstance({ need, record, others }: NodeNeed): boolean {
-  return need === 'replace' ? others.coming === null : record === null;
+  return need === 'replace' ? others.replacement === null : record === null;
 }
 
 function isStoppedFirst({ need, launched }: Pick<NodeNeed, 'need' | 'launched'>): boolean {
@@ -400,12 +398,12 @@ function heldPorts(record: NodeRecord): readonly string[] {
 }
 
 /** Returns the retained disks that a node created from this spec would attach. */
-function disksToReattach(spec: NodeSpec, document: StateDocument | null): readonly DiskToReattach[] {
-  if (document === null) return [];
-  return matchRetainedDisks(spec.disks, reattachableDisks(document, spec)).map(({ disk, wanted }) => ({
+function disksToReattach(spec: NodeSpec, state: LabState | null): readonly DiskToReattach[] {
+  if (state === null) return [];
+  return matchRetainedDisks(spec.disks, reattachableDisks(state, spec)).map(({ disk, wanted }) => ({
     disk,
     wanted,
-    deletable: whenDeletable(document, disk),
+    deletable: whenDeletable(state, disk),
   }));
 }
 
@@ -417,17 +415,17 @@ export type FileCheckPorts = FilePorts & Pick<EnginePorts, 'layout'> & SourcePor
  */
 export async function addFileBlockers(
   plan: Plan,
-  document: StateDocument | null,
+  state: LabState | null,
   loadPorts: () => Promise<FileCheckPorts>,
 ): Promise<Plan> {
   const starting = plan.nodes.flatMap(({ name, outcome, effects }) => {
-    const record = outcome === 'unchanged' && effects.starts ? document?.nodes[name] : undefined;
-    return record?.life === 'committed' ? [record] : [];
+    const record = outcome === 'unchanged' && effects.starts ? state?.nodes[name] : undefined;
+    return record?.phase === 'committed' ? [record] : [];
   });
   const created = plan.nodes.flatMap(({ outcome, committed, desired }) =>
     outcome === 'create' && committed === null && desired !== null ? [desired.spec] : [],
   );
-  const retained = created.flatMap((spec) => disksToReattach(spec, document));
+  const retained = created.flatMap((spec) => disksToReattach(spec, state));
   const sharing = [...created, ...starting.map(({ spec }) => spec)].filter(({ shares }) => shares.length > 0);
   if (starting.length + retained.length + sharing.length === 0) return plan;
   const ports = await loadPorts();

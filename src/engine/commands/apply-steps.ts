@@ -16,10 +16,10 @@ import {
 } from '../../core/plan/steps.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
 import { reattachableDisks } from '../../core/state/disks.ts';
-import type { Deployment, NodeRecord, StateDocument } from '../../core/state/model.ts';
+import type { LabRecord, NodeRecord, LabState } from '../../core/state/model.ts';
 import { updateNode, assignControlRole, newNodeRecord } from '../../core/state/nodes.ts';
 import { newOperation, createSteps } from '../../core/state/operations.ts';
-import { reservedPorts, resourceOutputs } from '../../core/state/queries.ts';
+import { reservedPorts } from '../../core/state/queries.ts';
 import { commitResize } from '../../core/state/resize.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
@@ -56,7 +56,7 @@ export async function runPlan(
   run: PlanRun,
 ): Promise<Result<OperationOutcome>> {
   const { request, prepared } = run;
-  const allocated = await allocateInstances(ports, session.document, prepared);
+  const allocated = await allocateInstances(ports, session.state, prepared);
   if (!allocated.ok) return allocated;
   const instances = allocated.value;
   const nodes = prepared.needs.map((node) => nodeWork(ports, session, { ...run, instances }, node));
@@ -65,7 +65,7 @@ export async function runPlan(
   const replaced = prepared.needs.filter(({ need }) => need === 'replace');
   return executeOperation(ports, session, {
     operation: plannedOperation(ports, run, steps),
-    deployment: session.document.deployment ?? newLab(ports, prepared),
+    lab: session.state.lab ?? newLab(ports, prepared),
     created: [...instances.values()].filter(({ name }) => !replaced.some((node) => node.name === name)),
     replacements: replaced.flatMap(({ name, desired }) => {
       const record = instances.get(name);
@@ -75,7 +75,7 @@ export async function runPlan(
     nodes,
     peerKeyUpdate,
     onOpen: initialUpdate(ports, prepared),
-    onClose: (document, runs) => finalUpdate(ports, document, run, runs),
+    onClose: (state, runs) => finalUpdate(ports, state, run, runs),
     signal: request.signal,
   });
 }
@@ -97,11 +97,11 @@ function plannedOperation(ports: EnginePorts, { request, prepared }: PlanRun, st
 }
 
 /** Records the control node, the name of its key, and pending resizes before any guest is changed. */
-function initialUpdate(ports: EnginePorts, { plan, needs }: PreparedPlan): (document: StateDocument) => StateDocument {
+function initialUpdate(ports: EnginePorts, { plan, needs }: PreparedPlan): (state: LabState) => LabState {
   const controlKey = ports.identifiers.uuid();
-  return (document) => {
-    const withControl = assignControlRole(document, {
-      control: effectiveControlNode(plan, document.deployment),
+  return (state) => {
+    const withControl = assignControlRole(state, {
+      control: effectiveControlNode(plan, state.lab),
       controlKey,
     });
     const resizing = needs.flatMap((node) => recordWithPendingResize(node) ?? []);
@@ -112,32 +112,32 @@ function initialUpdate(ports: EnginePorts, { plan, needs }: PreparedPlan): (docu
 /** Records which specs or sizes the operation applied. */
 function finalUpdate(
   ports: EnginePorts,
-  document: StateDocument,
+  state: LabState,
   run: PlanRun,
   runs: ReadonlyMap<NodeName, NodeRun>,
-): StateDocument {
+): LabState {
   const { prepared, request } = run;
-  if (request.command !== 'resize') return commitApplied(document, prepared.plan, appliedNodeNames(document, prepared));
+  if (request.command !== 'resize') return commitApplied(state, prepared.plan, appliedNodeNames(state, prepared));
   const resized = prepared.needs.map((node) => node.name).filter((name) => runs.get(name)?.stage === null);
-  return commitResize(document, resized, ports.identifiers.sha256);
+  return commitResize(state, resized, ports.identifiers.sha256);
 }
 
 /**
  * A spec counts as applied once the VM has run with it, even if the guest is not ready. A recreate that was rolled back
  * or has not switched instances applies nothing.
  */
-function appliedNodeNames(document: StateDocument, { needs, plan, portConflicts }: PreparedPlan): readonly NodeName[] {
+function appliedNodeNames(state: LabState, { needs, plan, portConflicts }: PreparedPlan): readonly NodeName[] {
   return needs
     .filter((node) => !portConflicts.has(node.name) && !defersResize(node, plan))
     .filter(({ name, need, desired }) => {
-      if (document.nodes[name]?.life !== 'committed' || hasUnappliedChange(document, name)) return false;
-      return need !== 'replace' || document.deployment?.applied[name]?.specHash === desired.specHash;
+      if (state.nodes[name]?.phase !== 'committed' || hasUnappliedChange(state, name)) return false;
+      return need !== 'replace' || state.lab?.applied[name]?.specHash === desired.specHash;
     })
     .map(({ name }) => name);
 }
 
 /** True if the step that changes the node's port forwards or shares did not complete. */
-function hasUnappliedChange({ operation }: StateDocument, name: NodeName): boolean {
+function hasUnappliedChange({ operation }: LabState, name: NodeName): boolean {
   const step = operation?.steps.find(
     ({ action }) => (action.kind === 'forward_ports' || action.kind === 'set_shares') && action.node === name,
   );
@@ -163,7 +163,7 @@ function nodeWork(
       instanceUuid: null,
       host: prepared.findings?.host ?? null,
       // A resize applies only sizes. Peers, names and roles keep their applied values.
-      lab: request.command === 'resize' ? null : plannedLab(prepared.plan, session.document),
+      lab: request.command === 'resize' ? null : plannedLab(prepared.plan, session.state),
       forwards: node.desired.ports,
       portConflicts: prepared.portConflicts.get(node.name),
       userData: request.userData,
@@ -185,7 +185,7 @@ function nodeActions(node: NodeNeed, newInstance: NodeRecord | undefined): reado
     vm: node.vm,
     launched: node.launched === 'own',
     guest: need === 'set_up' ? 'silent' : 'not_asked',
-    others: need === 'replace' ? { ...others, coming: others.coming ?? newInstance ?? null } : others,
+    others: need === 'replace' ? { ...others, replacement: others.replacement ?? newInstance ?? null } : others,
     ...(node.forwards === 'differ' ? { forwards: node.desired.ports } : {}),
   });
 }
@@ -202,12 +202,12 @@ function applyWaitMode(
 function rollbackFor(node: NodeNeed, request: PlannedRequest): Pick<NodeWork, 'undo'> {
   const { grant, need, record, vm } = node;
   if (isGrant(grant, 'recreate') && need === 'replace') {
-    return { undo: (document) => applyWaitMode(recreateRollbackActions(grant, document, { vm }), request.wait) };
+    return { undo: (state) => applyWaitMode(recreateRollbackActions(grant, state, { vm }), request.wait) };
   }
   const isNew = need === 'create' && record === null;
   if (!isNew || !isGrant(grant, 'create')) return {};
   const shouldRollBack = (run: NodeRun): boolean => request.onFailure === 'undo' || failedOnShareSource(run);
-  return { undo: (document, run) => (shouldRollBack(run) ? creationRollbackActions(grant, document) : []) };
+  return { undo: (state, run) => (shouldRollBack(run) ? creationRollbackActions(grant, state) : []) };
 }
 
 /** A wrong share path always rolls back. The VM never ran, and keeping the node would block the corrected manifest. */
@@ -233,11 +233,12 @@ function hostKeyDistribution(
   instances: NewInstances,
 ): NodeWork | null {
   const { request, prepared } = run;
-  const { deployment, nodes } = session.document;
-  const name = effectiveControlNode(prepared.plan, deployment);
-  if (deployment === null || name === null || deployment.control !== name || request.wait !== 'ready') return null;
+  const { lab, nodes } = session.state;
+  const name = effectiveControlNode(prepared.plan, lab);
+  if (lab === null || name === null || lab.control !== name || request.wait !== 'ready') return null;
   const controlNeed = prepared.needs.find((node) => node.name === name);
-  const control = controlNeed?.need === 'replace' ? (controlNeed.others.coming ?? instances.get(name)) : nodes[name];
+  const control =
+    controlNeed?.need === 'replace' ? (controlNeed.others.replacement ?? instances.get(name)) : nodes[name];
   if (control === undefined) return null;
   const runsSetup = controlNeed !== undefined && controlNeed.need !== 'nothing' && controlNeed.need !== 'forward';
   // Setup already delivers the keys of new nodes. Only replaced nodes change their keys after that.
@@ -245,7 +246,7 @@ function hostKeyDistribution(
     .filter((node) => node.name !== name && (runsSetup ? node.need === 'replace' : !knowsHostKey(control, node)))
     .map((node) => node.name);
   const actions = peerUpdateActions(prepared.grants, { control, peers });
-  const delivery = runsSetup ? 'now' : peerUpdateTiming(control, deployment);
+  const delivery = runsSetup ? 'now' : peerUpdateTiming(control, lab);
   if (actions.length > 0 && delivery === 'stopped') {
     ports.events.emit({ kind: 'warning', node: name, warning: warning('control_node_stopped', { peers }) });
   }
@@ -258,25 +259,25 @@ function hostKeyDistribution(
 /** A replaced node gets a new key, and a partly created node may not have a key yet. */
 function knowsHostKey(control: NodeRecord, { need, record }: NodeNeed): boolean {
   if (need === 'replace' || record === null) return false;
-  const hasKey = typeof resourceOutputs(record, 'host_key').publicKey === 'string';
+  const hasKey = typeof record.hostKey.outputs.publicKey === 'string';
   return (hasKey || need !== 'create') && knowsPeer(control, record);
 }
 
 /** Chooses the UUIDs, SSH port and machine type of each new instance. A replacement keeps the node's SSH port. */
 async function allocateInstances(
   ports: EnginePorts,
-  document: StateDocument,
+  state: LabState,
   { needs, findings, plan }: PreparedPlan,
 ): Promise<Result<NewInstances>> {
   const instances = new Map<NodeName, NodeRecord>();
   if (findings === null) return ok(instances);
   const reserved = reservedPorts(
-    document,
+    state,
     needs.flatMap(({ desired }) => desired.ports),
   );
   for (const { spec } of needs.filter(needsNewInstance).map((node) => node.desired)) {
-    const current = document.nodes[spec.name];
-    const currentPort = current === undefined || current.life === 'destroyed' ? null : current.sshPort;
+    const current = state.nodes[spec.name];
+    const currentPort = current === undefined || current.phase === 'destroyed' ? null : current.sshPort;
     const sshPort = currentPort === null ? await ports.resources.freeLoopbackPort(reserved) : ok(currentPort);
     if (!sshPort.ok) return sshPort;
     reserved.push(sshPort.value);
@@ -286,12 +287,12 @@ async function allocateInstances(
       spec,
       uuid: ports.identifiers.uuid(),
       createdAt: ports.clock.now(),
-      madeFor: { envelope: plan.envelope, runtime: plan.runtime },
+      labSettings: { envelope: plan.envelope, runtime: plan.runtime },
       machine: pinnedMachine(image, findings),
       image: { selector: spec.image, digest: image.digest, path: image.file },
       sshPort: sshPort.value,
       diskUuids: Object.fromEntries(spec.disks.map((disk) => [disk.id, ports.identifiers.uuid()])),
-      retained: matchRetainedDisks(spec.disks, reattachableDisks(document, spec)).map(({ disk }) => disk),
+      retained: matchRetainedDisks(spec.disks, reattachableDisks(state, spec)).map(({ disk }) => disk),
     });
     instances.set(spec.name, record);
   }
@@ -310,7 +311,7 @@ function pinnedMachine(image: StoredImage, { host }: PreflightResult) {
   };
 }
 
-function newLab(ports: EnginePorts, { plan }: PreparedPlan): Deployment {
+function newLab(ports: EnginePorts, { plan }: PreparedPlan): LabRecord {
   return {
     id: ports.identifiers.uuid(),
     createdAt: ports.clock.now(),

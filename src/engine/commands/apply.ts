@@ -6,15 +6,16 @@ import { authorize } from '../../core/plan/authorize.ts';
 import { findCreatingOperation } from '../../core/plan/blockers.ts';
 import { replacementLines } from '../../core/plan/describe.ts';
 import { appliedDiffers } from '../../core/plan/desired.ts';
-import { recordedPower } from '../../core/plan/diff.ts';
 import { discardedByGrants } from '../../core/plan/discarded-data.ts';
 import type { CurrentPlan } from '../../core/plan/hash.ts';
 import type { Plan, PlannedCommand } from '../../core/plan/model.ts';
 import { makePlan, type PlanRequest } from '../../core/plan/planner.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
-import { isDiskResource, type StateDocument } from '../../core/state/model.ts';
+import { type LabState } from '../../core/state/model.ts';
 import { markExitedVms } from '../../core/state/nodes.ts';
+import { recordedPower } from '../../core/state/power.ts';
 import { allInstances } from '../../core/state/queries.ts';
+import { allDisks } from '../../core/state/resources.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { Confirmation, Identifiers, Processes } from '../../ports/host.ts';
 import { readModificationTimes, findUnresumableReplacements } from '../inspect/disks.ts';
@@ -48,24 +49,24 @@ export async function converge(
   request: PlannedRequest,
   prefetched?: Prefetch,
 ): Promise<Result<OperationReport>> {
-  const { document: stored, probes } = prefetched ?? (await startPrefetch(ports, request));
+  const { state: stored, probes } = prefetched ?? (await startPrefetch(ports, request));
   const state = await verifyState(ports, stored);
   if (!state.ok) return state;
   const { command, signal } = request;
-  const mutation: Mutation<ReviewedPlan, PreparedPlan, StateDocument | null> = {
+  const mutation: Mutation<ReviewedPlan, PreparedPlan, LabState | null> = {
     command,
     lock: { command, signal },
-    review: (document, confirmedHash) =>
-      reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, document),
-    discards: ({ document, grants }) => discardedByGrants(document, grants),
+    review: (labState, confirmedHash) =>
+      reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, labState),
+    discards: ({ state: labState, grants }) => discardedByGrants(labState, grants),
     prepare: (reviewed, lock) =>
       lock === 'held'
         ? prepareWithImages(ports, reviewed, signal)
-        : prepare(ports, reviewed, { document: reviewed.document, probes, signal }),
-    finishIfNoop: async (prepared, document) => {
-      if (!isNoop(request, prepared, document)) return null;
-      await storeMissingBaseImages(ports, document);
-      return operationReport(document, null, nodeReports(prepared, document, new Map()));
+        : prepare(ports, reviewed, { state: reviewed.state, probes, signal }),
+    finishIfNoop: async (prepared, labState) => {
+      if (!isNoop(request, prepared, labState)) return null;
+      await storeMissingBaseImages(ports, labState);
+      return operationReport(labState, null, nodeReports(prepared, labState, new Map()));
     },
     prompt:
       command === 'recreate' && !request.yes
@@ -82,10 +83,10 @@ export async function converge(
     execute: async (prepared, session) => {
       const pinned = await storeBaseImages(ports, prepared.findings);
       if (!pinned.ok) return markNothingChanged(pinned);
-      const before = session.document;
+      const before = session.state;
       await storeMissingBaseImages(ports, before);
       const result = await runPlan(ports, session, { request, prepared });
-      const after = session.document;
+      const after = session.state;
       warnAboutAffectedNodes(ports, { before, after, scope: prepared.needs.map(({ name }) => name) });
       return result.ok
         ? ok(operationReport(after, result.value, nodeReports(prepared, after, result.value.runs)))
@@ -97,7 +98,7 @@ export async function converge(
 
 /** Work that starts while the manifest is loading, because guests are slow to respond. */
 export interface Prefetch {
-  readonly document: Result<StateDocument | null>;
+  readonly state: Result<LabState | null>;
   /** Guest probes, valid only for this version of the state. */
   readonly probes: GuestProbes;
   /** Cancels the probes that are still running. */
@@ -109,15 +110,15 @@ export async function startPrefetch(
   ports: EnginePorts,
   { command, scope }: { readonly command: PlannedCommand; readonly scope: readonly string[] | null },
 ): Promise<Prefetch> {
-  const document = await ports.store.read();
+  const state = await ports.store.read();
   const controller = new AbortController();
   const cancel = () => {
     controller.abort();
   };
-  if (command !== 'up' || !document.ok || !isIdle(document.value)) return { document, probes: new Map(), cancel };
-  const records = Object.values(document.value?.nodes ?? {});
+  if (command !== 'up' || !state.ok || !isIdle(state.value)) return { state, probes: new Map(), cancel };
+  const records = Object.values(state.value?.nodes ?? {});
   const selected = records.filter(({ name }) => scope === null || scope.includes(name));
-  return { document, probes: prefetchGuestProbes(ports, selected, controller.signal), cancel };
+  return { state, probes: prefetchGuestProbes(ports, selected, controller.signal), cancel };
 }
 
 interface PlanningPorts {
@@ -127,16 +128,16 @@ interface PlanningPorts {
 
 /** Computes the plan without contacting QEMU. `plan` and the applying commands all use it, so their hashes match. */
 export function computePlan(ports: PlanningPorts, request: Omit<PlanRequest, 'sha256'>): Result<Plan> {
-  return makePlan({ ...request, document: withExitedVms(ports, request.document), sha256: ports.identifiers.sha256 });
+  return makePlan({ ...request, state: withExitedVms(ports, request.state), sha256: ports.identifiers.sha256 });
 }
 
-function withExitedVms({ processes }: PlanningPorts, document: StateDocument | null): StateDocument | null {
-  return document && markExitedVms(document, (process) => processes.checkLiveness(process) === 'gone');
+function withExitedVms({ processes }: PlanningPorts, state: LabState | null): LabState | null {
+  return state && markExitedVms(state, (process) => processes.checkLiveness(process) === 'gone');
 }
 
 /** Computes and authorizes the plan, or returns all of its blockers. */
-function reviewPlan(ports: EnginePorts, request: PlannedRequest, document: StateDocument | null): Result<ReviewedPlan> {
-  const plan = computePlan(ports, { ...request, document });
+function reviewPlan(ports: EnginePorts, request: PlannedRequest, state: LabState | null): Result<ReviewedPlan> {
+  const plan = computePlan(ports, { ...request, state });
   if (!plan.ok) return plan;
   const unchanged = requireUnchanged(request.expectPlan, planFingerprint(plan.value));
   if (!unchanged.ok) return unchanged;
@@ -149,10 +150,10 @@ function reviewPlan(ports: EnginePorts, request: PlannedRequest, document: State
   if (!grants.ok) {
     const { failures } = grants;
     return fail(
-      ...(request.command === 'up' ? suggestStart(failures, plan.value, withExitedVms(ports, document)) : failures),
+      ...(request.command === 'up' ? suggestStart(failures, plan.value, withExitedVms(ports, state)) : failures),
     );
   }
-  return ok({ document, plan: plan.value, grants: grants.value, userData: request.userData });
+  return ok({ state, plan: plan.value, grants: grants.value, userData: request.userData });
 }
 
 const driftReasons = new Set<Failure['reason']>([
@@ -166,10 +167,10 @@ const driftReasons = new Set<Failure['reason']>([
 function suggestStart(
   failures: readonly Failure[],
   { nodes, scope }: Plan,
-  document: StateDocument | null,
+  state: LabState | null,
 ): readonly Failure[] {
-  const records = nodes.flatMap(({ name, committed }) => (committed === null ? [] : (document?.nodes[name] ?? [])));
-  const stopped = records.filter((record) => record.life === 'committed' && recordedPower(record) === 'stopped');
+  const records = nodes.flatMap(({ name, committed }) => (committed === null ? [] : (state?.nodes[name] ?? [])));
+  const stopped = records.filter((record) => record.phase === 'committed' && recordedPower(record) === 'stopped');
   if (stopped.length === 0) return failures;
   const isWholeLab = scope === null && stopped.length === records.length;
   const start = ['start', ...(isWholeLab ? [] : stopped.map(({ name }) => name))];
@@ -192,13 +193,13 @@ async function prepare(
   reviewed: ReviewedPlan,
   context: AssessContext,
 ): Promise<Result<PreparedPlan>> {
-  const { document } = context;
+  const { state } = context;
   const needs = await assessPlan(ports, reviewed, context);
   if (!needs.ok) return needs;
-  const registered = await requireNoOrphans(ports, document, needs.value);
+  const registered = await requireNoOrphans(ports, state, needs.value);
   if (!registered.ok) return registered;
   const { fatal, byNode: portConflicts } = await findPortConflicts(ports, newForwards(needs.value));
-  const hostNeeds = buildPreflightRequest(ports, { reviewed, needs: needs.value, document });
+  const hostNeeds = buildPreflightRequest(ports, { reviewed, needs: needs.value, state });
   if (hostNeeds === null) {
     // No VM starts, so only the SSH tools and the new port forwards need checking.
     const tools = needs.value.some((node) => node.need === 'set_up') ? ports.guest.requireTools() : ok(undefined);
@@ -212,19 +213,19 @@ async function prepare(
 /** A new node could duplicate any orphan. An existing node can only be confused with an orphan of the same name. */
 async function requireNoOrphans(
   ports: EnginePorts,
-  document: StateDocument | null,
+  state: LabState | null,
   needs: readonly NodeNeed[],
 ): Promise<Result<void>> {
   const changed = needs.filter(({ need }) => need !== 'nothing').map(({ name }) => name);
   const created = needs.filter(({ record }) => record === null).map(({ name }) => name);
   if (changed.length === 0) return ok(undefined);
-  const registered = await requireRegistered(ports, document, created.length > 0 ? 'all' : changed);
-  return registered.ok ? requireDisksRegistered(ports, document, created) : registered;
+  const registered = await requireRegistered(ports, state, created.length > 0 ? 'all' : changed);
+  return registered.ok ? requireDisksRegistered(ports, state, created) : registered;
 }
 
 /** `resize` applies only sizes, so it ignores other differences from the manifest. */
-function isNoop({ command }: PlannedRequest, prepared: PreparedPlan, document: StateDocument): boolean {
-  const isApplied = command === 'resize' || !appliedDiffers(document, prepared.plan);
+function isNoop({ command }: PlannedRequest, prepared: PreparedPlan, state: LabState): boolean {
+  const isApplied = command === 'resize' || !appliedDiffers(state, prepared.plan);
   return isApplied && prepared.needs.every((node) => node.need === 'nothing');
 }
 
@@ -234,7 +235,7 @@ async function prepareWithImages(
   reviewed: ReviewedPlan,
   signal: AbortSignal,
 ): Promise<Result<PreparedPlan>> {
-  const context: AssessContext = { document: reviewed.document, probes: new Map(), signal };
+  const context: AssessContext = { state: reviewed.state, probes: new Map(), signal };
   const prepared = await prepare(ports, reviewed, context);
   if (missingImagesOf(prepared).length === 0) return prepared;
   const fetched = await fetchImages(ports, missingImagesOf(prepared), context.signal);
@@ -273,14 +274,14 @@ async function fetchImages(
 async function recreateQuestion(
   ports: EnginePorts,
   { command, expectPlan, wait, scope }: PlannedRequest,
-  { document, plan, grants }: ReviewedPlan,
+  { state, plan, grants }: ReviewedPlan,
 ): Promise<Confirmation | null> {
   if (grants.length === 0) return null;
-  const modificationTimes = await readModificationTimes(ports, document === null ? [] : diskFiles(document));
-  const lines = replacementLines(document, plan, {
+  const modificationTimes = await readModificationTimes(ports, state === null ? [] : diskFiles(state));
+  const lines = replacementLines(state, plan, {
     grants,
     written: modificationTimes,
-    lost: await findUnresumableReplacements(ports, document),
+    lost: await findUnresumableReplacements(ports, state),
   });
   const expectPlanArgs = expectPlan === null ? [] : ['--expect-plan', expectPlan];
   return {
@@ -297,23 +298,23 @@ async function recreateQuestion(
   };
 }
 
-function diskFiles(document: StateDocument): readonly string[] {
-  const disks = allInstances(document).flatMap(({ parts }) => parts.filter(isDiskResource));
-  return [...disks, ...document.retained].flatMap(({ file }) => file ?? []);
+function diskFiles(state: LabState): readonly string[] {
+  const disks = allInstances(state).flatMap(allDisks);
+  return [...disks, ...state.retained].flatMap(({ file }) => file ?? []);
 }
 
 function nodeReports(
   { needs, plan }: PreparedPlan,
-  document: StateDocument,
+  state: LabState,
   runs: ReadonlyMap<NodeName, NodeRun>,
 ): readonly NodeReport[] {
   return needs.flatMap((node) => {
-    const record = document.nodes[node.name];
+    const record = state.nodes[node.name];
     if (record === undefined) return [];
     const planned = plan.nodes.find(({ name }) => name === node.name);
     const outcome = planned?.outcome ?? null;
     const run = runs.get(node.name) ?? null;
-    const report = nodeReport(record, { outcome, action: intendedAction(node), before: node.record, document, run });
+    const report = nodeReport(record, { outcome, action: intendedAction(node), before: node.record, state, run });
     const warnings = [...report.warnings];
     // A new QEMU process reopens its disks and shares, so warnings about the old process no longer apply.
     const hasNewProcess = mayReplaceProcess.has(node.need) && node.record?.process?.pid !== record.process?.pid;
@@ -326,7 +327,7 @@ function nodeReports(
     if (defersResize(node, plan)) warnings.push(warning('size_not_applied', { node: node.name }));
     // A guest that needed setup is ready only if the command waited for that step.
     const ready = report.ready && (node.need !== 'set_up' || run?.done.includes('set_up_guest') === true);
-    const cleanup = run?.stage === null ? describeRecreateCleanup(node, document) : [];
+    const cleanup = run?.stage === null ? describeRecreateCleanup(node, state) : [];
     return [{ ...report, ready, warnings, repairs: [...cleanup, ...report.repairs] }];
   });
 }
@@ -352,15 +353,15 @@ function intendedAction(node: NodeNeed): NodeReport['action'] {
 }
 
 /** Describes how the command rolled back or completed an interrupted recreate. */
-function describeRecreateCleanup({ name, need, others, grant }: NodeNeed, document: StateDocument): readonly string[] {
+function describeRecreateCleanup({ name, need, others, grant }: NodeNeed, state: LabState): readonly string[] {
   if (need === 'replace') return [];
-  const operation = findCreatingOperation(document, name);
+  const operation = findCreatingOperation(state, name);
   const recreate = operation === null ? 'an earlier recreate' : `recreate (operation ${operation})`;
-  if (others.coming !== null && grant.kind === 'converge') {
+  if (others.replacement !== null && grant.kind === 'converge') {
     return [`${recreate} was rolled back: the replacement was removed, and ${name} keeps its original instance`];
   }
-  const isPending = document.replacements[name] !== undefined;
-  return others.going.length === 0 || isPending
+  const isPending = state.replacements[name] !== undefined;
+  return others.superseded.length === 0 || isPending
     ? []
     : [`${recreate} was finished: the superseded instance was removed`];
 }

@@ -38,24 +38,24 @@ export async function previewDestruction(
 ): Promise<Result<DestructionPreview>> {
   const state = await ports.store.read();
   if (!state.ok) return state;
-  const document = state.value;
-  const verified = await requireCurrentState(ports, document);
+  const labState = state.value;
+  const verified = await requireCurrentState(ports, labState);
   if (!verified.ok) return verified;
-  const grants = reviewLifecycleCommand(ports, change, document);
-  if (!grants.ok) return preferOrphanFailure(ports, document, grants);
-  const checked = await checkLabContents(ports, change, { document, grants: grants.value });
+  const grants = reviewLifecycleCommand(ports, change, labState);
+  if (!grants.ok) return preferOrphanFailure(ports, labState, grants);
+  const checked = await checkLabContents(ports, change, { state: labState, grants: grants.value });
   if (!checked.ok) return checked;
-  const assessed = document === null ? ok([]) : await assessLifecycleNeeds(ports, grants.value, document);
+  const assessed = labState === null ? ok([]) : await assessLifecycleNeeds(ports, grants.value, labState);
   if (!assessed.ok) return assessed;
-  const destruction = planDestruction(document, grants.value);
+  const destruction = planDestruction(labState, grants.value);
   const planHash = destructionHash(destruction, ports.identifiers.sha256);
   return ok({ planHash, destruction, lastWritten: await readModificationTimes(ports, diskFiles(destruction)) });
 }
 
 function promptBuilder(ports: EnginePorts, command: DestroyCommand, request: StateRequest) {
-  return async ({ document, grants }: ReviewedLifecycleChange): Promise<Confirmation | null> => {
+  return async ({ state, grants }: ReviewedLifecycleChange): Promise<Confirmation | null> => {
     if (grants.length === 0) return null;
-    const destruction = planDestruction(document, grants);
+    const destruction = planDestruction(state, grants);
     const lines = destructionLines(destruction, await readModificationTimes(ports, diskFiles(destruction)));
     return {
       command,

@@ -7,8 +7,9 @@ import { attachedDisk, findDataDisk, unknownDisk } from '../../core/plan/authori
 import { sortedNodeRecords, selectNodes } from '../../core/plan/desired.ts';
 import type { DiskExportReport, DiskListReport } from '../../core/report/schemas.ts';
 import { retainedDisksOf } from '../../core/state/disks.ts';
-import type { NodeRecord, Resource, RetainedDisk, StateDocument } from '../../core/state/model.ts';
+import type { NodeRecord, RetainedDisk, LabState } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
+import { type Resource, allDisks } from '../../core/state/resources.ts';
 import { readBestEffortState } from '../inspect/state.ts';
 import { failWithoutLab } from '../runtime/mutation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -25,17 +26,18 @@ type RecordedDisk = Omit<ListedDisk, 'hostBytes' | 'lastWritten' | 'snapshots' |
 export async function listDisks(ports: EnginePorts): Promise<Result<DiskListReport>> {
   const state = await readBestEffortState(ports);
   if (!state.ok) return markNothingChanged(state);
-  const { document, note } = state.value;
-  const nodes = sortedNodeRecords(document).filter(({ life }) => life !== 'destroyed');
-  const recorded = [...nodes.flatMap(attachedDisks), ...(document?.retained ?? []).map(retainedDisk)];
+  const { state: labState, note } = state.value;
+  const nodes = sortedNodeRecords(labState).filter(({ phase }) => phase !== 'destroyed');
+  const recorded = [...nodes.flatMap(attachedDisks), ...(labState?.retained ?? []).map(retainedDisk)];
   const modificationTimes = await ports.nodeFiles.lastWritten(recorded.map(({ file }) => ports.layout.absolute(file)));
   const limit = pLimit(maxConcurrentProbes);
   const disks = await Promise.all(recorded.map((disk) => limit(() => inspectDisk(ports, disk, modificationTimes))));
   return ok({ note, disks });
 }
 
-function attachedDisks({ name, spec, parts }: NodeRecord): readonly RecordedDisk[] {
-  return parts.flatMap((resource): readonly RecordedDisk[] => {
+function attachedDisks(record: NodeRecord): readonly RecordedDisk[] {
+  const { name, spec } = record;
+  return allDisks(record).flatMap((resource): readonly RecordedDisk[] => {
     const { kind, file, state } = resource;
     if (file === null || state === 'pending' || state === 'claimed' || state === 'destroyed' || state === 'retained') {
       return [];
@@ -102,14 +104,14 @@ type ExportedDisk = ReadableDisk & { readonly restoring: unknown };
 export async function exportDisk(ports: EnginePorts, request: DiskExportRequest): Promise<Result<DiskExportReport>> {
   const state = await readBestEffortState(ports);
   if (!state.ok) return markNothingChanged(state);
-  const { document, note } = state.value;
+  const { state: labState, note } = state.value;
   if (note !== null) ports.events.emit({ kind: 'note', text: note });
-  if (document === null) return failWithoutLab(ports, 'disk export');
-  const disk = findDisk(document, request);
+  if (labState === null) return failWithoutLab(ports, 'disk export');
+  const disk = findDisk(labState, request);
   if (!disk.ok) return disk;
   const destination = await requireOutsideLab(ports, [request.to]);
   if (!destination.ok) return destination;
-  const readable = await checkReadable(ports, document, disk.value, request.snapshot);
+  const readable = await checkReadable(ports, labState, disk.value, request.snapshot);
   if (!readable.ok) return readable;
   const { format, snapshot, to, signal } = request;
   const file = ports.layout.absolute(labPaths.dataDisk(disk.value.diskUuid));
@@ -123,24 +125,24 @@ export async function exportDisk(ports: EnginePorts, request: DiskExportRequest)
 }
 
 /** Finds the node's attached disk at this path, or else the most recently retained disk. */
-function findDisk(document: StateDocument, { node, path }: DiskExportRequest): Result<ExportedDisk> {
-  const selected = selectNodes([node], { nodes: Object.values(document.nodes), skipped: [] });
+function findDisk(state: LabState, { node, path }: DiskExportRequest): Result<ExportedDisk> {
+  const selected = selectNodes([node], { nodes: Object.values(state.nodes), skipped: [] });
   if (!selected.ok) return selected;
-  const record = document.nodes[node];
+  const record = state.nodes[node];
   if (record === undefined) throw new Error(`selected node ${node} is not in the state`);
   const attached = attachedDisk(record, path);
-  if (attached !== null) return ok({ ...attached, restoring: attached.part.outputs.restoring });
-  const retained = retainedDisksOf(document, record.name).find((disk) => disk.path === path);
+  if (attached !== null) return ok({ ...attached, restoring: attached.resource.outputs.restoring });
+  const retained = retainedDisksOf(state, record.name).find((disk) => disk.path === path);
   if (retained === undefined) return fail(unknownDisk(record, path));
   // The disk may have been retained in the middle of a restore.
   const previous = findDataDisk(record, path);
-  const restoring = previous?.diskUuid === retained.diskUuid ? previous.part.outputs.restoring : null;
+  const restoring = previous?.diskUuid === retained.diskUuid ? previous.resource.outputs.restoring : null;
   return ok({ record, spec: { path }, diskUuid: retained.diskUuid, restoring });
 }
 
 async function checkReadable(
   ports: EnginePorts,
-  document: StateDocument,
+  state: LabState,
   disk: ExportedDisk,
   snapshot: string | null,
 ): Promise<Result<void>> {
@@ -149,7 +151,7 @@ async function checkReadable(
     if (typeof restoring === 'string') {
       return fail(failure('restore_unfinished', { node: record.name, path: spec.path, snapshot: restoring }));
     }
-    const idle = await requireDiskIdle(ports, document, { ...disk, doing: 'export its current contents' });
+    const idle = await requireDiskIdle(ports, state, { ...disk, doing: 'export its current contents' });
     if (!idle.ok) return idle;
   }
   const snapshots = await listDiskSnapshots(ports, disk);

@@ -22,7 +22,7 @@ import { unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { DiskCommandName } from '../../core/report/history.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
 import { countDiskSnapshots, snapshotName, maxSnapshots } from '../../core/spec/disks.ts';
-import type { Operation, RetainedDisk, StateDocument } from '../../core/state/model.ts';
+import type { Operation, RetainedDisk, LabState } from '../../core/state/model.ts';
 import { newOperation, createSteps } from '../../core/state/operations.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { allInstances } from '../../core/state/queries.ts';
@@ -65,7 +65,7 @@ export function deleteRetainedDisk(ports: EnginePorts, request: DeleteRequest): 
     yes,
     signal,
     reportedAction: 'disk_deleted',
-    review: (document) => reviewDeletion(ports, document, request),
+    review: (state) => reviewDeletion(ports, state, request),
     // Match by path: the disk may already be gone from the state, and the next disk with that path must survive.
     isSameChange: (_document, action) => action.node === node && 'disk' in action && action.disk === diskId(path),
     alreadyDoneReason: null,
@@ -82,9 +82,9 @@ interface DiskChange {
   readonly signal: AbortSignal;
   readonly reportedAction: NodeReport['action'];
   /** Checks the preconditions and builds the actions. Read-only. */
-  readonly review: (document: StateDocument) => Promise<Result<ReviewedChange>>;
+  readonly review: (state: LabState) => Promise<Result<ReviewedChange>>;
   /** True if an action of an interrupted run of this command made the same change. */
-  readonly isSameChange: (document: StateDocument, action: Action) => boolean;
+  readonly isSameChange: (state: LabState, action: Action) => boolean;
   /** The failure that a repeat of the completed change gives. Null if recovery can detect completion by itself. */
   readonly alreadyDoneReason: Reason | null;
 }
@@ -101,14 +101,14 @@ interface ReviewedChange {
 async function runDiskChange(ports: EnginePorts, change: DiskChange): Promise<Result<OperationReport>> {
   const state = await verifyState(ports, await ports.store.read());
   if (!state.ok) return state;
-  const document = state.value;
-  if (document === null) return failWithoutLab(ports, change.command);
+  const labState = state.value;
+  if (labState === null) return failWithoutLab(ports, change.command);
   // An interrupted operation may already have made this change, so recover it before the review.
-  const { operation } = document;
-  if (operation !== null && isOwnerGone(ports, document)) return recoverAndRun(ports, change, operation);
+  const { operation } = labState;
+  if (operation !== null && isOwnerGone(ports, labState)) return recoverAndRun(ports, change, operation);
   const { command, node, args } = change;
   const argv = [...command.split(' '), node, ...args];
-  return runMutation<ReviewedChange, ReviewedChange, StateDocument>(ports, document, {
+  return runMutation<ReviewedChange, ReviewedChange, LabState>(ports, labState, {
     command,
     lock: lockRequest(change),
     review: change.review,
@@ -130,7 +130,7 @@ async function runDiskChange(ports: EnginePorts, change: DiskChange): Promise<Re
   });
 }
 
-function isOwnerGone({ processes }: Pick<EnginePorts, 'processes'>, { fence }: StateDocument): boolean {
+function isOwnerGone({ processes }: Pick<EnginePorts, 'processes'>, { fence }: LabState): boolean {
   return fence.owner === null || processes.checkLiveness(fence.owner.identity) === 'gone';
 }
 
@@ -143,24 +143,24 @@ async function recoverAndRun(
   change: DiskChange,
   interrupted: Operation,
 ): Promise<Result<OperationReport>> {
-  const recovered = await withLock<StateDocument>(ports, lockRequest(change), async (session) => {
+  const recovered = await withLock<LabState>(ports, lockRequest(change), async (session) => {
     const result = await recoverInterrupted(ports, session, change.command);
-    return result.ok ? ok(session.document) : markNothingChanged(result);
+    return result.ok ? ok(session.state) : markNothingChanged(result);
   });
   if (!recovered.ok) return recovered;
-  const document = recovered.value;
+  const state = recovered.value;
   const last = await ports.store.lastClosed();
   const isSameChange =
     last?.id === interrupted.id &&
     last.command === change.command &&
-    last.steps.every(({ action }) => change.isSameChange(document, action));
+    last.steps.every(({ action }) => change.isSameChange(state, action));
   if (!isSameChange) return runDiskChange(ports, change);
   const completed: Operation = {
     ...last,
     status: 'complete',
     steps: last.steps.map((step) => ({ ...step, state: 'complete' })),
   };
-  const alreadyDone = ok(diskReport(document, change, { operation: completed, runs: new Map() }));
+  const alreadyDone = ok(diskReport(state, change, { operation: completed, runs: new Map() }));
   // This was the last operation, so nothing has changed the disk since.
   if (last.steps.every(({ state }) => state === 'complete')) return alreadyDone;
   const retried = await runDiskChange(ports, change);
@@ -197,7 +197,7 @@ async function execute(
       manifest: null,
       planHash: null,
     }),
-    deployment: null,
+    lab: null,
     created: [],
     savedManifest: null,
     nodes: [
@@ -216,37 +216,33 @@ async function execute(
         steps,
       },
     ],
-    onClose: (document) => document,
+    onClose: (state) => state,
     signal,
   });
-  return result.ok ? ok(diskReport(session.document, change, result.value)) : result;
+  return result.ok ? ok(diskReport(session.state, change, result.value)) : result;
 }
 
-function diskReport(
-  document: StateDocument,
-  { node, reportedAction }: DiskChange,
-  result: OperationOutcome,
-): OperationReport {
+function diskReport(state: LabState, { node, reportedAction }: DiskChange, result: OperationOutcome): OperationReport {
   // A retained disk can outlast its node's entry in the state.
-  const record = Object.values(document.nodes).find(({ name }) => name === node);
+  const record = Object.values(state.nodes).find(({ name }) => name === node);
   const run = record === undefined ? null : (result.runs.get(record.name) ?? null);
   const nodes =
     record === undefined
       ? []
-      : [nodeReport(record, { outcome: null, before: null, action: reportedAction, document, run })];
-  return { ...operationReport(document, result, nodes), retained: [] };
+      : [nodeReport(record, { outcome: null, before: null, action: reportedAction, state, run })];
+  return { ...operationReport(state, result, nodes), retained: [] };
 }
 
 async function reviewDeletion(
   ports: EnginePorts,
-  document: StateDocument,
+  state: LabState,
   request: DeleteRequest,
 ): Promise<Result<ReviewedChange>> {
-  const authorized = authorizeRetainedDisk(document, request);
+  const authorized = authorizeRetainedDisk(state, request);
   if (!authorized.ok) return authorized;
   const { disk, grant } = authorized.value;
   const { node, path, diskUuid } = disk;
-  const idle = await requireDiskIdle(ports, document, {
+  const idle = await requireDiskIdle(ports, state, {
     record: { name: node },
     spec: { path },
     diskUuid,
@@ -285,8 +281,8 @@ function snapshotChange(ports: EnginePorts, command: DiskCommand, request: DiskR
     yes,
     signal,
     reportedAction: snapshotActions[command],
-    review: async (document) => {
-      const reviewed = await reviewSnapshotChange(ports, document, { command, request, at });
+    review: async (state) => {
+      const reviewed = await reviewSnapshotChange(ports, state, { command, request, at });
       if (!reviewed.ok) return reviewed;
       const { disk, backupName } = reviewed.value;
       const lines = describeSnapshotChange(command, reviewed.value);
@@ -320,18 +316,16 @@ interface ReviewedSnapshot {
 
 async function reviewSnapshotChange(
   ports: EnginePorts,
-  document: StateDocument,
+  state: LabState,
   change: { readonly command: DiskCommand; readonly request: DiskRequest; readonly at: Instant },
 ): Promise<Result<ReviewedSnapshot>> {
   const { command, request, at } = change;
-  const authorized = authorizeDisk(document, { command, ...request });
+  const authorized = authorizeDisk(state, { command, ...request });
   if (!authorized.ok) return authorized;
   const disk = authorized.value;
-  const { record, spec, part } = disk;
+  const { record, spec, resource } = disk;
   const idle =
-    command === 'disk restore'
-      ? await requireDiskIdle(ports, document, { ...disk, doing: 'restore it' })
-      : ok(undefined);
+    command === 'disk restore' ? await requireDiskIdle(ports, state, { ...disk, doing: 'restore it' }) : ok(undefined);
   if (!idle.ok) return idle;
   // Both commands append to the file, which would hide that it was truncated.
   const file = ports.layout.absolute(labPaths.dataDisk(disk.diskUuid));
@@ -342,9 +336,9 @@ async function reviewSnapshotChange(
   if (!snapshots.ok) return snapshots;
   const found = findSnapshot(snapshots.value, request.snapshot, disk);
   if (!found.ok) return found;
-  const unused = requireUnusedDiskSnapshot(document, { record, path: spec.path, tag: found.value.name });
+  const unused = requireUnusedDiskSnapshot(state, { record, path: spec.path, tag: found.value.name });
   if (command === 'disk delete-snapshot' && !unused.ok) return unused;
-  const { restoring, restoringBefore } = part.outputs;
+  const { restoring, restoringBefore } = resource.outputs;
   // An unfinished restore needs its source snapshot, and its backup is the only copy of the previous contents.
   if (command === 'disk delete-snapshot' && typeof restoring === 'string') {
     const needed = [restoring, restoringBefore].includes(found.value.name);
@@ -366,8 +360,8 @@ function describeSnapshotChange(
   command: DiskCommand,
   { disk, snapshot, backupName }: ReviewedSnapshot,
 ): readonly string[] {
-  const { record, spec, part } = disk;
-  const size = part.outputs.virtualSizeBytes;
+  const { record, spec, resource } = disk;
+  const size = resource.outputs.virtualSizeBytes;
   const label = `${snapshot.name}, taken ${formatTime(snapshot.takenAt)}`;
   return [
     `disk ${spec.path} of ${record.name}, ${displaySize(typeof size === 'number' ? size : spec.sizeBytes)}`,
@@ -415,12 +409,12 @@ export function findSnapshot(
 /** Fails unless every VM that has this disk is known to be stopped. `doing` names the action in the error message. */
 export async function requireDiskIdle(
   ports: EnginePorts,
-  document: StateDocument,
+  state: LabState,
   { record, spec, diskUuid, doing }: ReadableDisk & { readonly doing: string },
 ): Promise<Result<void>> {
-  const holders = allInstances(document).filter(
+  const holders = allInstances(state).filter(
     // The VM of a destroyed instance is already known to have exited.
-    ({ life, parts }) => life !== 'destroyed' && parts.some((part) => part.diskUuid === diskUuid),
+    ({ phase, disks }) => phase !== 'destroyed' && disks.some((resource) => resource.diskUuid === diskUuid),
   );
   for (const evidence of (await observeNodes(ports, holders)).values()) {
     if (evidence.kind === 'running') {

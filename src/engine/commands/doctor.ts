@@ -135,7 +135,7 @@ async function checkState({ store, layout }: DoctorPorts): Promise<Result<string
   const read = await store.read();
   if (!read.ok) return read;
   if (read.value === null) return ok(`${layout.home}, no lab yet`);
-  const nodes = Object.values(read.value.nodes).filter(({ life }) => life !== 'destroyed');
+  const nodes = Object.values(read.value.nodes).filter(({ phase }) => phase !== 'destroyed');
   return ok(`${layout.home}, nodes: ${nodes.length}`);
 }
 

@@ -3,12 +3,12 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Action, Authorized } from '../../core/plan/actions.ts';
 import { authorizeState } from '../../core/plan/authorize-state.ts';
-import { recordedStopped } from '../../core/plan/step-sequences.ts';
 import { stepActions, stopOrphanAction } from '../../core/plan/steps.ts';
 import type { NodeFailure, NodeReport, OperationReport } from '../../core/report/reports.ts';
-import type { NodeRecord, Operation, StateDocument, StepRecord } from '../../core/state/model.ts';
+import type { NodeRecord, Operation, LabState, StepRecord } from '../../core/state/model.ts';
 import { newOperation, createSteps } from '../../core/state/operations.ts';
 import { labPaths } from '../../core/state/paths.ts';
+import { settledPower } from '../../core/state/power.ts';
 import { nonCurrentInstances } from '../../core/state/queries.ts';
 import { toStepError } from '../../core/state/steps.ts';
 import { warning } from '../../core/warnings/catalog.ts';
@@ -34,7 +34,7 @@ interface VmStop {
 
 /** The nodes of a stored or reconstructed state, and the VMs that it does not list. */
 interface StopTargets {
-  readonly document: StateDocument | null;
+  readonly state: LabState | null;
   /** Null selects all nodes in the state. */
   readonly scope: readonly string[] | null;
   readonly orphans: readonly LabVm[];
@@ -44,33 +44,33 @@ interface StopTargets {
 export async function tryEmergencyStop(
   ports: EnginePorts,
   request: StateRequest,
-  stored: Result<StateDocument | null>,
+  stored: Result<LabState | null>,
 ): Promise<Result<OperationReport> | null> {
   const { scope } = request;
   const usable = await readBestEffortState(ports);
-  const known = usable.ok ? usable.value : { document: null, fromDirectories: [], note: null };
+  const known = usable.ok ? usable.value : { state: null, fromDirectories: [], note: null };
   const isSelected = (name: string): boolean => scope?.includes(name) ?? true;
-  const orphans = findOrphanedVms(ports, known.document).filter(({ name }) => isSelected(name));
+  const orphans = findOrphanedVms(ports, known.state).filter(({ name }) => isSelected(name));
   const names = orphans.map(({ name }) => name).join(', ');
   const hasState = stored.ok && stored.value !== null;
   const targetsOrphans = orphans.length > 0 && (!hasState || scope !== null);
-  const isStateUnusable = known.document !== null && (!stored.ok || (await isStateOutdated(ports, stored.value)));
+  const isStateUnusable = known.state !== null && (!stored.ok || (await isStateOutdated(ports, stored.value)));
   if (!isStateUnusable && !targetsOrphans && !known.fromDirectories.some(isSelected)) {
     for (const { name: node, pid } of orphans) {
       ports.events.emit({ kind: 'warning', node, warning: warning('vm_not_in_state', { node, pid }) });
     }
     return null;
   }
-  const nodes = known.document?.nodes ?? {};
+  const nodes = known.state?.nodes ?? {};
   const trackedScope = scope?.filter((name) => name in nodes || !orphans.some((vm) => vm.name === name)) ?? null;
   const reason = known.note ?? `the state does not list the VM of ${names}`;
   ports.events.emit({ kind: 'warning', node: null, warning: warning('state_not_updated', { problem: reason }) });
-  return stopWithoutCommit(ports, request, { document: known.document, scope: trackedScope, orphans });
+  return stopWithoutCommit(ports, request, { state: known.state, scope: trackedScope, orphans });
 }
 
 /** Outdated state must not be written until the user has chosen what to keep, which may require stopping VMs first. */
-async function isStateOutdated(ports: EnginePorts, document: StateDocument | null): Promise<boolean> {
-  const verified = await requireCurrentState(ports, document);
+async function isStateOutdated(ports: EnginePorts, state: LabState | null): Promise<boolean> {
+  const verified = await requireCurrentState(ports, state);
   return !verified.ok && verified.failures.some(({ reason }) => reason === 'state_outdated');
 }
 
@@ -91,7 +91,7 @@ async function stopWithoutCommit(
   const steps: StepRecord[] = [];
   const reports: NodeReport[] = [];
   for (const stop of stops) {
-    const result = await stopVm(ports, stop, targets.document, request.signal);
+    const result = await stopVm(ports, stop, targets.state, request.signal);
     const [cause] = result.ok ? [] : result.failures;
     if (cause !== undefined) failures.push({ node: stop.action.node, stage: 'stop_vm', failure: cause });
     const error = cause === undefined ? null : toStepError(cause);
@@ -106,20 +106,20 @@ async function stopWithoutCommit(
     nodes: oneReportPerNode(reports),
     steps: steps.map(({ action, state }) => ({ node: action.node, kind: action.kind, state })),
     failures,
-    retained: targets.document?.retained ?? [],
+    retained: targets.state?.retained ?? [],
   });
 }
 
 async function stopVm(
   ports: EnginePorts,
   stop: VmStop,
-  document: StateDocument | null,
+  state: LabState | null,
   signal: AbortSignal,
 ): Promise<Result<'stopped' | 'none'>> {
   const { action, target, record } = stop;
   const safe = action.force ? ok(undefined) : checkNoDataLoss(ports, stop);
   if (!safe.ok) return safe;
-  const guest = document === null || record === null ? null : { document, record, signal };
+  const guest = state === null || record === null ? null : { state, record, signal };
   const options = guest === null ? {} : { shutDown: () => shutDownGuest(ports.guest, guest) };
   const stopped = await ports.hypervisor.stop(permitArchivedStop(action), target, {
     ...options,
@@ -140,22 +140,22 @@ function checkNoDataLoss(ports: EnginePorts, { record, target }: VmStop): Result
 
 function nodeStops(
   ports: EnginePorts,
-  { document, scope }: StopTargets,
+  { state, scope }: StopTargets,
   { force }: Pick<StateRequest, 'force'>,
 ): Result<readonly VmStop[]> {
-  if (scope === null ? document === null : scope.length === 0) return ok([]);
-  const granted = authorizeState({ command: 'stop', document, scope, force, deletePersistent: false });
+  if (scope === null ? state === null : scope.length === 0) return ok([]);
+  const granted = authorizeState({ command: 'stop', state, scope, force, deletePersistent: false });
   if (!granted.ok) return granted;
   const stops = granted.value.flatMap((grant): readonly VmStop[] => {
-    const record = grant.node === null ? undefined : document?.nodes[grant.node];
+    const record = grant.node === null ? undefined : state?.nodes[grant.node];
     if (grant.kind !== 'stop' || record === undefined) return [];
     const actions = stepActions(grant, { record, vm: 'unknown', guest: 'not_asked' }).filter(isStop);
     const current = actions.map((action) => ({ action, instance: record }));
     // Older state may not show that a recreate started its replacement VM, so stop those instances too.
     const others =
-      document === null
+      state === null
         ? []
-        : nonCurrentInstances(document, record.name).filter((instance) => !recordedStopped(instance));
+        : nonCurrentInstances(state, record.name).filter((instance) => settledPower(instance) !== 'stopped');
     const leftovers = others.map((instance) => ({ action: stopOrphanAction(instance, { force }), instance }));
     return [...leftovers, ...current].map(({ action, instance }) => {
       const target = vmTarget(ports.layout, instance);

@@ -44,7 +44,7 @@ export async function findOperations({ store }: HistoryPorts): Promise<Result<Op
   const state = await readStateOrLastValid({ store });
   // The archive is still useful when the state is unreadable.
   if (!state.ok) return ok({ note: null, operations: closed, damaged });
-  const open = state.value.document?.operation ?? null;
+  const open = state.value.state?.operation ?? null;
   // An operation is archived just before it is closed in the state. If it is in both, the archived copy is newer.
   const isUnarchived = open !== null && !closed.some(({ operation }) => operation.id === open.id);
   const current = isUnarchived ? [{ operation: open, inputs: await store.savedManifestPath(open) }] : [];
@@ -70,7 +70,7 @@ export async function* followEvents(
     if (signal.aborted) return;
     const state = await readStateOrLastValid(ports);
     if (!state.ok) continue;
-    const events = state.value.document?.events ?? [];
+    const events = state.value.state?.events ?? [];
     const added = events.filter((event) => !knownKeys.has(event.key) && matchesEventQuery(event, { nodes }));
     // Keep the keys from earlier polls, because reading damaged state falls back to an older version.
     knownKeys = new Set([...knownKeys, ...events.map(({ key }) => key)].slice(-2 * maxEvents));

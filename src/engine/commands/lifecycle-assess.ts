@@ -4,13 +4,7 @@ import { fail, type Failure, ok, type Result } from '../../core/errors/result.ts
 import { isReseedDue } from '../../core/guest/wake.ts';
 import type { Authorized, Grant } from '../../core/plan/actions.ts';
 import type { StateCommand } from '../../core/plan/authorize-state.ts';
-import {
-  possiblyRunningInstances,
-  type OtherInstances,
-  findOtherInstances,
-  needsPowerReconciliation,
-  recordedStopped,
-} from '../../core/plan/step-sequences.ts';
+import { possiblyRunningInstances, type OtherInstances, findOtherInstances } from '../../core/plan/step-sequences.ts';
 import {
   type Evidence,
   isOutOfReach,
@@ -19,8 +13,10 @@ import {
   needsReboot,
 } from '../../core/recovery/evidence.ts';
 import { launchedInstance, type LaunchedInstance } from '../../core/recovery/verdicts.ts';
-import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
-import { allInstances, resourceOutputs } from '../../core/state/queries.ts';
+import type { NodeRecord, LabState } from '../../core/state/model.ts';
+import { needsPowerReconciliation, settledPower, recordedPower } from '../../core/state/power.ts';
+import { allInstances } from '../../core/state/queries.ts';
+import { allResources } from '../../core/state/resources.ts';
 import { stopDiscardsMemory } from '../../core/state/suspension.ts';
 import type { Warning } from '../../core/warnings/catalog.ts';
 import { requireNoDiskLoss } from '../inspect/disks.ts';
@@ -64,11 +60,11 @@ export interface LifecycleNeed extends GrantedNode {
 export async function assessLifecycleNeeds(
   ports: EnginePorts,
   grants: readonly Authorized<Grant>[],
-  document: StateDocument,
+  state: LabState,
 ): Promise<Result<readonly LifecycleNeed[]>> {
   const nodes = grants.filter(isNodeGrant).flatMap((grant): readonly GrantedNode[] => {
-    const record = document.nodes[grant.node];
-    return record === undefined ? [] : [{ grant, record, others: findOtherInstances(document, grant.node) }];
+    const record = state.nodes[grant.node];
+    return record === undefined ? [] : [{ grant, record, others: findOtherInstances(state, grant.node) }];
   });
   const pendingEvidence = observeNodes(ports, nodes.flatMap(instancesOf), { retry: true });
   // A guest that is recorded as ready may have stopped responding, so `start` probes it.
@@ -144,11 +140,10 @@ function decideNeed(
   if (grant.kind === 'destroy' || grant.kind === 'restart') return grant.kind;
   if (grant.kind === 'start') {
     if (guest === 'not_asked') return 'start';
-    const setup = record.parts.find((resource) => resource.kind === 'guest');
-    return setup?.state === 'complete' && guest === 'ready' ? 'nothing' : 'set_up';
+    return record.guestSetup.state === 'complete' && guest === 'ready' ? 'nothing' : 'set_up';
   }
   if (grant.kind === 'suspend') {
-    const isUnfinished = record.suspended !== undefined && !recordedStopped(record);
+    const isUnfinished = record.suspended !== undefined && settledPower(record) !== 'stopped';
     return isUnfinished || evidence.get(record.uuid)?.kind === 'running' ? 'suspend' : 'nothing';
   }
   return stopDiscardsMemory(record, grant) || needsStop(node, evidence) ? 'stop' : 'nothing';
@@ -156,9 +151,9 @@ function decideNeed(
 
 function needsStop(node: GrantedNode, evidence: ReadonlyMap<Uuid, Evidence>): boolean {
   // A VM that exited by itself still needs the stop step, which updates the state.
-  const power = resourceOutputs(node.record, 'vm').power;
+
   const hasExited = instancesOf(node).every(({ uuid }) => evidence.get(uuid)?.kind === 'not_running');
-  return !hasExited || (power !== 'stopped' && power !== undefined);
+  return !hasExited || recordedPower(node.record) !== 'stopped';
 }
 
 /** Unlike `start`, `resume` boots no guest. */
@@ -182,36 +177,36 @@ export function preflightSuspends(ports: EnginePorts, needs: readonly LifecycleN
 type PowerNeed = Pick<LifecycleNeed, 'need' | 'launched' | 'record'>;
 
 /** Lists the forwards that each changed node will open. A running VM already holds its ports. */
-export function appliedForwards({ deployment }: StateDocument, needs: readonly PowerNeed[]): readonly ForwardRequest[] {
+export function appliedForwards({ lab }: LabState, needs: readonly PowerNeed[]): readonly ForwardRequest[] {
   return needs
     .filter(({ need }) => need !== 'nothing')
     .map(({ need, launched, record: { name: node } }) => {
       const opensPorts = launched === 'none' && (need === 'start' || need === 'restart');
-      return { node, forwards: opensPorts ? (deployment?.applied[node]?.ports ?? []) : [], isDisruptive: false };
+      return { node, forwards: opensPorts ? (lab?.applied[node]?.ports ?? []) : [], isDisruptive: false };
     });
 }
 
 /** Checks the host for the VMs that will start. Returns null if there are none. */
 export async function preflightStarts(
   ports: EnginePorts,
-  document: StateDocument,
+  state: LabState,
   needs: readonly PowerNeed[],
   portConflicts: readonly Failure[],
 ): Promise<Result<PreflightResult | null>> {
   const starting = needs.filter((node) => node.need === 'start' || node.need === 'restart');
-  if (starting.length === 0 || document.deployment === null) return ok(null);
-  const { envelope, runtime } = document.deployment;
+  if (starting.length === 0 || state.lab === null) return ok(null);
+  const { envelope, runtime } = state.lab;
   const arch = envelope.arch === 'native' ? ports.resources.arch() : envelope.arch;
   const starts = starting.filter((node) => node.launched === 'none').map((node) => node.record);
   const restarts = starting
     .filter(({ need, launched }) => launched === 'other' || (launched === 'own' && need === 'restart'))
     .map((node) => node.record);
-  const sharing = Object.values(document.nodes)
-    .filter(({ life }) => life !== 'destroyed')
+  const sharing = Object.values(state.nodes)
+    .filter(({ phase }) => phase !== 'destroyed')
     .map(({ name, spec }) => ({ node: name, shares: spec.shares }));
   return preflight(ports, {
     arch,
-    deployment: document.deployment.id,
+    labId: state.lab.id,
     runtime,
     creates: [],
     replaces: [],
@@ -232,45 +227,44 @@ export async function preflightStarts(
 export async function checkLabContents(
   ports: EnginePorts,
   { command, request }: { readonly command: StateCommand; readonly request: StateRequest },
-  reviewed: { readonly document: StateDocument | null; readonly grants: readonly Authorized<Grant>[] },
+  reviewed: { readonly state: LabState | null; readonly grants: readonly Authorized<Grant>[] },
 ): Promise<Result<void>> {
   const nothingToDo = reviewed.grants.length === 0;
   const isLabWide = command === 'purge' || (command === 'destroy' && request.scope === null);
   const names = reviewed.grants.flatMap(({ node }) => node ?? []);
-  if (reviewed.document !== null && (command === 'destroy' || command === 'purge')) {
+  if (reviewed.state !== null && (command === 'destroy' || command === 'purge')) {
     // The operation checks every file again. Checking here fails before the prompt, and in a dry run.
-    const deleted = allInstances(reviewed.document).filter(
-      ({ name, life }) => life !== 'destroyed' && names.includes(name),
+    const deleted = allInstances(reviewed.state).filter(
+      ({ name, phase }) => phase !== 'destroyed' && names.includes(name),
     );
     const checked = await ports.home.refuseSymlinks(deleted.map(({ folder }) => folder));
     if (!checked.ok) return checked;
   }
-  const registered = await requireRegistered(ports, reviewed.document, nothingToDo || isLabWide ? 'all' : names);
-  if (
-    !registered.ok &&
-    command === 'stop' &&
-    registered.failures.every((error) => isOnlyCopies(error, reviewed.document))
-  )
+  const registered = await requireRegistered(ports, reviewed.state, nothingToDo || isLabWide ? 'all' : names);
+  if (!registered.ok && command === 'stop' && registered.failures.every((error) => isOnlyCopies(error, reviewed.state)))
     return ok(undefined);
   if (!registered.ok || command !== 'purge') return registered;
-  const disks = await requireDisksRegistered(ports, reviewed.document, 'purge');
+  const disks = await requireDisksRegistered(ports, reviewed.state, 'purge');
   if (!disks.ok) return disks;
-  return ports.home.checkErasable(recordedPaths(reviewed.document));
+  return ports.home.checkErasable(recordedPaths(reviewed.state));
 }
 
 /** True if the failure reports only copies of tracked nodes' directories. */
-function isOnlyCopies(error: Failure, document: StateDocument | null): boolean {
-  if (error.reason !== 'unregistered_nodes' || error.stateLabId !== null || document === null) return false;
-  const recorded = new Set<string>(allInstances(document).map(({ uuid }) => uuid));
+function isOnlyCopies(error: Failure, state: LabState | null): boolean {
+  if (error.reason !== 'unregistered_nodes' || error.stateLabId !== null || state === null) return false;
+  const recorded = new Set<string>(allInstances(state).map(({ uuid }) => uuid));
   return error.found.every(
     ({ made: identity, misplaced }) => misplaced !== null && identity !== null && recorded.has(identity.uuid),
   );
 }
 
-function recordedPaths(document: StateDocument | null): readonly string[] {
-  const instances = (document === null ? [] : allInstances(document)).filter((node) => node.life !== 'destroyed');
+function recordedPaths(state: LabState | null): readonly string[] {
+  const instances = (state === null ? [] : allInstances(state)).filter((node) => node.phase !== 'destroyed');
   return [
-    ...instances.flatMap(({ folder, parts }) => [folder, ...parts.flatMap((resource) => resource.file ?? [])]),
-    ...(document?.retained ?? []).map((disk) => disk.file),
+    ...instances.flatMap((record) => [
+      record.folder,
+      ...allResources(record).flatMap((resource) => resource.file ?? []),
+    ]),
+    ...(state?.retained ?? []).map((disk) => disk.file),
   ];
 }

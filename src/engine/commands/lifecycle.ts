@@ -10,7 +10,7 @@ import { discardedByGrants } from '../../core/plan/discarded-data.ts';
 import { destructionHash, type CurrentPlan } from '../../core/plan/hash.ts';
 import { stepActions, labCleanupActions } from '../../core/plan/steps.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
-import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
+import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { updateNode, markDestroying } from '../../core/state/nodes.ts';
 import { newOperation, createSteps } from '../../core/state/operations.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
@@ -51,7 +51,7 @@ interface LifecycleChange {
 type ClockChoice = 'keep' | 'set';
 
 export interface ReviewedLifecycleChange {
-  readonly document: StateDocument;
+  readonly state: LabState;
   readonly grants: readonly Authorized<Grant>[];
   /** The hash that the user approved, at the prompt or with `--expect-plan`. */
   readonly planHash: string | null;
@@ -79,24 +79,26 @@ export async function runLifecycleCommand(
   const mutation: Mutation<ReviewedLifecycleChange, PreparedLifecycleChange> = {
     command,
     lock: { command, signal: request.signal, whenFull: worksOnFullDisk[command] ? 'delete_old_versions' : 'fail' },
-    review: (document, confirmedHash) => {
-      const grants = reviewLifecycleCommand(ports, change, document);
-      return grants.ok ? ok({ document, grants: grants.value, planHash: confirmedHash ?? request.expectPlan }) : grants;
+    review: (labState, confirmedHash) => {
+      const grants = reviewLifecycleCommand(ports, change, labState);
+      return grants.ok
+        ? ok({ state: labState, grants: grants.value, planHash: confirmedHash ?? request.expectPlan })
+        : grants;
     },
-    discards: ({ document, grants }) => discardedByGrants(document, grants),
+    discards: ({ state: labState, grants }) => discardedByGrants(labState, grants),
     prepare: (reviewed) => prepare(ports, change, reviewed),
-    finishIfNoop: async (prepared, document) => {
+    finishIfNoop: async (prepared, labState) => {
       if (!isNoop(prepared)) return null;
-      if (keepsNodes(change)) await storeMissingBaseImages(ports, document);
-      return lifecycleReport(prepared, document, null);
+      if (keepsNodes(change)) await storeMissingBaseImages(ports, labState);
+      return lifecycleReport(prepared, labState, null);
     },
     prompt:
       confirm === null || request.yes
         ? null
         : {
             question: confirm,
-            fingerprint: ({ document, grants }) =>
-              destructionFingerprint(ports, change, planDestruction(document, grants)),
+            fingerprint: ({ state: labState, grants }) =>
+              destructionFingerprint(ports, change, planDestruction(labState, grants)),
           },
     execute: (prepared, session) => execute(ports, session, change, prepared),
   };
@@ -155,7 +157,7 @@ function keepsNodes({ command }: LifecycleChange): boolean {
 async function runWithoutState(ports: EnginePorts, change: LifecycleChange): Promise<Result<OperationReport>> {
   const grants = reviewLifecycleCommand(ports, change, null);
   if (!grants.ok) return preferOrphanFailure(ports, null, grants);
-  const checked = await checkLabContents(ports, change, { document: null, grants: grants.value });
+  const checked = await checkLabContents(ports, change, { state: null, grants: grants.value });
   if (!checked.ok) return markNothingChanged(checked);
   if (keepsNodes(change)) {
     return fail(failure('no_deployment', { command: change.command }));
@@ -167,12 +169,12 @@ async function runWithoutState(ports: EnginePorts, change: LifecycleChange): Pro
 export function reviewLifecycleCommand(
   ports: Pick<EnginePorts, 'identifiers'>,
   { command, request }: Pick<LifecycleChange, 'command' | 'request'>,
-  document: StateDocument | null,
+  state: LabState | null,
 ): Result<readonly Authorized<Grant>[]> {
   const { scope, force, deletePersistent, expectPlan } = request;
-  const grants = authorizeState({ command, document, scope, force, deletePersistent });
+  const grants = authorizeState({ command, state, scope, force, deletePersistent });
   if (!grants.ok || expectPlan === null) return grants;
-  const current = destructionFingerprint(ports, { command, request }, planDestruction(document, grants.value));
+  const current = destructionFingerprint(ports, { command, request }, planDestruction(state, grants.value));
   const unchanged = requireUnchanged(expectPlan, current);
   return unchanged.ok ? grants : unchanged;
 }
@@ -203,10 +205,10 @@ async function prepare(
   change: LifecycleChange,
   reviewed: ReviewedLifecycleChange,
 ): Promise<Result<PreparedLifecycleChange>> {
-  const { document, grants } = reviewed;
+  const { state, grants } = reviewed;
   const checked = await checkLabContents(ports, change, reviewed);
   if (!checked.ok) return checked;
-  const assessed = await assessLifecycleNeeds(ports, grants, document);
+  const assessed = await assessLifecycleNeeds(ports, grants, state);
   if (!assessed.ok) return assessed;
   const selected = change.command === 'resume' ? assessed.value.map(withoutColdBoot) : assessed.value;
   const needs = change.clock === 'set' ? selected.map(withForcedSetup) : selected;
@@ -217,8 +219,8 @@ async function prepare(
   if (!savable.ok) return savable;
   const tools = needs.some((node) => node.need === 'set_up') ? ports.guest.requireTools() : ok(undefined);
   if (!tools.ok) return tools;
-  const { fatal, byNode: portConflicts } = await findPortConflicts(ports, appliedForwards(document, needs));
-  const findings = await preflightStarts(ports, document, needs, fatal);
+  const { fatal, byNode: portConflicts } = await findPortConflicts(ports, appliedForwards(state, needs));
+  const findings = await preflightStarts(ports, state, needs, fatal);
   return findings.ok ? ok({ ...reviewed, needs, findings: findings.value, portConflicts }) : findings;
 }
 
@@ -239,15 +241,15 @@ async function execute(
   }
   const pinned = await storeBaseImages(ports, prepared.findings);
   if (!pinned.ok) return markNothingChanged(pinned);
-  if (keepsNodes(change)) await storeMissingBaseImages(ports, session.document);
+  if (keepsNodes(change)) await storeMissingBaseImages(ports, session.state);
   const result = await runOperation(ports, session, change, prepared);
   if (!result.ok) return result;
   if (change.command === 'purge' && result.value.operation.status === 'complete') {
-    const discarded = await ports.store.discard(session.document);
+    const discarded = await ports.store.discard(session.state);
     if (!discarded.ok) return discarded;
     await reportUnrelatedFiles(ports);
   }
-  return ok(lifecycleReport(prepared, session.document, result.value));
+  return ok(lifecycleReport(prepared, session.state, result.value));
 }
 
 /** Records and runs the steps of each node, followed by the lab-wide steps. The caller must hold the lock. */
@@ -257,15 +259,15 @@ function runOperation(
   { command, request, clock }: LifecycleChange,
   { needs, grants, findings, planHash, portConflicts }: PreparedLifecycleChange,
 ): Promise<Result<OperationOutcome>> {
-  const { deployment, retained } = session.document;
+  const { lab, retained } = session.state;
   const { signal } = request;
-  const uuid = deployment?.id ?? ports.identifiers.uuid();
+  const uuid = lab?.id ?? ports.identifiers.uuid();
   const shared = { ports, session, instanceUuid: null, host: findings?.host ?? null, lab: null, signal };
   const nodeWork = (name: NodeName, steps: NodeWork['steps']): NodeWork => ({
     context: {
       ...shared,
       name,
-      forwards: deployment?.applied[name]?.ports ?? [],
+      forwards: lab?.applied[name]?.ports ?? [],
       portConflicts: portConflicts.get(name),
       userData: new Map(),
     },
@@ -290,30 +292,26 @@ function runOperation(
       asked: clock === undefined ? asked : { ...asked, options: [...asked.options, `--${clock}-clock`] },
       steps: [...nodes, ...labWide].flatMap((node) => node.steps),
     }),
-    deployment: null,
+    lab: null,
     created: [],
     // Mark nodes before the first step, so that a partly destroyed node cannot be started.
-    onOpen: (document) =>
-      toDestroy.reduce((state, { name }) => markDestroying(state, name), recordClockChoice(document, needs, clock)),
+    onOpen: (state) =>
+      toDestroy.reduce((state, { name }) => markDestroying(state, name), recordClockChoice(state, needs, clock)),
     savedManifest: null,
     nodes,
     labWide,
-    onClose: (document, runs) => unmarkIntactNodes(document, toDestroy, runs),
+    onClose: (state, runs) => unmarkIntactNodes(state, toDestroy, runs),
     signal,
   });
 }
 
 /** The choice is committed before any memory is loaded, so that it binds whichever command finishes the resume. */
-function recordClockChoice(
-  document: StateDocument,
-  needs: readonly LifecycleNeed[],
-  clock: ClockChoice | undefined,
-): StateDocument {
-  if (clock === undefined) return document;
+function recordClockChoice(state: LabState, needs: readonly LifecycleNeed[], clock: ClockChoice | undefined): LabState {
+  if (clock === undefined) return state;
   const choose = (record: NodeRecord): NodeRecord => withKeptClock(record, { isKept: clock === 'keep' });
   return needs
     .filter(({ need }) => need !== 'nothing')
-    .reduce((state, { record }) => updateNode(record.name, choose)(state), document);
+    .reduce((state, { record }) => updateNode(record.name, choose)(state), state);
 }
 
 function isLabGrant(
@@ -327,13 +325,13 @@ function isLabGrant(
  * After a crash the mark stays, and only `destroy` can continue.
  */
 function unmarkIntactNodes(
-  document: StateDocument,
+  state: LabState,
   originals: readonly NodeRecord[],
   runs: ReadonlyMap<NodeName, NodeRun>,
-): StateDocument {
+): LabState {
   return originals
     .filter(({ name }) => removedNothing(runs.get(name)))
-    .reduce((state, { name, life }) => updateNode(name, (record) => ({ ...record, life }))(state), document);
+    .reduce((state, { name, phase }) => updateNode(name, (record) => ({ ...record, phase }))(state), state);
 }
 
 function removedNothing(run: NodeRun | undefined): boolean {
@@ -365,18 +363,18 @@ const intendedActions = {
 
 function lifecycleReport(
   prepared: PreparedLifecycleChange,
-  document: StateDocument,
+  state: LabState,
   result: OperationOutcome | null,
 ): OperationReport {
   const nodes = prepared.needs.flatMap((node) => {
-    const record = document.nodes[node.record.name];
+    const record = state.nodes[node.record.name];
     if (record === undefined) return [];
     const run = result?.runs.get(record.name) ?? null;
     const report = nodeReport(record, {
       outcome: null,
       action: intendedActions[node.need],
       before: node.record,
-      document,
+      state,
       run,
     });
     const shutdownWarnings = attemptedShutdown(node, run) ? stopWarnings(record) : [];
@@ -389,7 +387,7 @@ function lifecycleReport(
       },
     ];
   });
-  return operationReport(document, result, nodes);
+  return operationReport(state, result, nodes);
 }
 
 /** Explains why `stop` or `resume` left a node as it was. */

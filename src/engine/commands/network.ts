@@ -4,7 +4,7 @@ import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import { selectNodes } from '../../core/plan/desired.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
-import type { StateDocument } from '../../core/state/model.ts';
+import type { LabState } from '../../core/state/model.ts';
 import {
   addFault,
   maxDelayMs,
@@ -39,33 +39,28 @@ export async function changeFaults(
   const reviewed = state.ok ? planFaults(ports, state.value, change) : state;
   if (!reviewed.ok) return markNothingChanged(reviewed);
   return withLock(ports, { command: `network ${change.kind}`, signal }, async (session) => {
-    const faults = planFaults(ports, session.document, change);
+    const faults = planFaults(ports, session.state, change);
     if (!faults.ok) return markNothingChanged(faults);
-    const committed = await session.commit((document) => ({
-      ...document,
-      deployment: document.deployment && updateFaults(document.deployment, () => faults.value),
+    const committed = await session.commit((labState) => ({
+      ...labState,
+      lab: labState.lab && updateFaults(labState.lab, () => faults.value),
     }));
     const applied = committed.ok ? await connectSwitch(ports, session) : committed;
     return applied.ok ? ok({ faults: faults.value }) : applied;
   });
 }
 
-function planFaults(
-  ports: EnginePorts,
-  document: StateDocument | null,
-  change: FaultChange,
-): Result<readonly NetworkFault[]> {
-  const deployment = document?.deployment ?? null;
-  if (document === null || deployment === null)
-    return fail(failure('no_deployment', { command: `network ${change.kind}` }));
-  const existing = Object.values(document.nodes).filter(({ life }) => life !== 'destroyed');
+function planFaults(ports: EnginePorts, state: LabState | null, change: FaultChange): Result<readonly NetworkFault[]> {
+  const lab = state?.lab ?? null;
+  if (state === null || lab === null) return fail(failure('no_deployment', { command: `network ${change.kind}` }));
+  const existing = Object.values(state.nodes).filter(({ phase }) => phase !== 'destroyed');
   const selected = selectNodes(change.nodes, { nodes: existing, skipped: [] });
   if (!selected.ok) return selected;
   const nodes = selected.value;
   if (nodes === null) return ok([]);
-  const faults = deployment.networkFaults ?? [];
+  const faults = lab.networkFaults ?? [];
   if (change.kind === 'heal') return ok(removeFaults(faults, nodes));
-  const transport = labTransport(ports, deployment);
+  const transport = labTransport(ports, lab);
   if (transport !== 'switch') return fail(failure('faults_need_switch', { transport }));
   if (change.kind === 'partition') {
     return nodes.length === existing.length
@@ -135,5 +130,5 @@ async function findPendingNodes(ports: EnginePorts): Promise<readonly string[]> 
 }
 
 function connectSwitch(ports: EnginePorts, session: StateSession): Promise<Result<void>> {
-  return ports.labSwitch.connect(session, switchMembers(ports, session.document));
+  return ports.labSwitch.connect(session, switchMembers(ports, session.state));
 }

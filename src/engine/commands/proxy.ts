@@ -1,6 +1,6 @@
 // `proxy`: keeps a SOCKS proxy into the lab open while its nodes come and go. Takes no lock.
 import { fail, failure, type Failure, ok, type Reason, type Result } from '../../core/errors/result.ts';
-import type { StateDocument } from '../../core/state/model.ts';
+import type { LabState } from '../../core/state/model.ts';
 import { readBestEffortState } from '../inspect/state.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { findGuest, labHosts } from './access.ts';
@@ -54,7 +54,7 @@ async function reconnect(ports: EnginePorts, request: LabProxyRequest): Promise<
 }
 
 /** A restore or a restart stops its nodes for a while. It may also have finished during the failed attempt. */
-function isChanging(before: StateDocument | null, after: StateDocument | null): boolean {
+function isChanging(before: LabState | null, after: LabState | null): boolean {
   return after?.operation?.status === 'open' || before?.version !== after?.version;
 }
 
@@ -67,11 +67,11 @@ async function choosePort({ resources }: EnginePorts, port: number): Promise<Res
 async function serveThroughAnyNode(
   ports: EnginePorts,
   request: LabProxyRequest,
-  document: StateDocument | null,
+  state: LabState | null,
 ): Promise<Result<void>> {
   const { port, signal } = request;
   const failures: Failure[] = [];
-  for (const node of request.node === null ? candidateNodes(document) : [request.node]) {
+  for (const node of request.node === null ? candidateNodes(state) : [request.node]) {
     const target = await findGuest(ports, { node, command: 'proxy' });
     const served = target.ok
       ? await ports.guest.proxy(target.value, {
@@ -87,13 +87,13 @@ async function serveThroughAnyNode(
 }
 
 /** Without any nodes, the single null entry lets `findGuest` report the reason. */
-function candidateNodes(document: StateDocument | null): readonly (string | null)[] {
-  const control = document?.deployment?.control;
-  const names = labHosts(document).map(({ name }) => name);
+function candidateNodes(state: LabState | null): readonly (string | null)[] {
+  const control = state?.lab?.control;
+  const names = labHosts(state).map(({ name }) => name);
   return names.length === 0 ? [null] : names.toSorted((a, b) => Number(b === control) - Number(a === control));
 }
 
-async function readDocument(ports: EnginePorts): Promise<StateDocument | null> {
+async function readDocument(ports: EnginePorts): Promise<LabState | null> {
   const state = await readBestEffortState(ports);
-  return state.ok ? state.value.document : null;
+  return state.ok ? state.value.state : null;
 }

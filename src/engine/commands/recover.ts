@@ -9,7 +9,7 @@ import { type Evidence, type StepEvidence, unknownVmFailure } from '../../core/r
 import { findInterruptedOperation, recoverOperation, blockingSteps } from '../../core/recovery/verdicts.ts';
 import { recoveredOperation } from '../../core/report/history.ts';
 import type { AcceptedVm, RecoverReport } from '../../core/report/reports.ts';
-import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
+import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { acceptVmExit } from '../../core/state/operations.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { requireRegistered } from '../inspect/orphans.ts';
@@ -38,21 +38,21 @@ export async function recover(ports: EnginePorts, request: RecoverRequest): Prom
   const { dryRun, accept } = request;
   const state = await verifyState(ports, await ports.store.read());
   if (!state.ok) return state;
-  const document = state.value;
-  if ((document?.deployment ?? null) === null) {
-    const registered = await requireRegistered(ports, document, 'all');
+  const labState = state.value;
+  if ((labState?.lab ?? null) === null) {
+    const registered = await requireRegistered(ports, labState, 'all');
     if (!registered.ok) return markNothingChanged(registered);
   }
-  const validNames = checkNodeNames(document, accept?.nodes ?? null);
+  const validNames = checkNodeNames(labState, accept?.nodes ?? null);
   if (!validNames.ok) return validNames;
-  const owner = document?.fence.owner ?? null;
-  if (document === null) return ok({ dryRun, operations: [] });
-  if (owner === null && document.operation === null) {
+  const owner = labState?.fence.owner ?? null;
+  if (labState === null) return ok({ dryRun, operations: [] });
+  if (owner === null && labState.operation === null) {
     if (accept === null) return ok({ dryRun, operations: [] });
-    const accepted = await acceptStoppedVms(ports, document, { ...request, nodes: accept.nodes });
+    const accepted = await acceptStoppedVms(ports, labState, { ...request, nodes: accept.nodes });
     return accepted.ok ? ok({ dryRun, operations: [], accepted: accepted.value }) : accepted;
   }
-  if (dryRun) return ok({ dryRun, operations: await previewRecovery(ports, document, request) });
+  if (dryRun) return ok({ dryRun, operations: await previewRecovery(ports, labState, request) });
   const lock: LockRequest = {
     command: 'recover',
     signal: request.signal,
@@ -65,14 +65,14 @@ export async function recover(ports: EnginePorts, request: RecoverRequest): Prom
     if (resolved.value === null) return ok({ dryRun, operations: [] });
     const { operation, judged, isClosed } = resolved.value;
     const status = isClosed ? 'closed' : 'open';
-    return ok({ dryRun, operations: [recoveredOperation(operation, judged, { status, document: session.document })] });
+    return ok({ dryRun, operations: [recoveredOperation(operation, judged, { status, state: session.state })] });
   });
 }
 
 /** Rejects names that match neither an existing node nor an open step, because the user meant something else. */
-function checkNodeNames(document: StateDocument | null, names: readonly string[] | null): Result<unknown> {
-  const existing = sortedNodeRecords(document).filter(({ life }) => life !== 'destroyed');
-  const inOpenSteps = findInterruptedOperation(document)?.open.map(({ action }) => action.node) ?? [];
+function checkNodeNames(state: LabState | null, names: readonly string[] | null): Result<unknown> {
+  const existing = sortedNodeRecords(state).filter(({ phase }) => phase !== 'destroyed');
+  const inOpenSteps = findInterruptedOperation(state)?.open.map(({ action }) => action.node) ?? [];
   const others = inOpenSteps.filter((name) => name !== noNode && !existing.some((node) => node.name === name));
   return selectNodes(names, { nodes: [...existing, ...others.map((name) => ({ name, address: '' }))], skipped: [] });
 }
@@ -86,23 +86,21 @@ const ownerAlive: StepEvidence = { about: 'owner', seen: { kind: 'alive' } };
 /** Computes the verdicts without recording them. If the lock owner is alive, its steps are still in progress. */
 async function previewRecovery(
   ports: EnginePorts,
-  document: StateDocument,
+  state: LabState,
   request: RecoverRequest,
 ): Promise<RecoverReport['operations']> {
-  const interrupted = findInterruptedOperation(document);
+  const interrupted = findInterruptedOperation(state);
   if (interrupted === null) return [];
-  const { owner } = document.fence;
+  const { owner } = state.fence;
   const isOwnerAlive = owner !== null && ports.processes.checkLiveness(owner.identity) === 'alive';
   const evidence = isOwnerAlive
     ? new Map(interrupted.open.map((step) => [step.id, ownerAlive] as const))
-    : await gatherEvidence(ports, document, interrupted);
-  const judged = evaluateSteps(ports, document, { interrupted, evidence, accepts: acceptFilter(request) });
+    : await gatherEvidence(ports, state, interrupted);
+  const judged = evaluateSteps(ports, state, { interrupted, evidence, accepts: acceptFilter(request) });
   const command: MutatingCommand = interrupted.operation.command;
   const staysOpen = isOwnerAlive || blockingSteps(judged, { by: 'recover', interrupted: command }).length > 0;
-  const after = recoverOperation(document, { judged, at: ports.clock.now(), by: 'recover', archived: null }).document;
-  return [
-    recoveredOperation(interrupted.operation, judged, { status: staysOpen ? 'open' : 'closed', document: after }),
-  ];
+  const after = recoverOperation(state, { judged, at: ports.clock.now(), by: 'recover', archived: null }).state;
+  return [recoveredOperation(interrupted.operation, judged, { status: staysOpen ? 'open' : 'closed', state: after })];
 }
 
 interface AcceptRequest extends Omit<RecoverRequest, 'accept'> {
@@ -119,10 +117,10 @@ interface UnverifiableVm {
 /** Prompts, then records unverifiable VMs as stopped. No operation may be open. */
 async function acceptStoppedVms(
   ports: EnginePorts,
-  document: StateDocument,
+  state: LabState,
   request: AcceptRequest,
 ): Promise<Result<readonly AcceptedVm[]>> {
-  const found = await findUnverifiableVms(ports, document, request.nodes);
+  const found = await findUnverifiableVms(ports, state, request.nodes);
   if (!found.ok) return markNothingChanged(found);
   if (request.dryRun || found.value.length === 0) return ok(found.value.map(acceptedVm));
   const confirmed = await confirm(ports, found.value, request);
@@ -130,7 +128,7 @@ async function acceptStoppedVms(
   const confirmedHash = request.yes ? null : fingerprint(ports, found.value).hash;
   const lock = { command: 'recover --accept', signal: request.signal, whenFull: 'delete_old_versions' } as const;
   return withLock(withoutLogTruncation(ports), lock, async (session) => {
-    const current = await findUnverifiableVms(ports, session.document, request.nodes);
+    const current = await findUnverifiableVms(ports, session.state, request.nodes);
     if (!current.ok) return markNothingChanged(current);
     const unchanged = requireUnchanged(confirmedHash, fingerprint(ports, current.value));
     if (!unchanged.ok) return unchanged;
@@ -148,11 +146,11 @@ async function acceptStoppedVms(
 /** Fails if there is any sign that an unverifiable VM is still running. */
 async function findUnverifiableVms(
   ports: EnginePorts,
-  document: StateDocument,
+  state: LabState,
   nodes: AcceptRequest['nodes'],
 ): Promise<Result<readonly UnverifiableVm[]>> {
-  const records = allInstances(document)
-    .filter(({ name, life }) => life !== 'destroyed' && (nodes?.includes(name) ?? true))
+  const records = allInstances(state)
+    .filter(({ name, phase }) => phase !== 'destroyed' && (nodes?.includes(name) ?? true))
     .filter((record) => vmTarget(ports.layout, record).process !== null);
   const observations = await observeNodes(ports, records, { retry: true });
   const failures: Failure[] = [];

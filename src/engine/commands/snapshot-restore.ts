@@ -11,8 +11,9 @@ import {
 import { allDataOf } from '../../core/plan/discarded-data.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { restoreLines } from '../../core/report/snapshots.ts';
-import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
+import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { withShares } from '../../core/state/nodes.ts';
+import { mapResources, withOutputs } from '../../core/state/resources.ts';
 import { snapshotTag } from '../../core/state/saved-vm.ts';
 import { revertNode } from '../../core/state/snapshots.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
@@ -33,7 +34,7 @@ import { observeVms, type RestoreSnapshotRequest, runSnapshotCommand, snapshotPr
 const command = 'snapshot restore';
 
 interface ReviewedRestore extends AuthorizedSnapshot<RestoreGrant> {
-  readonly document: StateDocument;
+  readonly state: LabState;
 }
 
 interface PreparedRestore {
@@ -48,13 +49,13 @@ export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequ
   const mutation: Mutation<ReviewedRestore, PreparedRestore> = {
     command,
     lock: { command, signal, whenFull: 'fail' },
-    review: (document) => {
-      const authorized = authorizeRestore(document, name, scope);
-      return authorized.ok ? ok({ ...authorized.value, document }) : authorized;
+    review: (state) => {
+      const authorized = authorizeRestore(state, name, scope);
+      return authorized.ok ? ok({ ...authorized.value, state }) : authorized;
     },
     discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
     prepare: (reviewed) => prepare(ports, reviewed),
-    prompt: snapshotPrompt(ports, command, request, (reviewed) => restoreLines(reviewed.document, reviewed)),
+    prompt: snapshotPrompt(ports, command, request, (reviewed) => restoreLines(reviewed.state, reviewed)),
     execute: async ({ grants, starting, findings }, session) => {
       const stored = await storeBaseImages(ports, findings);
       if (!stored.ok) return markNothingChanged(stored);
@@ -78,8 +79,8 @@ export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequ
 }
 
 /** Checks the saved data and the requirements for starting, before any VM is terminated. */
-async function prepare(ports: EnginePorts, { document, grants }: ReviewedRestore): Promise<Result<PreparedRestore>> {
-  const nodes = grants.map((grant) => ({ grant, record: revertedRecord(ports, document, grant) }));
+async function prepare(ports: EnginePorts, { state, grants }: ReviewedRestore): Promise<Result<PreparedRestore>> {
+  const nodes = grants.map((grant) => ({ grant, record: revertedRecord(ports, state, grant) }));
   const [evidence, problems] = await Promise.all([
     observeVms(ports, grants),
     Promise.all(nodes.map(({ grant, record }) => checkSavedData(ports, grant, record))),
@@ -91,20 +92,20 @@ async function prepare(ports: EnginePorts, { document, grants }: ReviewedRestore
     const launched = evidence.value.get(record.uuid)?.kind === 'running' ? 'own' : 'none';
     return { need: 'restart', launched, record } as const;
   });
-  const forwards = appliedForwards(document, needs).map((each) => ({ ...each, isDisruptive: true }));
+  const forwards = appliedForwards(state, needs).map((each) => ({ ...each, isDisruptive: true }));
   const { fatal } = await findPortConflicts(ports, forwards);
-  const findings = await preflightStarts(ports, document, needs, fatal);
+  const findings = await preflightStarts(ports, state, needs, fatal);
   return findings.ok ? ok({ grants, starting, findings: findings.value }) : findings;
 }
 
 /** Predicts a node's record after the revert. It omits the saved memory, which does not match the disks yet. */
-function revertedRecord({ identifiers }: EnginePorts, document: StateDocument, grant: RestoreGrant): NodeRecord {
+function revertedRecord({ identifiers }: EnginePorts, state: LabState, grant: RestoreGrant): NodeRecord {
   const { saved } = grant;
-  const reverted = revertNode(document, saved, identifiers.sha256);
+  const reverted = revertNode(state, saved, identifiers.sha256);
   const { restoring: _, ...record } = withSuspension(reverted.nodes[saved.name] ?? grant.record, null);
   // Until the revert, a disk may be smaller or larger than it was when it was saved.
-  const parts = record.parts.map((part) => ({ ...part, outputs: { ...part.outputs, virtualSizeBytes: null } }));
-  return detachesShares(grant) ? withShares({ ...record, parts }, []) : { ...record, parts };
+  const unsized = mapResources(record, (resource) => withOutputs(resource, { virtualSizeBytes: null }));
+  return detachesShares(grant) ? withShares(unsized, []) : unsized;
 }
 
 async function checkSavedData(

@@ -9,8 +9,8 @@ import {
 import { haltFailures } from '../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { diskPath } from '../../core/spec/disks.ts';
-import { isDiskResource } from '../../core/state/model.ts';
-import { resourceOutputs } from '../../core/state/queries.ts';
+import { recordedPower } from '../../core/state/power.ts';
+import { allDisks } from '../../core/state/resources.ts';
 import { type LabSnapshot, type SavedNode, snapshotTag } from '../../core/state/saved-vm.ts';
 import { findLabSnapshot, newSavedNode, setSnapshot, updateSnapshot } from '../../core/state/snapshots.ts';
 import { requireNoDiskLoss } from '../inspect/disks.ts';
@@ -49,7 +49,7 @@ export function saveSnapshot(ports: EnginePorts, request: SaveSnapshotRequest): 
     command,
     // The steps that continue the nodes must be able to commit after the save has filled the disk.
     lock: { command, signal: request.signal, whenFull: 'delete_old_versions' },
-    review: (document) => authorizeSave(document, request),
+    review: (state) => authorizeSave(state, request),
     discards: () => [],
     prepare: (authorized) => prepare(ports, request, authorized),
     prompt: null,
@@ -93,7 +93,7 @@ async function inspectNode(
   { wasRunning, mayReplace }: { readonly wasRunning: boolean; readonly mayReplace: boolean },
 ): Promise<Result<SavedNode>> {
   const { name: node } = record;
-  if (wasRunning && resourceOutputs(record, 'vm').power !== 'running')
+  if (wasRunning && recordedPower(record) !== 'running')
     return fail(failure('change_unfinished', { node, change: 'start', next: ['start', node] }));
   const problems = await checkNodeFiles(ports, record);
   if (problems.length > 0) return fail(...problems);
@@ -103,7 +103,7 @@ async function inspectNode(
   if (!intact.ok) return intact;
   const tag = snapshotTag(snapshot);
   let diskBytes = 0;
-  for (const { disk, file } of record.parts.filter(isDiskResource)) {
+  for (const { disk, file } of allDisks(record)) {
     if (file === null) continue;
     const image = await ports.hypervisor.inspectImage(ports.layout.absolute(file));
     if (!image.ok) return image;
@@ -136,7 +136,7 @@ async function execute(
   await Promise.all(toFlush.map(({ record }) => flushGuest(ports, record, signal)));
   const scope = nodes.map((node) => node.name);
   // Unselected nodes from an interrupted save stay listed until the end, so that a crash cannot orphan their data.
-  const earlier = findLabSnapshot(session.document, name)?.nodes.filter((node) => !scope.includes(node.name)) ?? [];
+  const earlier = findLabSnapshot(session.state, name)?.nodes.filter((node) => !scope.includes(node.name)) ?? [];
   const incompleteSnapshot = { name, createdAt: ports.clock.now(), complete: false, nodes: [...nodes, ...earlier] };
   const markComplete = (snapshot: LabSnapshot): LabSnapshot => ({
     ...snapshot,
@@ -158,10 +158,10 @@ async function execute(
     always: continueAll,
     // On a full disk, a guest can stall again until the partial data is deleted.
     rollback: [snapshotActions('delete_saved_vm', [...grants, ...leftovers]), continueAll],
-    onOpen: (document) => setSnapshot(document, name, incompleteSnapshot),
-    onClose: (document, outcome) => {
-      if (outcome === 'unfinished') return document;
-      return outcome === 'complete' ? updateSnapshot(document, name, markComplete) : setSnapshot(document, name, null);
+    onOpen: (state) => setSnapshot(state, name, incompleteSnapshot),
+    onClose: (state, outcome) => {
+      if (outcome === 'unfinished') return state;
+      return outcome === 'complete' ? updateSnapshot(state, name, markComplete) : setSnapshot(state, name, null);
     },
     reportedAction: 'saved',
     signal,

@@ -11,8 +11,8 @@ import { allDataOf } from '../../core/plan/discarded-data.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { deletionLines, type SnapshotListReport, snapshotListReport } from '../../core/report/snapshots.ts';
-import type { StateDocument } from '../../core/state/model.ts';
-import { resourceOutputs } from '../../core/state/queries.ts';
+import type { LabState } from '../../core/state/model.ts';
+import { recordedPower } from '../../core/state/power.ts';
 import { setSnapshot } from '../../core/state/snapshots.ts';
 import { requireRegistered } from '../inspect/orphans.ts';
 import { observeNodes } from '../inspect/vms.ts';
@@ -20,13 +20,12 @@ import { checkNodeFiles } from '../preflight/storage.ts';
 import { fingerprintChange } from '../runtime/confirmation.ts';
 import { failWithoutLab, type Mutation, runMutation, verifyState } from '../runtime/mutation.ts';
 import { executePhases } from '../runtime/phases.ts';
-import type { EnginePorts } from '../runtime/ports.ts';
+import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
 
-export interface SnapshotRequest {
+export interface SnapshotRequest extends RunOptions {
   readonly name: string;
   /** Skips the confirmation prompt. */
   readonly yes: boolean;
-  readonly signal: AbortSignal;
 }
 
 export interface RestoreSnapshotRequest extends SnapshotRequest {
@@ -34,6 +33,8 @@ export interface RestoreSnapshotRequest extends SnapshotRequest {
   readonly scope?: readonly string[] | null;
   /** Leaves the clocks of guests with saved memory at the time of the save. */
   readonly keepClock?: boolean;
+  /** With `running`, the command does not log in to the guests. */
+  readonly wait?: 'ready' | 'running';
 }
 
 /** Lists the lab's snapshots from the state. Takes no lock. */
@@ -53,7 +54,7 @@ export function deleteSnapshot(ports: EnginePorts, request: SnapshotRequest): Pr
   return runSnapshotCommand<Deletion, Deletion & { readonly paused: readonly SnapshotGrant[] }>(ports, {
     command,
     lock: { command, signal, whenFull: 'delete_old_versions' },
-    review: (document) => authorizeDelete(document, name),
+    review: (state) => authorizeDelete(state, name),
     discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
     prepare: async ({ snapshot, grants }) => {
       const evidence = await observeVms(ports, grants);
@@ -72,8 +73,8 @@ export function deleteSnapshot(ports: EnginePorts, request: SnapshotRequest): Pr
         scope: grants.map(({ record }) => record.name),
         phases: [snapshotActions('delete_saved_vm', grants)],
         always: snapshotActions('continue_vm', paused),
-        onOpen: (document) => setSnapshot(document, name, { ...snapshot, complete: false }),
-        onClose: (document, outcome) => (outcome === 'complete' ? setSnapshot(document, name, null) : document),
+        onOpen: (state) => setSnapshot(state, name, { ...snapshot, complete: false }),
+        onClose: (state, outcome) => (outcome === 'complete' ? setSnapshot(state, name, null) : state),
         reportedAction: 'snapshot_deleted',
         signal,
       }),
@@ -87,7 +88,7 @@ export async function runSnapshotCommand<Reviewed, Prepared>(
   const state = await verifyState(ports, await ports.store.read());
   if (!state.ok) return state;
   if (state.value === null) return failWithoutLab(ports, mutation.command);
-  return runMutation<Reviewed, Prepared, StateDocument>(ports, state.value, mutation);
+  return runMutation<Reviewed, Prepared, LabState>(ports, state.value, mutation);
 }
 
 /** The confirmation holds only while the snapshot and its description are unchanged. */
@@ -140,7 +141,7 @@ export function findPaused(
 ): readonly SnapshotGrant[] {
   return grants.filter(({ record }) => {
     const vm = evidence.get(record.uuid);
-    const hasRun = resourceOutputs(record, 'vm').power === 'running' && record.suspended === undefined;
+    const hasRun = recordedPower(record) === 'running' && record.suspended === undefined;
     return vm?.kind === 'running' && vm.paused && hasRun;
   });
 }

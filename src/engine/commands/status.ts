@@ -6,7 +6,6 @@ import { guestWarnings } from '../../core/guest/warnings.ts';
 import { staleHostsWarnings } from '../../core/guest/setup.ts';
 import { sharedAddressWarnings } from '../../core/plan/address-conflicts.ts';
 import { selectNodes } from '../../core/plan/desired.ts';
-import { recordedStopped } from '../../core/plan/step-sequences.ts';
 import { adoptionNote } from '../../core/recovery/adopt.ts';
 import {
   exitedUnexpectedly,
@@ -18,10 +17,11 @@ import {
 import { destructionWarnings, operationNote, recreateWarnings } from '../../core/report/history.ts';
 import type { GuestAnswer, NodeStatus, StatusReport } from '../../core/report/reports.ts';
 import type { VmExit } from '../../core/spec/vm.ts';
-import type { Deployment, NodeRecord, StateDocument } from '../../core/state/model.ts';
+import type { LabRecord, NodeRecord, LabState } from '../../core/state/model.ts';
 import { isAdoptable, type OrphanedNode } from '../../core/state/orphans.ts';
 import { labPaths } from '../../core/state/paths.ts';
-import { activeForwards, nonCurrentInstances, resourceOutputs, recordedState } from '../../core/state/queries.ts';
+import { settledPower } from '../../core/state/power.ts';
+import { activeForwards, nonCurrentInstances, recordedState } from '../../core/state/queries.ts';
 import { resizeProgress } from '../../core/state/resize.ts';
 import type { Warning } from '../../core/warnings/catalog.ts';
 import type { VmInfo } from '../../ports/backend.ts';
@@ -48,13 +48,13 @@ export interface StatusQuery {
 export async function status(ports: EnginePorts, query: StatusQuery): Promise<Result<StatusReport>> {
   const state = await readDisplayState(ports);
   if (!state.ok) return markNothingChanged(state);
-  const { document, note, recorded } = state.value;
+  const { state: labState, note, recorded } = state.value;
   const orphans = await findOrphanedNodes(ports, recorded);
   if (!orphans.ok) return markNothingChanged(orphans);
   const orphanedDisks = await findOrphanedDisks(ports, recorded);
   if (!orphanedDisks.ok) return markNothingChanged(orphanedDisks);
 
-  const existing = Object.values(document?.nodes ?? {}).filter((record) => record.life !== 'destroyed');
+  const existing = Object.values(labState?.nodes ?? {}).filter((record) => record.phase !== 'destroyed');
   const orphanNames = orphans.value.found.flatMap(({ made: identity }) => identity?.name ?? []);
   const selectable = [...existing, ...orphanNames.map((name) => ({ name, address: '' }))];
   const selected = selectNodes(query.scope, { nodes: selectable, skipped: [] });
@@ -63,26 +63,26 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
     selected.value === null || (name !== undefined && selected.value.includes(name));
   const records = existing.filter(({ name }) => isSelected(name));
 
-  const instances = records.flatMap((record) => instancesToProbe(document, record));
+  const instances = records.flatMap((record) => instancesToProbe(labState, record));
   const evidence = await observeNodes(ports, instances);
   const running = records.filter(({ uuid }) => evidence.get(uuid)?.kind === 'running');
   const guests =
-    query.guestProbe === undefined ? null : await probeGuests(ports, { document, running, ...query.guestProbe });
+    query.guestProbe === undefined ? null : await probeGuests(ports, { state: labState, running, ...query.guestProbe });
   const nodes = await Promise.all(
     records.map((record) =>
-      nodeStatus(ports, document, selectInstance(document, record, evidence), guests?.get(record.uuid) ?? null),
+      nodeStatus(ports, labState, selectInstance(labState, record, evidence), guests?.get(record.uuid) ?? null),
     ),
   );
   // State from a newer Paddock cannot be read, but it presumably tracks these nodes, so they are not orphans.
   const isInNewerState = (uuid: string | undefined): boolean =>
     state.value.registration === 'newer' && existing.some((record) => record.uuid === uuid);
-  const network = await inspectNetwork(ports, document);
+  const network = await inspectNetwork(ports, labState);
   return ok({
-    deployment: labStatus(document?.deployment ?? null, state.value),
-    note: note ?? operationNote(document, ports.processes) ?? orphanNote(orphans.value.found),
+    deployment: labStatus(labState?.lab ?? null, state.value),
+    note: note ?? operationNote(labState, ports.processes) ?? orphanNote(orphans.value.found),
     nodes,
     ...(network !== null && { network }),
-    retained: document?.retained ?? [],
+    retained: labState?.retained ?? [],
     unregistered: orphans.value.found.filter(
       ({ made: identity }) => !isInNewerState(identity?.uuid) && isSelected(identity?.name),
     ),
@@ -91,14 +91,14 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
 }
 
 interface DisplayState extends Omit<BestEffortState, 'fromDirectories'> {
-  /** The newest readable state, even if `document` was reconstructed. Null if no version is readable. */
-  readonly recorded: StateDocument | null;
+  /** The newest readable state, even if `state` was reconstructed. Null if no version is readable. */
+  readonly recorded: LabState | null;
 }
 
 /** Falls back to the node.json files if the state is unreadable, outdated or from another lab. */
 async function readDisplayState(ports: EnginePorts): Promise<Result<DisplayState>> {
   const stored = await readStateOrLastValid(ports);
-  const recorded = stored.ok ? stored.value.document : null;
+  const recorded = stored.ok ? stored.value.state : null;
   if (!stored.ok) {
     const usable = await readBestEffortState(ports);
     return usable.ok ? ok({ ...usable.value, recorded }) : usable;
@@ -110,18 +110,18 @@ async function readDisplayState(ports: EnginePorts): Promise<Result<DisplayState
   const usable = isForeign || isOutdated ? await readBestEffortState(ports) : null;
   if (usable?.ok !== true) return ok(asStored);
   if (!isForeign) return ok({ ...usable.value, recorded });
-  const id = recorded?.deployment?.id ?? '';
+  const id = recorded?.lab?.id ?? '';
   const note = `the state belongs to lab ${id}, which has no files here; ${usable.value.note ?? ''}`;
   return ok({ ...usable.value, note, recorded });
 }
 
 function labStatus(
-  deployment: Deployment | null,
+  lab: LabRecord | null,
   { isDeploymentKnown }: Pick<DisplayState, 'isDeploymentKnown'>,
 ): StatusReport['deployment'] {
-  if (deployment === null) return null;
-  const { id, envelope, control } = deployment;
-  const createdAt = isDeploymentKnown ? deployment.createdAt : null;
+  if (lab === null) return null;
+  const { id, envelope, control } = lab;
+  const createdAt = isDeploymentKnown ? lab.createdAt : null;
   return { id, createdAt, subnet: envelope.subnet, user: envelope.user, control };
 }
 
@@ -137,9 +137,9 @@ function orphanNote(orphans: readonly OrphanedNode[]): string | null {
 }
 
 /** Includes the instances left by a recreate, because an older state version may not show that their VMs started. */
-function instancesToProbe(document: StateDocument | null, current: NodeRecord): readonly NodeRecord[] {
-  const others = document === null ? [] : nonCurrentInstances(document, current.name);
-  return [current, ...others.filter((instance) => !recordedStopped(instance))];
+function instancesToProbe(state: LabState | null, current: NodeRecord): readonly NodeRecord[] {
+  const others = state === null ? [] : nonCurrentInstances(state, current.name);
+  return [current, ...others.filter((instance) => settledPower(instance) !== 'stopped')];
 }
 
 interface ObservedNode {
@@ -159,18 +159,18 @@ const notProbed: Evidence = {
 
 /** Prefers an instance that may be running, so that a stopped node does not hide a VM left by a recreate. */
 function selectInstance(
-  document: StateDocument | null,
+  state: LabState | null,
   record: NodeRecord,
   evidence: ReadonlyMap<Uuid, Evidence>,
 ): ObservedNode {
-  const active = instancesToProbe(document, record).find(({ uuid }) => evidence.get(uuid)?.kind !== 'not_running');
+  const active = instancesToProbe(state, record).find(({ uuid }) => evidence.get(uuid)?.kind !== 'not_running');
   const instance = active ?? record;
   return { record, instance, evidence: evidence.get(instance.uuid) ?? notProbed };
 }
 
 async function nodeStatus(
   ports: EnginePorts,
-  document: StateDocument | null,
+  state: LabState | null,
   node: ObservedNode,
   guest: GuestAnswer | null,
 ): Promise<NodeStatus> {
@@ -179,9 +179,9 @@ async function nodeStatus(
   const live = evidence.kind === 'running' ? await inspectRunningVm(ports, instance) : null;
   const exitCause = exitedUnexpectedly(record, evidence) ? readExitCause(ports, record) : null;
   const diskWarnings = await diskFileWarnings(ports, record, evidence.kind);
-  const stopRequested = isBeingStopped(document, record) || resourceOutputs(record, 'vm').leaving === true;
+  const stopRequested = isBeingStopped(state, record) || record.vm.outputs.isShuttingDown === true;
   const details = { live, exit: exitCause, lacksDisks: diskWarnings.length > 0, shutdownRequested: stopRequested };
-  const hasSsh = sshPort !== null && (document?.deployment ?? null) !== null;
+  const hasSsh = sshPort !== null && (state?.lab ?? null) !== null;
   return {
     name: record.name,
     address: record.address,
@@ -194,13 +194,13 @@ async function nodeStatus(
     cpus: live?.cpus ?? spec.cpus,
     memoryBytes: live?.memoryBytes ?? spec.memoryBytes,
     image: spec.image,
-    ssh: hasSsh ? { host: '127.0.0.1', port: sshPort, user: record.madeFor.envelope.user } : null,
+    ssh: hasSsh ? { host: '127.0.0.1', port: sshPort, user: record.labSettings.envelope.user } : null,
     ports: evidence.kind === 'running' ? activeForwards(instance) : [],
     shares: spec.shares,
     pid: evidence.kind === 'running' ? evidence.pid : null,
     resize: pendingResize(record),
     guest,
-    warnings: [...diskWarnings, ...(await nodeWarnings(ports, document, node))],
+    warnings: [...diskWarnings, ...(await nodeWarnings(ports, state, node))],
   };
 }
 
@@ -225,36 +225,36 @@ function exitKind(evidence: Evidence, cause: VmExit | null): NodeStatus['ended']
   return evidence.why === 'other_boot' ? 'host_restarted' : cause.kind;
 }
 
-function isBeingStopped(document: StateDocument | null, { uuid }: NodeRecord): boolean {
-  const steps = document?.operation?.steps ?? [];
+function isBeingStopped(state: LabState | null, { uuid }: NodeRecord): boolean {
+  const steps = state?.operation?.steps ?? [];
   return steps.some(({ action, state }) => action.kind === 'stop_vm' && action.uuid === uuid && state === 'running');
 }
 
 function pendingResize(record: NodeRecord): NodeStatus['resize'] {
   // A node that is being destroyed cannot finish its resize.
-  const sizes = record.life === 'committed' ? (resizeProgress(record) ?? []) : [];
+  const sizes = record.phase === 'committed' ? (resizeProgress(record) ?? []) : [];
   return sizes.length === 0 ? null : { sizes, next: ['resize', record.name] };
 }
 
 async function nodeWarnings(
   ports: EnginePorts,
-  document: StateDocument | null,
+  state: LabState | null,
   { record, instance, evidence }: ObservedNode,
 ): Promise<readonly Warning[]> {
   const { sha256 } = ports.identifiers;
   return [
-    ...sharedAddressWarnings(document?.nodes ?? {}, record),
-    ...guestWarnings(record, document ?? { deployment: null, nodes: {} }),
-    ...(document === null ? [] : staleHostsWarnings(record, { document, sha256 })),
-    ...(document === null || isCommandRunning(ports, document)
+    ...sharedAddressWarnings(state?.nodes ?? {}, record),
+    ...guestWarnings(record, state ?? { lab: null, nodes: {} }),
+    ...(state === null ? [] : staleHostsWarnings(record, { state, sha256 })),
+    ...(state === null || isCommandRunning(ports, state)
       ? []
-      : [...destructionWarnings(record), ...recreateWarnings(document, record.name)]),
+      : [...destructionWarnings(record), ...recreateWarnings(state, record.name)]),
     ...(evidence.kind === 'running' ? await shareWarnings(ports, instance) : []),
-    ...(evidence.kind === 'running' && document?.operation === null ? await forwardWarnings(ports, instance) : []),
+    ...(evidence.kind === 'running' && state?.operation === null ? await forwardWarnings(ports, instance) : []),
   ];
 }
 
 /** Unfinished work needs no warning while the command that started it is still running. */
-function isCommandRunning({ processes }: EnginePorts, { fence }: StateDocument): boolean {
+function isCommandRunning({ processes }: EnginePorts, { fence }: LabState): boolean {
   return fence.owner !== null && processes.checkLiveness(fence.owner.identity) !== 'gone';
 }

@@ -6,15 +6,14 @@ import type { LastWritten } from '../../core/plan/describe.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
 import { diskPath } from '../../core/spec/disks.ts';
 import { unfinishedRestores } from '../../core/state/disks.ts';
+import { isPersistentDisk, type NodeRecord, type Operation, type LabState } from '../../core/state/model.ts';
 import {
   isDiskResource,
-  isPersistentDisk,
-  type NodeRecord,
-  type Operation,
   type Resource,
   type ResourceKind,
-  type StateDocument,
-} from '../../core/state/model.ts';
+  allResources,
+  allDisks,
+} from '../../core/state/resources.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -35,14 +34,14 @@ interface LostFiles {
   /** Failures of the check itself. If there are any, `missing` is empty. */
   readonly checkFailures: readonly Failure[];
   /** `file` is absolute. */
-  readonly missing: readonly { readonly part: Resource; readonly file: string }[];
+  readonly missing: readonly { readonly resource: Resource; readonly file: string }[];
   readonly truncated: readonly TruncatedDisk[];
   /** The command that replaces the lost files, if one is safe to suggest. */
   readonly remedy: 'recreate' | 'destroy' | null;
 }
 
 interface TruncatedDisk {
-  readonly part: Resource;
+  readonly resource: Resource;
   /** The mount point in the guest. Null for the root disk. */
   readonly path: string | null;
   /** The absolute path on the host. */
@@ -53,11 +52,11 @@ interface TruncatedDisk {
 export async function findLostFiles(
   ports: FilePorts,
   record: NodeRecord,
-  isSelected: (part: Resource) => boolean,
+  isSelected: (resource: Resource) => boolean,
 ): Promise<LostFiles> {
-  const expected = record.parts.flatMap((part) =>
-    part.file !== null && part.state === 'complete' && isSelected(part)
-      ? [{ part, file: ports.layout.absolute(part.file) }]
+  const expected = allResources(record).flatMap((resource) =>
+    resource.file !== null && resource.state === 'complete' && isSelected(resource)
+      ? [{ resource, file: ports.layout.absolute(resource.file) }]
       : [],
   );
   const checked = await ports.nodeFiles.missing(expected.map(({ file }) => file));
@@ -82,23 +81,23 @@ function chooseRemedy(
   missing: LostFiles['missing'],
   truncated: readonly TruncatedDisk[],
 ): LostFiles['remedy'] {
-  const isPersistent = ({ part }: { readonly part: Resource }) =>
-    part.kind === 'data_disk' && isPersistentDisk(record, part.disk);
+  const isPersistent = ({ resource }: { readonly resource: Resource }) =>
+    resource.kind === 'data_disk' && isPersistentDisk(record, resource.disk);
   if (truncated.some(isPersistent)) return null;
   if (missing.some(isPersistent)) return 'destroy';
-  if (![...missing, ...truncated].some(({ part }) => isDiskResource(part))) return null;
+  if (![...missing, ...truncated].some(({ resource }) => isDiskResource(resource))) return null;
   // A node that was never fully created cannot be recreated.
-  return record.life === 'creating' ? 'destroy' : 'recreate';
+  return record.phase === 'creating' ? 'destroy' : 'recreate';
 }
 
 async function findTruncatedDisks(ports: TruncationPorts, record: NodeRecord): Promise<readonly TruncatedDisk[]> {
   const results = await Promise.all(
-    record.parts.map(async (part) => {
-      if (part.file === null || part.state !== 'complete' || !isDiskResource(part)) return [];
-      const file = ports.layout.absolute(part.file);
+    allDisks(record).map(async (resource) => {
+      if (resource.file === null || resource.state !== 'complete') return [];
+      const file = ports.layout.absolute(resource.file);
       if (!(await isDiskTruncated(ports, file, record))) return [];
-      const path = part.disk === null ? null : diskPath(record.spec, part.disk);
-      return [{ part, path, file }];
+      const path = resource.disk === null ? null : diskPath(record.spec, resource.disk);
+      return [{ resource, path, file }];
     }),
   );
   return results.flat();
@@ -124,17 +123,17 @@ export async function isDiskTruncated(
  */
 export async function findUnresumableReplacements(
   ports: FilePorts,
-  document: StateDocument | null,
+  state: LabState | null,
 ): Promise<ReadonlySet<Uuid>> {
-  if (document === null) return new Set();
-  const replacements = Object.entries(document.replacements).flatMap(
-    ([name, { coming }]) => coming?.record ?? document.nodes[name] ?? [],
+  if (state === null) return new Set();
+  const replacements = Object.entries(state.replacements).flatMap(
+    ([name, { replacement }]) => replacement?.record ?? state.nodes[name] ?? [],
   );
   const lost = await Promise.all(
     replacements.map(async (instance) => {
       const { missing, truncated } = await findLostFiles(ports, instance, isOpenedByVm);
-      const isNeeded = ({ part }: { readonly part: Resource }) =>
-        instance.life === 'creating' || !isPersistentDisk(instance, part.disk);
+      const isNeeded = ({ resource }: { readonly resource: Resource }) =>
+        instance.phase === 'creating' || !isPersistentDisk(instance, resource.disk);
       return [...missing, ...truncated].some(isNeeded) ? [instance.uuid] : [];
     }),
   );
@@ -146,11 +145,10 @@ export async function findUnresumableReplacements(
  * backup. The next start would not see the VM's writes. Empty if this cannot be determined.
  */
 export function findDeletedDisks({ layout, hypervisor }: OpenFilePorts, record: NodeRecord): readonly Resource[] {
-  const disks = record.parts.filter((part) => isDiskResource(part) && part.file !== null);
-  if (disks.length === 0) return [];
+  const disks = allDisks(record);
   const fileOf = ({ file }: Resource): string => layout.absolute(file ?? '');
   const replaced = hypervisor.replacedDisks(vmTarget(layout, record), disks.map(fileOf));
-  return disks.filter((part) => replaced.includes(fileOf(part)));
+  return disks.filter((resource) => replaced.includes(fileOf(resource)));
 }
 
 /** The disks whose data must survive when a VM stops. `kept` means only the persistent disks. */
@@ -174,11 +172,11 @@ export function requireNoDiskLoss(ports: OpenFilePorts, record: NodeRecord, pres
   const lost = findDeletedDisks(ports, record).filter(
     ({ disk }) => preserved === 'all' || isPersistentDisk(record, disk),
   );
-  const failures = lost.map((part) =>
+  const failures = lost.map((resource) =>
     failure('disk_deleted', {
       node: record.name,
-      disk: diskLabel(record, part),
-      file: ports.layout.absolute(part.file ?? ''),
+      disk: diskLabel(record, resource),
+      file: ports.layout.absolute(resource.file ?? ''),
       remedy: 'poweroff',
     }),
   );
@@ -191,7 +189,7 @@ export async function diskFileWarnings(
   record: NodeRecord,
   vm: Evidence['kind'],
 ): Promise<readonly Warning[]> {
-  if (record.life !== 'committed') return [];
+  if (record.phase !== 'committed') return [];
   // A file that could not be checked is not reported as missing.
   const { missing, truncated, remedy } = await findLostFiles(ports, record, isDiskResource);
   const deleted = vm === 'not_running' ? [] : findDeletedDisks(ports, record);
@@ -200,8 +198,8 @@ export async function diskFileWarnings(
     ...unfinishedRestores(record).map((restore) => restore.failure),
     ...deletedDiskWarnings(ports, record, deleted),
     ...missing
-      .filter(({ part }) => !deleted.includes(part))
-      .map(({ part, file }) => warning('disk_missing', { node, disk: diskLabel(record, part), file, remedy })),
+      .filter(({ resource }) => !deleted.includes(resource))
+      .map(({ resource, file }) => warning('disk_missing', { node, disk: diskLabel(record, resource), file, remedy })),
     ...truncated.map(({ path, file }) => warning('disk_cut_off', { node, path, file, remedy })),
   ];
 }
@@ -211,11 +209,11 @@ export function deletedDiskWarnings(
   record: NodeRecord,
   deleted: readonly Resource[],
 ): readonly Warning[] {
-  return deleted.map((part) =>
+  return deleted.map((resource) =>
     warning('disk_deleted', {
       node: record.name,
-      disk: diskLabel(record, part),
-      file: layout.absolute(part.file ?? ''),
+      disk: diskLabel(record, resource),
+      file: layout.absolute(resource.file ?? ''),
     }),
   );
 }

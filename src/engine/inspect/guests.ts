@@ -16,7 +16,7 @@ import {
 import { ignoreKeptClock, isClockKept, isReseedDue } from '../../core/guest/wake.ts';
 import type { GuestAnswer } from '../../core/report/reports.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
-import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
+import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { allInstances, recordedState } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, HostKeyEntry } from '../../ports/guest.ts';
@@ -41,7 +41,7 @@ export interface GuestProbeOptions {
  */
 export async function probeGuests(
   ports: Pick<EnginePorts, 'guest' | 'identifiers'>,
-  request: GuestProbeOptions & { readonly document: StateDocument | null; readonly running: readonly NodeRecord[] },
+  request: GuestProbeOptions & { readonly state: LabState | null; readonly running: readonly NodeRecord[] },
 ): Promise<ReadonlyMap<Uuid, GuestAnswer>> {
   const limit = pLimit(maxParallelLogins);
   const answers = request.running.map((record) =>
@@ -53,10 +53,10 @@ export async function probeGuests(
 async function probeGuest(
   ports: Pick<EnginePorts, 'guest' | 'identifiers'>,
   record: NodeRecord,
-  { document, signal }: GuestProbeOptions & { readonly document: StateDocument | null },
+  { state, signal }: GuestProbeOptions & { readonly state: LabState | null },
 ): Promise<GuestAnswer> {
   const { guest } = ports;
-  if (document === null || document.deployment === null) return unreachable([]);
+  if (state === null || state.lab === null) return unreachable([]);
   const target = guestTarget(record);
   if (!target.ok) return unreachable(target.failures);
   const observed = await guest.check(target.value);
@@ -67,7 +67,7 @@ async function probeGuest(
     await guest.runScript(target.value, { script: 'reseed', arguments: [], stdin, ...limits });
   }
   const { clockAheadSeconds } = observed.value;
-  const drift = describeDrift(ports, record, document, observed.value);
+  const drift = describeDrift(ports, record, state, observed.value);
   // In the report, `answers` means reachable, `clockMoved` means corrected, and `undone` lists the drift since setup.
   const answer = { answers: true, problem: null, clockAheadSeconds, clockMoved: false, undone: drift };
   if (isClockKept(record, observed.value)) return { ...answer, clockKept: true };
@@ -89,10 +89,10 @@ export function newSeed({ identifiers }: Pick<EnginePorts, 'identifiers'>): stri
 function describeDrift(
   { identifiers: { sha256 } }: Pick<EnginePorts, 'identifiers'>,
   record: NodeRecord,
-  document: StateDocument,
+  state: LabState,
   observed: GuestInfo,
 ): readonly Warning[] {
-  const desired = desiredSetup(record, { document, lab: appliedLab(document), sha256 });
+  const desired = desiredSetup(record, { state, lab: appliedLab(state), sha256 });
   const { disks, shares } = desired.stages;
   const { name: node, guest } = record;
   const warnings = missingMounts([...disks.lines, ...shares.lines], observed)
@@ -114,10 +114,10 @@ function unreachable(failures: readonly Failure[]): GuestAnswer {
 export async function checkGuest(
   ports: EnginePorts,
   record: NodeRecord,
-  query: { readonly document: StateDocument; readonly lab: LabView; readonly probe: GuestProbe | undefined },
+  query: { readonly state: LabState; readonly lab: LabView; readonly probe: GuestProbe | undefined },
 ): Promise<Result<'nothing' | 'set_up'>> {
-  const { deployment } = query.document;
-  if (deployment === null) return ok('set_up');
+  const { lab } = query.state;
+  if (lab === null) return ok('set_up');
   const target = guestTarget(record);
   const observed = target.ok ? await (query.probe ?? ports.guest.check(target.value)) : target;
   if (!observed.ok) return ok('set_up');
@@ -128,7 +128,7 @@ export async function checkGuest(
     const { name: node } = record;
     return fail(failure('guest_spec_unexplained', { node, guest: marker.specHash, wanted: desired.specHash }));
   }
-  const isStateCurrent = record.guest !== null && pendingGuestUpdates(record, query.document).length === 0;
+  const isStateCurrent = record.guest !== null && pendingGuestUpdates(record, query.state).length === 0;
   const isComplete = isSetupComplete(desired, ignoreKeptClock(record, observed.value));
   return ok(isStateCurrent && isComplete ? 'nothing' : 'set_up');
 }
@@ -146,7 +146,7 @@ export function prefetchGuestProbes(
   records: readonly NodeRecord[],
   signal?: AbortSignal,
 ): GuestProbes {
-  const running = records.filter((record) => record.life === 'committed' && recordedState(record) === 'running');
+  const running = records.filter((record) => record.phase === 'committed' && recordedState(record) === 'running');
   return new Map(
     running.flatMap((record) => {
       const target = guestTarget(record);
@@ -156,10 +156,10 @@ export function prefetchGuestProbes(
 }
 
 /** Returns the SSH host keys to pin, one for each instance that has a key. */
-export function hostKeyEntries(document: StateDocument): readonly HostKeyEntry[] {
-  return allInstances(document).flatMap((node) => {
-    if (node.life === 'destroyed') return [];
-    const publicKey = node.parts.find((part) => part.kind === 'host_key')?.outputs.publicKey;
+export function hostKeyEntries(state: LabState): readonly HostKeyEntry[] {
+  return allInstances(state).flatMap((node) => {
+    if (node.phase === 'destroyed') return [];
+    const { publicKey } = node.hostKey.outputs;
     return typeof publicKey === 'string' ? [{ uuid: node.uuid, publicKey }] : [];
   });
 }

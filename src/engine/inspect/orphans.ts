@@ -9,7 +9,7 @@ import {
   dropOutdatedInstances,
 } from '../../core/recovery/adopt.ts';
 import { withoutLab } from '../../core/recovery/rebuild.ts';
-import type { ProcessIdentity, StateDocument } from '../../core/state/model.ts';
+import type { ProcessIdentity, LabState } from '../../core/state/model.ts';
 import type { OrphanedNode, OrphanedDisk } from '../../core/state/orphans.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { allInstances } from '../../core/state/queries.ts';
@@ -27,11 +27,8 @@ interface OrphanScan {
 }
 
 /** Lists the orphaned node directories and VMs. */
-export async function findOrphanedNodes(
-  ports: OrphanScanPorts,
-  document: StateDocument | null,
-): Promise<Result<OrphanScan>> {
-  const scan = await scanNodeDirectories(ports, document);
+export async function findOrphanedNodes(ports: OrphanScanPorts, state: LabState | null): Promise<Result<OrphanScan>> {
+  const scan = await scanNodeDirectories(ports, state);
   return scan.ok ? ok({ found: await describeOrphans(ports, scan.value), isForeign: scan.value.isForeign }) : scan;
 }
 
@@ -41,12 +38,12 @@ export async function findOrphanedNodes(
  */
 export async function requireRegistered(
   ports: OrphanScanPorts,
-  document: StateDocument | null,
+  state: LabState | null,
   scope: 'all' | readonly string[],
 ): Promise<Result<void>> {
-  const scan = await scanNodeDirectories(ports, document);
+  const scan = await scanNodeDirectories(ports, state);
   if (!scan.ok) return scan;
-  const { unlisted, isForeign, document: current } = scan.value;
+  const { unlisted, isForeign, state: current } = scan.value;
   // A node with an unreadable node.json is identified by its directory name.
   const fallbackNames = new Map(unlisted.map((folder) => [`nodes/${folder.name}`, folder.fallbackName]));
   const orphans = await describeOrphans(ports, scan.value);
@@ -54,41 +51,38 @@ export async function requireRegistered(
     const name = made?.name ?? fallbackNames.get(folder ?? '') ?? null;
     return name !== null && (scope === 'all' || isForeign || scope.includes(name));
   });
-  const foreignLabId = isForeign ? (current?.deployment?.id ?? null) : null;
+  const foreignLabId = isForeign ? (current?.lab?.id ?? null) : null;
   return found.length === 0 ? ok(undefined) : fail(failure('unregistered_nodes', { found, stateLabId: foreignLabId }));
 }
 
 /** Replaces a failure about a nonexistent node with `unregistered_nodes` if that node exists as an orphan. */
 export async function preferOrphanFailure(
   ports: OrphanScanPorts,
-  document: StateDocument | null,
+  state: LabState | null,
   refused: Failed,
 ): Promise<Failed> {
   const absent = refused.failures.flatMap((each): readonly string[] => {
     return each.reason === 'not_created' ? each.nodes : each.reason === 'unknown_node' ? [each.name] : [];
   });
-  const registered = absent.length === 0 ? ok(undefined) : await requireRegistered(ports, document, absent);
+  const registered = absent.length === 0 ? ok(undefined) : await requireRegistered(ports, state, absent);
   return registered.ok ? refused : registered;
 }
 
 /** Rejects a state that is an outdated copy (`state_outdated`) or belongs to another lab (`unregistered_nodes`). */
-export async function requireCurrentState(
-  ports: OrphanScanPorts,
-  document: StateDocument | null,
-): Promise<Result<void>> {
-  const scan = await scanNodeDirectories(ports, document);
+export async function requireCurrentState(ports: OrphanScanPorts, state: LabState | null): Promise<Result<void>> {
+  const scan = await scanNodeDirectories(ports, state);
   if (!scan.ok) return scan;
   const { isForeign, isOutdated } = scan.value;
   if (isOutdated) return fail(failure('state_outdated', {}));
-  return isForeign ? requireRegistered(ports, document, 'all') : ok(undefined);
+  return isForeign ? requireRegistered(ports, state, 'all') : ok(undefined);
 }
 
 async function describeOrphans(
   ports: OrphanScanPorts,
-  { folders, unlisted, document, isForeign }: DirectoryScan,
+  { folders, unlisted, state, isForeign }: DirectoryScan,
 ): Promise<readonly OrphanedNode[]> {
   const vms = listLabVms(ports);
-  const misplaced = findMisplacedDirectories(folders, isForeign ? null : document);
+  const misplaced = findMisplacedDirectories(folders, isForeign ? null : state);
   const described = unlisted.map(async ({ name, identity: made }): Promise<OrphanedNode> => {
     const folder = `nodes/${name}`;
     // `made` is the content of node.json. If that is unreadable, QEMU's arguments can identify the node.
@@ -111,7 +105,7 @@ async function describeOrphans(
   });
   const withDirectory = await Promise.all(described);
   const knownUuids = new Set([
-    ...existingUuids(document),
+    ...existingUuids(state),
     ...folders.flatMap(({ identity }) => identity?.uuid ?? []),
     ...withDirectory.flatMap(({ made }) => made?.uuid ?? []),
   ]);
@@ -123,9 +117,9 @@ async function describeOrphans(
   return [...withDirectory, ...withoutDirectory];
 }
 
-function existingUuids(document: StateDocument | null): readonly Uuid[] {
-  const instances = document === null ? [] : allInstances(document);
-  return instances.filter(({ life }) => life !== 'destroyed').map(({ uuid }) => uuid);
+function existingUuids(state: LabState | null): readonly Uuid[] {
+  const instances = state === null ? [] : allInstances(state);
+  return instances.filter(({ phase }) => phase !== 'destroyed').map(({ uuid }) => uuid);
 }
 
 interface DirectoryScan {
@@ -134,17 +128,17 @@ interface DirectoryScan {
   /** The directories that the state does not list. */
   readonly unlisted: readonly NodeDirectory[];
   /** The state used for the comparison. It may be newer than the state that was passed in. */
-  readonly document: StateDocument | null;
+  readonly state: LabState | null;
   /** True if the state belongs to another lab. */
   readonly isForeign: boolean;
-  /** True if the state is an outdated copy. `document` then omits the nodes that have changed since. */
+  /** True if the state is an outdated copy. `state` then omits the nodes that have changed since. */
   readonly isOutdated: boolean;
 }
 
 /** Compares the directories under `nodes/` with the state. Does not inspect processes. */
 export async function scanNodeDirectories(
   ports: Pick<EnginePorts, 'store' | 'home'>,
-  document: StateDocument | null,
+  state: LabState | null,
 ): Promise<Result<DirectoryScan>> {
   const listed = await ports.home.listNodeDirectories();
   if (!listed.ok) return listed;
@@ -152,46 +146,46 @@ export async function scanNodeDirectories(
   // Read the archive before rereading the state, so that a current state includes every archived operation.
   const lastArchived = await ports.store.lastClosed();
   const booted = new Set(folders.flatMap(({ name, hasRun }) => (hasRun ? [`nodes/${name}`] : [])));
-  const dropOutdated = (read: StateDocument | null): StateDocument | null => {
+  const dropOutdated = (read: LabState | null): LabState | null => {
     // Another lab's state cannot be an outdated copy of this lab's state.
     if (read === null || isForeignState(read, folders)) return read;
     return isOutdatedState(read, lastArchived) ? withoutNodes(read, folders) : dropOutdatedInstances(read, booted);
   };
   if (
-    dropOutdated(document) === document &&
-    unlistedDirectories(folders, document).length === 0 &&
-    !isForeignState(document, folders)
+    dropOutdated(state) === state &&
+    unlistedDirectories(folders, state).length === 0 &&
+    !isForeignState(state, folders)
   )
-    return ok({ folders, unlisted: [], document, isForeign: false, isOutdated: false });
+    return ok({ folders, unlisted: [], state, isForeign: false, isOutdated: false });
   // A concurrent command may have created a node since the state was read.
   const newest = await readStateOrLastValid(ports);
-  const read = newest.ok ? newest.value.document : document;
+  const read = newest.ok ? newest.value.state : state;
   const current = await dropDeletedDisks(ports, dropOutdated(read), read);
   const foreign = isForeignState(current, folders);
   return ok({
     folders,
     unlisted: foreign ? folders : unlistedDirectories(folders, current),
-    document: current,
+    state: current,
     isForeign: foreign,
     isOutdated: current !== read,
   });
 }
 
 /** Reduces an outdated state to the retained disks that no node has attached since. */
-function withoutNodes(document: StateDocument, folders: readonly NodeDirectory[]): StateDocument {
+function withoutNodes(state: LabState, folders: readonly NodeDirectory[]): LabState {
   const attached = new Set<string>(folders.flatMap(({ identity }) => identity?.disks ?? []));
   return {
-    ...withoutLab(document),
-    retained: document.retained.filter(({ diskUuid }) => !attached.has(diskUuid)),
+    ...withoutLab(state),
+    retained: state.retained.filter(({ diskUuid }) => !attached.has(diskUuid)),
   };
 }
 
 /** An outdated state may list retained disks that have since been deleted. */
 async function dropDeletedDisks(
   { home }: Pick<EnginePorts, 'home'>,
-  current: StateDocument | null,
-  read: StateDocument | null,
-): Promise<StateDocument | null> {
+  current: LabState | null,
+  read: LabState | null,
+): Promise<LabState | null> {
   if (current === null || current === read || current.retained.length === 0) return current;
   const files = await home.diskFiles();
   return files.ok
@@ -199,16 +193,13 @@ async function dropDeletedDisks(
     : current;
 }
 
-function unlistedDirectories(
-  folders: readonly NodeDirectory[],
-  document: StateDocument | null,
-): readonly NodeDirectory[] {
-  const known = new Set((document === null ? [] : allInstances(document)).map((record) => record.folder));
+function unlistedDirectories(folders: readonly NodeDirectory[], state: LabState | null): readonly NodeDirectory[] {
+  const known = new Set((state === null ? [] : allInstances(state)).map((record) => record.folder));
   return folders.filter(({ name }) => !known.has(`nodes/${name}`));
 }
 
 export interface StateWithNote {
-  readonly document: StateDocument | null;
+  readonly state: LabState | null;
   /** A warning to show before any output that is based on this state. */
   readonly note: string | null;
 }
@@ -216,14 +207,14 @@ export interface StateWithNote {
 /** Reads the state for a read-only command. If it is damaged, returns the last valid version with a note. */
 export async function readStateOrLastValid(ports: Pick<EnginePorts, 'store'>): Promise<Result<StateWithNote>> {
   const read = await ports.store.read();
-  if (read.ok) return ok({ document: read.value, note: null });
+  if (read.ok) return ok({ state: read.value, note: null });
   const damage = read.failures.find((each) => each.reason === 'state_damaged');
   if (damage === undefined) return read;
   const lastValid = await ports.store.readLastGood();
   if (!lastValid.ok || lastValid.value === null) return read;
   const { version } = lastValid.value;
   return ok({
-    document: lastValid.value,
+    state: lastValid.value,
     note: `${damage.file}: cannot be read (${damage.problem}). Showing the last valid state, version ${version}`,
   });
 }
@@ -231,12 +222,12 @@ export async function readStateOrLastValid(ports: Pick<EnginePorts, 'store'>): P
 /** Lists the data disks that neither the state nor any node.json refers to. */
 export async function findOrphanedDisks(
   ports: DiskScanPorts,
-  document: StateDocument | null,
+  state: LabState | null,
 ): Promise<Result<readonly OrphanedDisk[]>> {
   const directories = await ports.home.listNodeDirectories();
   if (!directories.ok) return directories;
   const disks = await findUntrackedDisks(ports, {
-    document,
+    state,
     referenced: directories.value.flatMap(({ identity }) => identity?.disks ?? []),
   });
   if (!disks.ok) return disks;
@@ -253,11 +244,11 @@ export async function findOrphanedDisks(
  */
 export async function requireDisksRegistered(
   ports: DiskScanPorts,
-  document: StateDocument | null,
+  state: LabState | null,
   target: 'purge' | readonly NodeName[],
 ): Promise<Result<void>> {
   if (target.length === 0) return ok(undefined);
-  const disks = await findOrphanedDisks(ports, document);
+  const disks = await findOrphanedDisks(ports, state);
   if (!disks.ok) return disks;
   const found = disks.value.filter(({ of }) => of !== null && (target === 'purge' || target.includes(of.node)));
   const blockedAction = target === 'purge' ? 'purge' : 'creation';
@@ -273,8 +264,8 @@ export interface LabVm {
 }
 
 /** Lists this lab's running VMs that the state does not include. */
-export function findOrphanedVms(ports: VmProbePorts, document: StateDocument | null): readonly LabVm[] {
-  const known = new Set(existingUuids(document));
+export function findOrphanedVms(ports: VmProbePorts, state: LabState | null): readonly LabVm[] {
+  const known = new Set(existingUuids(state));
   return listLabVms(ports).filter(({ uuid }) => !known.has(uuid));
 }
 

@@ -1,6 +1,6 @@
 // Finds the node that uses a host port, in this lab or in another. Everything here is read-only.
 import type { NodeName } from '../../core/base/primitives.ts';
-import type { NodeRecord, StateDocument } from '../../core/state/model.ts';
+import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { activeForwards, allInstances, hostPortKey } from '../../core/state/queries.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -25,7 +25,7 @@ interface PortOwner {
 export async function portOwnerLookup(ports: PortOwnerPorts): Promise<(port: HostPort) => PortOwner | null> {
   const vms = ports.hypervisor.listVms();
   const candidates: { readonly record: NodeRecord; readonly owner: PortOwner }[] = [];
-  const addRunning = (state: StateDocument, location: Pick<PortOwner, 'lab'>): void => {
+  const addRunning = (state: LabState, location: Pick<PortOwner, 'lab'>): void => {
     for (const record of allInstances(state)) {
       if (vms.some(({ uuid }) => uuid === record.uuid))
         candidates.push({ record, owner: { node: record.name, ...location } });

@@ -12,7 +12,6 @@ import {
 } from '../../core/spec/shares.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
-import { resourceOutputs } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { HostFeatures } from '../../ports/backend.ts';
 import { shareSockets } from '../runtime/context.ts';
@@ -42,7 +41,7 @@ function requireSandbox(server: ShareServer, record: NodeRecord | null): Result<
 
 /** Warns if the guest reports other IDs for its login user than the running servers map. */
 export function staleMappingWarnings(record: NodeRecord): readonly Warning[] {
-  const { loginUid = null, loginGid } = resourceOutputs(record, 'shares');
+  const { loginUid = null, loginGid } = record.shareServers?.outputs ?? {};
   if (loginUid === null || record.spec.shares.length === 0 || recordedShareTransport(record) === '9p') return [];
   const { uid, gid } = loginIds(record);
   if (uid === loginUid && gid === loginGid) return [];
@@ -51,8 +50,8 @@ export function staleMappingWarnings(record: NodeRecord): readonly Warning[] {
 
 /** Warns if the guest reports another kernel than the cache mode of the running servers was chosen for. */
 export function cacheModeWarnings(record: NodeRecord): readonly Warning[] {
-  const { uncached = null } = resourceOutputs(record, 'shares');
-  const { kernel = null } = resourceOutputs(record, 'guest');
+  const { uncached = null } = record.shareServers?.outputs ?? {};
+  const { kernel = null } = record.guestSetup.outputs;
   if (record.spec.shares.length === 0 || recordedShareTransport(record) === '9p') return [];
   if (uncached === null || kernel === null || uncached === canMapUncached(record.spec, record)) return [];
   return [warning(uncached ? 'share_mmap_unavailable' : 'share_cache_unneeded', { node: record.name, kernel })];
@@ -123,7 +122,7 @@ export async function replacedSourceWarnings(
   { nodeFiles }: Pick<EnginePorts, 'nodeFiles'>,
   record: NodeRecord,
 ): Promise<readonly Warning[]> {
-  const outputs = resourceOutputs(record, 'shares');
+  const outputs = record.shareServers?.outputs ?? {};
   const warnings = await Promise.all(
     record.spec.shares.map(async ({ host, guest }, index) => {
       const servedIdentity = outputs[sourceOutput(index)];

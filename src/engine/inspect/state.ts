@@ -3,7 +3,7 @@ import type { NodeName } from '../../core/base/primitives.ts';
 import { type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { adoptionNote, type FoundNode, partitionByPlacement } from '../../core/recovery/adopt.ts';
 import { dropForeignLab, reconstructState } from '../../core/recovery/rebuild.ts';
-import type { RegistrationStatus, StateDocument } from '../../core/state/model.ts';
+import type { RegistrationStatus, LabState } from '../../core/state/model.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { type NodeScanPorts, findNodes } from '../recovery/scan.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -29,18 +29,18 @@ export async function readBestEffortState(ports: BestEffortPorts): Promise<Resul
   const unmodified: Result<BestEffortState> = read.ok
     ? ok({ ...read.value, fromDirectories: [], registration, isDeploymentKnown: true })
     : read;
-  const base = read.ok ? read.value.document : null;
+  const base = read.ok ? read.value.state : null;
   const scan = await scanNodeDirectories(ports, base);
   if (!scan.ok) return unmodified;
   if (!scan.value.unlisted.some(({ identity }) => identity !== null)) {
     if (!scan.value.isOutdated || !unmodified.ok) return unmodified;
     const note = 'the state is an outdated copy. To update it, run recover --adopt';
-    return ok({ ...unmodified.value, document: scan.value.document, note });
+    return ok({ ...unmodified.value, state: scan.value.state, note });
   }
   const { isForeign, isOutdated } = scan.value;
-  const rebuilt = await rebuildFromDirectories(ports, scan.value.document);
+  const rebuilt = await rebuildFromDirectories(ports, scan.value.state);
   if (rebuilt === null || rebuilt.fromDirectories.length === 0) return unmodified;
-  const { document, fromDirectories } = rebuilt;
+  const { state, fromDirectories } = rebuilt;
   const mismatch = isOutdated
     ? 'the state is an outdated copy'
     : `the state does not list ${fromDirectories.join(', ')}`;
@@ -49,10 +49,10 @@ export async function readBestEffortState(ports: BestEffortPorts): Promise<Resul
     fromDirectories.length === 1 ? `the node.json of ${fromDirectories[0] ?? ''}` : "each node's node.json";
   const prefix = read.ok && read.value.note !== null ? `${read.value.note}; ` : '';
   return ok({
-    document,
+    state,
     fromDirectories,
     registration,
-    isDeploymentKnown: !isForeign && (base?.deployment ?? null) !== null,
+    isDeploymentKnown: !isForeign && (base?.lab ?? null) !== null,
     note: `${prefix}${cause}; using ${source} instead; ${recoveryHint(registration, rebuilt)}`,
   });
 }
@@ -81,15 +81,12 @@ function recoveryHint(registration: RegistrationStatus, { fromDirectories, unver
     : adoptionNote(fromDirectories, unverifiable);
 }
 
-interface RebuiltState extends Pick<BestEffortState, 'document' | 'fromDirectories'> {
+interface RebuiltState extends Pick<BestEffortState, 'state' | 'fromDirectories'> {
   /** The nodes in `fromDirectories` whose power state cannot be determined. */
   readonly unverifiable: readonly NodeName[];
 }
 
-async function rebuildFromDirectories(
-  ports: BestEffortPorts,
-  base: StateDocument | null,
-): Promise<RebuiltState | null> {
+async function rebuildFromDirectories(ports: BestEffortPorts, base: LabState | null): Promise<RebuiltState | null> {
   const found = await findNodes(ports);
   if (!found.ok) return null;
   const { folders } = found.value;
@@ -111,7 +108,7 @@ async function rebuildFromDirectories(
   const unlisted = nodes.filter(({ file: { name, uuid } }) => ownState?.nodes[name]?.uuid !== uuid);
   const namesOf = (list: typeof nodes): readonly NodeName[] => list.map(({ file }) => file.name);
   return {
-    document: rebuilt.value,
+    state: rebuilt.value,
     fromDirectories: namesOf(unlisted),
     unverifiable: namesOf(unlisted.filter(({ probeProblem }) => probeProblem !== null)),
   };
@@ -121,8 +118,8 @@ async function rebuildFromDirectories(
  * Chooses among instances that share a name: those in the state, else the only instance, else the only running
  * instance. A node that is still ambiguous is omitted.
  */
-function selectInstances(found: readonly FoundNode[], ownState: StateDocument | null): readonly FoundNode[] {
-  const recorded = ownState === null ? [] : allInstances(ownState).filter(({ life }) => life !== 'destroyed');
+function selectInstances(found: readonly FoundNode[], ownState: LabState | null): readonly FoundNode[] {
+  const recorded = ownState === null ? [] : allInstances(ownState).filter(({ phase }) => phase !== 'destroyed');
   return found.filter(({ file, vm }) => {
     const known = recorded.filter(({ name }) => name === file.name);
     if (known.length > 0) return known.some(({ uuid }) => uuid === file.uuid);

@@ -13,7 +13,7 @@ import type { EnginePorts } from '../runtime/ports.ts';
 export interface PreflightRequest {
   readonly arch: 'amd64' | 'arm64';
   /** The lab ID. Null for a new lab. */
-  readonly deployment: Uuid | null;
+  readonly labId: Uuid | null;
   readonly runtime: RuntimePolicy;
   /** The `node_admin_uid` of new nodes. */
   readonly loginUid?: Envelope['uid'];

@@ -6,7 +6,7 @@ import { multicastGroup } from '../../core/spec/devices.ts';
 import { type NodeShares, shareOverlaps } from '../../core/spec/shares.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
-import { resourceOutputs } from '../../core/state/queries.ts';
+import { recordedPower } from '../../core/state/power.ts';
 import { observedSpec, requestedSpec } from '../../core/state/resize.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { firmwareMissing, selectFirmware } from '../inspect/firmware.ts';
@@ -71,7 +71,7 @@ async function probeHost(ports: EnginePorts, needs: PreflightRequest): Promise<R
   return ok({
     features: features.value,
     accelerator: accelerator.value,
-    transport: selectTransport(ports, needs.deployment),
+    transport: selectTransport(ports, needs.labId),
     shareSources,
   });
 }
@@ -105,7 +105,7 @@ const checkMemory: Check = {
     const addedBytes = [
       ...starting.map((spec) => spec.memoryBytes),
       ...resizing
-        .filter((record) => resourceOutputs(record, 'vm').power !== 'stopped')
+        .filter((record) => recordedPower(record) !== 'stopped')
         .map((record) => Math.max(0, requestedSpec(record).memoryBytes - observedSpec(record).memoryBytes)),
       // A running instance frees its memory before its replacement starts.
       ...replaces.filter(({ launched }) => launched).map(({ current }) => -observedSpec(current).memoryBytes),
@@ -134,9 +134,9 @@ const checkPorts: Check = {
 const checkPrivateNetwork: Check = {
   name: 'private network',
   needs: 'a usable transport for the private network',
-  run: async ({ identifiers, labSwitch, resources }, { deployment }) => {
-    if (deployment === null || selectTransport({ identifiers, labSwitch }, deployment) !== 'multicast') return [];
-    const { multicast, port } = multicastGroup(deployment, identifiers.sha256);
+  run: async ({ identifiers, labSwitch, resources }, { labId }) => {
+    if (labId === null || selectTransport({ identifiers, labSwitch }, labId) !== 'multicast') return [];
+    const { multicast, port } = multicastGroup(labId, identifiers.sha256);
     return (await resources.canJoinMulticast(multicast, port)) ? [] : [failure('network_port_taken', { port })];
   },
 };
@@ -210,9 +210,7 @@ const checkUserData: Check = {
   name: 'user data',
   needs: 'the user-data file of every new node',
   run: (_ports, needs) => {
-    const unseeded = needs.starts.filter(({ parts }) =>
-      parts.some(({ kind, state }) => kind === 'seed' && state !== 'complete'),
-    );
+    const unseeded = needs.starts.filter(({ seed }) => seed.state !== 'complete');
     const missing = [...needs.creates, ...unseeded.map(({ spec }) => spec)].filter(
       ({ userDataSha256 }) => userDataSha256 !== null && !needs.userData.has(userDataSha256),
     );
@@ -266,7 +264,7 @@ const checkHostBridge: Check = {
   run: async ({ hostNetwork }, { runtime, creates, starts, restarts }) => {
     const addresses = [
       ...(runtime.network === 'bridge' ? creates : []),
-      ...[...starts, ...restarts].filter(({ madeFor }) => madeFor.runtime.network === 'bridge'),
+      ...[...starts, ...restarts].filter(({ labSettings }) => labSettings.runtime.network === 'bridge'),
     ].map(({ address }) => address);
     if (addresses.length === 0) return [];
     const host = await hostNetwork.inspect();

@@ -5,8 +5,9 @@ import type { RetainedDiskProblem } from '../../core/plan/model.ts';
 import { describeShrinkage } from '../../core/spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../../core/spec/spec.ts';
 import { newPathHint, retainedDiskProblem, unfinishedRestores } from '../../core/state/disks.ts';
-import { isDiskResource, type NodeRecord, type RetainedDisk } from '../../core/state/model.ts';
+import { type NodeRecord, type RetainedDisk } from '../../core/state/model.ts';
 import { requestedSpec, observedSpec } from '../../core/state/resize.ts';
+import { allDisks } from '../../core/state/resources.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { type FilePorts, inspectDataDisk, isDiskTruncated, isOpenedByVm, findLostFiles } from '../inspect/disks.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -84,7 +85,7 @@ export const checkDisks: Check = {
 
 async function checkNodeDisks(ports: EnginePorts, record: NodeRecord): Promise<readonly Failure[]> {
   // A partly created instance lacks some disks. It is checked when it starts.
-  if (record.parts.some((part) => isDiskResource(part) && part.state !== 'complete')) return [];
+  if (allDisks(record).some(({ state }) => state !== 'complete')) return [];
   const inspected = await inspectDisks({ name: record.name, ports }, record);
   // Other checks report missing files and tools.
   const isDiskFailure = ({ reason }: Failure) => reason === 'data_disk_broken' || reason === 'image_chain_broken';
@@ -106,15 +107,15 @@ async function checkRetainedDisk(
 ): Promise<readonly Failure[]> {
   const { disk, deletable } = retained;
   const { node, path } = disk;
-  const owner = replaces.find(({ current }) => current.parts.some(({ diskUuid }) => diskUuid === disk.diskUuid));
+  const owner = replaces.find(({ current }) => current.disks.some(({ diskUuid }) => diskUuid === disk.diskUuid));
   const lost = await checkRetainedFile(ports, retained, owner?.current ?? null);
   if (lost.length > 0) return lost;
   const info = await inspectDataDisk(ports, disk);
   // The host check reports a missing tool.
   if (!info.ok) return info.failures.filter(({ reason }) => reason !== 'tool_missing');
-  const part = owner?.current.parts.find(({ diskUuid }) => diskUuid === disk.diskUuid);
+  const resource = owner?.current.disks.find(({ diskUuid }) => diskUuid === disk.diskUuid);
   // The disk may have grown since the node was created, so use its last recorded size.
-  const recordedBytes = part === undefined ? disk.virtualSizeBytes : part.outputs.virtualSizeBytes;
+  const recordedBytes = resource === undefined ? disk.virtualSizeBytes : resource.outputs.virtualSizeBytes;
   const problem = await findIncompatibility(ports, retained, info.value, recordedBytes);
   return problem === null ? [] : [failure('retained_incompatible', { node, path, ...problem, deletable })];
 }

@@ -17,7 +17,7 @@ import {
   classifyStep,
   recoverOperation,
 } from '../../core/recovery/verdicts.ts';
-import type { NodeRecord, Operation, StateDocument, StepRecord } from '../../core/state/model.ts';
+import type { NodeRecord, Operation, LabState, StepRecord } from '../../core/state/model.ts';
 import type { NodeIdentity } from '../../core/state/orphans.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { findInstance, type InstanceRef } from '../../core/state/queries.ts';
@@ -75,9 +75,9 @@ export async function resolveInterrupted(
   session: StateSession,
   options: ResolveOptions,
 ): Promise<Result<Resolution | null>> {
-  const archived = await findArchived(ports.store, session.document.operation);
+  const archived = await findArchived(ports.store, session.state.operation);
   for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
-    const basis = session.document;
+    const basis = session.state;
     const interrupted = findInterruptedOperation(basis);
     if (interrupted === null) return ok(null);
     const evidence = await gatherEvidence(ports, basis, interrupted);
@@ -85,7 +85,7 @@ export async function resolveInterrupted(
     const resolved = await commitVerdicts(ports, session, { ...options, archived, basis, interrupted, judged });
     if (!resolved.ok || resolved.value !== 'stale') return resolved as Result<Resolution>;
   }
-  return fail(failure('state_stale', { version: session.document.version }));
+  return fail(failure('state_stale', { version: session.state.version }));
 }
 
 /** A crash between archiving and closing an operation leaves it open in the state, with its outcome in the archive. */
@@ -99,7 +99,7 @@ interface Verdicts extends ResolveOptions {
   /** The archived copy of the operation, if the crash came after it was archived. */
   readonly archived: Operation | null;
   /** The state for which the evidence was gathered. */
-  readonly basis: StateDocument;
+  readonly basis: LabState;
   readonly interrupted: InterruptedOperation;
   readonly judged: readonly ClassifiedStep[];
 }
@@ -114,18 +114,18 @@ async function commitVerdicts(
   // Archive first, so that a crash before the commit leaves the operation open instead of losing it.
   if (closed !== null) await store.archive(closed, { whenFull: 'delete_old_versions', owner: session.token });
   const check = { isStale: false };
-  const committed = await session.commit((document) => {
-    check.isStale = evidenceFingerprint(document, interrupted) !== evidenceFingerprint(basis, interrupted);
-    return check.isStale ? document : recoverOperation(document, outcome).document;
+  const committed = await session.commit((state) => {
+    check.isStale = evidenceFingerprint(state, interrupted) !== evidenceFingerprint(basis, interrupted);
+    return check.isStale ? state : recoverOperation(state, outcome).state;
   });
   if (!committed.ok) return committed;
   return ok(check.isStale ? 'stale' : { operation: interrupted.operation, judged, isClosed: closed !== null });
 }
 
 /** Serializes the parts of the state that the evidence depends on. */
-function evidenceFingerprint(document: StateDocument, { open }: InterruptedOperation): string {
-  const nodes = [...new Set(open.map((step) => step.action.node))].map((name) => document.nodes[name] ?? null);
-  return stringify([document.operation, document.deployment, document.replacements, ...nodes]);
+function evidenceFingerprint(state: LabState, { open }: InterruptedOperation): string {
+  const nodes = [...new Set(open.map((step) => step.action.node))].map((name) => state.nodes[name] ?? null);
+  return stringify([state.operation, state.lab, state.replacements, ...nodes]);
 }
 
 interface VerdictInputs {
@@ -137,13 +137,13 @@ interface VerdictInputs {
 /** Returns the verdict on each open step, with the process of any VM to adopt. */
 export function evaluateSteps(
   ports: Pick<VerdictPorts, 'processes'>,
-  document: StateDocument,
+  state: LabState,
   { interrupted, evidence, accepts }: VerdictInputs,
 ): readonly ClassifiedStep[] {
   const { operation, open } = interrupted;
   return open.map((step) => {
     const observed = evidence.get(step.id) ?? noEvidence;
-    const intent = intentOf(document, operation, step);
+    const intent = intentOf(state, operation, step);
     const verdict = classifyStep({ kind: step.action.kind, state: step.state }, { evidence: observed, intent });
     const classified = attachProcess(ports, { step, evidence: observed, verdict, found: null, accepted: false });
     if (classified.verdict !== 'manual' || !accepts(step.action.node)) return classified;
@@ -181,14 +181,14 @@ export function describeVerdict({ step, verdict, evidence }: ClassifiedStep): st
 /** Probes the open steps and returns the evidence by step ID. Each VM is probed once. Blocks no other command. */
 export async function gatherEvidence(
   ports: EvidencePorts,
-  document: StateDocument,
+  state: LabState,
   { open }: InterruptedOperation,
 ): Promise<ReadonlyMap<string, StepEvidence>> {
   const limit = pLimit(maxConcurrentProbes);
   const vmProbes = new Map<string, Promise<Evidence | null>>();
   const probeVm = (step: StepRecord): Promise<Evidence | null> => {
     const { uuid } = step.action;
-    const pending = vmProbes.get(uuid) ?? limit(() => observeInstance(ports, document, step.action));
+    const pending = vmProbes.get(uuid) ?? limit(() => observeInstance(ports, state, step.action));
     vmProbes.set(uuid, pending);
     return pending;
   };
@@ -197,7 +197,7 @@ export async function gatherEvidence(
       case 'nothing':
         return noEvidence;
       case 'file':
-        return limit(async () => ({ about: 'file' as const, seen: await fileEvidence(ports, document, step) }));
+        return limit(async () => ({ about: 'file' as const, seen: await fileEvidence(ports, state, step) }));
       case 'vm': {
         const seen = await probeVm(step);
         return seen === null ? noEvidence : { about: 'vm', seen };
@@ -208,19 +208,15 @@ export async function gatherEvidence(
 }
 
 /** Returns null if the instance is not in the state. */
-async function observeInstance(
-  ports: EvidencePorts,
-  document: StateDocument,
-  instance: InstanceRef,
-): Promise<Evidence | null> {
-  const record = findInstance(document, instance);
+async function observeInstance(ports: EvidencePorts, state: LabState, instance: InstanceRef): Promise<Evidence | null> {
+  const record = findInstance(state, instance);
   if (record === undefined) return null;
   return observeWithRetry(ports, vmTarget(ports.layout, record));
 }
 
 interface ProbeContext {
   readonly ports: FilePorts;
-  readonly document: StateDocument;
+  readonly state: LabState;
   readonly step: StepRecord;
   /** Null if the step's instance is not in the state. */
   readonly record: NodeRecord | null;
@@ -229,11 +225,11 @@ interface ProbeContext {
 type FileProbe = (context: ProbeContext) => Promise<FileEvidence>;
 
 /** Probes the file that a step creates or removes. */
-function fileEvidence(ports: FilePorts, document: StateDocument, step: StepRecord): Promise<FileEvidence> {
-  const record = findInstance(document, step.action) ?? null;
+function fileEvidence(ports: FilePorts, state: LabState, step: StepRecord): Promise<FileEvidence> {
+  const record = findInstance(state, step.action) ?? null;
   const probe: FileProbe | undefined = fileProbes[step.action.kind];
   if (probe === undefined) throw new Error(`${step.action.kind} is not a file step`);
-  return probe({ ports, document, step, record });
+  return probe({ ports, state, step, record });
 }
 
 const fileProbes: { readonly [K in ActionKind]?: FileProbe } = {
@@ -264,11 +260,11 @@ const fileProbes: { readonly [K in ActionKind]?: FileProbe } = {
   remove_other_life: (context) => probeRemoval(context, [nodeDirectory(context)]),
 } satisfies Record<FileStepKind, FileProbe>;
 
-async function probeNodeFile({ ports, document, record }: ProbeContext): Promise<FileEvidence> {
-  if (record === null || document.deployment === null) return foreignFile('its node is not in the state');
+async function probeNodeFile({ ports, state, record }: ProbeContext): Promise<FileEvidence> {
+  if (record === null || state.lab === null) return foreignFile('its node is not in the state');
   const entry = await probePath(ports, labPaths.nodeRecord(record.folder));
   if (entry.kind !== 'file') return nonFileEvidence(entry, record);
-  if (entry.text === encodeNodeFile(record, document.deployment.id)) return { kind: 'right', outputs: {} };
+  if (entry.text === encodeNodeFile(record, state.lab.id)) return { kind: 'right', outputs: {} };
   // Never roll this file back, because it establishes who owns the whole directory.
   return foreignFile('it does not match the state');
 }
@@ -320,7 +316,7 @@ function imageProblem(
 async function probeAtomicFile({ ports, record }: ProbeContext, relative: string): Promise<FileEvidence> {
   const entry = await probePath(ports, relative);
   if (entry.kind !== 'file') return nonFileEvidence(entry, record);
-  return record?.life === 'creating' ? { kind: 'right', outputs: { sizeBytes: entry.sizeBytes } } : { kind: 'absent' };
+  return record?.phase === 'creating' ? { kind: 'right', outputs: { sizeBytes: entry.sizeBytes } } : { kind: 'absent' };
 }
 
 /** A removal is complete only when the temporary `.new` files are gone too. `right` means that a file remains. */
@@ -348,7 +344,7 @@ function nonFileEvidence(
 
 /** An invalid file is attributed to the interrupted operation only while its node is being created. */
 function invalidFile(detail: string, record: NodeRecord | null): Extract<FileEvidence, { readonly kind: 'wrong' }> {
-  return { kind: 'wrong', detail, madeBy: record?.life === 'creating' ? 'this_creation' : 'somebody' };
+  return { kind: 'wrong', detail, madeBy: record?.phase === 'creating' ? 'this_creation' : 'somebody' };
 }
 
 function foreignFile(detail: string): FileEvidence {

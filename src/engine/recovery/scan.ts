@@ -12,9 +12,10 @@ import {
   parseSavedManifest,
 } from '../../core/recovery/rebuild.ts';
 import type { DiskSpec, PortForward } from '../../core/spec/spec.ts';
-import type { ArchivedOperation, ResourceKind, RetainedDisk, StateDocument } from '../../core/state/model.ts';
+import type { ArchivedOperation, RetainedDisk, LabState } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { allInstances } from '../../core/state/queries.ts';
+import { type ResourceKind, allResources } from '../../core/state/resources.ts';
 import { type NodeFile, decodeNodeFile } from '../../core/state/serialize.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { type VmProbePorts, probeUntrackedVm } from './resolve.ts';
@@ -120,11 +121,11 @@ const ownerStepKinds = ['retain_data_disk', 'create_data_disk'] as const;
 /** Finds the data disks that are in neither the state nor `referenced`, and looks up their nodes in the history. */
 export async function findUntrackedDisks(
   ports: DiskScanPorts,
-  { document, referenced }: { readonly document: StateDocument | null; readonly referenced: readonly Uuid[] },
+  { state, referenced }: { readonly state: LabState | null; readonly referenced: readonly Uuid[] },
 ): Promise<Result<UntrackedDisks>> {
   const files = await ports.home.diskFiles();
   if (!files.ok) return files;
-  const tracked = trackedFiles(document, referenced);
+  const tracked = trackedFiles(state, referenced);
   const unidentified = new Set(files.value.filter((file) => !tracked.has(file)));
   if (unidentified.size === 0) return ok({ known: [], unidentified: [] });
   const archive = await ports.store.operations();
@@ -151,9 +152,8 @@ export async function findUntrackedDisks(
   return ok({ known, unidentified: [...unidentified] });
 }
 
-function trackedFiles(document: StateDocument | null, diskUuids: readonly Uuid[]): ReadonlySet<string> {
-  const resources =
-    document === null ? [] : [...allInstances(document).flatMap(({ parts }) => parts), ...document.retained];
+function trackedFiles(state: LabState | null, diskUuids: readonly Uuid[]): ReadonlySet<string> {
+  const resources = state === null ? [] : [...allInstances(state).flatMap(allResources), ...state.retained];
   return new Set([...resources.flatMap(({ file }) => file ?? []), ...diskUuids.map((uuid) => labPaths.dataDisk(uuid))]);
 }
 

@@ -7,10 +7,11 @@ import { notRunning } from '../../core/plan/blockers.ts';
 import { shareSocket } from '../../core/spec/shares.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
-import type { CommandArguments, CommandOption, Deployment, NodeRecord } from '../../core/state/model.ts';
+import type { CommandArguments, CommandOption, LabRecord, NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { type LockCheck, type Running, runIfLockHeld } from '../../core/state/permits.ts';
-import { findInstance, resourceOutputs } from '../../core/state/queries.ts';
+import { recordedPower } from '../../core/state/power.ts';
+import { findInstance } from '../../core/state/queries.ts';
 import type { HostFeatures, PrivateTransport, VmTarget } from '../../ports/backend.ts';
 import type { Guest, GuestTarget, OnReadyScript } from '../../ports/guest.ts';
 import type { Layout } from '../../ports/state.ts';
@@ -58,17 +59,17 @@ export type Effect<K extends ActionKind> = (
 /** Returns the last committed state of the context's instance. Precondition: the operation is open. */
 export function getNodeRecord(context: Pick<NodeContext, 'session' | 'name' | 'instanceUuid'>): NodeRecord {
   const { name: node, instanceUuid: uuid } = context;
-  const { document } = context.session;
-  const record = uuid === null ? document.nodes[node] : findInstance(document, { node, uuid });
+  const { state } = context.session;
+  const record = uuid === null ? state.nodes[node] : findInstance(state, { node, uuid });
   if (record === undefined) throw new Error(`node ${node} is not in the state`);
   return record;
 }
 
 /** Returns the lab-wide state, which exists whenever a node does. */
-export function getDeployment(context: Pick<NodeContext, 'session'>): Deployment {
-  const { deployment } = context.session.document;
-  if (deployment === null) throw new Error('the state has no lab');
-  return deployment;
+export function getLab(context: Pick<NodeContext, 'session'>): LabRecord {
+  const { lab } = context.session.state;
+  if (lab === null) throw new Error('the state has no lab');
+  return lab;
 }
 
 /**
@@ -80,7 +81,7 @@ export function vmTarget(layout: Layout, record: NodeRecord): VmTarget {
     uuid: record.uuid,
     name: record.name,
     sockets: layout.sockets(record.uuid),
-    process: resourceOutputs(record, 'vm').power === 'stopped' ? null : record.process,
+    process: recordedPower(record) === 'stopped' ? null : record.process,
     rootDisk: layout.absolute(labPaths.rootDisk(record.folder)),
     logs: {
       serial: layout.absolute(labPaths.serialLog(record.folder)),
@@ -92,7 +93,7 @@ export function vmTarget(layout: Layout, record: NodeRecord): VmTarget {
 /** Returns a node's SSH endpoint. Fails with `vm_not_running` if the node was never assigned a port. */
 export function guestTarget(record: NodeRecord): Result<GuestTarget> {
   if (record.sshPort === null) return fail(notRunning(null, record, 'recorded'));
-  return ok({ name: record.name, uuid: record.uuid, user: record.madeFor.envelope.user, port: record.sshPort });
+  return ok({ name: record.name, uuid: record.uuid, user: record.labSettings.envelope.user, port: record.sshPort });
 }
 
 /** Returns the virtiofsd socket of each share, in spec order. */

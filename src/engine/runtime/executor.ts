@@ -9,7 +9,7 @@ import type { Action, ActionKind, ActionOf, Authorized } from '../../core/plan/a
 import { deletedPaths } from '../../core/plan/destroy.ts';
 import { stepKinds } from '../../core/plan/step-kinds.ts';
 import { reformatActions } from '../../core/plan/steps.ts';
-import type { ReplacementInstance, Deployment, NodeRecord, Operation, StateDocument } from '../../core/state/model.ts';
+import type { ReplacementInstance, LabRecord, NodeRecord, Operation, LabState } from '../../core/state/model.ts';
 import { addSteps, closeOperation, openOperation, operationResult, createSteps } from '../../core/state/operations.ts';
 import type { Running, Step } from '../../core/state/permits.ts';
 import { findInstance } from '../../core/state/queries.ts';
@@ -49,12 +49,12 @@ const effects = {
 
 interface OperationWork {
   readonly operation: Operation;
-  readonly deployment: Deployment | null;
+  readonly lab: LabRecord | null;
   readonly created: readonly NodeRecord[];
   /** The new instances that a recreate builds to replace existing nodes. */
   readonly replacements?: readonly ReplacementInstance[];
   /** An extra state change to include in the commit that opens the operation. */
-  readonly onOpen?: (document: StateDocument) => StateDocument;
+  readonly onOpen?: (state: LabState) => LabState;
   /** The resolved manifest, saved so that the operation can be repeated. Null without a manifest. */
   readonly savedManifest: string | null;
   readonly nodes: readonly NodeWork[];
@@ -65,7 +65,7 @@ interface OperationWork {
   /** Sends peer host keys to the control node at the end, even if other nodes failed. */
   readonly peerKeyUpdate?: NodeWork | null;
   /** An extra state change to include in the commit that closes the operation. */
-  readonly onClose: (document: StateDocument, runs: ReadonlyMap<NodeName, NodeRun>) => StateDocument;
+  readonly onClose: (state: LabState, runs: ReadonlyMap<NodeName, NodeRun>) => LabState;
   readonly signal: AbortSignal;
 }
 
@@ -80,7 +80,7 @@ export interface NodeWork {
 export type NodeStep = Step<Authorized<Action>>;
 
 /** Returns the actions that roll back an unfinished run. An empty list keeps the partial result. */
-type RollbackPlanner = (document: StateDocument, run: NodeRun) => readonly Authorized<Action>[];
+type RollbackPlanner = (state: LabState, run: NodeRun) => readonly Authorized<Action>[];
 
 export interface NodeRun {
   /** The kind of the step at which the run stopped, or null if every step completed. */
@@ -109,15 +109,15 @@ export async function executeOperation(
   session: StateSession,
   work: OperationWork,
 ): Promise<Result<OperationOutcome>> {
-  const deleted = work.operation.steps.flatMap(({ action }) => deletedPaths(session.document, action));
+  const deleted = work.operation.steps.flatMap(({ action }) => deletedPaths(session.state, action));
   const checked = await ports.home.refuseSymlinks(deleted);
   if (!checked.ok) {
     await session.release();
     return markNothingChanged(checked);
   }
-  const before = session.document;
-  const opened = await session.commit((document) => {
-    const withOperation = openOperation(document, work);
+  const before = session.state;
+  const opened = await session.commit((state) => {
+    const withOperation = openOperation(state, work);
     return work.onOpen === undefined ? withOperation : work.onOpen(withOperation);
   });
   if (!opened.ok) {
@@ -139,7 +139,7 @@ export async function executeOperation(
   const runs = await (work.schedule?.() ?? runNodes(work));
   const finished = await finishOperation(ports, session, work, runs);
   for (const snapshot of labSnapshots(before)) {
-    const remaining = restorableNodes(session.document, snapshot);
+    const remaining = restorableNodes(session.state, snapshot);
     const lost = restorableNodes(before, snapshot).filter((name) => !remaining.includes(name));
     if (lost.length > 0)
       ports.events.emit({
@@ -224,7 +224,7 @@ export async function executeSteps(context: NodeContext, steps: readonly NodeSte
 }
 
 async function executeStep(context: NodeContext, step: NodeStep): Promise<readonly Failure[]> {
-  const claimed = await context.session.commit((document) => claimStep(document, step.id));
+  const claimed = await context.session.commit((state) => claimStep(state, step.id));
   if (!claimed.ok) return claimed.failures;
   const { ports } = context;
   const result = await runStep(context.session, step, (running, record) => {
@@ -249,7 +249,7 @@ async function reformatDamagedDisks(context: NodeContext, run: NodeRun, steps: r
   const setup = steps
     .map(({ action }) => action)
     .findLast((action): action is Authorized<ActionOf<'set_up_guest'>> => action.kind === 'set_up_guest');
-  const record = setup === undefined ? undefined : findInstance(session.document, setup);
+  const record = setup === undefined ? undefined : findInstance(session.state, setup);
   if (setup === undefined || record === undefined) return run;
   const actions = reformatActions(setup, {
     record,
@@ -258,18 +258,18 @@ async function reformatDamagedDisks(context: NodeContext, run: NodeRun, steps: r
   });
   if (actions.length === 0) return run;
   const added = createSteps(actions, { part: 'reset' });
-  const committed = await session.commit((document) => addSteps(document, added));
+  const committed = await session.commit((state) => addSteps(state, added));
   if (!committed.ok) return { ...run, stage: 'reset_data_disk', failures: committed.failures };
   return executeSteps(context, added);
 }
 
 async function listDamagedDiskSnapshots(
   { ports }: NodeContext,
-  { parts }: NodeRecord,
+  { disks }: NodeRecord,
 ): Promise<ReadonlyMap<Uuid, readonly string[]>> {
   const entries = await Promise.all(
-    parts.map(async ({ diskUuid, file, outputs }) => {
-      if (diskUuid === null || file === null || typeof outputs.damage !== 'string') return [];
+    disks.map(async ({ diskUuid, file, outputs }) => {
+      if (typeof outputs.damage !== 'string') return [];
       const image = await ports.hypervisor.inspectImage(ports.layout.absolute(file));
       return [[diskUuid, image.ok ? image.value.snapshots.map(({ name }) => name) : []] as const];
     }),
@@ -282,9 +282,9 @@ async function rollBack(context: NodeContext, run: NodeRun, undo: RollbackPlanne
   const { session, ports } = context;
   if (run.stage === null || undo === undefined) return run;
   if (run.failures.some(({ reason }) => unknownOutcomeReasons.has(reason))) return run;
-  const steps = createSteps(undo(session.document, run), { part: 'undo' });
+  const steps = createSteps(undo(session.state, run), { part: 'undo' });
   if (steps.length === 0) return run;
-  const added = await session.commit((document) => addSteps(document, steps));
+  const added = await session.commit((state) => addSteps(state, steps));
   if (!added.ok) return { ...run, failures: [...run.failures, ...added.failures] };
   ports.events.emit({ kind: 'warning', node: context.name, warning: warning('rolling_back', {}) });
   const rollback = await executeSteps({ ...context, signal: new AbortController().signal }, steps);
@@ -297,7 +297,7 @@ function reportNodeResult({ context, steps }: NodeWork, run: NodeRun): void {
   const lastKind = steps.findLast(({ action }) => action.kind !== 'discard_memory')?.action.kind;
   const stepResult = lastKind === undefined || run.stage !== null ? undefined : stepKinds[lastKind].result;
   // Finishing the disk growth of an earlier command is not reported as a resize.
-  const isLeftoverGrowth = stepResult === 'resized' && context.session.document.operation?.command !== 'resize';
+  const isLeftoverGrowth = stepResult === 'resized' && context.session.state.operation?.command !== 'resize';
   const result = isLeftoverGrowth ? 'ready' : stepResult;
   if (result !== undefined) events.emit({ kind: 'node_finished', node: context.name, result, detail: null });
 }
@@ -305,9 +305,9 @@ function reportNodeResult({ context, steps }: NodeWork, run: NodeRun): void {
 /** Sends peer host keys to the control node, provided that its guest is set up. */
 async function sendPeerKeys({ context, steps }: NodeWork, runs: Map<NodeName, NodeRun>): Promise<void> {
   const { session, name, ports } = context;
-  const record = session.document.nodes[name];
-  const isSetUp = record?.parts.some(({ kind, state }) => kind === 'guest' && state === 'complete') ?? false;
-  if (!isSetUp || record?.life !== 'committed' || record.uuid !== steps[0]?.action.uuid) return;
+  const record = session.state.nodes[name];
+  const isSetUp = record?.guestSetup.state === 'complete';
+  if (!isSetUp || record.phase !== 'committed' || record.uuid !== steps[0]?.action.uuid) return;
   const run = await executeSteps(context, steps);
   const earlierRun = runs.get(name);
   if (run.stage !== null) {
@@ -317,8 +317,8 @@ async function sendPeerKeys({ context, steps }: NodeWork, runs: Map<NodeName, No
     for (const failure of run.failures) ports.events.emit({ kind: 'node_failed', node: name, failure });
   } else if (earlierRun === undefined) {
     // The node had no other work, so no result has been reported for it yet.
-    const updated = session.document.nodes[name];
-    const isPending = updated !== undefined && pendingGuestUpdates(updated, session.document).includes('peer_keys');
+    const updated = session.state.nodes[name];
+    const isPending = updated !== undefined && pendingGuestUpdates(updated, session.state).includes('peer_keys');
     const detail = isPending ? null : 'peer host keys are up to date';
     ports.events.emit({ kind: 'node_finished', node: name, result: 'unchanged', detail });
   }
@@ -331,7 +331,7 @@ async function finishOperation(
   runs: ReadonlyMap<NodeName, NodeRun>,
 ): Promise<Result<OperationOutcome>> {
   const at = ports.clock.now();
-  const open = session.document.operation ?? work.operation;
+  const open = session.state.operation ?? work.operation;
   const status = operationResult(open, { cancelled: [...runs.values()].some((run) => run.interrupted) });
   const closed: Operation = { ...open, status, endedAt: at };
   // Archive first, so that a crash between the two writes leaves the operation open instead of losing it.
@@ -341,7 +341,7 @@ async function finishOperation(
   }
   // Both calls are made in the same tick, so closing the operation and releasing the lock share one commit.
   const [ended, released] = await Promise.all([
-    session.commitOutcome((document) => closeOperation(work.onClose(document, runs), { status, at })),
+    session.commitOutcome((state) => closeOperation(work.onClose(state, runs), { status, at })),
     session.release(),
   ]);
   if (!ended.ok) return ended;

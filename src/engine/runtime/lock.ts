@@ -7,7 +7,7 @@ import {
   type FenceOwner,
   type RecordedEvent,
   recordEvent,
-  type StateDocument,
+  type LabState,
   stateSchemaVersion,
 } from '../../core/state/model.ts';
 import {
@@ -94,7 +94,7 @@ async function waitForLock(ports: LockPorts, request: LockRequest, waiter: LockW
     if (lock.kind === 'unverifiable' && request.unverifiableOwner !== 'take') {
       return fail(failure('owner_unverifiable', describeOwner(lock.owner)));
     }
-    if (await waiter.isMyTurn((read.value?.fence.epoch ?? 0) + 1, lock.kind === 'held' ? 'held' : 'free')) {
+    if (await waiter.isMyTurn((read.value?.fence.epoch ?? 0) + 1, { isHeld: lock.kind === 'held' })) {
       const acquired = await commitOwnership(ports, request, read.value, waiter);
       if (acquired.ok || acquired.failures[0]?.reason !== 'state_stale') return acquired;
     }
@@ -119,7 +119,7 @@ function describeOwner(owner: FenceOwner): Pick<FenceOwner, 'command' | 'since'>
 async function commitOwnership(
   ports: LockPorts,
   request: LockRequest,
-  base: StateDocument | null,
+  base: LabState | null,
   waiter: LockWaiter,
 ): Promise<Result<StateSession>> {
   const owner: FenceOwner = {
@@ -139,11 +139,11 @@ async function commitOwnership(
   if (upgrade !== null) ports.events.emit({ kind: 'note', text: upgrade.text });
   await truncateLogs(ports, committed.value);
   const { token } = owner;
-  return ok(createStateSession({ ...ports, document: committed.value, token, ticket: waiter.takeTicket(), whenFull }));
+  return ok(createStateSession({ ...ports, state: committed.value, token, ticket: waiter.takeTicket(), whenFull }));
 }
 
 /** Returns the event to record if `base` was stored in an older format, otherwise null. */
-function schemaUpgradeEvent({ store, clock }: LockPorts, base: StateDocument | null): RecordedEvent | null {
+function schemaUpgradeEvent({ store, clock }: LockPorts, base: LabState | null): RecordedEvent | null {
   const older = base === null ? null : store.schemaBackupOf(base);
   if (base === null || older === null) return null;
   const text = `upgraded the state of paddock ${base.writtenBy} from format ${older.schema} to format ${stateSchemaVersion}. The original is saved in ${older.file}`;
@@ -152,8 +152,8 @@ function schemaUpgradeEvent({ store, clock }: LockPorts, base: StateDocument | n
 }
 
 /** Limits log sizes whenever the lock is acquired. A failure only warns. */
-async function truncateLogs(ports: LockPorts, document: StateDocument): Promise<void> {
-  const instances = allInstances(document).filter((node) => node.life !== 'destroyed');
+async function truncateLogs(ports: LockPorts, state: LabState): Promise<void> {
+  const instances = allInstances(state).filter((node) => node.phase !== 'destroyed');
   const truncated = await ports.home.truncateLogs(instances.map((node) => node.folder));
   if (truncated.ok) return;
   for (const each of truncated.failures) {
@@ -174,12 +174,12 @@ class LockWaiter {
   }
 
   /** Returns true if this command should try to acquire the lock now. */
-  async isMyTurn(epoch: number, fence: 'free' | 'held'): Promise<boolean> {
+  async isMyTurn(epoch: number, { isHeld }: { readonly isHeld: boolean }): Promise<boolean> {
     if (this.#ticket?.epoch !== epoch || this.#ticket.compromised()) {
       await this.leave();
       this.#ticket = await this.#queue.tryEnter(epoch);
     }
-    if (fence === 'held') {
+    if (isHeld) {
       this.#free = null;
       return false;
     }
@@ -202,24 +202,24 @@ class LockWaiter {
 }
 
 /** A pure state change. It may be applied again to a newer state. */
-export type Transition = (document: StateDocument) => StateDocument;
+export type Transition = (state: LabState) => LabState;
 
 /** The only way for the lock owner to change the state. */
 export interface StateSession {
   /** The last committed state. */
-  readonly document: StateDocument;
+  readonly state: LabState;
   /**
    * Resolves once the change is durable. Changes requested during a commit share the next commit, and a no-op writes
    * nothing. Once the lock is lost, every call fails with `fenced`. A write error leaves the state unchanged and can
    * be retried, except that after `state_not_durable` the change is visible. A transition that throws rejects only its
    * own caller.
    */
-  commit(transition: Transition): Promise<Result<StateDocument>>;
+  commit(transition: Transition): Promise<Result<LabState>>;
   /**
    * Like `commit`, for recording something that has already happened. On a full file system it deletes old state
    * versions to make space, because a lost outcome would leave the operation open.
    */
-  commitOutcome(transition: Transition): Promise<Result<StateDocument>>;
+  commitOutcome(transition: Transition): Promise<Result<LabState>>;
   /** Reads the state, and fails with `fenced` if another command has taken over the lock. */
   stillOwned(): Promise<Result<void>>;
   /** Identifies this lock owner when writing files other than the state. */
@@ -237,7 +237,7 @@ interface SessionOptions {
   readonly clock: Clock;
   readonly events: EventSink;
   /** The state as of the commit that acquired the lock. */
-  readonly document: StateDocument;
+  readonly state: LabState;
   readonly token: string;
   readonly ticket: QueueTicket | null;
   /** How `commit` handles a full file system. Defaults to `fail`. */
@@ -249,7 +249,7 @@ interface QueuedChange {
   readonly whenFull: DiskFullPolicy;
 }
 
-type CommitOutcome = { readonly result: Result<StateDocument> } | { readonly bug: unknown };
+type CommitOutcome = { readonly result: Result<LabState> } | { readonly bug: unknown };
 
 export function createStateSession(options: SessionOptions): StateSession {
   const { whenFull = 'fail' } = options;
@@ -260,7 +260,7 @@ export function createStateSession(options: SessionOptions): StateSession {
       entries.find((entry) => entry.whenFull !== 'fail')?.whenFull ?? 'fail',
     ),
   );
-  const submit = async (entry: QueuedChange): Promise<Result<StateDocument>> => {
+  const submit = async (entry: QueuedChange): Promise<Result<LabState>> => {
     const outcome = await enqueue(entry);
     if ('bug' in outcome) throw outcome.bug;
     return outcome.result;
@@ -268,8 +268,8 @@ export function createStateSession(options: SessionOptions): StateSession {
   const commitOutcome = (transition: Transition) => submit({ transition, whenFull: 'delete_old_versions' });
   let isReleased = false;
   return {
-    get document() {
-      return committer.document;
+    get state() {
+      return committer.state;
     },
     commit: (transition) => submit({ transition, whenFull }),
     commitOutcome,
@@ -292,25 +292,25 @@ export function createStateSession(options: SessionOptions): StateSession {
 
 /** Commits batches of changes while the lock is held. Calls to `commit` must not overlap. */
 class FencedCommitter {
-  document: StateDocument;
+  state: LabState;
   readonly #options: SessionOptions;
   #lost: Failed | null = null;
   #ticketChecked = false;
 
   constructor(options: SessionOptions) {
     this.#options = options;
-    this.document = options.document;
+    this.state = options.state;
   }
 
   /** Returns one outcome per transition. */
   async commit(transitions: readonly Transition[], whenFull: DiskFullPolicy): Promise<readonly CommitOutcome[]> {
     await this.#checkTicket();
-    let applied = applyTransitions(this.document, transitions);
-    let result = await this.#tryCommit(applied.document, whenFull);
+    let applied = applyTransitions(this.state, transitions);
+    let result = await this.#tryCommit(applied.state, whenFull);
     for (let attempt = 1; attempt < maxCommitAttempts && hasReason(result, 'state_stale'); attempt += 1) {
       await this.#reload();
-      applied = applyTransitions(this.document, transitions);
-      result = await this.#tryCommit(applied.document, whenFull);
+      applied = applyTransitions(this.state, transitions);
+      result = await this.#tryCommit(applied.state, whenFull);
     }
     // The write is visible although not durable, so the next commit must build on it.
     if (hasReason(result, 'state_not_durable')) await this.#reload();
@@ -329,14 +329,14 @@ class FencedCommitter {
 
   /** Rejects further commits after the lock is released. */
   close(): void {
-    this.#lost ??= fail(failure('fenced', { epoch: this.document.fence.epoch }));
+    this.#lost ??= fail(failure('fenced', { epoch: this.state.fence.epoch }));
   }
 
-  async #tryCommit(next: StateDocument, whenFull: DiskFullPolicy): Promise<Result<StateDocument>> {
+  async #tryCommit(next: LabState, whenFull: DiskFullPolicy): Promise<Result<LabState>> {
     if (this.#lost !== null) return this.#lost;
-    if (next === this.document) return ok(next);
-    const committed = await this.#options.store.commit(this.document, next, { whenFull });
-    if (committed.ok) this.document = committed.value;
+    if (next === this.state) return ok(next);
+    const committed = await this.#options.store.commit(this.state, next, { whenFull });
+    if (committed.ok) this.state = committed.value;
     return committed;
   }
 
@@ -354,11 +354,11 @@ class FencedCommitter {
     } else if (read.value === null || !holdsFence(read.value, this.#options.token)) {
       this.#markLost(read.value);
     } else {
-      this.document = read.value;
+      this.state = read.value;
     }
   }
 
-  #markLost(newest: StateDocument | null): void {
+  #markLost(newest: LabState | null): void {
     this.#lost = fail(failure('fenced', { epoch: newest?.fence.epoch ?? 0 }));
   }
 }
@@ -369,11 +369,11 @@ function hasReason(result: Result<unknown>, reason: 'state_stale' | 'state_not_d
 
 /** Applies transitions in order. A transition that throws is skipped, and its exception is returned under its index. */
 function applyTransitions(
-  document: StateDocument,
+  state: LabState,
   transitions: readonly Transition[],
-): { readonly document: StateDocument; readonly bugs: ReadonlyMap<number, unknown> } {
+): { readonly state: LabState; readonly bugs: ReadonlyMap<number, unknown> } {
   const bugs = new Map<number, unknown>();
-  let next = document;
+  let next = state;
   transitions.forEach((transition, index) => {
     try {
       next = transition(next);
@@ -381,7 +381,7 @@ function applyTransitions(
       bugs.set(index, bug);
     }
   });
-  return { document: next, bugs };
+  return { state: next, bugs };
 }
 
 /**

@@ -7,7 +7,7 @@ import type { CurrentPlan } from '../../core/plan/hash.ts';
 import { blockingSteps } from '../../core/recovery/verdicts.ts';
 import { finishPowerChangeCommand } from '../../core/report/history.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
-import type { StateDocument } from '../../core/state/model.ts';
+import type { LabState } from '../../core/state/model.ts';
 import type { Confirmation, Processes } from '../../ports/host.ts';
 import type { StateStore } from '../../ports/state.ts';
 import {
@@ -22,12 +22,12 @@ import { type LockRequest, type StateSession, withLock } from './lock.ts';
 import type { EnginePorts } from './ports.ts';
 
 /** The command-specific stages of `runMutation`. `State` includes null if the command can create the lab. */
-export interface Mutation<Reviewed, Prepared, State = StateDocument> {
+export interface Mutation<Reviewed, Prepared, State = LabState> {
   readonly command: MutatingCommand;
   readonly lock: LockRequest;
   /** Authorizes the command. Read-only. `confirmedHash` is null until the user has confirmed the change. */
   readonly review: (
-    document: State | StateDocument,
+    state: State | LabState,
     confirmedHash: string | null,
   ) => Result<Reviewed> | Promise<Result<Reviewed>>;
   /** The instances and disks whose data the change discards. */
@@ -35,7 +35,7 @@ export interface Mutation<Reviewed, Prepared, State = StateDocument> {
   /** Checks the VMs and the host. Does not change the lab. */
   readonly prepare: (reviewed: Reviewed, lock: 'held' | 'not_held') => Promise<Result<Prepared>>;
   /** Returns the final report if no operation is needed, otherwise null. */
-  readonly finishIfNoop?: (prepared: Prepared, document: StateDocument) => Promise<OperationReport | null>;
+  readonly finishIfNoop?: (prepared: Prepared, state: LabState) => Promise<OperationReport | null>;
   /** Null if the command never prompts or was given `--yes`. */
   readonly prompt: Prompt<Reviewed> | null;
   /** Slow work that should not block other commands. Returns null if `prepare` must run again. */
@@ -54,9 +54,9 @@ interface Prompt<Reviewed> {
  * Runs a command that changes the lab: review, prepare, confirm, lock, recover, recheck, execute.
  * A command that is refused or declined before it takes the lock writes no state.
  */
-export async function runMutation<Reviewed, Prepared, State extends StateDocument | null>(
+export async function runMutation<Reviewed, Prepared, State extends LabState | null>(
   ports: EnginePorts,
-  document: State,
+  state: State,
   mutation: Mutation<Reviewed, Prepared, State>,
 ): Promise<Result<OperationReport>> {
   const { prompt } = mutation;
@@ -64,26 +64,26 @@ export async function runMutation<Reviewed, Prepared, State extends StateDocumen
     withLock(ports, mutation.lock, async (session) => {
       const recovered = await recoverInterrupted(ports, session, mutation.command);
       if (!recovered.ok) return markNothingChanged(recovered);
-      if (reusable !== null && onlyLockChanged(document, session.document)) return mutation.execute(reusable, session);
+      if (reusable !== null && onlyLockChanged(state, session.state)) return mutation.execute(reusable, session);
       return recheckAndExecute(ports, mutation, session, confirmedHash);
     });
 
   // A refusal caused by a concurrent command is retried under the lock, unless that would skip the prompt.
-  const reviewed = await review(ports, mutation, document, null);
+  const reviewed = await review(ports, mutation, state, null);
   if (!reviewed.ok) {
-    const refused = await preferOrphanFailure(ports, document, reviewed);
-    return prompt === null && (await shouldRetryUnderLock(ports, document, refused))
+    const refused = await preferOrphanFailure(ports, state, reviewed);
+    return prompt === null && (await shouldRetryUnderLock(ports, state, refused))
       ? lockAndRun(null, null)
       : markNothingChanged(refused);
   }
-  const prepared = isIdle(document) ? await mutation.prepare(reviewed.value, 'not_held') : ok(null);
+  const prepared = isIdle(state) ? await mutation.prepare(reviewed.value, 'not_held') : ok(null);
   if (!prepared.ok) {
-    return prompt === null && (await hasStateChanged(ports, document))
+    return prompt === null && (await hasStateChanged(ports, state))
       ? lockAndRun(null, null)
       : markNothingChanged(prepared);
   }
-  if (document !== null && prepared.value !== null) {
-    const report = await mutation.finishIfNoop?.(prepared.value, document);
+  if (state !== null && prepared.value !== null) {
+    const report = await mutation.finishIfNoop?.(prepared.value, state);
     if (report) return ok(report);
   }
   const question = await prompt?.question(reviewed.value);
@@ -96,26 +96,26 @@ export async function runMutation<Reviewed, Prepared, State extends StateDocumen
   return prompt === null ? lockAndRun(reusable.value, null) : lockAndRun(null, prompt.fingerprint(reviewed.value).hash);
 }
 
-async function review<Reviewed, Prepared, State extends StateDocument | null>(
+async function review<Reviewed, Prepared, State extends LabState | null>(
   { discardGuard }: EnginePorts,
   mutation: Mutation<Reviewed, Prepared, State>,
-  document: State | StateDocument,
+  state: State | LabState,
   confirmedHash: string | null,
 ): Promise<Result<Reviewed>> {
-  const reviewed = await mutation.review(document, confirmedHash);
+  const reviewed = await mutation.review(state, confirmedHash);
   const discarded = reviewed.ok ? mutation.discards(reviewed.value) : [];
   if (discarded.length === 0) return reviewed;
-  const allowed = await discardGuard(document, discarded);
+  const allowed = await discardGuard(state, discarded);
   return allowed.ok ? reviewed : allowed;
 }
 
-async function recheckAndExecute<Reviewed, Prepared, State extends StateDocument | null>(
+async function recheckAndExecute<Reviewed, Prepared, State extends LabState | null>(
   ports: EnginePorts,
   mutation: Mutation<Reviewed, Prepared, State>,
   session: StateSession,
   confirmedHash: string | null,
 ): Promise<Result<OperationReport>> {
-  const reviewed = await review(ports, mutation, session.document, confirmedHash);
+  const reviewed = await review(ports, mutation, session.state, confirmedHash);
   if (!reviewed.ok) return markNothingChanged(reviewed);
   if (mutation.prompt !== null) {
     const unchanged = requireUnchanged(confirmedHash, mutation.prompt.fingerprint(reviewed.value));
@@ -123,18 +123,18 @@ async function recheckAndExecute<Reviewed, Prepared, State extends StateDocument
   }
   const prepared = await mutation.prepare(reviewed.value, 'held');
   if (!prepared.ok) return markNothingChanged(prepared);
-  const report = await mutation.finishIfNoop?.(prepared.value, session.document);
+  const report = await mutation.finishIfNoop?.(prepared.value, session.state);
   return report ? ok(report) : mutation.execute(prepared.value, session);
 }
 
 /** Taking the lock is exactly one commit. Versions start again after a purge, so the lab ID is compared too. */
-function onlyLockChanged(before: StateDocument | null, locked: StateDocument): boolean {
-  return locked.version === (before?.version ?? 0) + 1 && locked.deployment?.id === before?.deployment?.id;
+function onlyLockChanged(before: LabState | null, locked: LabState): boolean {
+  return locked.version === (before?.version ?? 0) + 1 && locked.lab?.id === before?.lab?.id;
 }
 
 /** False while another command is running or was interrupted: a probe would then see unfinished work. */
-export function isIdle(document: StateDocument | null): boolean {
-  return document === null || (document.fence.owner === null && document.operation === null);
+export function isIdle(state: LabState | null): boolean {
+  return state === null || (state.fence.owner === null && state.operation === null);
 }
 
 /**
@@ -176,28 +176,28 @@ export async function shouldRetryUnderLock(
     processes,
     store,
   }: { readonly processes: Pick<Processes, 'checkLiveness'>; readonly store: Pick<StateStore, 'read'> },
-  document: StateDocument | null,
+  state: LabState | null,
   refused: Failed,
 ): Promise<boolean> {
-  const owner = document?.fence.owner ?? null;
+  const owner = state?.fence.owner ?? null;
   if (owner === null || refused.failures.some(({ reason }) => failureTexts[reason].class !== 'conflict')) return false;
   if (processes.checkLiveness(owner.identity) === 'alive') return true;
-  return hasStateChanged({ store }, document);
+  return hasStateChanged({ store }, state);
 }
 
 async function hasStateChanged(
   { store }: { readonly store: Pick<StateStore, 'read'> },
-  document: StateDocument | null,
+  state: LabState | null,
 ): Promise<boolean> {
   const latest = await store.read();
-  return latest.ok && latest.value?.version !== document?.version;
+  return latest.ok && latest.value?.version !== state?.version;
 }
 
 /** Passes on a state read, unless the state is outdated or belongs to another lab. */
 export async function verifyState(
   ports: OrphanScanPorts,
-  read: Result<StateDocument | null>,
-): Promise<Result<StateDocument | null>> {
+  read: Result<LabState | null>,
+): Promise<Result<LabState | null>> {
   const verified = read.ok ? await requireCurrentState(ports, read.value) : read;
   return verified.ok ? read : markNothingChanged(verified);
 }

@@ -4,7 +4,7 @@ import type { NodeName } from '../../core/base/primitives.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { Action, Authorized, MutatingCommand } from '../../core/plan/actions.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
-import type { CommandArguments, StateDocument } from '../../core/state/model.ts';
+import type { CommandArguments, LabState } from '../../core/state/model.ts';
 import { addSteps, createSteps, newOperation } from '../../core/state/operations.ts';
 import type { HostPreflight, NodeContext } from './context.ts';
 import { executeOperation, executeSteps, maxParallelNodes, type NodeRun, type NodeStep } from './executor.ts';
@@ -28,7 +28,7 @@ interface PhasedWork {
   readonly rollback?: readonly Actions[];
   readonly host?: HostPreflight | undefined;
   readonly onOpen?: Transition;
-  readonly onClose?: (document: StateDocument, outcome: PhasedOutcome) => StateDocument;
+  readonly onClose?: (state: LabState, outcome: PhasedOutcome) => LabState;
   readonly reportedAction: NodeReport['action'];
   readonly signal: AbortSignal;
 }
@@ -52,31 +52,31 @@ export async function executePhases(
       planHash: null,
       steps: createSteps([...work.phases.flat(), ...(work.always ?? [])]),
     }),
-    deployment: null,
+    lab: null,
     created: [],
     savedManifest: null,
     nodes: [],
     schedule: () => runner.run(),
-    onOpen: (document) => work.onOpen?.(document) ?? document,
-    onClose: (document) => work.onClose?.(document, runner.outcome) ?? document,
+    onOpen: (state) => work.onOpen?.(state) ?? state,
+    onClose: (state) => work.onClose?.(state, runner.outcome) ?? state,
     signal,
   });
   if (!result.ok) return result;
-  const { document } = session;
+  const { state } = session;
   const isUndone = runner.outcome !== 'complete' && work.rollback !== undefined;
   const nodes = scope
-    .flatMap((name) => document.nodes[name] ?? [])
+    .flatMap((name) => state.nodes[name] ?? [])
     .map((record) => {
       const run = result.value.runs.get(record.name);
       return nodeReport(record, {
         outcome: null,
         before: null,
         action: isUndone ? 'none' : work.reportedAction,
-        document,
+        state,
         run: run === undefined ? null : { ...run, rolledBack: runner.outcome === 'rolled_back' },
       });
     });
-  const report = operationReport(document, result.value, nodes);
+  const report = operationReport(state, result.value, nodes);
   return ok({ ...report, status: isUndone && report.status === 'partial' ? 'error' : report.status, retained: [] });
 }
 
@@ -125,7 +125,7 @@ class PhaseRunner {
 
   async #rollBack(rollback: readonly Actions[]): Promise<boolean> {
     const phases = rollback.map((actions) => createSteps(actions, { part: 'undo' }));
-    const added = await this.#session.commit((document) => addSteps(document, phases.flat()));
+    const added = await this.#session.commit((state) => addSteps(state, phases.flat()));
     if (!added.ok) return false;
     const results: boolean[] = [];
     for (const steps of phases) results.push(await this.#runPhase(steps, this.#neverAborted));
@@ -134,7 +134,7 @@ class PhaseRunner {
 
   #context(name: NodeName, signal: AbortSignal): NodeContext {
     const session = this.#session;
-    const forwards = session.document.deployment?.applied[name]?.ports ?? [];
+    const forwards = session.state.lab?.applied[name]?.ports ?? [];
     const host = this.#work.host ?? null;
     return {
       ports: this.#ports,

@@ -3,7 +3,7 @@ import type { Uuid } from '../../core/base/primitives.ts';
 import type { Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
-import type { StateDocument } from '../../core/state/model.ts';
+import type { LabState } from '../../core/state/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
 import type { Approver, Clock, EventSink, HostResources, Identifiers, Processes } from '../../ports/host.ts';
@@ -33,11 +33,18 @@ export interface EnginePorts {
   readonly events: EventSink;
   readonly approver: Approver;
   /** Fails if the caller may not discard the data of these instances and disks, because it is another project's. */
-  readonly discardGuard: (document: StateDocument | null, discarded: readonly Uuid[]) => Promise<Result<void>>;
+  readonly discardGuard: (state: LabState | null, discarded: readonly Uuid[]) => Promise<Result<void>>;
+}
+
+/** The options of every command that runs steps. */
+export interface RunOptions {
+  /** How many nodes may work at the same time. The default depends on the host. */
+  readonly parallel?: number | undefined;
+  readonly signal: AbortSignal;
 }
 
 /** A request for a command that applies a plan. The manifest is already parsed and resolved. */
-export interface PlannedRequest {
+export interface PlannedRequest extends RunOptions {
   readonly command: PlannedCommand;
   /** Null falls back to the applied specs. */
   readonly desired: ResolvedLab | null;
@@ -60,15 +67,15 @@ export interface PlannedRequest {
   readonly onFailure: 'keep' | 'undo';
   /** Skips the confirmation prompt, if the command has one. */
   readonly yes: boolean;
-  readonly signal: AbortSignal;
 }
 
 /** A request for a command that reads no manifest: `start`, `stop`, `restart`, `destroy` or `purge`. */
-export interface StateRequest {
+export interface StateRequest extends RunOptions {
   readonly scope: readonly string[] | null;
   readonly force: boolean;
   readonly yes: boolean;
   readonly deletePersistent: boolean;
   readonly expectPlan: string | null;
-  readonly signal: AbortSignal;
+  /** `resume` only. With `running`, the command does not log in to the guests. */
+  readonly wait?: 'ready' | 'running';
 }

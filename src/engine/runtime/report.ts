@@ -7,15 +7,16 @@ import { noNode } from '../../core/plan/actions.ts';
 import type { Outcome } from '../../core/plan/model.ts';
 import { recreateWarnings } from '../../core/report/history.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
-import type { NodeRecord, Operation, StateDocument } from '../../core/state/model.ts';
-import { activeForwards, resourceOutputs } from '../../core/state/queries.ts';
+import type { NodeRecord, Operation, LabState } from '../../core/state/model.ts';
+import { recordedPower } from '../../core/state/power.ts';
+import { activeForwards } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { NodeRun, OperationOutcome } from './executor.ts';
 import type { EnginePorts } from './ports.ts';
 
 /** Builds a command's report. `outcome` is null if no operation was needed. */
 export function operationReport(
-  document: StateDocument,
+  state: LabState,
   outcome: OperationOutcome | null,
   nodes: readonly NodeReport[],
 ): OperationReport {
@@ -23,7 +24,7 @@ export function operationReport(
     outcome === null
       ? ({ operationId: null, status: 'complete', steps: [], failures: [] } as const)
       : summarizeOperation(outcome.operation, outcome.runs);
-  return { ...summary, nodes, retained: document.retained };
+  return { ...summary, nodes, retained: state.retained };
 }
 
 function summarizeOperation(
@@ -58,13 +59,13 @@ export function nodeReport(
     readonly action: NodeReport['action'];
     /** The node's state before the command. Null for a new node. */
     readonly before: NodeRecord | null;
-    readonly document: Pick<StateDocument, 'deployment' | 'nodes' | 'replacements'>;
+    readonly state: Pick<LabState, 'lab' | 'nodes' | 'replacements'>;
     readonly run: NodeRun | null;
   },
 ): NodeReport {
-  const { document, run, before } = details;
-  const user = document.deployment === null ? undefined : record.madeFor.envelope.user;
-  const ports = powerState(record) === 'running' ? activeForwards(record) : [];
+  const { state, run, before } = details;
+  const user = state.lab === null ? undefined : record.labSettings.envelope.user;
+  const ports = isRunning(record) ? activeForwards(record) : [];
   return {
     name: record.name,
     outcome: details.outcome,
@@ -73,16 +74,16 @@ export function nodeReport(
     ready: isReady(record, run),
     address: record.address,
     ssh:
-      user === undefined || record.sshPort === null || powerState(record) !== 'running'
+      user === undefined || record.sshPort === null || !isRunning(record)
         ? null
         : { host: '127.0.0.1', port: record.sshPort, user },
     ...(ports.length === 0 ? {} : { ports }),
     accelerator:
       record.machine === null ? null : { name: record.machine.accelerator, reason: record.machine.acceleratorReason },
     warnings: [
-      ...guestWarnings(record, document),
-      ...recreateWarnings(document, record.name),
-      ...faultWarnings(record, document),
+      ...guestWarnings(record, state),
+      ...recreateWarnings(state, record.name),
+      ...faultWarnings(record, state),
     ],
     // Do not repeat the repairs of an earlier command.
     repairs: run?.done.includes('set_up_guest') === true ? (record.guest?.repairs ?? []) : [],
@@ -90,9 +91,9 @@ export function nodeReport(
 }
 
 /** Network faults outlast a VM, so a node can be ready and still be cut off from its peers. */
-function faultWarnings(record: NodeRecord, { deployment }: Pick<StateDocument, 'deployment'>): readonly Warning[] {
-  if (powerState(record) !== 'running' || deployment?.runtime.network === 'bridge') return [];
-  return (deployment?.networkFaults ?? [])
+function faultWarnings(record: NodeRecord, { lab }: Pick<LabState, 'lab'>): readonly Warning[] {
+  if (!isRunning(record) || lab?.runtime.network === 'bridge') return [];
+  return (lab?.networkFaults ?? [])
     .filter((fault) => (fault.kind === 'delay' ? fault.node === record.name : fault.nodes.includes(record.name)))
     .map((fault) => warning('network_fault', { fault }));
 }
@@ -111,24 +112,27 @@ function performedAction(intended: NodeReport['action'], run: NodeRun | null): N
 }
 
 function reportedState(record: NodeRecord, run: NodeRun | null): NodeReport['state'] {
-  if (record.life === 'destroyed') return 'destroyed';
-  if (run?.rolledBack === true) return powerState(record);
+  if (record.phase === 'destroyed') return 'destroyed';
+  if (run?.rolledBack === true) return reportedPower(record);
   if (run !== null && run.stage !== null && run.failures.length === 0) return 'pending';
   if (run !== null && run.failures.length > 0 && run.stage !== 'set_up_guest') return 'error';
-  return powerState(record);
+  return reportedPower(record);
 }
 
-function powerState(record: NodeRecord): 'running' | 'stopped' | 'suspended' | 'unknown' {
+function isRunning(record: NodeRecord): boolean {
+  return reportedPower(record) === 'running';
+}
+
+function reportedPower(record: NodeRecord): 'running' | 'stopped' | 'suspended' | 'unknown' {
   if (record.suspended !== undefined) return 'suspended';
-  const power = resourceOutputs(record, 'vm').power;
-  if (power === 'launched') return 'unknown';
-  return power === 'running' ? 'running' : 'stopped';
+  const power = recordedPower(record);
+  return power === 'launched' ? 'unknown' : power;
 }
 
 /** After a start or a failed step, a guest is not ready until it has responded again. */
 function isReady(record: NodeRecord, run: NodeRun | null): boolean {
-  if (record.guest === null || powerState(record) !== 'running' || (run !== null && run.stage !== null)) return false;
-  const isSetUp = record.parts.some((part) => part.kind === 'guest' && part.state === 'complete');
+  if (record.guest === null || !isRunning(record) || (run !== null && run.stage !== null)) return false;
+  const isSetUp = record.guestSetup.state === 'complete';
   const startedWithoutLogin = run?.done.includes('start_vm') === true && !run.done.includes('set_up_guest');
   return isSetUp && !startedWithoutLogin;
 }
@@ -140,15 +144,15 @@ function isReady(record: NodeRecord, run: NodeRun | null): boolean {
  */
 export function warnAboutAffectedNodes(
   { events, identifiers: { sha256 } }: Pick<EnginePorts, 'events' | 'identifiers'>,
-  change: { readonly before: StateDocument; readonly after: StateDocument; readonly scope: readonly NodeName[] },
+  change: { readonly before: LabState; readonly after: LabState; readonly scope: readonly NodeName[] },
 ): void {
-  const pendingUpdates = (document: StateDocument, name: NodeName): readonly Warning[] => {
-    const record = document.nodes[name];
+  const pendingUpdates = (state: LabState, name: NodeName): readonly Warning[] => {
+    const record = state.nodes[name];
     if (record === undefined) return [];
-    const revoke = pendingGuestUpdates(record, document).includes('control_revoke')
+    const revoke = pendingGuestUpdates(record, state).includes('control_revoke')
       ? [warning('control_key_outdated', { node: name })]
       : [];
-    return [...revoke, ...staleHostsWarnings(record, { document, sha256 })];
+    return [...revoke, ...staleHostsWarnings(record, { state, sha256 })];
   };
   for (const { name } of Object.values(change.after.nodes)) {
     if (change.scope.includes(name)) continue;
@@ -161,7 +165,7 @@ export function warnAboutAffectedNodes(
 
 /** Returns a warning if the VM was stopped without a clean shutdown. */
 export function stopWarnings(record: NodeRecord): readonly Warning[] {
-  const { stoppedBy } = resourceOutputs(record, 'vm');
+  const { stoppedBy } = record.vm.outputs;
   if (stoppedBy === 'signal') return [warning('stopped_by_signal', {})];
   if (stoppedBy === 'quit') return [warning('stopped_by_quit', {})];
   return [];

@@ -1,8 +1,9 @@
 // Runs a single step between two commits, so that the state always shows which steps may have had an effect.
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Action, Authorized } from '../../core/plan/actions.ts';
-import type { Resource, StepError, StepState } from '../../core/state/model.ts';
+import type { StepError, StepState } from '../../core/state/model.ts';
 import type { Running, Step } from '../../core/state/permits.ts';
+import type { Resource } from '../../core/state/resources.ts';
 import { completeStep, failStep, deferStep, recordOutputs, startStep, toStepError } from '../../core/state/steps.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { StateSession, Transition } from './lock.ts';
@@ -61,7 +62,7 @@ class StepRecorder {
 
   start(): Promise<Result<void>> {
     const at = { step: this.#step.id, at: this.#session.clock.now() };
-    return this.#commit('running', (document) => startStep(document, at));
+    return this.#commit('running', (state) => startStep(state, at));
   }
 
   record(update: StepUpdate): Promise<Result<void>> {
@@ -71,7 +72,7 @@ class StepRecorder {
   async complete<T extends StepUpdate>(update: T): Promise<Result<T>> {
     const at = { step: this.#step.id, at: this.#session.clock.now() };
     const apply = this.#toTransition(update);
-    const committed = await this.#commit('complete', (document) => completeStep(apply(document), at));
+    const committed = await this.#commit('complete', (state) => completeStep(apply(state), at));
     if (committed.ok) return ok(update);
     if (committed.failures.every(({ reason }) => reason === 'state_not_durable')) {
       // The commit is visible, and the next commit either makes it durable or fails. If power is lost before then,
@@ -91,7 +92,7 @@ class StepRecorder {
     if (first?.reason === 'fenced') return failed;
     if (first === undefined) throw new Error(`step ${this.#step.id} failed without a failure`);
     const committed = this.#canReturnToPending(failed)
-      ? await this.#commit('pending', (document) => deferStep(document, this.#step.id))
+      ? await this.#commit('pending', (state) => deferStep(state, this.#step.id))
       : await this.#commitError(toStepError(first));
     return committed.ok ? failed : fail(...failed.failures, ...committed.failures);
   }
@@ -109,12 +110,12 @@ class StepRecorder {
 
   #commitError(error: StepError): Promise<Result<void>> {
     const at = { step: this.#step.id, at: this.#session.clock.now() };
-    return this.#commit('error', (document) => failStep(document, at, error));
+    return this.#commit('error', (state) => failStep(state, at, error));
   }
 
   #toTransition(update: StepUpdate): Transition {
-    return (document) => {
-      const withOutputs = recordOutputs(document, this.#step.id, update.outputs ?? {});
+    return (state) => {
+      const withOutputs = recordOutputs(state, this.#step.id, update.outputs ?? {});
       return update.change?.(withOutputs) ?? withOutputs;
     };
   }

@@ -3,7 +3,7 @@
 import { ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths } from '../../core/image/records.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
-import type { ImageRecord, NodeRecord, StateDocument } from '../../core/state/model.ts';
+import type { ImageRecord, NodeRecord, LabState } from '../../core/state/model.ts';
 import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { allInstances } from '../../core/state/queries.ts';
@@ -30,8 +30,8 @@ export async function storeBaseImages(ports: EnginePorts, findings: PreflightRes
 }
 
 /** Stores the base images of nodes that depend on the cache alone, running nodes included. A failure only warns. */
-export async function storeMissingBaseImages(ports: EnginePorts, document: StateDocument): Promise<void> {
-  for (const image of usedImages(allInstances(document))) {
+export async function storeMissingBaseImages(ports: EnginePorts, state: LabState): Promise<void> {
+  for (const image of usedImages(allInstances(state))) {
     if ((await ports.nodeFiles.probe(baseImagePath(ports, image.digest))).kind !== 'absent') continue;
     const found = await findBaseImage(ports, image);
     const stored = found.ok ? await storeBaseImage(ports, image.digest, found.value) : found;
@@ -83,12 +83,12 @@ export async function releaseBaseImages(
   { ports, session }: NodeContext,
   running: Running<ActionOf<'remove_node_record' | 'remove_other_life'>>,
 ): Promise<Result<void>> {
-  const recorded = new Set(allInstances(session.document).map(({ folder }) => folder));
+  const recorded = new Set(allInstances(session.state).map(({ folder }) => folder));
   const directories = await ports.home.listNodeDirectories();
   // A node that is missing from the state can still be adopted, and may need any of the images.
   if (!directories.ok || directories.value.some(({ name }) => !recorded.has(`${labDirectories.nodes}/${name}`)))
     return ok(undefined);
-  const others = allInstances(session.document).filter(({ uuid }) => uuid !== running.uuid);
+  const others = allInstances(session.state).filter(({ uuid }) => uuid !== running.uuid);
   return ports.home.pruneBases(
     running,
     usedImages(others).map(({ digest }) => digest),
@@ -105,7 +105,7 @@ function usedImages(records: readonly NodeRecord[]): readonly ImageRecord[] {
 }
 
 /** Decided by the root disk, so that nodes destroyed in parallel do not each leave the image for the other. */
-function needsBase({ life, parts }: NodeRecord): boolean {
-  const root = parts.find(({ kind }) => kind === 'root_disk')?.state;
-  return life !== 'destroyed' && root !== 'destroyed' && !(life === 'destroying' && root === 'pending');
+function needsBase({ phase, rootDisk }: NodeRecord): boolean {
+  const root = rootDisk.state;
+  return phase !== 'destroyed' && root !== 'destroyed' && !(phase === 'destroying' && root === 'pending');
 }

@@ -8,14 +8,14 @@ import { labPaths } from '../../core/state/paths.ts';
 import { encodeNodeFile } from '../../core/state/serialize.ts';
 import { firmwareMissing } from '../inspect/firmware.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
-import { getDeployment, type Effect, type NodeContext, getNodeRecord } from '../runtime/context.ts';
+import { getLab, type Effect, type NodeContext, getNodeRecord } from '../runtime/context.ts';
 import { baseImagePath } from './base-images.ts';
 import { orDiskFull } from './disks.ts';
 
 /** Writes node.json first, so that the node directory can be identified even if the state is lost. */
 const writeNodeRecord: Effect<'write_node_record'> = async (context, running) => {
   const record = getNodeRecord(context);
-  const text = encodeNodeFile(record, getDeployment(context).id);
+  const text = encodeNodeFile(record, getLab(context).id);
   const { layout, nodeFiles } = context.ports;
   const written = await nodeFiles.writeNodeRecord(running, layout.absolute(record.folder), text);
   return written.ok ? ok({}) : written;
@@ -54,7 +54,7 @@ const createDataDisk: Effect<'create_data_disk'> = async (context, running) => {
 
 /** Writes the cloud-init NoCloud volume. Pins the host key now, because another command may be the first to connect. */
 const writeSeed: Effect<'write_seed'> = async (context, running) => {
-  const pinned = await context.ports.guest.pinHostKeys(hostKeyEntries(context.session.document));
+  const pinned = await context.ports.guest.pinHostKeys(hostKeyEntries(context.session.state));
   if (!pinned.ok) return pinned;
   const seed = await buildSeed(context);
   if (!seed.ok) return seed;
@@ -71,14 +71,14 @@ const writeSeed: Effect<'write_seed'> = async (context, running) => {
 async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
   const { layout, nodeFiles, guest, identifiers } = context.ports;
   const record = getNodeRecord(context);
-  const { id } = getDeployment(context);
-  const { envelope } = record.madeFor;
+  const { id } = getLab(context);
+  const { envelope } = record.labSettings;
   const loginKey = await guest.loginKey();
   if (!loginKey.ok) return loginKey;
   const hostKey = await nodeFiles.readHostKey(layout.absolute(labPaths.hostKey(record.uuid)));
   if (!hostKey.ok) return hostKey;
   const macOf = (nic: 'management' | 'private') =>
-    macAddress({ deployment: id, address: record.address, nic }, identifiers.sha256);
+    macAddress({ labId: id, address: record.address, nic }, identifiers.sha256);
   return ok({
     uuid: record.uuid,
     hostname: record.name,

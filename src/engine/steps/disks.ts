@@ -25,10 +25,11 @@ import {
   withoutSnapshot,
 } from '../../core/spec/disks.ts';
 import type { DiskSpec } from '../../core/spec/spec.ts';
-import { type NodeRecord, type Resource, recordEvent } from '../../core/state/model.ts';
+import { type NodeRecord, recordEvent } from '../../core/state/model.ts';
 import { updateNode } from '../../core/state/nodes.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
+import type { Resource, DataDisk } from '../../core/state/resources.ts';
 import { inspectDataDisk } from '../inspect/disks.ts';
 import { type Effect, type NodeContext, getNodeRecord, vmTarget } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
@@ -50,12 +51,12 @@ const reformatDataDisk: Effect<'reset_data_disk'> = async (context, running, rec
   if (disk === undefined) throw new Error(`no disk ${running.disk} in the spec of ${context.name}`);
   const file = layout.absolute(labPaths.dataDisk(running.diskUuid));
   const image = { file, target: vmTarget(layout, node) };
-  const outputs: Resource['outputs'] = node.parts.find(({ diskUuid }) => diskUuid === running.diskUuid)?.outputs ?? {};
+  const outputs: Resource['outputs'] = node.disks.find(({ diskUuid }) => diskUuid === running.diskUuid)?.outputs ?? {};
   const saved = await hypervisor.takeSnapshot(running, { ...image, snapshot: running.snapshot });
   if (!saved.ok) return skipReformat(toWarning(saved.failures));
   // Commit the snapshot name before formatting, because the snapshot may become the only copy of the data.
   const snapshots = reformatSnapshots(outputs);
-  const attempt = { ...markAttempt(outputs), resetProof: running.proof, notReset: null };
+  const attempt = { ...markAttempt(outputs), resetProof: running.proof, reformatBlocker: null };
   const recorded = await record({
     outputs: { ...attempt, ...reformatSnapshotOutput([...snapshots, running.snapshot]) },
   });
@@ -70,7 +71,9 @@ const reformatDataDisk: Effect<'reset_data_disk'> = async (context, running, rec
   // The guest wrote nothing, so the snapshot is not needed and should not count toward the disk's limit.
   await hypervisor.deleteSnapshot(running, image);
   const { reset = null, resetProof = null, resetWhy = null } = outputs;
-  return ok({ outputs: { notReset: result.why, reset, resetProof, resetWhy, ...reformatSnapshotOutput(snapshots) } });
+  return ok({
+    outputs: { reformatBlocker: result.why, reset, resetProof, resetWhy, ...reformatSnapshotOutput(snapshots) },
+  });
 };
 
 /** An interrupted reformat is retried once. Each attempt takes a snapshot, because the data may have changed. */
@@ -110,7 +113,7 @@ function toWarning(failures: readonly Failure[]): Result<string> {
 }
 
 function skipReformat(warning: Result<string>): Result<StepUpdate> {
-  return warning.ok ? ok({ outputs: { notReset: warning.value } }) : warning;
+  return warning.ok ? ok({ outputs: { reformatBlocker: warning.value } }) : warning;
 }
 
 function reformatEvent(
@@ -119,10 +122,10 @@ function reformatEvent(
 ): NonNullable<StepUpdate['change']> {
   const at = context.ports.clock.now();
   const text = `data disk (${disk}) was damaged and was reformatted. Its previous contents are in the snapshot ${snapshot}`;
-  return (document) => {
-    const operationId = document.operation?.id ?? null;
+  return (state) => {
+    const operationId = state.operation?.id ?? null;
     const key = `${operationId ?? ''}/${node}/disk.reset/${disk}`;
-    return recordEvent(document, { key, at, kind: 'disk.reset', node, operationId, text });
+    return recordEvent(state, { key, at, kind: 'disk.reset', node, operationId, text });
   };
 }
 
@@ -144,7 +147,7 @@ const restoreDataDisk: Effect<'restore_data_disk'> = async (context, running, re
     restoring: null,
     restoringBefore: null,
     damage: null,
-    notReset: null,
+    reformatBlocker: null,
     ...reformatSnapshotOutput([]),
     ...clearedReformatOutputs,
   };
@@ -189,8 +192,10 @@ const deleteSnapshot: Effect<'delete_snapshot'> = async (context, running) => {
   // Stop suggesting the deleted snapshot for a restore.
   const forget = (node: NodeRecord): NodeRecord => ({
     ...node,
-    parts: node.parts.map((part) =>
-      part.diskUuid === running.diskUuid ? { ...part, outputs: withoutSnapshot(part.outputs, running.snapshot) } : part,
+    disks: node.disks.map((resource) =>
+      resource.diskUuid === running.diskUuid
+        ? { ...resource, outputs: withoutSnapshot(resource.outputs, running.snapshot) }
+        : resource,
     ),
   });
   return ok({ change: updateNode(context.name, forget) });
@@ -208,8 +213,10 @@ type InspectionContext = Pick<NodeContext, 'name' | 'ports'>;
  * Checks a node's disks before each start, because QEMU opens any file that an image refers to. Returns all problems.
  */
 export async function inspectDisks(context: InspectionContext, record: NodeRecord): Promise<Result<void>> {
-  const dataDisks = record.parts.filter(({ kind }) => kind === 'data_disk');
-  const checks = [inspectRootDisk(context, record), ...dataDisks.map((part) => checkDataDisk(context, record, part))];
+  const checks = [
+    inspectRootDisk(context, record),
+    ...record.disks.map((resource) => checkDataDisk(context, record, resource)),
+  ];
   const failures = (await Promise.all(checks)).flatMap((result) => (result.ok ? [] : result.failures));
   return failures.length === 0 ? ok(undefined) : fail(...failures);
 }
@@ -250,25 +257,27 @@ export async function evaluateGuestDisks(
   output: Pick<SetupResult, 'damaged' | 'mounted'>,
 ): Promise<DiskObservations> {
   const { hypervisor, identifiers, layout } = context.ports;
-  const { spec, parts } = getNodeRecord(context);
-  const findBySerial = (serial: string): Resource | undefined => {
+  const { spec, disks } = getNodeRecord(context);
+  const findBySerial = (serial: string): DataDisk | undefined => {
     const disk = spec.disks.find(({ id }) => diskSerial(id, identifiers.sha256) === serial);
-    return parts.find((each) => each.kind === 'data_disk' && each.disk === disk?.id);
+    return disks.find((each) => each.disk === disk?.id);
   };
   const findings = output.damaged.map(async ({ serial, proof }): Promise<readonly DiskFinding[]> => {
-    const part = findBySerial(serial);
-    if (part === undefined || part.disk === null || part.file === null) return [];
-    const image = await hypervisor.inspectImage(layout.absolute(part.file));
-    const problem = image.ok ? findReformatBlocker(part, proof, image.value) : 'its image on the host cannot be read';
-    return [{ disk: part.disk, proof: problem === null ? proof : null, problem }];
+    const resource = findBySerial(serial);
+    if (resource === undefined) return [];
+    const image = await hypervisor.inspectImage(layout.absolute(resource.file));
+    const problem = image.ok
+      ? findReformatBlocker(resource, proof, image.value)
+      : 'its image on the host cannot be read';
+    return [{ disk: resource.disk, proof: problem === null ? proof : null, problem }];
   });
   const mounted = output.mounted.flatMap((serial) => findBySerial(serial)?.disk ?? []);
   return { findings: (await Promise.all(findings)).flat(), mounted };
 }
 
-function findReformatBlocker(part: Resource, proof: string, info: ImageInfo): string | null {
+function findReformatBlocker(resource: Resource, proof: string, info: ImageInfo): string | null {
   const problem = findBackingChainProblem(info, null);
-  return problem === null ? reformatBlocker(part, proof, info.snapshots) : `its image on the host ${problem}`;
+  return problem === null ? reformatBlocker(resource, proof, info.snapshots) : `its image on the host ${problem}`;
 }
 
 /** Replaces a failure with `disk_full` if the file system is full. QEMU's tools report that only as free-form text. */

@@ -24,7 +24,7 @@ export async function runInGuest(
   options: { readonly arguments: readonly string[]; readonly timeoutMs: number },
 ): Promise<Result<string>> {
   const { guest } = context.ports;
-  const pinned = await guest.pinHostKeys(hostKeyEntries(context.session.document));
+  const pinned = await guest.pinHostKeys(hostKeyEntries(context.session.state));
   if (!pinned.ok) return pinned;
   const target = guestTarget(getNodeRecord(context));
   if (!target.ok) return target;

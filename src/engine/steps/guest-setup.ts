@@ -28,7 +28,7 @@ import {
   guestStages,
   type NodeRecord,
   recordEvent,
-  type StateDocument,
+  type LabState,
 } from '../../core/state/model.ts';
 import { updateNode } from '../../core/state/nodes.ts';
 import { warning } from '../../core/warnings/catalog.ts';
@@ -36,7 +36,7 @@ import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, Scrip
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { shareServerWarnings } from '../inspect/shares.ts';
 import { observeNodes } from '../inspect/vms.ts';
-import { getDeployment, type Effect, guestTarget, type NodeContext, getNodeRecord } from '../runtime/context.ts';
+import { getLab, type Effect, guestTarget, type NodeContext, getNodeRecord } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
 import { evaluateGuestDisks } from './disks.ts';
 import { waitForGuestWithWatchdog } from './guest-session.ts';
@@ -79,7 +79,7 @@ interface SetupResult {
  * failed stage only warns, because a reachable guest is usable.
  */
 const setUpGuest: Effect<'set_up_guest'> = async (context) => {
-  const pinned = await context.ports.guest.pinHostKeys(hostKeyEntries(context.session.document));
+  const pinned = await context.ports.guest.pinHostKeys(hostKeyEntries(context.session.state));
   if (!pinned.ok) return pinned;
   const record = getNodeRecord(context);
   const target = guestTarget(record);
@@ -160,9 +160,9 @@ function createSetupJob(context: NodeContext, user: string): SetupJob {
       timeoutMs: scriptTimeoutMs(context),
       async input(guestInfo) {
         const readyAt = clock.now();
-        const { document } = context.session;
-        const lab = context.lab ?? appliedLab(document);
-        const desired = desiredSetup(record, { document, lab, sha256: identifiers.sha256 });
+        const { state } = context.session;
+        const lab = context.lab ?? appliedLab(state);
+        const desired = desiredSetup(record, { state, lab, sha256: identifiers.sha256 });
         const seed = isReseedDue(record) ? newSeed(context.ports) : undefined;
         prepared = {
           readyAt,
@@ -247,7 +247,7 @@ type ControlKey =
 /** Loads the key with which the control node logs in to its peers. The key is `pending` until `up` assigns one. */
 async function loadControlKey(context: NodeContext, desired: DesiredSetup): Promise<ControlKey> {
   if (desired.stages.control.lines.length === 0) return { kind: 'not_needed' };
-  const keyId = getDeployment(context).controlKey;
+  const keyId = getLab(context).controlKey;
   if (keyId === null) return { kind: 'pending' };
   const key = await context.ports.guest.controlKey(keyId);
   return key.ok ? { kind: 'loaded', key: key.value } : { kind: 'failed', failures: key.failures };
@@ -263,8 +263,8 @@ async function findBlankDisks(context: NodeContext): Promise<readonly string[]> 
   const record = getNodeRecord(context);
   const paths = await Promise.all(
     record.spec.disks.map(async (disk) => {
-      const file = record.parts.find((part) => part.kind === 'data_disk' && part.disk === disk.id)?.file;
-      if (file === undefined || file === null) return [];
+      const file = record.disks.find((resource) => resource.disk === disk.id)?.file;
+      if (file === undefined) return [];
       const blank = await hypervisor.isBlank(layout.absolute(file));
       return blank.ok && blank.value ? [disk.path] : [];
     }),
@@ -313,7 +313,7 @@ function formatWarning(problem: Failure): string {
 }
 
 function recordSetup(context: NodeContext, { readyAt, desired, outcome }: SetupResult) {
-  const key = getDeployment(context).controlKey;
+  const key = getLab(context).controlKey;
   const earlier = earlierRepairs(context);
   const unmounted = leftUnmounted(getNodeRecord(context), outcome);
   return (record: NodeRecord): NodeRecord => ({
@@ -341,7 +341,7 @@ function leftUnmounted({ spec }: NodeRecord, { warnings, usable = [] }: SetupOut
 /** Setup runs a second time after a reformat. Returns the repairs from the first run in this operation. */
 function earlierRepairs(context: NodeContext): readonly string[] {
   const { uuid, guest } = getNodeRecord(context);
-  const hasRun = context.session.document.operation?.steps.some(
+  const hasRun = context.session.state.operation?.steps.some(
     ({ action, state }) => action.kind === 'set_up_guest' && action.uuid === uuid && state === 'complete',
   );
   return hasRun === true ? (guest?.repairs ?? []) : [];
@@ -361,7 +361,7 @@ function controlKeyAfter(
 /** Sends pending peer names and host keys to the control node. A failure only warns, because `up` retries. */
 const sendPeerKeys: Effect<'introduce_peers'> = async (context) => {
   const record = getNodeRecord(context);
-  if (!pendingGuestUpdates(record, context.session.document).includes('peer_keys')) return ok({});
+  if (!pendingGuestUpdates(record, context.session.state).includes('peer_keys')) return ok({});
   const sent = await updateControlNode(context, record);
   if (sent.ok || sent.failures.some(({ reason }) => reason === 'interrupted')) return sent;
   return warnKeysNotSent(context, sent.failures.map((each) => describeFailure(each).message).join('; '));
@@ -371,7 +371,7 @@ async function updateControlNode(context: NodeContext, record: NodeRecord): Prom
   const { guest, identifiers } = context.ports;
   const vm = (await observeNodes(context.ports, [record])).get(record.uuid);
   if (vm?.kind === 'not_running') return warnKeysNotSent(context, 'the VM is not running');
-  const pinned = await guest.pinHostKeys(hostKeyEntries(context.session.document));
+  const pinned = await guest.pinHostKeys(hostKeyEntries(context.session.state));
   const target = pinned.ok ? guestTarget(record) : pinned;
   if (!target.ok) return target;
   context.ports.events.emit({
@@ -383,8 +383,8 @@ async function updateControlNode(context: NodeContext, record: NodeRecord): Prom
   const ready = await guest.awaitReady(target.value, { timeoutMs: controlLoginTimeoutMs, signal: context.signal });
   if (!ready.ok) return ready;
   const { info: observed } = ready.value;
-  const { document } = context.session;
-  const wanted = desiredSetup(record, { document, lab: appliedLab(document), sha256: identifiers.sha256 });
+  const { state } = context.session;
+  const wanted = desiredSetup(record, { state, lab: appliedLab(state), sha256: identifiers.sha256 });
   const specHash = observed.marker?.uuid === record.uuid ? observed.marker.specHash : null;
   if (specHash === null) return warnKeysNotSent(context, 'the guest is not set up');
   // Only some stages run, so the marker must keep its spec hash.
@@ -422,11 +422,11 @@ function warnKeysNotSent(context: NodeContext, cause: string, change?: StepUpdat
 function recordKeysSent(context: NodeContext, outcome: SetupOutcome): NonNullable<StepUpdate['change']> {
   const at = context.ports.clock.now();
   const recordStages = recordPeerStages(context, outcome);
-  return (document: StateDocument) => {
-    const operationId = document.operation?.id ?? null;
+  return (state: LabState) => {
+    const operationId = state.operation?.id ?? null;
     const key = `${operationId ?? ''}/${context.name}/peers.introduced`;
     const text = 'updated peer host keys';
-    return recordEvent(recordStages(document), {
+    return recordEvent(recordStages(state), {
       key,
       at,
       kind: 'peers.introduced',
@@ -439,7 +439,7 @@ function recordKeysSent(context: NodeContext, outcome: SetupOutcome): NonNullabl
 
 /** Replaces the results and warnings of the peer stages, and keeps those of the other stages. */
 function recordPeerStages(context: NodeContext, outcome: SetupOutcome): NonNullable<StepUpdate['change']> {
-  const { controlKey } = getDeployment(context);
+  const { controlKey } = getLab(context);
   const isFromOtherStage = (stored: string): boolean => !peerStages.some((stage) => isWarningOf(stored, stage));
   const { names, control } = outcome.stages;
   const results = { ...(names === undefined ? {} : { names }), ...(control === undefined ? {} : { control }) };

@@ -7,10 +7,12 @@ import { notRunning } from '../../core/plan/blockers.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import { shutdownTimeoutPolicy } from '../../core/state/disks.ts';
-import type { NodeRecord, ProcessIdentity, StateDocument } from '../../core/state/model.ts';
+import type { NodeRecord, ProcessIdentity, LabState } from '../../core/state/model.ts';
 import { updateInstance, updateNode, promoteReplacement } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
-import { formatForwards, resourceOutputs } from '../../core/state/queries.ts';
+import { recordedPower } from '../../core/state/power.ts';
+import { formatForwards } from '../../core/state/queries.ts';
+import { withOutputs } from '../../core/state/resources.ts';
 import type { VmConfig, VmTarget } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
@@ -77,12 +79,11 @@ const startVm: Effect<'start_vm'> = async (context, running, record) => {
   if (!resumed.ok) return resumed;
   // The switch starts while the guest boots. The guest has run, so a failure must not fail this step and cause a
   // rollback. `withSwitchRepair` retries and reports it at the end of the command.
-  await context.ports.labSwitch.connect(running, switchMembers(context.ports, context.session.document));
+  await context.ports.labSwitch.connect(running, switchMembers(context.ports, context.session.state));
   const at = context.ports.clock.now();
   return ok({
-    outputs: { power: 'running', leaving: null },
-    change: (document) =>
-      promoteReplacement(updateInstance(running, markCommitted(accelerator))(document), running, at),
+    outputs: { power: 'running', isShuttingDown: null },
+    change: (state) => promoteReplacement(updateInstance(running, markCommitted(accelerator))(state), running, at),
   });
 };
 
@@ -156,7 +157,7 @@ async function finishForwards(
   const { hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
   const { sshPort } = record;
-  const hasRun = resourceOutputs(record, 'vm').power === 'running';
+  const hasRun = recordedPower(record) === 'running';
   if (hasRun || sshPort === null || context.forwards.length === 0) return ok({});
   const opened = await hypervisor.forwardPorts(running, vmTarget(layout, record), { sshPort, ports: context.forwards });
   return opened.ok ? ok({ forwards: formatForwards(context.forwards).join(' ') }) : opened;
@@ -203,7 +204,7 @@ function markCommitted(accelerator: AcceleratorReport | undefined): (record: Nod
   return (record) => ({
     ...record,
     // Once the guest has run, the instance is never rolled back.
-    life: 'committed',
+    phase: 'committed',
     machine:
       record.machine === null || accelerator === undefined
         ? record.machine
@@ -214,40 +215,40 @@ function markCommitted(accelerator: AcceleratorReport | undefined): (record: Nod
 /** Stops the VM, and completes only once its process is proven gone. The process identity stays in the state. */
 const stopVm: Effect<'stop_vm'> = async (context, running, record) => {
   const instance = getNodeRecord(context);
-  const { document } = context.session;
+  const { state } = context.session;
   const safeToStop = requireNoDiskLoss(
     context.ports,
     instance,
-    running.force ? 'none' : disksPreservedBy(document.operation),
+    running.force ? 'none' : disksPreservedBy(state.operation),
   );
   if (!safeToStop.ok) return safeToStop;
   const ended = await terminateSuspendedVm(context, running);
   if (!ended.ok) return ended;
   const target = vmTarget(context.ports.layout, instance);
-  const shutDown = () => shutDownGuest(context.ports.guest, { document, record: instance, signal: context.signal });
+  const shutDown = () => shutDownGuest(context.ports.guest, { state, record: instance, signal: context.signal });
   const onWait = (timeoutMs: number): void => {
     context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'its guest to shut down', timeoutMs });
   };
   // A guest spends minutes trying to unmount a share whose server has exited, so a longer wait would not help.
   const onTimeout =
-    document.operation === null || shareServerWarnings(context.ports, instance).length > 0
+    state.operation === null || shareServerWarnings(context.ports, instance).length > 0
       ? 'ended'
-      : shutdownTimeoutPolicy(document.operation, instance);
+      : shutdownTimeoutPolicy(state.operation, instance);
   const stopped = await context.ports.hypervisor.stop(running, target, { shutDown, onWait, onTimeout });
   if (!stopped.ok) {
     const isShuttingDown = stopped.failures.some(
       (each) => each.reason === 'guest_still_up' || (each.reason === 'guest_unwritten' && each.shutdownRequested),
     );
     // `leaving` makes the next start wait for the shutdown to finish.
-    const recorded = isShuttingDown ? await record({ outputs: { leaving: true } }) : ok(undefined);
+    const recorded = isShuttingDown ? await record({ outputs: { isShuttingDown: true } }) : ok(undefined);
     return recorded.ok ? stopped : fail(...stopped.failures, ...recorded.failures);
   }
   const released = await releaseHostResources(context, running);
   if (!released.ok) return released;
   // An explicit stop cancels the restart that an unfinished resize left pending.
-  const { operation } = context.session.document;
+  const { operation } = context.session.state;
   const cancelRestart = operation?.command === 'resize' ? {} : { startDue: false };
-  return ok({ outputs: { power: 'stopped', stoppedBy: stopped.value.how, leaving: null, ...cancelRestart } });
+  return ok({ outputs: { power: 'stopped', stoppedBy: stopped.value.how, isShuttingDown: null, ...cancelRestart } });
 };
 
 /** Ends the SSH connection, the share servers and, after the last VM, the switch. The VM must be proven gone. */
@@ -260,19 +261,19 @@ export async function releaseHostResources(
   // Servers normally exit with their VM. A leftover server would keep its directory busy.
   const serversStopped = await hypervisor.stopShares(running, shareSockets(layout, getNodeRecord(context)));
   if (!serversStopped.ok) return serversStopped;
-  return labSwitch.stopIfUnused(running, switchMembers(context.ports, context.session.document));
+  return labSwitch.stopIfUnused(running, switchMembers(context.ports, context.session.state));
 }
 
 interface ShutdownRequest {
-  readonly document: StateDocument;
+  readonly state: LabState;
   readonly record: NodeRecord;
   readonly signal: AbortSignal;
 }
 
 /** Requests a clean shutdown over SSH without waiting for it. Returns false if the request was not delivered. */
-export async function shutDownGuest(guest: Guest, { document, record, signal }: ShutdownRequest): Promise<boolean> {
+export async function shutDownGuest(guest: Guest, { state, record, signal }: ShutdownRequest): Promise<boolean> {
   const target = guestTarget(record);
-  const pinned = target.ok ? await guest.pinHostKeys(hostKeyEntries(document)) : target;
+  const pinned = target.ok ? await guest.pinHostKeys(hostKeyEntries(state)) : target;
   if (!target.ok || !pinned.ok) return false;
   const result = await guest.runScript(target.value, {
     script: 'shut-down',
@@ -288,7 +289,7 @@ export async function shutDownGuest(guest: Guest, { document, record, signal }: 
 const forwardPorts: Effect<'forward_ports'> = async (context, running) => {
   if (context.portConflicts !== undefined) return fail(...context.portConflicts);
   const record = getNodeRecord(context);
-  if (record.sshPort === null) return fail(notRunning(context.session.document, record, 'recorded'));
+  if (record.sshPort === null) return fail(notRunning(context.session.state, record, 'recorded'));
   const wanted = { sshPort: record.sshPort, ports: running.ports };
   const changed = await context.ports.hypervisor.forwardPorts(running, vmTarget(context.ports.layout, record), wanted);
   if (!changed.ok) return changed;
@@ -301,12 +302,7 @@ const forwardPorts: Effect<'forward_ports'> = async (context, running) => {
  * failed.
  */
 function withForwards(forwards: string): (record: NodeRecord) => NodeRecord {
-  return (record) => ({
-    ...record,
-    parts: record.parts.map((part) =>
-      part.kind === 'vm' ? { ...part, outputs: { ...part.outputs, forwards } } : part,
-    ),
-  });
+  return (record) => ({ ...record, vm: withOutputs(record.vm, { forwards }) });
 }
 
 export const powerEffects = {

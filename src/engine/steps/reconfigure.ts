@@ -9,7 +9,7 @@ import { reservedPorts } from '../../core/state/queries.ts';
 import { encodeNodeFile } from '../../core/state/serialize.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { listLabVms } from '../inspect/orphans.ts';
-import { type Effect, getDeployment, getNodeRecord, type NodeContext } from '../runtime/context.ts';
+import { type Effect, getLab, getNodeRecord, type NodeContext } from '../runtime/context.ts';
 import type { StateSession } from '../runtime/lock.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
 
@@ -17,7 +17,7 @@ import type { RecordUpdate } from '../runtime/step-runner.ts';
 export const setShares: Effect<'set_shares'> = async (context, running) => {
   const written = await rewriteNodeFile(context, running, withShares(getNodeRecord(context), running.shares));
   if (!written.ok) return written;
-  return ok({ change: (document) => commitShares(document, running, context.ports.identifiers.sha256) });
+  return ok({ change: (state) => commitShares(state, running, context.ports.identifiers.sha256) });
 };
 
 /** Nodes start in parallel, so they choose ports one at a time to avoid choosing the same port. */
@@ -38,7 +38,7 @@ export async function moveBusySshPort(
   const enqueue = portQueues.get(session) ?? pLimit(1);
   portQueues.set(session, enqueue);
   return enqueue(async () => {
-    const free = await ports.resources.freeLoopbackPort(reservedPorts(session.document, context.forwards));
+    const free = await ports.resources.freeLoopbackPort(reservedPorts(session.state, context.forwards));
     if (!free.ok) return free;
     const move = (instance: NodeRecord): NodeRecord => ({ ...instance, sshPort: free.value });
     const written = await rewriteNodeFile(context, running, move(getNodeRecord(context)));
@@ -60,7 +60,7 @@ function rewriteNodeFile(
   record: NodeRecord,
 ): Promise<Result<void>> {
   const { layout, nodeFiles } = context.ports;
-  const text = encodeNodeFile(record, getDeployment(context).id);
+  const text = encodeNodeFile(record, getLab(context).id);
   return nodeFiles.replaceNodeRecord(running, layout.absolute(record.folder), text);
 }
 

@@ -23,7 +23,7 @@ const removeRuntime: Effect<'remove_runtime'> = async (context, running) => {
   await context.ports.guest.disconnect(running.uuid);
   const switchStopped = await context.ports.labSwitch.stopIfUnused(
     running,
-    switchMembers(context.ports, context.session.document),
+    switchMembers(context.ports, context.session.state),
   );
   if (!switchStopped.ok) return switchStopped;
   const vmSockets = layout.sockets(running.uuid);
@@ -61,24 +61,24 @@ const retainDataDisk: Effect<'retain_data_disk'> = async (context, running, reco
   // An unreadable file may still hold data, so it is retained.
   const { kind } = await nodeFiles.probe(file);
   if (kind === 'absent' || kind === 'other') return done;
-  const part = getNodeRecord(context).parts.find(({ diskUuid }) => diskUuid === running.diskUuid);
+  const resource = getNodeRecord(context).disks.find(({ diskUuid }) => diskUuid === running.diskUuid);
   // A rebuilt state has only the requested size. Record the actual size, which later checks compare with the file.
-  const image = part?.outputs.virtualSizeBytes === undefined ? await hypervisor.inspectImage(file) : null;
+  const image = resource?.outputs.virtualSizeBytes === undefined ? await hypervisor.inspectImage(file) : null;
   if (image?.ok === true) {
     const recorded = await record({ outputs: { virtualSizeBytes: image.value.virtualSizeBytes } });
     if (!recorded.ok) return recorded;
   }
   const at = clock.now();
-  return ok({ change: (document) => retainDisk(document, { action: running, at }) });
+  return ok({ change: (state) => retainDisk(state, { action: running, at }) });
 };
 
 const removeRetainedDisk: Effect<'remove_retained_disk'> = async (context, running) => {
   const removed = await removeFiles(context, running, [labPaths.dataDisk(running.diskUuid)]);
   if (!removed.ok) return removed;
   return ok({
-    change: (document) => ({
-      ...document,
-      retained: document.retained.filter((disk) => disk.diskUuid !== running.diskUuid),
+    change: (state) => ({
+      ...state,
+      retained: state.retained.filter((disk) => disk.diskUuid !== running.diskUuid),
     }),
   });
 };
@@ -86,13 +86,13 @@ const removeRetainedDisk: Effect<'remove_retained_disk'> = async (context, runni
 /** The last step of a destroy. One commit marks the node destroyed and reassigns the control role. */
 const removeNodeRecord: Effect<'remove_node_record'> = async (context, running) => {
   const removed = await removeInstanceDirectory(context, running);
-  return removed.ok ? ok({ change: (document) => markDestroyed(document, running.node) }) : removed;
+  return removed.ok ? ok({ change: (state) => markDestroyed(state, running.node) }) : removed;
 };
 
 /** The last step for a superseded instance or an abandoned replacement. The node itself remains. */
 const removeOtherInstance: Effect<'remove_other_life'> = async (context, running) => {
   const removed = await removeInstanceDirectory(context, running);
-  return removed.ok ? ok({ change: (document) => removeInstance(document, running) }) : removed;
+  return removed.ok ? ok({ change: (state) => removeInstance(state, running) }) : removed;
 };
 
 const eraseLabDirectory: Effect<'erase_home'> = async (context, running) => {

@@ -7,11 +7,11 @@ import type { ActionOf } from '../../core/plan/actions.ts';
 import { diskSerial, rootSerial } from '../../core/spec/devices.ts';
 import { diskPath } from '../../core/spec/disks.ts';
 import { formatSize } from '../../core/spec/units.ts';
-import type { NodeRecord, Resource } from '../../core/state/model.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
 import { updateNode } from '../../core/state/nodes.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
-import { resourceOutputs } from '../../core/state/queries.ts';
+import { type Resource, allDisks, mapResources, withOutputs } from '../../core/state/resources.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import { inspectDataDisk } from '../inspect/disks.ts';
@@ -115,7 +115,7 @@ async function prepareMemoryHotplug(
   if (!info.ok) return info;
   const counted = await onlineMemory(context, 0, info.value.memoryBytes);
   if (!counted.ok) return counted;
-  const outputs = resourceOutputs(getNodeRecord(context), 'vm');
+  const outputs = getNodeRecord(context).vm.outputs;
   const cached = outputs.guestReservedBytes ?? null;
   if (cached !== null) return ok(cached);
   const guestReservedBytes = Math.max(0, info.value.memoryBytes - counted.value);
@@ -213,7 +213,7 @@ const growGuestDisks: Effect<'grow_guest_disks'> = async (context, _running, rec
     arguments: pending.map(({ serial, sizeBytes }) => `${serial}=${sizeBytes}`),
     timeoutMs: growTimeoutMs,
   });
-  const isResize = context.session.document.operation?.command === 'resize';
+  const isResize = context.session.state.operation?.command === 'resize';
   if (!output.ok) {
     const attempt = { variable: first.variable, asked: formatSize(first.sizeBytes), seen: 'unknown' } as const;
     const failed = failResize(context, { ...attempt, restart: 'does_not_help' }, output.failures);
@@ -245,20 +245,21 @@ const growGuestDisks: Effect<'grow_guest_disks'> = async (context, _running, rec
 };
 
 interface PendingDisk {
-  readonly part: Resource;
+  readonly resource: Resource;
   readonly serial: string;
   readonly sizeBytes: number;
   readonly variable: string;
 }
 
 function findPendingDisks(context: NodeContext): readonly PendingDisk[] {
-  const { parts, spec } = getNodeRecord(context);
-  return parts.flatMap((part): readonly PendingDisk[] => {
-    const sizeBytes = part.outputs.virtualSizeBytes ?? null;
-    if (part.outputs.growthDue !== true || sizeBytes === null) return [];
-    if (part.disk === null) return [{ part, serial: rootSerial, sizeBytes, variable: 'vm_disk' }];
-    const serial = diskSerial(part.disk, context.ports.identifiers.sha256);
-    return [{ part, serial, sizeBytes, variable: `vm_disks[${diskPath(spec, part.disk)}].size` }];
+  const record = getNodeRecord(context);
+  const { spec } = record;
+  return allDisks(record).flatMap((resource): readonly PendingDisk[] => {
+    const sizeBytes = resource.outputs.virtualSizeBytes ?? null;
+    if (resource.outputs.growthDue !== true || sizeBytes === null) return [];
+    if (resource.disk === null) return [{ resource, serial: rootSerial, sizeBytes, variable: 'vm_disk' }];
+    const serial = diskSerial(resource.disk, context.ports.identifiers.sha256);
+    return [{ resource, serial, sizeBytes, variable: `vm_disks[${diskPath(spec, resource.disk)}].size` }];
   });
 }
 
@@ -271,13 +272,10 @@ function recordGrowth(
   pending: readonly PendingDisk[],
   growths: ReadonlyMap<string, DiskGrowth>,
 ): NodeRecord {
-  const parts = node.parts.map((part) => {
-    const disk = pending.find((each) => each.part.kind === part.kind && each.part.disk === part.disk);
-    return disk === undefined
-      ? part
-      : { ...part, outputs: { ...part.outputs, ...growthOutputs(growthOf(disk, growths)) } };
+  return mapResources(node, (resource) => {
+    const disk = pending.find((each) => each.resource.kind === resource.kind && each.resource.disk === resource.disk);
+    return disk === undefined ? resource : withOutputs(resource, growthOutputs(growthOf(disk, growths)));
   });
-  return { ...node, parts };
 }
 
 /** A blank disk needs no growth, because a file system created later fills the whole disk. */
@@ -286,11 +284,11 @@ function growthOutputs(growth: DiskGrowth): Resource['outputs'] {
     case 'grown':
     case 'blank':
     case 'foreign':
-      return { growthDue: false, notGrown: null };
+      return { growthDue: false, growthBlocker: null };
     case 'unmounted':
-      return { notGrown: unmountedWarning };
+      return { growthBlocker: unmountedWarning };
     case 'failed':
-      return { notGrown: `the file system did not grow with the disk: ${growth.detail}` };
+      return { growthBlocker: `the file system did not grow with the disk: ${growth.detail}` };
   }
 }
 

@@ -68,8 +68,8 @@ export async function flushGuest(
   events.emit({ kind: 'warning', node: record.name, warning: warning('sync_failed', { timedOut: timeout.aborted }) });
 }
 
-export function savedFiles(layout: Layout, { folder, machine, parts }: NodeRecord, tag: string): SavedFiles {
-  const dataDisks = parts.flatMap(({ kind, file }) => (kind === 'data_disk' ? (file ?? []) : []));
+export function savedFiles(layout: Layout, { folder, machine, disks }: NodeRecord, tag: string): SavedFiles {
+  const dataDisks = disks.map(({ file }) => file);
   return {
     tag,
     directory: layout.absolute(folder),

@@ -39,7 +39,7 @@ const startShares: Effect<'start_shares'> = async (context, running, record) => 
   if (transport.value.kind === '9p') return check9pSources(context, transport.value.kind);
   const started = await startShareServers(context, running, record, transport.value.server);
   if (!started.ok) await hypervisor.stopShares(running, sockets);
-  return started.ok ? ok({ outputs: { way: transport.value.kind } }) : started;
+  return started.ok ? ok({ outputs: { transport: transport.value.kind } }) : started;
 };
 
 /** A server exits with the QEMU that connected to it, so a second launch needs new servers with the same settings. */
@@ -62,7 +62,7 @@ async function check9pSources(context: NodeContext, transport: ShareTransport): 
     if (!source.ok) return source;
     sources[sourceOutput(index)] = source.value;
   }
-  return ok({ outputs: { way: transport, ...sources } });
+  return ok({ outputs: { transport, ...sources } });
 }
 
 async function startShareServers(

@@ -2,7 +2,7 @@
 import { ok, type Result } from '../../core/errors/result.ts';
 import { withKeptClock } from '../../core/guest/wake.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
-import type { StateDocument } from '../../core/state/model.ts';
+import type { LabState } from '../../core/state/model.ts';
 import { updateInstance } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { type LabSnapshot, snapshotTag } from '../../core/state/saved-vm.ts';
@@ -41,7 +41,7 @@ async function saveVm(
     ...snapshot,
     nodes: snapshot.nodes.map((node) => (node.uuid === running.uuid ? { ...node, memory } : node)),
   });
-  return ok({ change: (document) => updateSnapshot(document, running.snapshot, addMemory) });
+  return ok({ change: (state) => updateSnapshot(state, running.snapshot, addMemory) });
 }
 
 /**
@@ -50,12 +50,12 @@ async function saveVm(
  */
 const revertDisks: Effect<'revert_disks'> = async (context, running, record) => {
   const { hypervisor, identifiers, layout } = context.ports;
-  const { operation } = context.session.document;
-  const snapshot = findLabSnapshot(context.session.document, running.snapshot);
+  const { operation } = context.session.state;
+  const snapshot = findLabSnapshot(context.session.state, running.snapshot);
   const saved = snapshot?.nodes.find(({ uuid }) => uuid === running.uuid);
   if (snapshot === undefined || saved === undefined || operation === null)
     throw new Error(`${context.name} is not in snapshot ${running.snapshot}`);
-  const marked = await record({ change: (document) => beginRestore(document, snapshot.name, operation.scope) });
+  const marked = await record({ change: (state) => beginRestore(state, snapshot.name, operation.scope) });
   if (!marked.ok) return marked;
   const files = savedFiles(layout, getNodeRecord(context), snapshotTag(snapshot.name));
   const reverted = await hypervisor.revertDisks(running, files);
@@ -63,14 +63,14 @@ const revertDisks: Effect<'revert_disks'> = async (context, running, record) => 
   const isKept = saved.memory !== null && operation.asked?.options.includes('--keep-clock') === true;
   const recordClock = updateInstance(running, (instance) => withKeptClock(instance, { isKept }));
   return ok({
-    change: (document) => {
-      const next = revertNode(recordClock(document), saved, identifiers.sha256);
-      return countUnfinishedReverts(document) === 1 ? finishRestore(next, snapshot, operation.scope) : next;
+    change: (state) => {
+      const next = revertNode(recordClock(state), saved, identifiers.sha256);
+      return countUnfinishedReverts(state) === 1 ? finishRestore(next, snapshot, operation.scope) : next;
     },
   });
 };
 
-function countUnfinishedReverts({ operation }: StateDocument): number {
+function countUnfinishedReverts({ operation }: LabState): number {
   return (operation?.steps ?? []).filter(({ action, state }) => action.kind === 'revert_disks' && state !== 'complete')
     .length;
 }

@@ -20,7 +20,7 @@ const suspendVm: Effect<'suspend_vm'> = async (context, running, record) => {
   if (!saved.ok) return saved;
   const ended = await hypervisor.terminate(running, vmTarget(layout, getNodeRecord(context)));
   const released = ended.ok ? await releaseHostResources(context, running) : ended;
-  return released.ok ? ok({ outputs: { power: 'stopped', stoppedBy: null, leaving: null } }) : released;
+  return released.ok ? ok({ outputs: { power: 'stopped', stoppedBy: null, isShuttingDown: null } }) : released;
 };
 
 /** If the save fails, the guest runs again. */
@@ -49,7 +49,7 @@ async function saveAndCommit(
     return record({ change: updateInstance(running, (each) => withSuspension(each, saved.value)) });
   const continued = await hypervisor.cont(running, vmTarget(layout, instance));
   await record(await deleteSuspendData(context, running));
-  if (saved.ok) return fail(notRunning(context.session.document, instance, 'recorded'));
+  if (saved.ok) return fail(notRunning(context.session.state, instance, 'recorded'));
   return continued.ok ? saved : fail(...saved.failures, ...continued.failures);
 }
 

@@ -4,7 +4,6 @@ import type { ActionOf } from '../../core/plan/actions.ts';
 import { type Evidence, needsReboot } from '../../core/recovery/evidence.ts';
 import type { Halt } from '../../core/spec/vm.ts';
 import type { Running } from '../../core/state/permits.ts';
-import { resourceOutputs } from '../../core/state/queries.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { requireNoDiskLoss } from '../inspect/disks.ts';
 import { getNodeRecord, type NodeContext, vmTarget } from '../runtime/context.ts';
@@ -24,7 +23,7 @@ export async function observeBeforeStart(
 ): Promise<Result<Evidence>> {
   const { clock, events, hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
-  const isShuttingDown = resourceOutputs(record, 'vm').leaving === true;
+  const isShuttingDown = record.vm.outputs.isShuttingDown === true;
   const deadlineMs = clock.monotonicMs() + shutdownTimeoutMs;
   for (let probes = 0; ; probes += 1) {
     const evidence = await hypervisor.observe(vmTarget(layout, record));

@@ -9,7 +9,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import { requestedSpec } from '../../core/state/resize.ts';
 import type { PrivateTransport, VmConfig } from '../../ports/backend.ts';
 import { selectFirmware } from '../inspect/firmware.ts';
-import { getDeployment, type NodeContext, shareSockets } from '../runtime/context.ts';
+import { getLab, type NodeContext, shareSockets } from '../runtime/context.ts';
 
 /** Combines a node's state with the preflight results. */
 export async function buildVmConfig(context: NodeContext, record: NodeRecord): Promise<Result<VmConfig>> {
@@ -27,9 +27,9 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
   const hostSize = { hostCpus: resources.cpus(), hostMemoryBytes: resources.memory().totalBytes };
   const firmware = await selectFirmware(context.ports, record, features);
   if (!firmware.ok) return firmware;
-  const deployment = getDeployment(context).id;
+  const labId = getLab(context).id;
   const macOf = (nic: 'management' | 'private') =>
-    macAddress({ deployment, address: record.address, nic }, identifiers.sha256);
+    macAddress({ labId, address: record.address, nic }, identifiers.sha256);
   return ok({
     ...spec,
     ...hypervisor.hotplugLimits({ ...spec, ...hostSize, arch: machine.arch, features }),
@@ -49,7 +49,7 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
       ...buildTransport(
         context,
         record,
-        record.madeFor.runtime.network === 'bridge' ? 'bridge' : context.host.transport,
+        record.labSettings.runtime.network === 'bridge' ? 'bridge' : context.host.transport,
       ),
     },
     serialLog: layout.absolute(labPaths.serialLog(record.folder)),
@@ -99,7 +99,7 @@ function buildTransport(
     case 'bridge':
       return { transport, tap: tapName(record.address) };
     case 'multicast':
-      return { transport, ...multicastGroup(getDeployment(context).id, identifiers.sha256) };
+      return { transport, ...multicastGroup(getLab(context).id, identifiers.sha256) };
   }
 }
 
@@ -115,9 +115,8 @@ function buildShares({ ports: { layout } }: NodeContext, record: NodeRecord): Vm
 }
 
 function buildDataDisks(context: NodeContext, record: NodeRecord): VmConfig['dataDisks'] {
-  return record.parts.flatMap((part) => {
-    if (part.kind !== 'data_disk' || part.disk === null || part.file === null) return [];
-    const serial = diskSerial(part.disk, context.ports.identifiers.sha256);
-    return [{ file: context.ports.layout.absolute(part.file), serial }];
-  });
+  return record.disks.map(({ disk, file }) => ({
+    file: context.ports.layout.absolute(file),
+    serial: diskSerial(disk, context.ports.identifiers.sha256),
+  }));
 }

@@ -15,7 +15,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { type StateDocument, stateSchemaVersion } from '../../core/state/model.ts';
+import { type LabState, stateSchemaVersion } from '../../core/state/model.ts';
 import { checksumPrefix, stateJson } from '../../core/state/serialize.ts';
 import type { Identifiers, Processes } from '../../ports/host.ts';
 import type { SchemaBackup, DiskFullPolicy } from '../../ports/state.ts';
@@ -53,9 +53,9 @@ interface CommitRequest {
 
 /** Commits `next` as the successor of `base`. Fails with `state_stale` if another writer committed first. */
 export async function commitState(
-  { base, next }: { readonly base: StateDocument | null; readonly next: StateDocument },
+  { base, next }: { readonly base: LabState | null; readonly next: LabState },
   store: CommitOptions,
-): Promise<Result<StateDocument>> {
+): Promise<Result<LabState>> {
   // Only the first commit may create the lab directory. A later commit must not bring back a purged lab.
   const ready = base === null ? await createStateDirectory(store.folder) : await backUpOlderSchema(store.folder, base);
   if (!ready.ok) return ready;
@@ -65,12 +65,12 @@ export async function commitState(
 
 /** Commits on top of a base identified only by number and fingerprint, so the base may be a damaged file. */
 export async function publishState(
-  next: StateDocument,
+  next: LabState,
   base: CommitRequest['base'],
   store: CommitOptions,
-): Promise<Result<StateDocument>> {
+): Promise<Result<LabState>> {
   const { folder: directory, keep, identifiers, processes, faults = {} } = store;
-  const state: StateDocument = {
+  const state: LabState = {
     ...next,
     schema: stateSchemaVersion,
     version: base.version + 1,
@@ -100,7 +100,7 @@ async function createStateDirectory(directory: string): Promise<Result<void>> {
  * only once, because that conversion is the main cost of a commit after its two syncs.
  */
 function encodeState(
-  state: StateDocument,
+  state: LabState,
   { sha256 }: Pick<Identifiers, 'sha256'>,
 ): { readonly head: string; readonly bytes: Uint8Array } {
   const json = Buffer.from(`${stateJson(state)}\n`);
@@ -249,7 +249,7 @@ function readFileIdentity(path: string): string {
 }
 
 /** Durably backs up a base with an older schema before the first commit in the current schema. */
-async function backUpOlderSchema(directory: string, base: StateDocument): Promise<Result<void>> {
+async function backUpOlderSchema(directory: string, base: LabState): Promise<Result<void>> {
   const backup = schemaBackupOf(directory, base);
   if (backup === null) return ok(undefined);
   const text = await readPrivateFile(join(directory, versionFileName(base.version)), { maxBytes: maxStateBytes });
@@ -265,7 +265,7 @@ async function backUpOlderSchema(directory: string, base: StateDocument): Promis
 }
 
 /** Returns the stored schema and the backup path of an upgraded state, or null if its file has the current schema. */
-export function schemaBackupOf(directory: string, state: StateDocument): SchemaBackup | null {
+export function schemaBackupOf(directory: string, state: LabState): SchemaBackup | null {
   const info = cachedFileInfo(state);
   if (info === null || info.schema === stateSchemaVersion) return null;
   const [name = ''] = versionFileName(state.version).split('.');

@@ -3,7 +3,7 @@ import { lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Sha256 } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import type { ProcessIdentity, StateDocument } from '../../core/state/model.ts';
+import type { ProcessIdentity, LabState } from '../../core/state/model.ts';
 import { type DecodedState, decodeStateFile } from '../../core/state/serialize.ts';
 import { errorCode, fileFailure, fileKindOfStats, readPrivateFile } from '../files/fs.ts';
 import { decodeProcessIdentity, encodeProcessIdentity, processIdentityPattern } from '../system/process-identity.ts';
@@ -18,7 +18,7 @@ const maxReadAttempts = 20;
 const maxPlausibleVersion = 9_000_000_000;
 
 /** Reads the newest state, or null if there is none. Fails if that version is damaged or has a newer schema. */
-export async function readNewest(directory: string, sha256: Sha256): Promise<Result<StateDocument | null>> {
+export async function readNewest(directory: string, sha256: Sha256): Promise<Result<LabState | null>> {
   for (let attempt = 0; attempt < maxReadAttempts; attempt += 1) {
     const listing = listState(directory);
     if (!listing.ok) return listing;
@@ -35,7 +35,7 @@ export async function readNewest(directory: string, sha256: Sha256): Promise<Res
 }
 
 /** Reads the newest valid state, skipping damaged versions. For read-only commands. */
-export async function readLastGood(directory: string, sha256: Sha256): Promise<Result<StateDocument | null>> {
+export async function readLastGood(directory: string, sha256: Sha256): Promise<Result<LabState | null>> {
   const listing = listState(directory);
   return listing.ok ? ok((await findLastGood(directory, listing.value.versions, sha256))?.state ?? null) : listing;
 }
@@ -45,8 +45,8 @@ async function requireValid(
   directory: string,
   versions: readonly number[],
   sha256: Sha256,
-): Promise<Result<StateDocument>> {
-  if (decoded.kind === 'good') return ok(decoded.document);
+): Promise<Result<LabState>> {
+  if (decoded.kind === 'good') return ok(decoded.state);
   const newest = versions.at(-1) ?? 0;
   const file = join(directory, versionFileName(newest));
   if (decoded.kind === 'newer') return fail(failure('state_newer_schema', { file, writtenBy: decoded.writtenBy }));
@@ -59,11 +59,11 @@ async function findLastGood(
   directory: string,
   versions: readonly number[],
   sha256: Sha256,
-): Promise<{ readonly file: string; readonly state: StateDocument } | null> {
+): Promise<{ readonly file: string; readonly state: LabState } | null> {
   for (const version of versions.toReversed()) {
     const decoded = await readVersion(directory, version, sha256);
     if (decoded.ok && decoded.value?.kind === 'good') {
-      return { file: join(directory, versionFileName(version)), state: decoded.value.document };
+      return { file: join(directory, versionFileName(version)), state: decoded.value.state };
     }
   }
   return null;
@@ -78,7 +78,7 @@ async function readVersion(directory: string, version: number, sha256: Sha256): 
   }
   if (text.value === null) return ok(null);
   const decoded = decodeStateFile(text.value, { version, sha256, validHead });
-  if (decoded.kind === 'good') cacheFileInfo(decoded.document, { text: text.value, schema: decoded.schema });
+  if (decoded.kind === 'good') cacheFileInfo(decoded.state, { text: text.value, schema: decoded.schema });
   return ok(decoded);
 }
 
@@ -150,17 +150,17 @@ interface StateFileInfo {
   readonly schema: number;
 }
 
-const fileInfoByState = new WeakMap<StateDocument, StateFileInfo>();
+const fileInfoByState = new WeakMap<LabState, StateFileInfo>();
 /** The head of the last file that was read or committed. Every lock check reads that file again. */
 let validHead = '';
 
 /** Saves the next commit from encoding its base again, which would be impossible for an older schema. */
-export function cacheFileInfo(state: StateDocument, file: { readonly text: string; readonly schema: number }): void {
+export function cacheFileInfo(state: LabState, file: { readonly text: string; readonly schema: number }): void {
   validHead = file.text.slice(0, headLength);
   fileInfoByState.set(state, { head: validHead, schema: file.schema });
 }
 
 /** Returns null for a state that this process has neither read nor committed. */
-export function cachedFileInfo(state: StateDocument): StateFileInfo | null {
+export function cachedFileInfo(state: LabState): StateFileInfo | null {
   return fileInfoByState.get(state) ?? null;
 }

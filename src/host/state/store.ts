@@ -2,7 +2,7 @@
 import { readdir, rmdir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { StateDocument } from '../../core/state/model.ts';
+import type { LabState } from '../../core/state/model.ts';
 import { holdsFence } from '../../core/state/operations.ts';
 import { labDirectories } from '../../core/state/paths.ts';
 import type { LockCheck } from '../../core/state/permits.ts';
@@ -101,7 +101,7 @@ export function createStateStore(options: StateStoreOptions): StateStore {
   };
 }
 
-function requireOwner(newest: Result<StateDocument | null>, token: string): Result<void> {
+function requireOwner(newest: Result<LabState | null>, token: string): Result<void> {
   if (!newest.ok) return newest;
   if (newest.value !== null && holdsFence(newest.value, token)) return ok(undefined);
   return fail(failure('fenced', { epoch: newest.value?.fence.epoch ?? 0 }));
@@ -116,7 +116,7 @@ function newestVersion(directory: string): number {
  * Commits `next` on top of a damaged newest version. On a full disk it deletes only versions older than the one that
  * `next` was derived from.
  */
-function rebuildState(next: StateDocument, store: CommitOptions): Promise<Result<StateDocument>> {
+function rebuildState(next: LabState, store: CommitOptions): Promise<Result<LabState>> {
   const { folder: directory } = store;
   return retryOnDiskFull(
     { state: directory, whenFull: 'delete_old_versions', keepFrom: next.version, folder: directory },
@@ -124,7 +124,7 @@ function rebuildState(next: StateDocument, store: CommitOptions): Promise<Result
   );
 }
 
-async function commitOverDamaged(next: StateDocument, store: CommitOptions): Promise<Result<StateDocument>> {
+async function commitOverDamaged(next: LabState, store: CommitOptions): Promise<Result<LabState>> {
   const listing = listState(store.folder);
   if (!listing.ok) return listing;
   const version = listing.value.versions.at(-1) ?? 0;

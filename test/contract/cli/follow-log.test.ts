@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { labPaths } from '../../../src/core/state/paths.ts';
-import { type RecordedEvent, recordEvent, type StateDocument } from '../../../src/core/state/model.ts';
+import { type RecordedEvent, recordEvent, type LabState } from '../../../src/core/state/model.ts';
 import { until } from '../../lab/until.ts';
 import { modelDocument } from '../../fakes/model-document.ts';
 import { openFileStore } from '../host/state/store/open-file-store.ts';
@@ -13,10 +13,9 @@ const root = join(import.meta.dirname, '../../..');
 const home = mkdtempSync(join(tmpdir(), 'paddock-follow-'));
 
 /** Only a VM that has run has a log. */
-function withVmRunning(document: StateDocument): StateDocument {
-  const meta = document.nodes['meta']!;
-  const parts = meta.parts.map((part) => (part.kind === 'vm' ? { ...part, state: 'complete' as const } : part));
-  return { ...document, nodes: { meta: { ...meta, parts } } };
+function withVmRunning(state: LabState): LabState {
+  const meta = state.nodes['meta']!;
+  return { ...state, nodes: { meta: { ...meta, vm: { ...meta.vm, state: 'complete' } } } };
 }
 
 function bash(line: string) {
@@ -28,10 +27,10 @@ function bash(line: string) {
 beforeAll(async () => {
   const built = spawnSync(process.execPath, [join(root, 'scripts', 'build.mjs'), '--if-stale'], { encoding: 'utf8' });
   expect(built.stderr).toBe('');
-  const document = withVmRunning(modelDocument());
-  const committed = await openFileStore(home).commit(null, document);
+  const state = withVmRunning(modelDocument());
+  const committed = await openFileStore(home).commit(null, state);
   if (!committed.ok) throw new Error(JSON.stringify(committed.failures));
-  const log = join(home, labPaths.serialLog(document.nodes['meta']!.folder));
+  const log = join(home, labPaths.serialLog(state.nodes['meta']!.folder));
   mkdirSync(join(log, '..'), { recursive: true });
   writeFileSync(log, 'first\nsecond \u009b31mred\n');
 }, 60_000);

@@ -22,7 +22,7 @@ async function runningLab() {
     expect(result.exit, result.stderr).toBe(0);
   };
   await run('up --no-wait');
-  const cached = lab.document().nodes['meta'].image.path;
+  const cached = lab.state().nodes['meta'].image.path;
   return { lab, run, cached, own: join(lab.home, 'bases', basename(cached)) };
 }
 

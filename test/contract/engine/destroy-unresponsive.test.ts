@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { NodeRecord } from '../../../src/core/state/model.ts';
+import { allResources } from '../../../src/core/state/resources.ts';
 import { type FakeLab, openFakeLab } from '../../crash/fake-lab.ts';
 import { killAt } from '../../crash/kill-at.ts';
 import { until } from '../../lab/until.ts';
@@ -30,14 +31,14 @@ const run = async (...args: readonly string[]): Promise<{ readonly exit: number 
 };
 
 function record(): NodeRecord {
-  const found = it.lab.document().nodes['node-1'];
+  const found = it.lab.state().nodes['node-1'];
   if (found === undefined) throw new Error('no record of node-1');
   return found;
 }
 
 /** The recorded files of the node that exist on disk. */
 const existingFiles = (): readonly string[] =>
-  record().parts.flatMap(({ file }) => (file !== null && existsSync(join(it.lab.home, file)) ? [file] : []));
+  allResources(record()).flatMap(({ file }) => (file !== null && existsSync(join(it.lab.home, file)) ? [file] : []));
 const vmNames = (): readonly string[] => it.lab.vms().map(({ name }) => name);
 
 beforeAll(async () => {
@@ -61,8 +62,8 @@ describe('destroying a node whose process may still be running', () => {
 
   const expectNothingDeleted = (): void => {
     expect(existingFiles()).toEqual(files);
-    expect(record().life).toBe('committed');
-    expect(record().parts.filter(({ state }) => state === 'destroyed')).toEqual([]);
+    expect(record().phase).toBe('committed');
+    expect(allResources(record()).filter(({ state }) => state === 'destroyed')).toEqual([]);
   };
 
   test('deletes nothing and reports the evidence, then succeeds after stop --force', async () => {
@@ -79,20 +80,20 @@ describe('destroying a node whose process may still be running', () => {
     expectNothingDeleted();
     expect((await run('destroy', 'node-1', '--yes')).exit).toBe(0);
     expect(existingFiles()).toEqual([]);
-    expect(record().life).toBe('destroyed');
+    expect(record().phase).toBe('destroyed');
   });
 
   test('partially destroys the lab and finishes after the process exits', async () => {
     const whole = await run('destroy', '--yes');
     expect(whole).toMatchObject({ exit: 5, answer: { error: 'partial' } });
     expect(whole.answer.next).toContain('paddock destroy node-1');
-    expect(it.lab.document().nodes['meta']?.life).toBe('destroyed');
+    expect(it.lab.state().nodes['meta']?.phase).toBe('destroyed');
     expectNothingDeleted();
     process.kill(it.lab.vms().find(({ name }) => name === 'node-1')?.pid ?? 0, 'SIGKILL');
     await until('the process to end', () => !vmNames().includes('node-1'));
     expect((await run('destroy', 'node-1', '--yes')).exit).toBe(0);
     expect(existingFiles()).toEqual([]);
-    expect(it.lab.document().deployment).toBeNull();
+    expect(it.lab.state().lab).toBeNull();
   });
 });
 
@@ -101,19 +102,19 @@ test('failed resources are torn down', async () => {
   const up = await run('up');
   expect(up).toMatchObject({ exit: 5, answer: { reason: 'qemu_exited' } });
   expect(up.answer.next).toContain('paddock up node-1');
-  expect(record().parts.find(({ kind }) => kind === 'vm')?.state).toBe('error');
+  expect(record().vm.state).toBe('error');
   it.fake.tell(usual);
   expect((await run('destroy', 'node-1', '--yes')).exit).toBe(0);
   expect(existingFiles()).toEqual([]);
-  expect(record().parts.filter(({ state }) => state !== 'destroyed')).toEqual([]);
+  expect(allResources(record()).filter(({ state }) => state !== 'destroyed')).toEqual([]);
 });
 
 test('resources left by a killed command are torn down', async () => {
   const killed = it.lab.start(['up', 'node-1'], it);
   expect(await killAt(killed, { state: join(it.lab.home, 'state'), commits: 12, afterMs: 0 })).toBe(true);
-  expect(record().life).toBe('creating');
+  expect(record().phase).toBe('creating');
   expect((await run('destroy', 'node-1', '--yes')).exit).toBe(0);
   expect(existingFiles()).toEqual([]);
-  expect(record().parts.filter(({ state }) => state !== 'destroyed')).toEqual([]);
+  expect(allResources(record()).filter(({ state }) => state !== 'destroyed')).toEqual([]);
   expect(vmNames()).toEqual(['meta']);
 });

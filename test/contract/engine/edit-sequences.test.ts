@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
-import type { StateDocument } from '../../../src/core/state/model.ts';
+import type { LabState } from '../../../src/core/state/model.ts';
 import { createManifestModel, editedTexts, renderManifestModel } from './arbitrary-edits.ts';
 import { copyOf, modelCli, type ModelCli } from '../../unit/cli/model-cli.ts';
 
@@ -54,9 +54,9 @@ interface Standing {
   readonly files: readonly string[];
 }
 
-function survivors({ host, document }: ModelCli): Standing {
-  const { nodes = {} }: Partial<StateDocument> = document() ?? {};
-  const instances = Object.values(nodes).filter(({ life }) => life === 'committed');
+function survivors({ host, state: document }: ModelCli): Standing {
+  const { nodes = {} }: Partial<LabState> = document() ?? {};
+  const instances = Object.values(nodes).filter(({ phase }) => phase === 'committed');
   return {
     lives: instances.map(({ name, uuid }) => `${name} ${uuid}`).sort(),
     files: [...host.files.keys()].filter((file) => /\.qcow2$|\/keys\//u.test(file)).sort(),
@@ -75,7 +75,7 @@ test('non-destructive commands delete nothing after any sequence of edits', asyn
         const { exit } = await cli.run(line);
         exits.set(exit, (exits.get(exit) ?? 0) + 1);
         const after = survivors(cli);
-        expect(before.lives.filter((life) => !after.lives.includes(life))).toEqual([]);
+        expect(before.lives.filter((instance) => !after.lives.includes(instance))).toEqual([]);
         expect(before.files.filter((file) => !after.files.includes(file))).toEqual([]);
         expect(cli.host.effects.filter((effect) => /^(?:remove|erase) /u.test(effect))).toEqual([]);
       }

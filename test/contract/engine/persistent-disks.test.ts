@@ -43,12 +43,12 @@ interface Attached {
 }
 
 /** The persistent disks of the current instance. */
-function attached({ document }: ModelCli): readonly Attached[] {
+function attached({ state: document }: ModelCli): readonly Attached[] {
   const own = document()?.nodes['n1'];
-  if (own === undefined || own.life === 'destroyed') return [];
-  return own.parts.flatMap(({ disk, diskUuid }) => {
+  if (own === undefined || own.phase === 'destroyed') return [];
+  return own.disks.flatMap(({ disk, diskUuid }) => {
     const spec = own.spec.disks.find(({ id, persistent }) => id === disk && persistent);
-    return spec === undefined || diskUuid === null ? [] : [{ spec, file: labPaths.dataDisk(diskUuid) }];
+    return spec === undefined ? [] : [{ spec, file: labPaths.dataDisk(diskUuid) }];
   });
 }
 

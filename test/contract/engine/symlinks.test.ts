@@ -37,7 +37,7 @@ test.each([
   ['disk delete old /data', 'disks'],
 ])('%s deletes nothing when %s is a symlink', { timeout: 60_000 }, async (command, relative) => {
   const { lab } = fake;
-  const path = join(lab.home, relative.replace('NODE', lab.document().nodes['meta'].folder));
+  const path = join(lab.home, relative.replace('NODE', lab.state().nodes['meta'].folder));
   const outside = join(lab.folder, 'outside');
   renameSync(path, outside);
   symlinkSync(outside, path);
@@ -49,5 +49,5 @@ test.each([
   const refused = await run(`${command} --yes`);
   expect(JSON.parse(refused.stdout)).toMatchObject({ reason: 'foreign_file' });
   expect(labFiles()).toEqual(before);
-  expect(lab.document().nodes['meta'].life).toBe('committed');
+  expect(lab.state().nodes['meta'].phase).toBe('committed');
 });

@@ -146,10 +146,10 @@ describe('a script', () => {
   it('is killed in the guest when the command is aborted', async () => {
     const pids = join(directory, 'pids');
     const stop = new AbortController();
-    const going = run(stubborn(pids), { signal: stop.signal });
+    const running = run(stubborn(pids), { signal: stop.signal });
     await until('the script to run', () => existsSync(pids));
     stop.abort();
-    expect((await going).ended).toMatchObject({ failures: [{ reason: 'interrupted' }] });
+    expect((await running).ended).toMatchObject({ failures: [{ reason: 'interrupted' }] });
     await until('its session to end', () => !pidsIn(pids).some(isAlive));
   });
 });

@@ -25,11 +25,10 @@ function statDisk(path: string): DiskStats {
 
 /** Hashes the current disks of a node, which must be stopped. */
 export function diskHashes(lab: Lab, node: string): ReadonlyMap<string, string> {
-  const { folder = '', parts = [] } = lab.document().nodes[node] ?? {};
-  const disks = parts.flatMap(({ kind, file }) => (kind === 'data_disk' && file !== null ? [file] : []));
+  const { folder = '', disks = [] } = lab.state().nodes[node] ?? {};
   const hash = (file: string): string =>
     createHash('sha256')
       .update(readFileSync(join(lab.home, file)))
       .digest('hex');
-  return new Map([`${folder}/root.qcow2`, ...disks].map((file) => [file, hash(file)]));
+  return new Map([`${folder}/root.qcow2`, ...disks.map(({ file }) => file)].map((file) => [file, hash(file)]));
 }

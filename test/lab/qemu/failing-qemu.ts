@@ -1,15 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { StateDocument } from '../../../src/core/state/model.ts';
+import type { LabState } from '../../../src/core/state/model.ts';
 import type { Lab } from '../open-lab.ts';
 import { installQemuWrapper } from './wrapper.ts';
+import { parseState } from '../parse-state.ts';
 
 /** A QEMU wrapper that answers capability queries but exits when it launches a VM. */
 export interface FailingQemu {
   /** A PATH with the wrapper first. */
   readonly path: string;
   /** The latest state at the time of the node's last launch. */
-  readonly documentAtLaunch: (node: string) => StateDocument;
+  readonly documentAtLaunch: (node: string) => LabState;
   /** The exit time of the node's QEMU, in milliseconds since the epoch. */
   readonly diedAtMs: (node: string) => number;
 }
@@ -24,7 +25,7 @@ export function installFailingQemu(lab: Lab): FailingQemu {
   const { bin, path } = installQemuWrapper(lab, 'dying', (at) => scriptFor({ ...at, state: join(lab.home, 'state') }));
   return {
     path,
-    documentAtLaunch: (node) => JSON.parse(readFileSync(join(bin, `${node}.json`), 'utf8')) as StateDocument,
+    documentAtLaunch: (node) => parseState(readFileSync(join(bin, `${node}.json`), 'utf8')),
     diedAtMs: (node) => Number(readFileSync(join(bin, `${node}.died`), 'utf8')),
   };
 }

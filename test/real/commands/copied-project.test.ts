@@ -23,7 +23,7 @@ test("a copy of a project cannot delete the original's lab by accident", async (
     cpSync(lab.manifest, join(project, 'paddock.yml'));
   }
   expect(await run(original, 'up')).toMatchObject({ exit: 0 });
-  const { version } = lab.document();
+  const { version } = lab.state();
 
   for (const line of ['purge --yes', 'destroy --yes', 'recreate --yes']) {
     const refused = await run(copy, line);
@@ -33,7 +33,7 @@ test("a copy of a project cannot delete the original's lab by accident", async (
   }
   const opened = await paddock.openLab({ cwd: join(copy, 'test'), env: { ...lab.env, PADDOCK_HOME: undefined } });
   await expect(opened.purge({ yes: true })).rejects.toMatchObject({ reason: 'lab_of_other_project' });
-  expect([lab.document().version, lab.vms().length]).toEqual([version, 1]);
+  expect([lab.state().version, lab.vms().length]).toEqual([version, 1]);
 
   expect(await run(copy, 'destroy --yes', { PADDOCK_LAB: 'default' })).toMatchObject({ exit: 0 });
   expect(await run(copy, 'purge --yes --lab default')).toMatchObject({ exit: 0 });

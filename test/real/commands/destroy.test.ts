@@ -42,7 +42,7 @@ withRealQemu(() => {
   });
 
   test('without a terminal and without --yes nothing is destroyed', async () => {
-    const before = lab.document().version;
+    const before = lab.state().version;
     for (const words of [['destroy'], ['destroy', 'meta'], ['purge']] as const) {
       const [command, ...names] = words;
       const ended = await lab.run([...words, '--json']);
@@ -50,7 +50,7 @@ withRealQemu(() => {
       const next = [['paddock', command, '--yes', ...names].join(' ')];
       expect(answerOf(ended.stdout)).toMatchObject({ reason: 'confirmation_required', next });
     }
-    expect(lab.document().version).toBe(before);
+    expect(lab.state().version).toBe(before);
     expect(lab.vms()).toHaveLength(1);
     expect(disks()).toHaveLength(2);
   });
@@ -112,16 +112,16 @@ withRealQemu(() => {
     expect(ended.stdout + ended.stderr).toContain('/data');
     const status = await lab.run(['status', '--json']);
     expect(JSON.parse(status.stdout)).toMatchObject({ retained: [{ path: '/data' }] });
-    expect(lab.document().retained.map((disk) => `${disk.diskUuid}.qcow2`)).toEqual([kept]);
+    expect(lab.state().retained.map((disk) => `${disk.diskUuid}.qcow2`)).toEqual([kept]);
   });
 
   test('a second destroy changes nothing', async () => {
-    const before = lab.document().version;
+    const before = lab.state().version;
     const ended = await lab.run(['destroy', '--yes', '--json']);
     expect([0, 2, 4]).toContain(ended.exit);
-    expect(lab.document().nodes['meta']?.life).toBe('destroyed');
+    expect(lab.state().nodes['meta']?.phase).toBe('destroyed');
     expect(disks()).toHaveLength(1);
-    expect(lab.document().version).toBeLessThanOrEqual(before + 4);
+    expect(lab.state().version).toBeLessThanOrEqual(before + 4);
   });
 
   test('purge deletes the lab directory and sockets but not the image cache', async () => {

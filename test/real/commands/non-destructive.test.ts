@@ -33,7 +33,7 @@ withRealQemu(() => {
   let disks: ReadonlyMap<string, DiskStats>;
   let stopped: ReadonlyMap<string, string>;
 
-  const uuidsNow = () => Object.fromEntries(Object.values(lab.document().nodes).map(({ name, uuid }) => [name, uuid]));
+  const uuidsNow = () => Object.fromEntries(Object.values(lab.state().nodes).map(({ name, uuid }) => [name, uuid]));
 
   /** Asserts that no disk was deleted, replaced or shrunk, and that instances and stopped disks are unchanged. */
   function expectUnharmed(line: string): void {

@@ -70,7 +70,7 @@ withRealQemu(() => {
       .sort()
       .map((name) => `${name} ${statSync(join(lab.home, name)).ino}`);
   /** Everything that a refused recreate must leave unchanged. */
-  const untouched = () => ({ vms: lab.vms(), disks: disks(), version: lab.document().version });
+  const untouched = () => ({ vms: lab.vms(), disks: disks(), version: lab.state().version });
 
   async function refusal(text: string, options: CommandOptions = {}): Promise<Answer['failures']> {
     return (await refused(text, options)).failures;
@@ -111,7 +111,7 @@ withRealQemu(() => {
     chmodSync(file, mode);
   }
 
-  const base = () => lab.document().nodes['meta']?.image?.path ?? '';
+  const base = () => lab.state().nodes['meta']?.image?.path ?? '';
   const noUserNetwork = () => `#!/bin/sh
 case " $* " in *' -netdev help '*) '${toolOf('qemu-system-x86_64')}' -netdev help | grep -v '^user$' ;;
 *) exec '${toolOf('qemu-system-x86_64')}' "$@" ;; esac

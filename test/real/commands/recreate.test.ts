@@ -32,7 +32,7 @@ withRealQemu(() => {
   };
   const inGuest = (node: string, script: string) => works(['exec', node, '--', 'sudo', '-n', 'sh', '-c', script]);
   const recordOf = (node: string): NodeRecord => {
-    const record = lab.document().nodes[node];
+    const record = lab.state().nodes[node];
     if (record === undefined) throw new Error(`no record of ${node}`);
     return record;
   };
@@ -93,7 +93,7 @@ withRealQemu(() => {
     expect(vmOf('node-1')?.uuid).toBe(old.uuid);
     expect(await inGuest('node-1', `cat /root-mark; ${mountData('data')}; cat /data/file`)).toBe('here\nprecious\n');
     expect(leftovers()).toEqual(before);
-    expect(lab.document()).toMatchObject({ replacements: {}, operation: null });
+    expect(lab.state()).toMatchObject({ replacements: {}, operation: null });
     expect(await instanceOf('meta')).toEqual(meta);
   });
 
@@ -107,7 +107,7 @@ withRealQemu(() => {
     await killAt(killed, { state: join(lab.home, 'state'), commits, afterMs: 5 });
     await works(['recreate', 'node-1', '--yes']);
     expect(recordOf('node-1').uuid).not.toBe(old);
-    expect(lab.document()).toMatchObject({ replacements: {}, retained: [], operation: null });
+    expect(lab.state()).toMatchObject({ replacements: {}, retained: [], operation: null });
     expect(lab.vms().map(({ uuid }) => uuid)).toEqual(['meta', 'node-1'].map((node) => recordOf(node).uuid));
     expect(readdirSync(join(lab.home, 'nodes'))).toHaveLength(2);
     expect(await inGuest('node-1', `${mountData('data')}; cat /data/file`)).toBe('precious\n');
@@ -124,13 +124,12 @@ withRealQemu(() => {
   });
 
   test('recreate does nothing without --yes or a terminal', async () => {
-    const before = { version: lab.document().version, vms: lab.vms() };
+    const before = { version: lab.state().version, vms: lab.vms() };
     const ended = await lab.run(['recreate', '--json']);
     expect(ended.exit).toBe(2);
     expect(JSON.parse(ended.stdout)).toMatchObject({ reason: 'confirmation_required' });
-    expect({ version: lab.document().version, vms: lab.vms() }).toEqual(before);
+    expect({ version: lab.state().version, vms: lab.vms() }).toEqual(before);
   });
 
-  const hostKeyOf = (record: NodeRecord): unknown =>
-    record.parts.find((part) => part.kind === 'host_key')?.outputs['publicKey'];
+  const hostKeyOf = (record: NodeRecord): unknown => record.hostKey.outputs['publicKey'];
 });

@@ -37,7 +37,7 @@ withRealQemu(() => {
     expect(await inGuest('ls /mnt/a; cat /mnt/b/file')).toBe('a');
 
     await run('stop');
-    const holder = createServer().listen(lab.document().nodes['meta']?.sshPort ?? 0, '127.0.0.1');
+    const holder = createServer().listen(lab.state().nodes['meta']?.sshPort ?? 0, '127.0.0.1');
     onTestFinished(() => void holder.close());
     await once(holder, 'listening');
     expect((await reload('')).stderr).toContain(`(pid ${process.pid})`);

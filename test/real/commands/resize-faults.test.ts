@@ -1,7 +1,6 @@
 import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { resourceOutputs } from '../../../src/core/state/queries.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { type MonitorProxy, openMonitorProxy } from '../../lab/qemu/monitor-proxy.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
@@ -33,16 +32,16 @@ withRealQemu(() => {
     writeFileSync(lab.manifest, oneNode.replace(/vm_cpu.*GiB/u, sizes));
   };
   const record = () => {
-    const meta = lab.document().nodes['meta'];
+    const meta = lab.state().nodes['meta'];
     if (meta === undefined) throw new Error('no meta');
     return meta;
   };
   /** The CPU counts in the state: applied, requested, present in the VM and online in the guest. */
   const recorded = () => {
-    const { askedCpus = null, cpus, guestCpus = null } = resourceOutputs(record(), 'vm');
+    const { askedCpus = null, cpus, guestCpus = null } = record().vm.outputs;
     return { applied: record().spec.cpus, asked: askedCpus, inVm: cpus, inGuest: guestCpus };
   };
-  const rootDisk = () => record().parts.find(({ kind }) => kind === 'root_disk');
+  const rootDisk = () => record().rootDisk;
   const instanceOf = async () => [lab.vms(), await inGuest('cat /proc/sys/kernel/random/boot_id')];
 
   async function expectUnfinished(shown: string, detail: RegExp): Promise<void> {
@@ -56,7 +55,7 @@ withRealQemu(() => {
     const status = await works(['status']);
     expect(status).toContain(`meta: resize is partly applied: vm_cpu ${shown}`);
     expect(status).toContain('next: paddock resize meta');
-    const { operation } = lab.document();
+    const { operation } = lab.state();
     expect(operation).toBeNull();
   }
 
@@ -68,7 +67,7 @@ withRealQemu(() => {
   }
 
   test('no CPU is added twice after a rejected hotplug and a dropped connection', async () => {
-    const life = await instanceOf();
+    const instance = await instanceOf();
     want(3, 1);
     monitor.plan('device_add', [null, 'refuse']);
     await expectUnfinished('3 requested, 2 observed', /not this one/u);
@@ -80,7 +79,7 @@ withRealQemu(() => {
     await works(['resize', 'meta']);
     expect(monitor.carriedOut()).toBe(0);
     await expectFinished(3);
-    expect(await instanceOf()).toEqual(life);
+    expect(await instanceOf()).toEqual(instance);
   });
 
   test.each([
@@ -88,7 +87,7 @@ withRealQemu(() => {
     { when: 'after', fault: 'hold_answer', rootGib: 3, left: 0 },
   ] as const)('after a kill $when QEMU grows a live disk, the next run uses the actual size', async (at) => {
     const { fault, rootGib, left } = at;
-    const life = await instanceOf();
+    const instance = await instanceOf();
     const file = join(lab.home, rootDisk()?.file ?? '');
     const { ino } = statSync(file);
     want(3, rootGib);
@@ -108,7 +107,7 @@ withRealQemu(() => {
     ]);
     expect(Number(await inGuest("df -k / | awk 'NR > 1 { print $2 }'")) * 1024).toBeGreaterThan((rootGib - 0.3) * gib);
     expect(statSync(file).ino).toBe(ino);
-    expect(await instanceOf()).toEqual(life);
+    expect(await instanceOf()).toEqual(instance);
     await works(['plan', '--exit-code']);
   });
 

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { allDisks } from '../../../src/core/state/resources.ts';
 import { type LoggedQemuImg, logQemuImg } from '../../lab/qemu/log-qemu-img.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { until } from '../../lab/until.ts';
@@ -101,9 +102,7 @@ df -k / /data 2>/dev/null | awk 'NR > 1 { print $2 }'`,
 }
 
 function disks(): readonly { readonly inode: number }[] {
-  const parts = lab.document().nodes['meta']?.parts ?? [];
-  const files = parts.filter(({ kind }) => kind === 'root_disk' || kind === 'data_disk');
-  return files.map(({ file }) => ({ inode: statSync(join(lab.home, file ?? '')).ino }));
+  return allDisks(lab.state().nodes['meta']).map(({ file }) => ({ inode: statSync(join(lab.home, file ?? '')).ino }));
 }
 
 const sentinels = (): Promise<string> => inGuest('cat /var/sentinel /data/sentinel');
@@ -191,7 +190,7 @@ test.each(['before', 'after'] as const)(
     qemuImg.stopAt(null);
     await done(['resize', 'meta']);
     expect(disks()).toEqual(inodes);
-    expect(lab.document().nodes['meta']?.spec.rootDiskBytes).toBe(root * gib);
+    expect(lab.state().nodes['meta']?.spec.rootDiskBytes).toBe(root * gib);
   },
 );
 
@@ -204,7 +203,7 @@ test.each([1, 2, 3, 4, 5])(
     process.kill(killed.qemuImg, 'SIGKILL');
     await killed.command.finished;
     await done(['resize', 'meta']);
-    expect(lab.document().nodes['meta']?.spec.rootDiskBytes).toBe(root * gib);
+    expect(lab.state().nodes['meta']?.spec.rootDiskBytes).toBe(root * gib);
     expectValidImage();
   },
 );
@@ -223,7 +222,7 @@ test('after a kill, the next run does not touch the image until the orphaned qem
   process.kill(pid, 'SIGCONT');
   await until('the end of qemu-img', () => qemuImg.writes().pid === null);
   await done(['resize', 'meta']);
-  expect(lab.document().nodes['meta']?.spec.rootDiskBytes).toBe(16 * gib);
+  expect(lab.state().nodes['meta']?.spec.rootDiskBytes).toBe(16 * gib);
   expectValidImage();
 });
 
@@ -233,7 +232,7 @@ test('a qemu-img crash is reported, and the next run completes the resize', asyn
   const ended = await command.finished;
   expect([ended.exit, ended.stderr], ended.stderr).toEqual([1, expect.stringContaining('next: paddock resize meta')]);
   await done(['resize', 'meta']);
-  expect(lab.document().nodes['meta']?.spec.rootDiskBytes).toBe(17 * gib);
+  expect(lab.state().nodes['meta']?.spec.rootDiskBytes).toBe(17 * gib);
   expectValidImage();
 });
 
@@ -268,7 +267,7 @@ async function growSlowly(root: number, written: number) {
 
 /** Leaked clusters are the only acceptable defect. */
 function expectValidImage(): void {
-  const file = lab.document().nodes['meta']?.parts.find(({ kind }) => kind === 'root_disk')?.file ?? '';
+  const file = lab.state().nodes['meta']?.rootDisk.file ?? '';
   const { status, stdout, stderr } = spawnSync('qemu-img', ['check', '-q', join(lab.home, file)], { encoding: 'utf8' });
   expect([0, 3], stdout + stderr).toContain(status);
 }

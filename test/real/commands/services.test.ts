@@ -27,7 +27,7 @@ withRealQemu(() => {
       for n in 11 99; do mkdir /tmp/$n; echo $n >/tmp/$n/index.html; busybox httpd -p 10.10.10.$n:80 -h /tmp/$n; done`);
     expect([curl('127.0.0.1:8080'), curl('127.0.0.1:8081')]).toEqual(['11', '']);
 
-    const { pid } = lab.document().nodes['node-1'].process;
+    const { pid } = lab.state().nodes['node-1'].process;
     writeFileSync(lab.manifest, withPorts('8080:10.10.10.99:80', '8081:10.10.10.11:80'));
     await run('up');
     expect([curl('127.0.0.1:8080'), curl('127.0.0.1:8081')]).toEqual(['99', '11']);

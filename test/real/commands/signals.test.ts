@@ -91,8 +91,8 @@ withRealQemu(() => {
       // Output lost to a full device is reported in one line. The command's changes remain.
       const lost = /^error: cannot write to stdout \(ENOSPC\)/mu.test(ended.stderr);
       expect(lost, line).toBe(line.endsWith('/dev/full'));
-      expect(lab.document().operation, line).toBeNull();
-      expect(lab.document().fence.owner, line).toBeNull();
+      expect(lab.state().operation, line).toBeNull();
+      expect(lab.state().fence.owner, line).toBeNull();
     }
     expect(lab.vms()).toHaveLength(1);
   });

@@ -42,13 +42,13 @@ withRealQemu(() => {
     ['a removed node', without, 'nodes_removed', ['destroy', 'node-1']],
   ])('%s: up refuses without changes, and the suggested command resolves it', async (_, manifest, reason, words) => {
     writeFileSync(lab.manifest, manifest);
-    const before = { vms: lab.vms(), version: lab.document().version };
+    const before = { vms: lab.vms(), version: lab.state().version };
     const ended = await lab.run(['up', '--json']);
     expect(ended.exit).toBe(4);
     const refused = JSON.parse(ended.stdout) as Refused;
     expect(refused).toMatchObject({ error: 'conflict', reason, left: 'nothing' });
     expect(refused.next.map((line) => line.split(' '))).toContainEqual(['paddock', ...words]);
-    expect({ vms: lab.vms(), version: lab.document().version }).toEqual(before);
+    expect({ vms: lab.vms(), version: lab.state().version }).toEqual(before);
     const asks = words[0] === 'resize' ? [] : ['--yes'];
     const resolving = await lab.run([...words, ...asks], { timeoutMs: 300_000 });
     expect(resolving.exit, resolving.stderr).toBe(0);

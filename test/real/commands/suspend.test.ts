@@ -27,7 +27,7 @@ function helpers(lab: Lab) {
     return stdout;
   };
   const guest = (script: string) => paddock('exec', 'meta', '--', 'sudo', 'sh', '-c', script);
-  const nodeFile = (name: string) => join(lab.home, lab.document().nodes['meta'].folder, name);
+  const nodeFile = (name: string) => join(lab.home, lab.state().nodes['meta'].folder, name);
   return {
     paddock,
     guest,

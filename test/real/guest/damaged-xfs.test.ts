@@ -52,8 +52,8 @@ withRealQemu(() => {
       await root(wrapping);
       await json('stop');
       const imageOf = (disk: string) => {
-        const part = it.document().nodes['meta']?.parts.find((each) => each.disk === disk);
-        return join(it.home, part?.file ?? 'none');
+        const resource = it.state().nodes['meta']?.disks.find((each) => each.disk === disk);
+        return join(it.home, resource?.file ?? 'none');
       };
       const [image, newer] = [imageOf('data'), imageOf('newer')];
       fillImage(image, damagedXfs);

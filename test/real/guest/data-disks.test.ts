@@ -118,8 +118,8 @@ async function report(words: readonly string[]): Promise<readonly string[]> {
 }
 
 function image(name: Name): string {
-  const part = lab.document().nodes['meta']?.parts.find(({ kind, disk }) => kind === 'data_disk' && disk === name);
-  return join(lab.home, part?.file ?? 'none');
+  const resource = lab.state().nodes['meta']?.disks.find(({ disk }) => disk === name);
+  return join(lab.home, resource?.file ?? 'none');
 }
 
 async function snapshotsOf(name: Name): Promise<readonly string[]> {
@@ -142,7 +142,7 @@ async function takeAway(name: Name): Promise<void> {
 }
 
 function driveOf(name: Name) {
-  const index = lab.document().nodes['meta']?.spec.disks.findIndex(({ id }) => id === name);
+  const index = lab.state().nodes['meta']?.spec.disks.findIndex(({ id }) => id === name);
   const image = `data${index}`;
   return { image, drive: { path: `/machine/peripheral/disk-${image}/virtio-backend`, property: 'drive' } };
 }

@@ -29,10 +29,7 @@ withRealQemu(() => {
   };
   const seen = ({ nodes }: OperationReport) =>
     nodes.map(({ state, ready, warnings }) => ({ state, ready, warnings: warnings.toSorted() }));
-  const dataDisk = (): string => {
-    const parts = lab.document().nodes['node-1']?.parts ?? [];
-    return join(lab.home, parts.find(({ kind }) => kind === 'data_disk')?.file ?? 'none');
-  };
+  const dataDisk = (): string => join(lab.home, lab.state().nodes['node-1']?.disks[0]?.file ?? 'none');
   const bootIds = () =>
     Promise.all(['meta', 'node-1'].map((name) => inGuest(name, 'cat /proc/sys/kernel/random/boot_id')));
 

@@ -163,7 +163,7 @@ describe.skipIf(!present)('guest setup on two nodes', () => {
     const old = 'ssh -n -F none -o BatchMode=yes -o StrictHostKeyChecking=no -i ~/old node-1 hostname';
     expect((await inGuest('meta', old)).stdout).toBe('node-1');
     await up(manifest({ admin: '10.10.10.11', alias: 'pg' }));
-    expect(lab.document().deployment?.control).toBe('node-1');
+    expect(lab.state().lab?.control).toBe('node-1');
     expect((await inGuest('meta', old)).exit).toBe(255);
     expect((await inGuest('meta', 'ls ~/.ssh | grep paddock')).stdout).toBe('');
     expect(await inGuest('node-1', reach('meta', 'hq.lab', '10.10.10.10'))).toEqual({

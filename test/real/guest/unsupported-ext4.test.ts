@@ -23,7 +23,7 @@ let warnings: readonly string[];
 const digests = new Map<string, string>();
 
 const imageOf = (id: string) =>
-  join(lab.home, lab.document().nodes['meta']?.parts.find((part) => part.disk === id)?.file ?? 'missing');
+  join(lab.home, lab.state().nodes['meta']?.disks.find((resource) => resource.disk === id)?.file ?? 'missing');
 
 async function run(command: string) {
   const { exit, stdout, stderr } = await lab.run([command, '--json']);

@@ -64,11 +64,11 @@ withRealQemu(() => {
     await until('QEMU to start', () => lab.vms().length > 0);
     killed.child.kill('SIGKILL');
     await killed.finished;
-    expect(lab.document().operation).not.toBeNull();
-    expect(lab.document().fence.owner?.identity).toMatchObject({ pid: killed.child.pid, pidNamespace: 'pid:[0]' });
+    expect(lab.state().operation).not.toBeNull();
+    expect(lab.state().fence.owner?.identity).toMatchObject({ pid: killed.child.pid, pidNamespace: 'pid:[0]' });
 
     await expectLifeCycle(lab, async () => {
-      expect(lab.document()).toMatchObject({
+      expect(lab.state()).toMatchObject({
         operation: null,
         nodes: { meta: { process: { pid: lab.vms()[0]?.pid, pidNamespace: 'pid:[0]' } } },
       });

@@ -21,7 +21,7 @@ withRealQemu(() => {
       const { path } = installQemuWrapper(lab, 'bin', rejectHeadroom);
       const up = await lab.run(['up'], { env: { PATH: path }, timeoutMs: 280_000 });
       expect(up.exit, up.stderr).toBe(0);
-      const vm = lab.document().nodes['meta']?.parts.find(({ kind }) => kind === 'vm');
+      const vm = lab.state().nodes['meta']?.vm;
       expect(vm?.outputs).toMatchObject({ hotplugMemoryBytes: 0 });
       expect((await lab.run(['exec', 'meta', '--', 'cat', '/src/file'])).stdout).toBe('shared');
     } finally {

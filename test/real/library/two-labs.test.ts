@@ -20,7 +20,7 @@ describe('two labs in one process', () => {
       const stop = new AbortController();
       const up = kept.up({ signal: stop.signal, onEvent: ({ kind }) => kind === 'step_changed' && stop.abort() });
       await expectReason(up, 'interrupted');
-      expect(cli.document().fence.owner).toBeNull();
+      expect(cli.state().fence.owner).toBeNull();
       expect(JSON.parse((await cli.run(['up', '--json'])).stdout)).toMatchObject({
         status: 'complete',
         nodes: [{ ready: true }],
@@ -104,7 +104,7 @@ describe('two labs in one process', () => {
     const lab = await paddock.openLab(host);
     let isKilled = false;
     const onEvent = ({ kind }) => {
-      if (kind === 'step_changed') isKilled ||= process.kill(cli.document().fence.owner.identity.pid, 'SIGKILL');
+      if (kind === 'step_changed') isKilled ||= process.kill(cli.state().fence.owner.identity.pid, 'SIGKILL');
     };
     await expectReason(lab.stop({ onEvent }), 'internal_error');
     expect((await lab.stop({ force: true })).nodes).toMatchObject([{ state: 'stopped' }]);

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { StateDocument } from '../../../src/core/state/model.ts';
+import type { LabState } from '../../../src/core/state/model.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { readTrace, type TracedCall } from '../../lab/read-trace.ts';
@@ -24,8 +24,8 @@ function straceWorks(): boolean {
   }
 }
 
-function stateOf(document: StateDocument, node: string, step: string): string | undefined {
-  return document.operation?.steps.find(({ action }) => action.node === node && action.kind === step)?.state;
+function stateOf(state: LabState, node: string, step: string): string | undefined {
+  return state.operation?.steps.find(({ action }) => action.node === node && action.kind === step)?.state;
 }
 
 function only(calls: readonly TracedCall[], what: string): TracedCall {
@@ -40,7 +40,7 @@ withRealQemu(() => {
     return;
   }
   let lab: Lab;
-  let documents: readonly StateDocument[];
+  let documents: readonly LabState[];
   let calls: readonly TracedCall[];
 
   beforeAll(async () => {
@@ -59,7 +59,7 @@ withRealQemu(() => {
   });
 
   test.each(barriers)('$node: $step is durable before $program is executed', ({ node, step, program, words }) => {
-    const barrier = documents.find((document) => stateOf(document, node, step) === 'running');
+    const barrier = documents.find((state) => stateOf(state, node, step) === 'running');
     const version = String(barrier?.version).padStart(10, '0');
     const document = `${lab.home}/state/${version}.json`;
     const synced = only(

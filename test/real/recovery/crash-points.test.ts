@@ -121,10 +121,10 @@ async function keep(lab: Lab, text: string): Promise<void> {
 
 /** Asserts that the state has one disk for the path, and that it contains the text. */
 function expectKept(lab: Lab, text: string): void {
-  const { nodes, retained } = lab.document();
+  const { nodes, retained } = lab.state();
   const files = [
-    ...Object.values(nodes).flatMap(({ parts }) =>
-      parts.filter(({ disk, state }) => disk === 'data' && state === 'complete').map(({ file }) => file),
+    ...Object.values(nodes).flatMap(({ disks }) =>
+      disks.filter(({ disk, state }) => disk === 'data' && state === 'complete').map(({ file }) => file),
     ),
     ...retained.map(({ file }) => file),
   ];

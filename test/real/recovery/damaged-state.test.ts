@@ -2,12 +2,12 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { StatusReport } from '../../../src/core/report/reports.ts';
-import type { StateDocument } from '../../../src/core/state/model.ts';
+import type { LabState } from '../../../src/core/state/model.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { diskStats } from '../../lab/disks/disk-stats.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { expectSentinels, writeSentinels } from '../../lab/disks/sentinels.ts';
-import { writeDocument } from '../../lab/write-state.ts';
+import { writeState } from '../../lab/write-state.ts';
 
 /** One node. A full run has a protected node and an unprotected node. */
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
@@ -78,14 +78,14 @@ withRealQemu(() => {
   }
 
   /** Asserts that the state is restored with each node's applied spec, and that `up` has no work. */
-  async function expectRecovered(before: StateDocument): Promise<void> {
+  async function expectRecovered(before: LabState): Promise<void> {
     const vms = lab.vms();
     await succeed('recover --adopt --yes');
-    const { deployment, nodes } = lab.document();
-    expect(deployment?.applied).toEqual(before.deployment?.applied);
-    expect(deployment?.id).toBe(before.deployment?.id);
+    const { lab: labRecord, nodes } = lab.state();
+    expect(labRecord?.applied).toEqual(before.lab?.applied);
+    expect(labRecord?.id).toBe(before.lab?.id);
     // A one-node lab never uses the key, so there is none to recover.
-    if (isFull) expect(deployment?.controlKey).toBe(before.deployment?.controlKey);
+    if (isFull) expect(labRecord?.controlKey).toBe(before.lab?.controlKey);
     expect(nodes['meta']).toMatchObject({ uuid: before.nodes['meta']?.uuid, process: before.nodes['meta']?.process });
     expect(await run('destroy meta --yes')).toMatchObject({ exit: 4, answer: { reason: 'node_protected' } });
     await succeed('up');
@@ -110,7 +110,7 @@ withRealQemu(() => {
   test.each(isFull ? damages : damages.slice(0, 1))(
     'damaged latest state (%s) is reported and preserved, and the lab can be recovered',
     async (_, damage) => {
-      const before = lab.document();
+      const before = lab.state();
       damageNewest(damage);
       await expectHarmless(stateFiles().at(-1)?.[0] ?? '');
       await expectRecovered(before);
@@ -118,7 +118,7 @@ withRealQemu(() => {
   );
 
   test('recovers when every state version is {} and one node directory is missing', async () => {
-    const before = lab.document();
+    const before = lab.state();
     damageAll('{}');
     await expectHarmless(stateFiles().at(-1)?.[0] ?? '');
     const folder = join(lab.home, before.nodes[last]?.folder ?? '');
@@ -137,14 +137,14 @@ withRealQemu(() => {
   });
 
   test.runIf(isFull)('state from another lab is reported, and this lab can be stopped and recovered', async () => {
-    const before = lab.document();
-    const others = [before.deployment?.id, ...Object.values(before.nodes).map(({ uuid }) => uuid)];
-    writeDocument(lab, (document) => {
+    const before = lab.state();
+    const others = [before.lab?.id, ...Object.values(before.nodes).map(({ uuid }) => uuid)];
+    writeState(lab, (labState) => {
       const text = others.reduce(
         (all, uuid, index) => all.replaceAll((uuid ?? '').slice(0, 8), `eeeeeee${index}`),
-        JSON.stringify(document),
+        JSON.stringify(labState),
       );
-      return JSON.parse(text) as StateDocument;
+      return JSON.parse(text) as LabState;
     });
     await expectHarmless(`nodes/${before.nodes['meta']?.folder.slice('nodes/'.length) ?? ''}`);
     const untouched = stateFiles();
@@ -152,7 +152,7 @@ withRealQemu(() => {
     expect([lab.vms().map(({ name }) => name), stateFiles()]).toEqual([['meta'], untouched]);
     await succeed('recover --adopt --yes');
     await succeed('up');
-    expect(lab.document().deployment?.id).toBe(before.deployment?.id);
+    expect(lab.state().lab?.id).toBe(before.lab?.id);
     await expectSentinels(lab, marked);
   });
 

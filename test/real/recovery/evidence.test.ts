@@ -226,7 +226,7 @@ withRealQemu(() => {
   function socketsOf(): readonly string[] {
     const folder = join(lab.folder, 'run', 'paddock');
     const [name = ''] = readdirSync(folder);
-    const uuid = lab.document().nodes['meta']?.uuid ?? '';
+    const uuid = lab.state().nodes['meta']?.uuid ?? '';
     return ['qmp', 'probe'].map((kind) => join(folder, name, `${uuid.slice(0, 8)}.${kind}`));
   }
 });

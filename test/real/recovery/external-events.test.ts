@@ -10,7 +10,7 @@ import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { mountSmallDisk, type SmallDisk } from '../../lab/disks/small-disk.ts';
 import { startUnrelatedProcess, type UnrelatedProcess } from '../../lab/unrelated-process.ts';
 import { until } from '../../lab/until.ts';
-import { writeDocument } from '../../lab/write-state.ts';
+import { writeState } from '../../lab/write-state.ts';
 
 /** A full run adds a second node to test restarting several. */
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
@@ -35,10 +35,7 @@ withRealQemu(() => {
     expect(exit, stderr).toBe(0);
     return stdout;
   };
-  const dataDisk = (): string => {
-    const parts = lab.document().nodes['meta']?.parts ?? [];
-    return join(lab.home, parts.find(({ kind }) => kind === 'data_disk')?.file ?? 'none');
-  };
+  const dataDisk = (): string => join(lab.home, lab.state().nodes['meta']?.disks[0]?.file ?? 'none');
   const expectDurable = async (): Promise<void> => {
     expect(hashesIn(await inGuest(readBack('/data')))).toEqual(durable);
     expect(await inGuest('cat /data/kept')).toBe('kept\n');
@@ -62,12 +59,12 @@ withRealQemu(() => {
 
   /** The recorded QEMU pids now belong to other processes. */
   function reusePids(pids: readonly number[]): void {
-    writeDocument(lab, (document) => {
-      const nodes = Object.entries(document.nodes).map(([name, record], index) => {
+    writeState(lab, (state) => {
+      const nodes = Object.entries(state.nodes).map(([name, record], index) => {
         const process = record.process === null ? null : { ...record.process, pid: pids[index] ?? 0 };
         return [name, { ...record, process }] as const;
       });
-      return { ...document, nodes: Object.fromEntries(nodes) };
+      return { ...state, nodes: Object.fromEntries(nodes) };
     });
   }
 

@@ -68,7 +68,7 @@ withRealQemu(() => {
       await done('destroy', '--yes');
       expect(lab.vms()).toEqual([]);
       expect([readdirSync(join(lab.home, 'nodes')), readdirSync(join(lab.home, 'disks'))]).toEqual([[], []]);
-      const { operation, fence, version } = lab.document();
+      const { operation, fence, version } = lab.state();
       expect([operation, fence.owner]).toEqual([null, null]);
       expect(lab.documents().map((each) => each.version)).toContain(version - 1);
       expect(lab.documents().length).toBeLessThan(before.length);
@@ -158,7 +158,7 @@ withRealQemu(() => {
       expect(lab.vms()).toEqual([]);
       await done('destroy', '--yes');
       expect(readdirSync(join(lab.home, 'nodes'))).toEqual([]);
-      expect(lab.document()).toMatchObject({ operation: null, fence: { owner: null } });
+      expect(lab.state()).toMatchObject({ operation: null, fence: { owner: null } });
     });
   });
 });

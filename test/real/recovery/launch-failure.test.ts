@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Operation, StateDocument } from '../../../src/core/state/model.ts';
+import type { Operation, LabState } from '../../../src/core/state/model.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { type FailingQemu, installFailingQemu, failureLines } from '../../lab/qemu/failing-qemu.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
@@ -16,22 +16,18 @@ function stepsOf(operation: Operation | null, node: string): readonly string[] {
   return steps.filter(({ action }) => action.node === node).map(({ action, state }) => `${action.kind} ${state}`);
 }
 
-function resourcesOf(document: StateDocument, node: string) {
-  return Object.fromEntries((document.nodes[node]?.parts ?? []).map((part) => [part.kind, part]));
-}
-
 withRealQemu(() => {
   let lab: Lab;
   let qemu: FailingQemu;
   let up: Finished;
-  let failed: StateDocument;
+  let failed: LabState;
   let closed: Operation;
 
   beforeAll(async () => {
     lab = openLab({ manifest: twoNodes });
     qemu = installFailingQemu(lab);
     up = await lab.run(['up', '--json'], { env: { PATH: qemu.path } });
-    failed = lab.document();
+    failed = lab.state();
     const [only] = archivedOperations(lab.home);
     if (only === undefined) throw new Error('no operation was archived');
     closed = only;
@@ -68,10 +64,10 @@ withRealQemu(() => {
 
   test('the results of earlier steps stay in the state', () => {
     for (const node of nodes) {
-      const parts = resourcesOf(failed, node);
-      expect(parts['root_disk']).toMatchObject({ state: 'complete', outputs: { virtualSizeBytes: 2 ** 30 } });
-      expect(parts['host_key']?.outputs['publicKey']).toMatch(/^ssh-ed25519 /u);
-      expect(parts['vm']).toMatchObject({ state: 'error', error: { reason: 'qemu_exited' } });
+      const { rootDisk, hostKey, vm } = failed.nodes[node];
+      expect(rootDisk).toMatchObject({ state: 'complete', outputs: { virtualSizeBytes: 2 ** 30 } });
+      expect(hostKey.outputs['publicKey']).toMatch(/^ssh-ed25519 /u);
+      expect(vm).toMatchObject({ state: 'error', error: { reason: 'qemu_exited' } });
       expect(failed.nodes[node]?.sshPort).toBeGreaterThan(1_023);
     }
   });
@@ -79,7 +75,7 @@ withRealQemu(() => {
   test('destroy removes the partly created nodes', async () => {
     const destroy = await lab.run(['destroy', '--yes', '--json']);
     expect(destroy).toMatchObject({ exit: 0 });
-    expect(Object.values(lab.document().nodes).map(({ life }) => life)).toEqual(['destroyed', 'destroyed']);
+    expect(Object.values(lab.state().nodes).map(({ phase }) => phase)).toEqual(['destroyed', 'destroyed']);
     expect(readdirSync(join(lab.home, 'nodes'))).toEqual([]);
     expect(readdirSync(join(lab.home, 'disks'))).toEqual([]);
     expect(readdirSync(join(lab.home, 'keys')).filter((name) => name.startsWith('host-'))).toEqual([]);
@@ -89,18 +85,18 @@ withRealQemu(() => {
     const first = failed.nodes['meta']?.uuid;
     expect(await lab.run(['up', '--json'], { env: { PATH: qemu.path } })).toMatchObject({ exit: 1 });
     const launched = qemu.documentAtLaunch('meta');
-    expect(launched.nodes['meta']).toMatchObject({ life: 'creating' });
+    expect(launched.nodes['meta']).toMatchObject({ phase: 'creating' });
     expect(launched.nodes['meta']?.uuid).not.toBe(first);
     expect(stepsOf(launched.operation, 'meta')).toContain('start_vm running');
-    expect(resourcesOf(launched, 'meta')['vm']).toMatchObject({ state: 'running' });
-    const parts = resourcesOf(lab.document(), 'meta');
-    expect(parts['vm']).toMatchObject({
+    expect(launched.nodes['meta']?.vm).toMatchObject({ state: 'running' });
+    const { rootDisk, vm } = lab.state().nodes['meta'];
+    expect(vm).toMatchObject({
       state: 'error',
       error: { command: { name: 'qemu-system-x86_64', exitStatus: 3 } },
     });
-    expect(parts['root_disk']).toMatchObject({ state: 'complete', outputs: { virtualSizeBytes: 2 ** 30 } });
+    expect(rootDisk).toMatchObject({ state: 'complete', outputs: { virtualSizeBytes: 2 ** 30 } });
     expect(await lab.run(['destroy', '--yes', '--json'])).toMatchObject({ exit: 0 });
-    expect(lab.document().nodes['meta']?.life).toBe('destroyed');
+    expect(lab.state().nodes['meta']?.phase).toBe('destroyed');
     expect(readdirSync(join(lab.home, 'nodes'))).toEqual([]);
   });
 });

@@ -36,7 +36,7 @@ withRealQemu(() => {
     const old = asHalted({ lab, words, command, log, resume: qemu.letBegin });
     expect(await takeOver({ lab, env }, old, [words])).toBe('fenced');
     expect(lab.vms()).toHaveLength(1);
-    const [node] = Object.values(lab.document().nodes);
+    const [node] = Object.values(lab.state().nodes);
     expect(readFileSync(join(lab.home, node?.folder ?? '', 'qemu.log'), 'utf8')).toContain(
       'Failed to get "write" lock',
     );

@@ -38,7 +38,7 @@ withRealQemu(() => {
     const again = await lab.run([...kill.words, '--json']);
     expect(again.exit, again.stderr).toBe(0);
     expect(JSON.parse(again.stdout)).toMatchObject({ status: 'complete' });
-    const { operation, fence } = lab.document();
+    const { operation, fence } = lab.state();
     expect([operation, fence.owner]).toEqual([null, null]);
     expect(lab.vms()).toHaveLength(kill.words[0] === 'stop' ? 0 : 1);
     if (kill.words[0] === 'stop') return;

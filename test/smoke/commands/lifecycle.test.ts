@@ -90,7 +90,7 @@ withRealQemu(() => {
   });
 
   test('a mistyped confirmation reports the input and that nothing changed', async () => {
-    const before = { version: lab.document().version, vms: lab.vms() };
+    const before = { version: lab.state().version, vms: lab.vms() };
     const terminal = inTerminal(lab, 'paddock destroy node-1');
     await terminal.shows(/Type node-1 to confirm/u);
     expect(terminal.screen()).toMatch(/deletes root disk, 1GiB, last written 2\d{3}-\d\d-\d\d \d\d:\d\d UTC/u);
@@ -99,7 +99,7 @@ withRealQemu(() => {
     terminal.type('yes\n');
     expect(await terminal.ended).toBe(130);
     expect(terminal.screen()).toContain('expected node-1, got "yes"; nothing was changed');
-    expect({ version: lab.document().version, vms: lab.vms() }).toEqual(before);
+    expect({ version: lab.state().version, vms: lab.vms() }).toEqual(before);
   });
 
   test('a protected node survives even when it is missing from the manifest', async () => {
@@ -129,14 +129,14 @@ withRealQemu(() => {
     expect(destructionDocumentSchema.safeParse(dryRun.answer).success).toBe(true);
     const changed = await run(`destroy --yes --expect-plan ${dryRun.answer.planHash ?? ''}`);
     expect(changed).toMatchObject({ exit: 4, answer: { reason: 'plan_changed', nodes: ['meta'] } });
-    const first = lab.document().nodes['node-1']?.uuid;
+    const first = lab.state().nodes['node-1']?.uuid;
     expect((await run(`destroy node-1 --yes --expect-plan ${dryRun.answer.planHash ?? ''}`)).exit).toBe(0);
     expect((await run('status')).answer.retained).toMatchObject([{ node: 'node-1', path: '/data' }]);
     expect((await run('up')).exit).toBe(0);
     write(manifest);
     const up = await run('up');
     expect(up.exit, up.answer.message).toBe(0);
-    expect(lab.document().nodes['node-1']?.uuid).not.toBe(first);
+    expect(lab.state().nodes['node-1']?.uuid).not.toBe(first);
     expect((await run('status')).answer.retained).toEqual([]);
     await expectSentinels(lab, { ...marked, root: 'new' });
   });

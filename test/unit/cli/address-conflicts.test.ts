@@ -32,7 +32,7 @@ const conflictWarnings = ({ answer }: ModelCliResult): readonly boolean[] => {
 };
 
 function runningAt(cli: ModelCli): readonly string[] {
-  const nodes = Object.values(cli.document()?.nodes ?? {});
+  const nodes = Object.values(cli.state()?.nodes ?? {});
   return nodes.filter(({ uuid }) => cli.host.vms.has(uuid)).map(({ name, address }) => `${name} ${address}`);
 }
 
@@ -113,14 +113,14 @@ describe('status', () => {
 
 /** An earlier version of Paddock could leave this state. */
 async function bothRun(cli: ModelCli): Promise<void> {
-  const document = cli.document();
-  const a = document?.nodes['a'];
-  if (document === null || a === undefined) throw new Error('no node a');
-  const parts = a.parts.map((part) => (part.kind === 'vm' ? { ...part, outputs: { power: 'running' } } : part));
-  const nodes = { ...document.nodes, a: { ...a, parts, process: modelIdentity(999) } };
+  const state = cli.state();
+  const a = state?.nodes['a'];
+  if (state === null || a === undefined) throw new Error('no node a');
+  const vm = { ...a.vm, outputs: { power: 'running' } };
+  const nodes = { ...state.nodes, a: { ...a, vm, process: modelIdentity(999) } };
   const sizes = { cpus: 1, memoryBytes: 2 ** 28 };
   const config = { ...a, rootDisk: '', dataDisks: [], privateNetwork: { transport: 'switch' } };
   cli.host.vms.set(a.uuid, { identity: modelIdentity(999), state: 'running', ...sizes, config, ports: [] });
-  const committed = await cli.store.commit(document, { ...document, version: document.version + 1, nodes });
+  const committed = await cli.store.commit(state, { ...state, version: state.version + 1, nodes });
   expect(committed.ok).toBe(true);
 }

@@ -140,7 +140,7 @@ describe('changes that a manifest alone cannot authorize', () => {
     expect(refused).toMatchObject({ exit: 4, answer: { next: [] } });
     await runAdvice(cli, ['paddock destroy node-1']);
     expect((await cli.run('up')).exit).toBe(0);
-    expect(cli.document()?.nodes['renamed']?.address).toBe('10.10.10.11');
+    expect(cli.state()?.nodes['renamed']?.address).toBe('10.10.10.11');
   });
 
   const protectedLab = manifest.replace('nodename: node-1', 'nodename: node-1, vm_protect: true');
@@ -182,18 +182,18 @@ describe('changes that a manifest alone cannot authorize', () => {
 });
 
 describe('incomplete instances', () => {
-  async function broken(life: 'creating' | 'destroying'): Promise<ModelCli> {
+  async function broken(phase: 'creating' | 'destroying'): Promise<ModelCli> {
     const cli = await copyOf(whole);
     const fault = [{ reason: 'stop_unconfirmed', node: 'node-2', detail: 'silent', remedy: 'force' }] as const;
     cli.manifests.set('paddock.yml', manifest.replace(/$/u, edits['create']?.[1] ?? ''));
-    if (life === 'creating') cli.host.failing.set('launch node-2', fault);
-    expect((await cli.run('up')).exit).toBe(life === 'creating' ? 5 : 0);
-    if (life === 'destroying') {
+    if (phase === 'creating') cli.host.failing.set('launch node-2', fault);
+    expect((await cli.run('up')).exit).toBe(phase === 'creating' ? 5 : 0);
+    if (phase === 'destroying') {
       // The state left by a command that was killed before it removed anything.
-      const document = cli.document();
-      if (document !== null) await cli.store.commit(document, markDestroying(document, 'node-2' as NodeName));
+      const state = cli.state();
+      if (state !== null) await cli.store.commit(state, markDestroying(state, 'node-2' as NodeName));
     }
-    expect(cli.document()?.nodes['node-2']?.life).toBe(life);
+    expect(cli.state()?.nodes['node-2']?.phase).toBe(phase);
     return cli;
   }
 
@@ -204,8 +204,8 @@ describe('incomplete instances', () => {
     ['restart node-2', 'destroying', 'destruction_unfinished', 'paddock destroy node-2'],
     ['up', 'destroying', 'destruction_unfinished', 'paddock destroy node-2'],
     ['reload', 'destroying', 'destruction_unfinished', 'paddock destroy node-2'],
-  ] as const)('%s, %s: %s', async (line, life, reason, next) => {
-    const cli = await broken(life);
+  ] as const)('%s, %s: %s', async (line, phase, reason, next) => {
+    const cli = await broken(phase);
     const before = footprint(cli);
     const refused = await cli.run(line);
     expect(refused).toMatchObject({ exit: 4, answer: { reason, nodes: ['node-2'], next: [next] } });
@@ -219,7 +219,7 @@ describe('incomplete instances', () => {
     async (observed) => {
       const cli = await broken('destroying');
       for (const [uuid, vm] of cli.host.vms) {
-        if (uuid !== cli.document()?.nodes['node-2']?.uuid) continue;
+        if (uuid !== cli.state()?.nodes['node-2']?.uuid) continue;
         if (observed === 'stopped') cli.host.vms.delete(uuid);
         else vm.state = observed;
       }

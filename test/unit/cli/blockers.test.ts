@@ -54,7 +54,7 @@ async function works(cli: ModelCli, line: string): Promise<void> {
 
 const effects = (cli: ModelCli) => cli.host.effects.length;
 const reasons = (answer: JsonOutput) => answer.failures?.map(({ reason }) => reason);
-const retained = (cli: ModelCli) => cli.document()?.retained.map(({ path }) => path);
+const retained = (cli: ModelCli) => cli.state()?.retained.map(({ path }) => path);
 
 describe('a retained disk that does not match the manifest', () => {
   test.each(mismatches)(
@@ -117,10 +117,10 @@ describe('a retained disk that does not match the manifest', () => {
         /set size: \S+ to keep it, .*\. To discard the disk, destroy the node, then run disk delete node-1 \/data$/u,
       );
       expect((await cli.run('up')).answer.next).toEqual(refused.answer.next);
-      const peer = cli.document()?.nodes['node-2']?.uuid;
+      const peer = cli.state()?.nodes['node-2']?.uuid;
       for (const line of ['destroy node-1 --yes', 'disk delete node-1 /data --yes', 'up']) await works(cli, line);
       expect((await plan(cli)).nodes.every(({ settled }) => settled)).toBe(true);
-      expect(cli.document()?.nodes['node-2']?.uuid).toBe(peer);
+      expect(cli.state()?.nodes['node-2']?.uuid).toBe(peer);
     },
   );
 
@@ -161,7 +161,7 @@ describe('a retained disk that does not match the manifest', () => {
     const verbs = cli.host.effects.slice(before).map((effect) => effect.split(' ')[0]);
     expect(verbs.indexOf('grow')).toBeGreaterThan(0);
     expect(verbs.indexOf('grow')).toBeLessThan(verbs.indexOf('launch'));
-    const disk = cli.document()?.nodes['node-1']?.parts.find(({ kind }) => kind === 'data_disk');
+    const disk = cli.state()?.nodes['node-1']?.disks[0];
     expect(disk?.outputs).toMatchObject({ reattached: true, virtualSizeBytes: 3 * 2 ** 30, growthDue: false });
   });
 });

@@ -30,7 +30,7 @@ test.each([
   const { planHash } = (await cli.run(`plan ${names}`)).answer;
   expect((await cli.run(`plan ${selectors}`)).answer.planHash).toBe(planHash);
   expect((await cli.run(`up ${selectors} --expect-plan ${planHash}`)).exit).toBe(0);
-  expect(Object.keys(cli.document()?.nodes ?? {}).toSorted()).toEqual(names.split(' '));
+  expect(Object.keys(cli.state()?.nodes ?? {}).toSorted()).toEqual(names.split(' '));
 });
 
 test.each([
@@ -55,6 +55,6 @@ test('recreate -y replaces only the nodes of the group', async () => {
   await cli.run('up');
   const before = [...cli.host.vms.keys()];
   expect((await cli.run('recreate -y db')).exit).toBe(0);
-  const kept = Object.values(cli.document()?.nodes ?? {}).filter(({ uuid }) => before.includes(uuid));
+  const kept = Object.values(cli.state()?.nodes ?? {}).filter(({ uuid }) => before.includes(uuid));
   expect(kept.map(({ name }) => name)).toEqual(['meta']);
 });

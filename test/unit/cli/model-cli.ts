@@ -8,7 +8,7 @@ import { commands } from '../../../src/cli/command-table.ts';
 import { present } from '../../../src/cli/output.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { fail, ok } from '../../../src/core/errors/result.ts';
-import type { StateDocument } from '../../../src/core/state/model.ts';
+import type { LabState } from '../../../src/core/state/model.ts';
 import type { SshConfigPorts } from '../../../src/engine/commands/access.ts';
 import type { ManifestFiles } from '../../../src/ports/host.ts';
 import { lab, type Lab } from '../engine/lab.ts';
@@ -52,30 +52,30 @@ export interface ModelCli extends Lab {
    * Returns that point, or null if the command finished.
    */
   readonly killedAt: (line: string, where: string | number) => Promise<string | null>;
-  readonly document: () => StateDocument | null;
+  readonly state: () => LabState | null;
 }
 
 export function modelCli(it: Lab = lab()): ModelCli {
   const manifests = new Map<string, string>();
   const run: ModelCli['run'] = (line) => runLine(typeof line === 'string' ? wordsOf(line) : line, { ...it, manifests });
   const killedAt: ModelCli['killedAt'] = (line, where) => {
-    const life = createCrashTrigger(typeof where === 'number' ? where : null);
+    const trigger = createCrashTrigger(typeof where === 'number' ? where : null);
     return new Promise((resolve, reject) => {
       const reach = (point: string): Promise<void> => {
-        if (typeof where === 'number' || !`${point} `.startsWith(`${where} `)) return life.reach(point);
+        if (typeof where === 'number' || !`${point} `.startsWith(`${where} `)) return trigger.reach(point);
         resolve(point);
         return new Promise<void>(() => undefined);
       };
       const ports = withCrashPoints(modelPorts(it.host, { store: it.store, pid: 2, firstIdentifier: 3_000 }), {
         reach,
       });
-      void life.death.then(resolve);
+      void trigger.death.then(resolve);
       void runLine(wordsOf(line), { ...it, ports, manifests }).then(() => {
         resolve(null);
       }, reject);
     });
   };
-  return { ...it, manifests, run, killedAt, document: () => it.store.history.at(-1) ?? null };
+  return { ...it, manifests, run, killedAt, state: () => it.store.history.at(-1) ?? null };
 }
 
 /** Returns an independent copy of the model. */
@@ -85,8 +85,8 @@ export async function copyOf(cli: ModelCli): Promise<ModelCli> {
   for (const [uuid, vm] of cli.host.vms) other.host.vms.set(uuid, { ...vm });
   for (const uuid of cli.host.pinned) other.host.pinned.add(uuid);
   other.host.nextPid = cli.host.nextPid;
-  const document = cli.document();
-  if (document !== null) await other.store.commit(null, document);
+  const state = cli.state();
+  if (state !== null) await other.store.commit(null, state);
   const copy = modelCli({ ...other, ports: modelPorts(other.host, { store: other.store, firstIdentifier: 5_000 }) });
   for (const [file, text] of cli.manifests) copy.manifests.set(file, text);
   return copy;

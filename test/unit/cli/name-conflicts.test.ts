@@ -89,11 +89,11 @@ describe('a name in use by another node', () => {
   test.each(cases)('$title: is refused before any change, and the suggested commands resolve it', async (row) => {
     const cli = await copyOf(applied);
     cli.manifests.set('paddock.yml', lab(...row.hosts));
-    const before = cli.document();
+    const before = cli.state();
     const refused = await cli.run(row.line);
     expect(refused).toMatchObject({ exit: 4, answer: { error: 'conflict', reason: 'name_held', next: row.next } });
     expect(refused.answer.message).toBe(row.message);
-    expect(cli.document()?.deployment).toEqual(before?.deployment);
+    expect(cli.state()?.lab).toEqual(before?.lab);
     if (row.line.startsWith('up')) {
       const plan = await cli.run(row.line.replace('up', 'plan'));
       expect(plan.answer.blocked).toMatchObject([{ reason: 'name_held', message: row.message, next: row.next }]);
@@ -134,6 +134,6 @@ describe('a name in use by another node', () => {
 });
 
 function namesIn(cli: ModelCli): { readonly [node: string]: readonly string[] } {
-  const nodes = Object.values(cli.document()?.deployment?.applied ?? {});
+  const nodes = Object.values(cli.state()?.lab?.applied ?? {});
   return Object.fromEntries(nodes.map(({ spec }) => [spec.name, spec.aliases]));
 }

@@ -52,7 +52,7 @@ describe('without a manifest', () => {
   test('stop and start change only the members', async () => {
     const lab = await runningLab();
     lab.manifests.clear();
-    const states = () => ['meta', 'db-1', 'db-2'].map((name) => recordedState(lab.document().nodes[name]));
+    const states = () => ['meta', 'db-1', 'db-2'].map((name) => recordedState(lab.state().nodes[name]));
     await lab.succeed('stop db');
     expect(states()).toEqual(['running', 'stopped', 'stopped']);
     await lab.succeed('start replicas');
@@ -126,11 +126,11 @@ describe('deletion', () => {
     async (line) => {
       const lab = await runningLab();
       await lab.succeed('destroy replicas --yes');
-      const before = lab.document();
+      const before = lab.state();
       for (const group of ['external', 'replicas']) {
         expect((await lab.run(line.replace('GROUP', group))).answer.reason).toBe('usage_error');
       }
-      expect(lab.document()).toBe(before);
+      expect(lab.state()).toBe(before);
     },
   );
 
@@ -142,7 +142,7 @@ describe('deletion', () => {
     await lab.succeed('up');
     expect(await lab.names('status meta')).toBe('db-1');
     await lab.succeed('disk delete meta /data --yes');
-    expect(lab.document().retained).toEqual([]);
+    expect(lab.state().retained).toEqual([]);
   });
 
   test('a repeated destroy of a node does not reach the group of the same name', async () => {
@@ -157,17 +157,17 @@ describe('up', () => {
   test('records changed groups without drift, and then writes nothing', async () => {
     const lab = await runningLab();
     const { planHash } = await lab.succeed('plan');
-    const before = lab.document();
+    const before = lab.state();
     lab.manifests.set('paddock.yml', manifest.replace('replicas', 'standby'));
     expect(await lab.succeed('plan --exit-code')).toMatchObject({ planHash });
     expect((await lab.run('stop standby')).answer).toMatchObject({ reason: 'group_not_applied', next: ['paddock up'] });
     await lab.succeed('up meta');
     expect(await lab.names('status standby')).toBe('db-2');
     expect((await lab.run('status replicas')).answer.reason).toBe('unknown_node');
-    const after = lab.document();
-    expect([after.nodes, after.deployment.applied]).toEqual([before.nodes, before.deployment.applied]);
+    const after = lab.state();
+    expect([after.nodes, after.lab.applied]).toEqual([before.nodes, before.lab.applied]);
     await lab.succeed('up');
-    expect(lab.document()).toBe(after);
+    expect(lab.state()).toBe(after);
   });
 
   test('a group selects only the members that exist', async () => {
@@ -195,7 +195,7 @@ describe('up', () => {
 
   test('a lab without declared groups stores none, and has the implicit groups', async () => {
     const lab = await runningLab({ text: manifest.slice(0, manifest.indexOf('  children')) });
-    expect(lab.document().deployment).not.toHaveProperty('groups');
+    expect(lab.state().lab).not.toHaveProperty('groups');
     expect([await lab.names('status all'), await lab.names('status ungrouped')]).toEqual(['meta', 'meta']);
   });
 });
@@ -203,10 +203,10 @@ describe('up', () => {
 describe('a lab from a release that recorded no groups', () => {
   async function oldLab() {
     const lab = await runningLab();
-    const document = lab.document();
-    const { groups: _, ...deployment } = document.deployment;
-    await lab.store.commit(document, { ...document, version: document.version + 1, deployment });
-    expect(lab.document().deployment).toEqual(deployment);
+    const state = lab.state();
+    const { groups: _, ...labRecord } = state.lab;
+    await lab.store.commit(state, { ...state, version: state.version + 1, lab: labRecord });
+    expect(lab.state().lab).toEqual(labRecord);
     return lab;
   }
 

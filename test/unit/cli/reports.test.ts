@@ -52,7 +52,7 @@ test.each([
   expect(await cli.killedAt('up', 12)).not.toBeNull();
   const processes = { ...cli.ports.processes, checkLiveness: () => liveness };
   const { note } = valueOf(await status({ ...cli.ports, processes }, { scope: null }));
-  expect(note).toContain(`${cli.document().operation.id}) ${expected}`);
+  expect(note).toContain(`${cli.state().operation.id}) ${expected}`);
 });
 
 test('history names the snapshot of each snapshot command', async () => {

@@ -12,18 +12,18 @@ export async function labWithRetainedDisk(): Promise<{ readonly cli: ModelCli; r
   const cli = modelCli();
   cli.manifests.set('paddock.yml', twoNodes);
   await runSuccessfully(cli, 'up', 'destroy meta --yes');
-  return { cli, file: `/home/u/.paddock/${cli.document()?.retained[0]?.file ?? ''}` };
+  return { cli, file: `/home/u/.paddock/${cli.state()?.retained[0]?.file ?? ''}` };
 }
 
 /** Adds an older retained disk for the same path. */
 export async function addOlderRetainedDisk(cli: ModelCli): Promise<string> {
-  const document = cli.document();
-  const [kept] = document?.retained ?? [];
-  if (document === null || kept === undefined) throw new Error('no retained disk');
+  const state = cli.state();
+  const [kept] = state?.retained ?? [];
+  if (state === null || kept === undefined) throw new Error('no retained disk');
   const diskUuid = kept.diskUuid.replace(/^.{8}/u, 'aaaaaaaa') as typeof kept.diskUuid;
   const older = { ...kept, diskUuid, file: `disks/${diskUuid}.qcow2`, retainedAt: '2025-01-01T00:00:00.000Z' as never };
-  const next = { ...document, version: document.version + 1, retained: [older, kept] };
-  expect(await cli.store.commit(document, next)).toMatchObject({ ok: true });
+  const next = { ...state, version: state.version + 1, retained: [older, kept] };
+  expect(await cli.store.commit(state, next)).toMatchObject({ ok: true });
   cli.host.files.set(`/home/u/.paddock/${older.file}`, cli.host.files.get(`/home/u/.paddock/${kept.file}`) ?? '');
   return older.file;
 }

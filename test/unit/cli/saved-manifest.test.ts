@@ -23,12 +23,12 @@ async function desiredIn(folder: string, name: string): Promise<LoadedManifest> 
 
 test('the saved manifest finds its user data from any location', async () => {
   const folder = createTestDirectory();
-  const { deployment, userData } = await desiredIn(folder, 'lab');
+  const { desired, userData } = await desiredIn(folder, 'lab');
   const kept = join(createTestDirectory(), 'manifest.yml');
-  writeFileSync(kept, renderSavedManifest(deployment));
+  writeFileSync(kept, renderSavedManifest(desired));
   const again = valueOf(await read(kept));
   expect(again.userData).toEqual(userData);
-  expect(again.deployment.nodes.map(({ spec }) => spec)).toEqual(deployment.nodes.map(({ spec }) => spec));
+  expect(again.desired.nodes.map(({ spec }) => spec)).toEqual(desired.nodes.map(({ spec }) => spec));
   writeFileSync(join(folder, 'ud.sh'), 'no longer a script\n');
   expect(reasonsOf(await read(kept))).toEqual(['user_data_refused']);
   rmSync(join(folder, 'ud.sh'));
@@ -40,7 +40,7 @@ test('the saved manifest finds its user data from any location', async () => {
 test.each(['{{ lab }}', 'two\nlines'])(
   'the saved manifest is readable even if a manifest cannot express the directory name: %j',
   async (name) => {
-    const { deployment } = await desiredIn(createTestDirectory(), name);
-    expect(parseSavedManifest(renderSavedManifest(deployment))?.nodes).toMatchObject([{ protect: true }]);
+    const { desired } = await desiredIn(createTestDirectory(), name);
+    expect(parseSavedManifest(renderSavedManifest(desired))?.nodes).toMatchObject([{ protect: true }]);
   },
 );

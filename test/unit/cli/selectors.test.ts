@@ -49,7 +49,7 @@ describe('a scope', () => {
     .replace('nodename: meta', 'nodename: meta, vm_alias: [db], vm_protect: true, vm_cpu: 2')
     .replace('nodename: node-1', 'nodename: node-1, vm_alias: [web]')
     .replace(/ *10\.10\.10\.12.*\n/u, '');
-  const appliedOf = (cli: ModelCli) => cli.document()?.deployment?.applied ?? {};
+  const appliedOf = (cli: ModelCli) => cli.state()?.lab?.applied ?? {};
 
   test('limits planning and applying, leaving other nodes byte-identical', async () => {
     const cli = await copyOf(whole);
@@ -62,8 +62,7 @@ describe('a scope', () => {
     for (const name of ['meta', 'node-2']) {
       expect(JSON.stringify(after[name])).toBe(JSON.stringify(before[name]));
     }
-    const records = (from: ModelCli) =>
-      JSON.stringify([from.document()?.nodes['meta'], from.document()?.nodes['node-2']]);
+    const records = (from: ModelCli) => JSON.stringify([from.state()?.nodes['meta'], from.state()?.nodes['node-2']]);
     expect(records(cli)).toBe(records(whole));
   });
 
@@ -97,7 +96,7 @@ describe('a changed default image', () => {
     const named = manifest.replace('nodename: meta', 'nodename: meta, vm_image: local-mini');
     cli.manifests.set('paddock.yml', named);
     expect((await cli.run('up')).exit).toBe(0);
-    const before = cli.document()?.deployment?.applied['meta']?.specHash;
+    const before = cli.state()?.lab?.applied['meta']?.specHash;
     cli.host.effects.length = 0;
     cli.manifests.set('paddock.yml', named.replace('{ vm_image: local-mini,', '{ vm_image: local-other,'));
     expect((await cli.run('plan')).answer.nodes).toMatchObject([
@@ -110,7 +109,7 @@ describe('a changed default image', () => {
       answer: { reason: 'recreate_required', nodes: ['node-1', 'node-2'] },
     });
     expect((await cli.run('up meta')).exit).toBe(0);
-    expect(cli.document()?.deployment?.applied['meta']?.specHash).not.toBe(before);
+    expect(cli.state()?.lab?.applied['meta']?.specHash).not.toBe(before);
     // Guest setup may be updated, but the VM and its disks are untouched.
     expect(cli.host.effects.filter((effect) => /^(?:stop|launch|create|remove|write) /u.test(effect))).toEqual([]);
   });

@@ -39,13 +39,13 @@ it.each([
   ['u24', { kernel: '6.5' }, false],
   ['local-own', { kernel: '5.15' }, false],
 ])('%s with the guest outputs %j can map uncached files: %s', (image, outputs, expected) => {
-  expect(canMapUncached({ image }, { parts: [{ kind: 'guest', outputs }] })).toBe(expected);
+  expect(canMapUncached({ image }, { guestSetup: { outputs } })).toBe(expected);
 });
 
 async function runningNode() {
   const cli = sharingLab([writes('/srv/a')]);
   expect(await cli.run('up')).toMatchObject({ exit: 0 });
-  return Object.values(cli.document().nodes)[0];
+  return Object.values(cli.state().nodes)[0];
 }
 
 it.each([
@@ -55,11 +55,8 @@ it.each([
   [false, '6.1', []],
   [null, '6.1', []],
 ])('servers with uncached = %s and Linux %s warn with %j', async (uncached, kernel, reasons) => {
-  const parts = [
-    { kind: 'shares', outputs: { uncached } },
-    { kind: 'guest', outputs: { kernel } },
-  ];
-  expect(cacheModeWarnings({ ...(await runningNode()), parts }).map(({ reason }) => reason)).toEqual(reasons);
+  const resources = { shareServers: { outputs: { uncached } }, guestSetup: { outputs: { kernel } } };
+  expect(cacheModeWarnings({ ...(await runningNode()), ...resources }).map(({ reason }) => reason)).toEqual(reasons);
 });
 
 it.each([

@@ -16,7 +16,7 @@ async function readShare(host, directory = 'lab') {
   const file = join(root, 'link', 'paddock.yml');
   writeFileSync(file, oneHost(`vm_shares: { host: "${host}", guest: /src }`));
   const result = await loadManifest({ manifests: createManifestFiles(Readable.from([])) }, { file, cwd: '/' });
-  return result.ok ? result.value.deployment.nodes[0].spec.shares[0].host.replace(root, 'ROOT') : result.failures;
+  return result.ok ? result.value.desired.nodes[0].spec.shares[0].host.replace(root, 'ROOT') : result.failures;
 }
 
 test.each([

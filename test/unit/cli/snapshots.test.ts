@@ -51,7 +51,7 @@ describe('snapshot save', () => {
     cli.ports.events.emit = ({ action }) => action === 'pause_vm' && interrupt.abort();
     const request = { name: 'base', scope: null, diskOnly: false, signal: interrupt.signal };
     expect(valueOf(await saveSnapshot(cli.ports, request)).status).toBe('cancelled');
-    expect([vmStates(cli), cli.document().deployment.snapshots]).toEqual([['running', 'running'], undefined]);
+    expect([vmStates(cli), cli.state().lab.snapshots]).toEqual([['running', 'running'], undefined]);
   });
 
   it.each(['', '--disk-only'])('checks free space first %s', async (flag) => {
@@ -122,7 +122,7 @@ describe('snapshot restore', () => {
 
   it('restores only the named nodes', async () => {
     const cli = await savedLab();
-    const other = cli.document().nodes['node-1'];
+    const other = cli.state().nodes['node-1'];
     expect(await promptOf(cli, 'snapshot restore base meta')).toContainEqual(
       expect.stringMatching(/keeps +node node-1/u),
     );
@@ -131,7 +131,7 @@ describe('snapshot restore', () => {
     );
     await succeed(cli, 'snapshot restore base meta --yes');
     expect(contents(cli)).toEqual({ disks: ['later', 'saved'], memory: ['later', 'saved'] });
-    expect(cli.document().nodes['node-1']).toEqual(other);
+    expect(cli.state().nodes['node-1']).toEqual(other);
   });
 
   it('offers the nodes that outlive a destroyed peer', async () => {
@@ -177,7 +177,7 @@ describe('snapshot restore', () => {
     await succeed(cli, 'up');
     for (const [uuid, marker] of savedGuests) cli.host.guests.set(uuid, marker);
     await succeed(cli, 'snapshot restore base --yes');
-    expect(cli.host.guests.get(cli.document().nodes.meta.uuid).join('\n')).toMatch(/host \S+ added.*peer added/su);
+    expect(cli.host.guests.get(cli.state().nodes.meta.uuid).join('\n')).toMatch(/host \S+ added.*peer added/su);
     expect((await succeed(cli, 'up')).operationId).toBeNull();
   });
 

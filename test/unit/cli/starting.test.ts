@@ -29,7 +29,7 @@ async function labAfter(text: string, ...commands: string[]) {
 
 it.each(['start', 'up', 'reload', 'recreate --yes'])('%s moves busy SSH ports to distinct ports', async (command) => {
   const cli = await labAfter(manifest(), 'up', 'stop');
-  const records = () => Object.values(cli.document()?.nodes ?? {});
+  const records = () => Object.values(cli.state()?.nodes ?? {});
   for (const { sshPort } of records()) cli.busy.add(sshPort);
   expect(await cli.run(command)).toMatchObject({ exit: 0 });
   expect(new Set([...cli.busy, ...records().map(({ sshPort }) => sshPort)]).size).toBe(4);

@@ -45,10 +45,10 @@ test.each([
   ['snapshot restore meta base --yes', 'snapshot_not_found', 'paddock snapshot restore base meta'],
 ])('%s changes nothing and suggests the other order', async (line, reason, suggestion) => {
   const cli = await savedLab();
-  const before = cli.document();
+  const before = cli.state();
   const { answer } = await cli.run(line);
   expect([answer.reason, answer.next[0]]).toEqual([reason, suggestion]);
-  expect(cli.document()).toBe(before);
+  expect(cli.state()).toBe(before);
   await succeed(cli, `${suggestion} --yes`);
 });
 

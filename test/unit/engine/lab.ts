@@ -48,9 +48,9 @@ ${hosts.join('\n')}
 
 export function resolved(text: string): ResolvedLab {
   const manifest = parseManifest(text, 'paddock.yml');
-  const deployment = manifest.ok ? resolveManifest(manifest.value) : manifest;
-  if (!deployment.ok) throw new Error(JSON.stringify(deployment.failures));
-  return deployment.value;
+  const desired = manifest.ok ? resolveManifest(manifest.value) : manifest;
+  if (!desired.ok) throw new Error(JSON.stringify(desired.failures));
+  return desired.value;
 }
 
 export function upRequest(text: string | null, changes: Partial<PlannedRequest> = {}): PlannedRequest {

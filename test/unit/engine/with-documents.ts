@@ -1,11 +1,11 @@
-import type { StateDocument } from '../../../src/core/state/model.ts';
+import type { LabState } from '../../../src/core/state/model.ts';
 import type { Answer } from '../../../src/ports/host.ts';
 import { createMemoryStore } from '../../fakes/memory-store.ts';
 import { modelPorts } from '../../fakes/model-ports.ts';
 import type { Lab } from './lab.ts';
 
 /** A lab with the same host and operation history, but only these state versions. */
-export function withDocuments(fixture: Lab, history: readonly StateDocument[], answer?: Answer): Lab {
+export function withDocuments(fixture: Lab, history: readonly LabState[], answer?: Answer): Lab {
   const store = createMemoryStore({ history });
   for (const operation of fixture.store.archived) void store.archive(operation, { owner: null });
   for (const [id, text] of fixture.store.inputs) {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { planJsonSchema, validateDocumentSchema, validateJsonSchema } from '../../../src/core/report/schemas.ts';
 import { describeFieldChange } from '../../../src/core/errors/hints.ts';
+import { withOutputs } from '../../../src/core/state/resources.ts';
 import { planJson, planText, validateJson, validateText } from '../../../src/ui/plan.ts';
 import { converged, planOf, sha256, buildLab, buildNode } from '../core/plan/model-lab.ts';
 
@@ -38,10 +39,8 @@ describe('plan text', () => {
 
   test('says that a suspended node is resumed', () => {
     const state = converged(lab);
-    const parts = state.nodes.meta.parts.map((part) =>
-      part.kind === 'vm' ? { ...part, outputs: { ...part.outputs, power: 'stopped' } } : part,
-    );
-    const meta = { ...state.nodes.meta, parts, process: null, suspended: { tag: 'paddock-suspend' } };
+    const vm = withOutputs(state.nodes.meta.vm, { power: 'stopped' });
+    const meta = { ...state.nodes.meta, vm, process: null, suspended: { tag: 'paddock-suspend' } };
     const plan = planOf(lab, { ...state, nodes: { ...state.nodes, meta } });
     expect(planText(plan, plain)).toContain('resumes the suspended VM');
   });

@@ -30,7 +30,7 @@ function node(over: Partial<NodeStatus> = {}): NodeStatus {
   };
 }
 
-const deployment = {
+const lab = {
   id: '0b7c' as Uuid,
   createdAt: '2026-01-01T00:00:00.000Z' as Instant,
   subnet: '10.10.10.0/24',
@@ -39,7 +39,7 @@ const deployment = {
 };
 
 function report(over: Partial<StatusReport>): StatusReport {
-  return { deployment, note: null, nodes: [], retained: [], unregistered: [], unregisteredDisks: [], ...over };
+  return { deployment: lab, note: null, nodes: [], retained: [], unregistered: [], unregisteredDisks: [], ...over };
 }
 
 const carried = { file: null, home: '/srv/lab' };

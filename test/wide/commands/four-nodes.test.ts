@@ -75,7 +75,7 @@ withRealQemu(() => {
     expect((await old('node-2')).stdout).toBe('node-2\n');
     const [before, uuids] = [await instancesOf(peerNames), lab.vms().map(({ uuid }) => uuid)];
     await works(['destroy', 'meta', '--yes']);
-    expect(lab.document().deployment?.control).toBe('node-1');
+    expect(lab.state().lab?.control).toBe('node-1');
     writeFileSync(lab.manifest, `${head}${peers}`);
     await works(['up']);
     for (const [name, peer] of Object.entries({ 'node-2': 'node-2', store: 'node-2', 'node-3': 'node-3' })) {

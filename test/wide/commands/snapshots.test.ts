@@ -92,7 +92,7 @@ withRealQemu(() => {
     // The file system shrinks after the free space check has passed.
     const pids = readPids(lab);
     const saving = lab.start(['snapshot', 'save', 'full', '--json'], { env });
-    await until('the save to begin', () => lab.document().operation !== null);
+    await until('the save to begin', () => lab.state().operation !== null);
     disk.leave(20 * 2 ** 20);
     expect(JSON.parse((await saving.finished).stdout)).toMatchObject({ reason: 'disk_full' });
     await expectCounting();

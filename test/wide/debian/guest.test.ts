@@ -133,8 +133,8 @@ withRealQemu(() => {
 
   test('returns freed space to the host on each file system', async () => {
     for (const disk of ['data', 'ext', 'xfs']) {
-      const part = lab.document().nodes['meta']?.parts.find((each) => each.disk === disk);
-      const allocatedMib = () => (statSync(join(lab.home, part?.file ?? 'none')).blocks * 512) / 2 ** 20;
+      const resource = lab.state().nodes['meta']?.disks.find((each) => each.disk === disk);
+      const allocatedMib = () => (statSync(join(lab.home, resource?.file ?? 'none')).blocks * 512) / 2 ** 20;
       const before = allocatedMib();
       await inGuest(`dd if=/dev/urandom of=/${disk}/much bs=1M count=48 2>/dev/null; sync -f /${disk}`);
       expect(allocatedMib() - before, disk).toBeGreaterThan(40);

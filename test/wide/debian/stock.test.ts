@@ -59,7 +59,7 @@ withRealQemu(() => {
     });
 
     test('comes up without warnings, with an existing group as the login group', async () => {
-      expect(lab.document().nodes['meta']?.guest?.warnings).toEqual([]);
+      expect(lab.state().nodes['meta']?.guest?.warnings).toEqual([]);
       expect(await inGuest('hostname; id -gn operator')).toBe('meta\noperator');
       // The exit status is 2 if cloud-init logged a warning.
       expect(await inGuest('cloud-init status --wait --long')).toContain('status: done');

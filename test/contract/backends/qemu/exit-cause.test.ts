@@ -11,23 +11,23 @@ import {
 const request = (reason: number): string => `qemu_system_shutdown_request reason=${reason}\n`;
 
 test.each<[VmExitKind, string | null, ExitEvidence['sockets']]>([
-  ['by_guest', request(6), 'gone'],
-  ['by_guest', `1234@1700000000.000001:${request(6)}`, 'gone'],
-  ['by_monitor', request(2), 'gone'],
-  ['by_signal', 'qemu-system-x86_64: terminating on signal 15 from pid 1 (systemd)\n', 'gone'],
-  ['by_signal', request(4), 'gone'],
-  ['killed', '', 'there'],
-  ['killed', 'qemu-system-x86_64: ../block.c:1: assertion failed\n', 'there'],
-  ['unexplained', '', 'gone'],
-  ['unexplained', null, 'gone'],
-])('%s: by %j with its sockets %s', (kind, output, sockets) => {
+  ['by_guest', request(6), false],
+  ['by_guest', `1234@1700000000.000001:${request(6)}`, false],
+  ['by_monitor', request(2), false],
+  ['by_signal', 'qemu-system-x86_64: terminating on signal 15 from pid 1 (systemd)\n', false],
+  ['by_signal', request(4), false],
+  ['killed', '', true],
+  ['killed', 'qemu-system-x86_64: ../block.c:1: assertion failed\n', true],
+  ['unexplained', '', false],
+  ['unexplained', null, false],
+])('%s: by %j with its sockets %s', (kind, output, hasSockets) => {
   const log = output === null ? null : `${request(2)}${launchMarker}\n${output}`;
-  expect(parseExitCause({ log, sockets }).kind).toBe(kind);
+  expect(parseExitCause({ log, hasSockets }).kind).toBe(kind);
 });
 
 test('ignores log output from an earlier launch', () => {
   const log = `${launchMarker}\n${request(6)}${launchMarker}\n`;
-  expect(parseExitCause({ log, sockets: 'there' })).toEqual({ kind: 'killed', output: null });
+  expect(parseExitCause({ log, hasSockets: true })).toEqual({ kind: 'killed', output: null });
 });
 
 test.each([
@@ -38,11 +38,11 @@ test.each([
 ])('does not attribute virtiofsd shutdown output to QEMU: %s', (last) => {
   const output = 'qemu-system-x86_64: ../block.c:1: assertion failed';
   const log = `${launchMarker}\n${output}\n${last}\n`;
-  expect(parseExitCause({ log, sockets: 'there' })).toEqual({ kind: 'killed', output });
+  expect(parseExitCause({ log, hasSockets: true })).toEqual({ kind: 'killed', output });
 });
 
 test('parses a truncated log', () => {
-  expect(parseExitCause({ log: request(6), sockets: 'gone' }).kind).toBe('by_guest');
+  expect(parseExitCause({ log: request(6), hasSockets: false }).kind).toBe('by_guest');
 });
 
 test('identifies the disk that stalled a VM and whether it ran out of space', () => {
@@ -60,7 +60,7 @@ test.each([
   'qemu-system-aarch64: warning: File lock requested but OFD locking syscall is unavailable, falling back to POSIX file locks\nDue to the implementation, locks can be lost unexpectedly.\n',
 ])('a warning is neither the last output of a killed VM nor the cause of a failed load: %j', (warning) => {
   const log = `${launchMarker}\n${warning}`;
-  expect(parseExitCause({ log, sockets: 'there' })).toEqual({ kind: 'killed', output: null });
+  expect(parseExitCause({ log, hasSockets: true })).toEqual({ kind: 'killed', output: null });
   expect(parseLoadError(log)).toBeNull();
   expect(parseLoadError(`${log}qemu: Unknown ramblock\nqemu: load of migration failed\n`)).toBe(
     'qemu: Unknown ramblock',

@@ -25,5 +25,5 @@ export function readDirectory(cwd: string, options = {}) {
 export async function deploymentIn(cwd: string, options = {}) {
   const result = await readDirectory(cwd, options);
   if (!result.ok) throw new Error(messages(result.failures).join('\n'));
-  return result.value.deployment;
+  return result.value.desired;
 }

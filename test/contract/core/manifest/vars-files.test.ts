@@ -7,14 +7,14 @@ const inventory = 'db: { vars: { vm_mem: 1GiB }, hosts: { 10.1.1.10: { vm_cpu: 1
 const lab = (files) => directoryWith({ 'paddock.yml': inventory, ...files });
 
 test('vars files override the inventory and can skip a host', async () => {
-  const deployment = await deploymentIn(
+  const desired = await deploymentIn(
     lab({
       'group_vars/all.yml': 'vm_mem: 3GiB\nvm_protect: true\nvm_image: local-mini\nadmin_ip: 10.1.1.10',
       'host_vars/10.1.1.10/size.yml': 'vm_cpu: 6',
       'host_vars/10.1.1.11': 'vm_skip: true',
     }),
   );
-  expect(deployment).toMatchObject({
+  expect(desired).toMatchObject({
     envelope: { image: 'local-mini' },
     adminAddress: '10.1.1.10',
     nodes: [{ protect: true, ownImage: false, spec: { cpus: 6, memoryBytes: 3 * 2 ** 30 } }],
@@ -24,7 +24,7 @@ test('vars files override the inventory and can skip a host', async () => {
 });
 
 test('vault files and foreign variables do not stop the command or reach the result', async () => {
-  const deployment = await deploymentIn(
+  const desired = await deploymentIn(
     lab({
       'group_vars/db/vault.yml': '$ANSIBLE_VAULT;1.1;AES256\n3031',
       'group_vars/db/main.yml':
@@ -33,11 +33,11 @@ test('vault files and foreign variables do not stop the command or reach the res
       'group_vars/empty.yml': '{ never read',
     }),
   );
-  expect(deployment.notices).toMatchObject([
+  expect(desired.notices).toMatchObject([
     { level: 'warning', reason: 'unknown_variable' },
     { level: 'note', reason: 'vault_skipped', at: { file: 'group_vars/db/vault.yml' } },
   ]);
-  expect(JSON.stringify(deployment)).not.toContain('hunter2');
+  expect(JSON.stringify(desired)).not.toContain('hunter2');
 });
 
 test('errors name the vars file', async () => {

@@ -2,7 +2,7 @@ import { readdirSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { StateDocument } from '../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { type FakeLab, openFakeLab } from '../../../crash/fake-lab.ts';
 import { labState } from '../../../crash/lab-state.ts';
 import type { Finished, RunningCommand } from '../../../lab/run-command.ts';
@@ -34,7 +34,7 @@ beforeEach(async () => {
   it.fake.tell({ ...usual, launchDelayMs: 1200 });
 }, 60_000);
 
-const ownerOf = () => it.lab.document().fence.owner;
+const ownerOf = () => it.lab.state().fence.owner;
 
 /** Runs a start command that holds the lab lock. */
 async function holder(env: NodeJS.ProcessEnv = {}): Promise<RunningCommand> {
@@ -54,17 +54,17 @@ async function waiter(holding: RunningCommand, env: NodeJS.ProcessEnv = {}): Pro
 test('a suspended command keeps the lock regardless of its age, and then resumes', async () => {
   const sleeping = await holder();
   process.kill(sleeping.child.pid ?? 0, 'SIGSTOP');
-  const held = it.lab.document();
+  const held = it.lab.state();
   const waiting = it.lab.home.concat('/waiting');
   for (const name of readdirSync(waiting)) utimesSync(join(waiting, name), 0, 0);
   const yearAhead = createShiftedClock(join(it.lab.folder, 'ahead'), 365 * 24 * 3600);
   const stopping = await waiter(sleeping, canShiftClocks ? yearAhead.env : {});
   await sleep(2_500);
-  expect(it.lab.document()).toEqual(held);
+  expect(it.lab.state()).toEqual(held);
   expect(stopping.child.exitCode).toBeNull();
   process.kill(sleeping.child.pid ?? 0, 'SIGCONT');
   expect(await Promise.all([sleeping.finished, stopping.finished])).toMatchObject([{ exit: 0 }, { exit: 0 }]);
-  const { fence, operation } = it.lab.document();
+  const { fence, operation } = it.lab.state();
   expect([fence, operation]).toEqual([{ epoch: held.fence.epoch + 1, owner: null }, null]);
 });
 
@@ -81,14 +81,14 @@ describe.skipIf(!canShiftClocks)('with libfaketime', () => {
     const began = performance.now();
     const [start, stop] = await Promise.all([holding.finished, waiting.finished]);
     expect(performance.now() - began).toBeLessThan(10_000);
-    expectClockOffsets(it.lab.document(), seconds);
+    expectClockOffsets(it.lab.state(), seconds);
     const history = await it.lab.run(['history', '--json'], it);
     return {
       ...{
         start: resultOf(start),
         stop: resultOf(stop),
         state: await labState(it),
-        record: recordOf(it.lab.document()),
+        record: recordOf(it.lab.state()),
       },
       history: (JSON.parse(history.stdout) as { operations: { command: string; status: string }[] }).operations
         .slice(0, 2)
@@ -112,10 +112,7 @@ describe.skipIf(!canShiftClocks)('with libfaketime', () => {
 });
 
 /** Checks the timestamps of the final events to confirm that the clocks were shifted. */
-function expectClockOffsets(
-  { events }: StateDocument,
-  seconds: { readonly holder: number; readonly waiter: number },
-): void {
+function expectClockOffsets({ events }: LabState, seconds: { readonly holder: number; readonly waiter: number }): void {
   const offsetOf = (text: string): number => {
     const at = events.findLast((event) => event.text === text)?.at ?? '';
     return Math.round((Date.parse(at) - Date.now()) / 1000);
@@ -133,9 +130,9 @@ function resultOf({ exit, stdout, stderr }: Finished): object {
   return { exit, output, answer: JSON.parse(withoutIds(stdout)) as unknown };
 }
 
-function recordOf({ nodes, deployment, retained, events }: StateDocument): object {
+function recordOf({ nodes, lab, retained, events }: LabState): object {
   const last = events.slice(-6).map(({ kind, node, text }) => ({ kind, node, text }));
-  return JSON.parse(withoutIds(JSON.stringify({ nodes, deployment, retained, last }))) as object;
+  return JSON.parse(withoutIds(JSON.stringify({ nodes, lab, retained, last }))) as object;
 }
 
 function withoutIds(text: string): string {

@@ -32,12 +32,12 @@ const began = performance.now();
 const session = await acquireLock(ports, { command: behaviour, signal: new AbortController().signal });
 if (!session.ok) throw new Error(JSON.stringify(session.failures));
 const waitedMs = Math.round(performance.now() - began);
-process.stdout.write(`owner ${session.value.document.fence.epoch} after ${waitedMs} ms\n`);
+process.stdout.write(`owner ${session.value.state.fence.epoch} after ${waitedMs} ms\n`);
 if (behaviour === 'keep') setInterval(() => undefined, 1000);
 for (let count = 0; count < 3 && behaviour === 'release'; count += 1) {
   const key = `${process.pid}/${count}`;
   const event = { key, at: ports.clock.now(), kind: 'note', node: null, operationId: null, text: key };
-  const committed = await session.value.commit((document) => ({ ...document, events: [...document.events, event] }));
+  const committed = await session.value.commit((state) => ({ ...state, events: [...state.events, event] }));
   if (!committed.ok) throw new Error(JSON.stringify(committed.failures));
 }
 if (behaviour === 'release') {

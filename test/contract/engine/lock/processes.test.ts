@@ -1,9 +1,10 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { StateDocument } from '../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 import { useLockHolders } from './holders.ts';
+import { parseState } from '../../../lab/parse-state.ts';
 
 const start = useLockHolders();
 
@@ -12,9 +13,9 @@ async function until(holds: () => boolean): Promise<void> {
   if (!holds()) throw new Error('timed out waiting for the condition');
 }
 
-function newest(home: string): StateDocument {
+function newest(home: string): LabState {
   const file = readdirSync(join(home, 'state')).sort().at(-1) ?? '';
-  return JSON.parse(readFileSync(join(home, 'state', file), 'utf8')) as StateDocument;
+  return parseState(readFileSync(join(home, 'state', file), 'utf8'));
 }
 
 describe('the lab lock across processes', () => {
@@ -22,8 +23,8 @@ describe('the lab lock across processes', () => {
     const home = temporaryHome();
     const commands = Array.from({ length: 4 }, () => start(home, 'release'));
     expect(await Promise.all(commands.map((each) => each.exited))).toEqual([0, 0, 0, 0]);
-    const document = newest(home);
-    expect([document.fence, document.events.length, new Set(document.events.map((each) => each.key)).size]).toEqual([
+    const state = newest(home);
+    expect([state.fence, state.events.length, new Set(state.events.map((each) => each.key)).size]).toEqual([
       { epoch: 4, owner: null },
       12,
       12,

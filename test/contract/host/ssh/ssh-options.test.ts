@@ -19,7 +19,7 @@ beforeAll(async () => {
 });
 
 test('commands and generated files use only options that every build of OpenSSH has', async () => {
-  const connection = { uuid: lab.document().nodes['db'].uuid as Uuid, user: 'dba', port: 2222 };
+  const connection = { uuid: lab.state().nodes['db'].uuid as Uuid, user: 'dba', port: 2222 };
   const files = { loginKey: 'login', knownHosts: 'known_hosts' };
   const ssh = sshArgv(connection, files, { command: ['true'], terminal: false, connectTimeoutSeconds: 10 });
   const scp = scpArgv(connection, files, { direction: 'to_node', sources: ['/a'], destination: 'b' });

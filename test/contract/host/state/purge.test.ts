@@ -3,7 +3,7 @@ import type * as promises from 'node:fs/promises';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { emptyState, type StateDocument } from '../../../../src/core/state/model.ts';
+import { emptyState, type LabState } from '../../../../src/core/state/model.ts';
 import type { StateStore } from '../../../../src/ports/state.ts';
 import { openFileStore } from './store/open-file-store.ts';
 import { modelDocument, modelOperation, testUuid } from '../../../fakes/model-document.ts';
@@ -47,7 +47,7 @@ beforeEach(() => {
 async function purgedHome(): Promise<{
   readonly home: string;
   readonly store: StateStore;
-  readonly last: StateDocument;
+  readonly last: LabState;
 }> {
   const home = temporaryHome();
   const store = openFileStore(home);
@@ -64,14 +64,14 @@ async function purgedHome(): Promise<{
   return { home, store, last };
 }
 
-async function committed(store: StateStore, base: StateDocument | null, next: StateDocument): Promise<StateDocument> {
+async function committed(store: StateStore, base: LabState | null, next: LabState): Promise<LabState> {
   const created = await store.commit(base, { ...next, version: base?.version ?? 0 });
   if (!created.ok) throw new Error(JSON.stringify(created.failures));
   return created.value;
 }
 
 /** Runs the last stage of a purge and halts it after the given number of deletions. */
-async function discardUpTo(count: number): Promise<{ readonly home: string; readonly last: StateDocument }> {
+async function discardUpTo(count: number): Promise<{ readonly home: string; readonly last: LabState }> {
   const { home, store, last } = await purgedHome();
   const halted = new Promise<void>((resolve) => {
     removals.halt = resolve;

@@ -13,7 +13,7 @@ test('deletes one disk per run, most recently retained first', async () => {
   const deleted = await cli.run(`${line} --yes`);
   expect(deleted).toMatchObject({ exit: 0, answer: { nodes: [{ name: 'meta', action: 'disk_deleted' }] } });
   expect([...files].filter((each) => !cli.host.files.has(each))).toEqual([file]);
-  expect(cli.document()?.retained.map((disk) => disk.file)).toEqual([older]);
+  expect(cli.state()?.retained.map((disk) => disk.file)).toEqual([older]);
   await runSuccessfully(cli, `${line} --yes`);
   expect(await cli.run(`${line} --yes`)).toMatchObject({ exit: 2, answer: { reason: 'unknown_disk' } });
 });
@@ -28,9 +28,9 @@ test('deletes a disk detached by recreate while the node runs, leaving the attac
   const older = await addOlderRetainedDisk(cli);
   cli.manifests.set('paddock.yml', twoNodes);
   await runSuccessfully(cli, 'recreate meta --yes');
-  expect(cli.document()?.retained.map((disk) => disk.file)).toEqual([older]);
+  expect(cli.state()?.retained.map((disk) => disk.file)).toEqual([older]);
   const vms = new Map(cli.host.vms);
-  const own = cli.document()?.nodes['meta']?.parts.find(({ kind }) => kind === 'data_disk')?.file ?? '';
+  const own = cli.state()?.nodes['meta']?.disks[0]?.file ?? '';
   await runSuccessfully(cli, `${line} --yes`);
   expect([cli.host.files.has(`/home/u/.paddock/${own}`), cli.host.files.has(`/home/u/.paddock/${older}`)]).toEqual([
     ...[true, false],
@@ -49,7 +49,7 @@ test('protection also covers disks detached by recreate', async () => {
   cli.manifests.set('paddock.yml', without.replace('nodename: meta', 'nodename: meta\n      vm_protect: true'));
   await runSuccessfully(cli, 'up');
   expect(await cli.run(`${line} --yes`)).toMatchObject({ exit: 4, answer: { reason: 'node_protected' } });
-  expect(cli.document()?.retained).toHaveLength(1);
+  expect(cli.state()?.retained).toHaveLength(1);
 });
 
 test('a retry after a kill at any point deletes the same disk and keeps the older disk', async () => {
@@ -58,12 +58,12 @@ test('a retry after a kill at any point deletes the same disk and keeps the olde
   for (let point = 1; ; point += 1) {
     const cli = await copyOf(begun);
     const where = await cli.killedAt(`${line} --yes`, point);
-    const left = cli.document();
+    const left = cli.state();
     // Once the operation is closed, a retry is indistinguishable from a new request.
     if (where === null || (left?.operation === null && !cli.host.files.has(file))) break;
     expect(await cli.run(`${line} --yes`), where).toMatchObject({ exit: 0 });
     expect([where, cli.host.files.has(file)]).toEqual([where, false]);
-    expect(cli.document()?.retained.map((disk) => disk.file)).toEqual([older]);
+    expect(cli.state()?.retained.map((disk) => disk.file)).toEqual([older]);
     expect(cli.host.files.has(`/home/u/.paddock/${older}`)).toBe(true);
   }
 });

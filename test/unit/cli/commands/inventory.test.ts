@@ -10,7 +10,7 @@ describe('inventory', () => {
     const { hosts } = (await cli.run('inventory')).answer.all;
     expect(Object.keys(hosts)).toEqual(['10.10.10.10', '10.10.10.11', '10.10.10.12']);
     for (const name of ['meta', 'node-1']) {
-      const { address, sshPort, uuid } = cli.document().nodes[name];
+      const { address, sshPort, uuid } = cli.state().nodes[name];
       expect(hosts[address]).toMatchObject({
         ansible_host: address,
         ansible_ssh_host: '127.0.0.1',

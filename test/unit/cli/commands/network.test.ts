@@ -25,7 +25,7 @@ test('a fault replaces earlier faults of its kind on the same nodes', async () =
   ]);
   expect(await faultsAfter('network heal node-1', 'network delay meta 0')).toEqual([partition('node-2')]);
   expect(await faultsAfter('network heal')).toEqual([]);
-  expect(cli.document().deployment).not.toHaveProperty('networkFaults');
+  expect(cli.state().lab).not.toHaveProperty('networkFaults');
 });
 
 test('a fault lasts until its node is destroyed', async () => {
@@ -46,15 +46,15 @@ test.each([
   ['delay meta 1ms --loss 101%', 'usage_error'],
 ])('network %s fails with %s and changes nothing', async (line, reason) => {
   const { cli } = await runningLab();
-  const before = cli.document();
+  const before = cli.state();
   expect((await cli.run(`network ${line}`)).answer.reason).toBe(reason);
-  expect(cli.document()).toBe(before);
+  expect(cli.state()).toBe(before);
 });
 
 test('faults need a lab', async () => {
   const cli = modelCli();
   expect((await cli.run('network heal')).answer.reason).toBe('no_deployment');
-  expect(cli.document()).toBeNull();
+  expect(cli.state()).toBeNull();
 });
 
 test('commands that leave a node running warn about its faults', async () => {

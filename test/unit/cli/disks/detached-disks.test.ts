@@ -20,12 +20,11 @@ async function movedElsewhere(): Promise<{ readonly cli: ModelCli; readonly disk
   const disk = dataDisk(cli);
   cli.manifests.set('paddock.yml', manifest('/moved'));
   await runSuccessfully(cli, 'recreate --no-wait --yes');
-  expect(cli.document()?.replacements['meta']).toBeDefined();
+  expect(cli.state()?.replacements['meta']).toBeDefined();
   return { cli, disk };
 }
 
-const dataDisk = (cli: ModelCli): string | undefined =>
-  cli.document()?.nodes['meta']?.parts.find(({ kind }) => kind === 'data_disk')?.diskUuid ?? undefined;
+const dataDisk = (cli: ModelCli): string | undefined => cli.state()?.nodes['meta']?.disks[0]?.diskUuid ?? undefined;
 
 const diskFiles = ({ host }: ModelCli): readonly string[] =>
   [...host.files.keys()].filter((file) => file.includes('/disks/'));

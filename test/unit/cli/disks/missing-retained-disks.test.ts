@@ -26,9 +26,9 @@ test.each([
     for (const advice of refused.answer.next ?? [])
       await runSuccessfully(cli, advice.includes('delete') ? `${advice} --yes` : advice);
     await runSuccessfully(cli, 'up meta');
-    const { life, parts } = cli.document()?.nodes['meta'] ?? {};
-    const disk = parts?.find(({ kind }) => kind === 'data_disk');
-    expect([life, disk?.state, disk?.outputs['reattached']]).toEqual(['committed', 'complete', undefined]);
+    const { phase, disks } = cli.state()?.nodes['meta'] ?? {};
+    const disk = disks?.[0];
+    expect([phase, disk?.state, disk?.outputs['reattached']]).toEqual(['committed', 'complete', undefined]);
     expect(`/home/u/.paddock/${disk?.file ?? ''}`).not.toBe(file);
     expect((await cli.run('status meta')).answer.nodes).toMatchObject([{ observed: 'running', warnings: [] }]);
   },
@@ -37,10 +37,10 @@ test.each([
 test('explains that newer retained disks must be deleted before an older lost disk', async () => {
   const { cli } = await labWithRetainedDisk();
   const older = await addOlderRetainedDisk(cli);
-  const document = cli.document();
-  if (document === null) throw new Error('no document');
-  const retained = document.retained.map((disk) => (disk.file === older ? disk : { ...disk, fs: 'xfs' as const }));
-  expect(await cli.store.commit(document, { ...document, version: document.version + 1, retained })).toMatchObject({
+  const state = cli.state();
+  if (state === null) throw new Error('no document');
+  const retained = state.retained.map((disk) => (disk.file === older ? disk : { ...disk, fs: 'xfs' as const }));
+  expect(await cli.store.commit(state, { ...state, version: state.version + 1, retained })).toMatchObject({
     ok: true,
   });
   cli.host.files.delete(`/home/u/.paddock/${older}`);
@@ -95,15 +95,15 @@ test('a disk with no size in the rebuilt state is retained with its actual size'
   const cli = modelCli();
   cli.manifests.set('paddock.yml', twoNodes);
   await runSuccessfully(cli, 'up');
-  const document = cli.document();
-  const meta = document?.nodes['meta'];
-  if (document === null || meta === undefined) throw new Error('no meta');
-  const parts = meta.parts.map((part) => (part.kind === 'data_disk' ? { ...part, outputs: {} } : part));
+  const state = cli.state();
+  const meta = state?.nodes['meta'];
+  if (state === null || meta === undefined) throw new Error('no meta');
+  const unmeasured = meta.disks.map((disk) => ({ ...disk, outputs: {} }));
   const disks = meta.spec.disks.map((disk) => ({ ...disk, sizeBytes: 2 ** 31 }));
-  const rebuilt = { ...meta, parts, spec: { ...meta.spec, disks } };
-  const next = { ...document, version: document.version + 1, nodes: { ...document.nodes, meta: rebuilt } };
-  expect(await cli.store.commit(document, next)).toMatchObject({ ok: true });
+  const rebuilt = { ...meta, disks: unmeasured, spec: { ...meta.spec, disks } };
+  const next = { ...state, version: state.version + 1, nodes: { ...state.nodes, meta: rebuilt } };
+  expect(await cli.store.commit(state, next)).toMatchObject({ ok: true });
   await runSuccessfully(cli, 'destroy meta --yes');
-  expect(cli.document()?.retained).toMatchObject([{ virtualSizeBytes: 2 ** 30 }]);
+  expect(cli.state()?.retained).toMatchObject([{ virtualSizeBytes: 2 ** 30 }]);
   await runSuccessfully(cli, 'up meta');
 });

@@ -37,7 +37,7 @@ async function refused(cli: ModelCli, disks: string, ...lines: readonly string[]
 
 /** Returns the file of the node's /data disk. */
 function attached(cli: ModelCli): string {
-  return cli.document()?.nodes['n1']?.parts.find(({ disk }) => disk === 'data')?.file ?? '';
+  return cli.state()?.nodes['n1']?.disks.find(({ disk }) => disk === 'data')?.file ?? '';
 }
 
 function fileExists(cli: ModelCli, file: string): boolean {
@@ -46,13 +46,13 @@ function fileExists(cli: ModelCli, file: string): boolean {
 
 /** Builds a state in which a retained disk was attached although its spec is not persistent. */
 async function markAttachedAsEphemeral(cli: ModelCli): Promise<void> {
-  const document = cli.document();
-  const own = document?.nodes['n1'];
-  if (document === null || own === undefined) throw new Error('no n1');
+  const state = cli.state();
+  const own = state?.nodes['n1'];
+  if (state === null || own === undefined) throw new Error('no n1');
   const disks = own.spec.disks.map((disk) => ({ ...disk, persistent: false }));
   const changed = { ...own, spec: { ...own.spec, disks } };
-  const next = { ...document, version: document.version + 1, nodes: { ...document.nodes, n1: changed } };
-  expect(await cli.store.commit(document, next)).toMatchObject({ ok: true });
+  const next = { ...state, version: state.version + 1, nodes: { ...state.nodes, n1: changed } };
+  expect(await cli.store.commit(state, next)).toMatchObject({ ok: true });
 }
 
 describe('a persistent disk that the manifest changes to persistent: false', () => {
@@ -89,7 +89,7 @@ describe('a persistent disk that the manifest changes to persistent: false', () 
     await markAttachedAsEphemeral(cli);
     await works(cli, plain, 'destroy n1 --yes');
     expect(fileExists(cli, file)).toBe(true);
-    expect(cli.document()?.retained.map((disk) => disk.file)).toEqual([file]);
+    expect(cli.state()?.retained.map((disk) => disk.file)).toEqual([file]);
   });
 });
 
@@ -128,15 +128,15 @@ describe('a node with a persistent disk and older retained disks for the same pa
     const cli = await labOf(persistent);
     const older = attached(cli);
     await works(cli, '', 'recreate n1 --yes');
-    const document = cli.document();
-    if (document === null) throw new Error('no document');
+    const state = cli.state();
+    if (state === null) throw new Error('no document');
     // Hide the first disk while the second is created.
-    const hidden = { ...document, version: document.version + 1, retained: [] };
-    expect(await cli.store.commit(document, hidden)).toMatchObject({ ok: true });
+    const hidden = { ...state, version: state.version + 1, retained: [] };
+    expect(await cli.store.commit(state, hidden)).toMatchObject({ ok: true });
     await works(cli, persistent, 'recreate n1 --yes');
-    const now = cli.document();
+    const now = cli.state();
     if (now === null) throw new Error('no document');
-    const both = { ...now, version: now.version + 1, retained: document.retained };
+    const both = { ...now, version: now.version + 1, retained: state.retained };
     expect(await cli.store.commit(now, both)).toMatchObject({ ok: true });
     const own = attached(cli);
     expect(own).not.toBe(older);
@@ -149,17 +149,17 @@ describe('a node with a persistent disk and older retained disks for the same pa
     for (const disks of [persistent, persistent, two, two]) {
       await works(cli, disks, 'recreate n1 --yes');
       expect(attached(cli)).toBe(own);
-      expect(cli.document()?.retained.map(({ file }) => file)).toEqual([older]);
+      expect(cli.state()?.retained.map(({ file }) => file)).toEqual([older]);
     }
   });
 
   test('is checked against the disk that would be attached, not the older disk', async () => {
     const { cli, own } = await withOlder();
-    const document = cli.document();
-    if (document === null) throw new Error('no document');
-    const retained = document.retained.map((disk) => ({ ...disk, fs: 'xfs' as const }));
-    const other = { ...document, version: document.version + 1, retained };
-    expect(await cli.store.commit(document, other)).toMatchObject({ ok: true });
+    const state = cli.state();
+    if (state === null) throw new Error('no document');
+    const retained = state.retained.map((disk) => ({ ...disk, fs: 'xfs' as const }));
+    const other = { ...state, version: state.version + 1, retained };
+    expect(await cli.store.commit(state, other)).toMatchObject({ ok: true });
     await works(cli, persistent, 'recreate n1 --yes');
     expect(attached(cli)).toBe(own);
     const [kept] = retained;
@@ -170,7 +170,7 @@ describe('a node with a persistent disk and older retained disks for the same pa
     ]);
     await works(cli, xfs, 'recreate n1 --yes');
     expect(attached(cli)).toBe(kept?.file);
-    expect(cli.document()?.retained.map(({ file }) => file)).toEqual([own]);
+    expect(cli.state()?.retained.map(({ file }) => file)).toEqual([own]);
   });
 
   test('gets the most recently retained disk after being destroyed', async () => {

@@ -9,48 +9,46 @@ import {
 } from '../../../../src/core/guest/setup.ts';
 import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import { updateNode } from '../../../../src/core/state/nodes.ts';
-import type { NodeRecord, StateDocument } from '../../../../src/core/state/model.ts';
+import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
 import { modelDocument, testUuid } from '../../../fakes/model-document.ts';
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 const key = testUuid(7000);
 
 /** Three nodes with host keys and a control node with a control key. */
-function lab(): StateDocument {
-  const document = modelDocument(3);
-  if (document.deployment === null) throw new Error('no deployment');
-  const held = { ...document, deployment: { ...document.deployment, controlKey: key } };
-  return Object.values(held.nodes).reduce<StateDocument>(
+function lab(): LabState {
+  const state = modelDocument(3);
+  if (state.lab === null) throw new Error('no deployment');
+  const held = { ...state, lab: { ...state.lab, controlKey: key } };
+  return Object.values(held.nodes).reduce<LabState>(
     (each, { name }) =>
       updateNode(name, (record) => ({
         ...record,
-        parts: record.parts.map((part) =>
-          part.kind === 'host_key' ? { ...part, outputs: { publicKey: `ssh-ed25519 ${name}` } } : part,
-        ),
+        hostKey: { ...record.hostKey, outputs: { publicKey: `ssh-ed25519 ${name}` } },
       }))(each),
     held,
   );
 }
 
-function facts(document: StateDocument, changes: Partial<LabView> = {}): SetupContext {
-  return { document, lab: { ...appliedLab(document), ...changes }, sha256 };
+function facts(state: LabState, changes: Partial<LabView> = {}): SetupContext {
+  return { state, lab: { ...appliedLab(state), ...changes }, sha256 };
 }
 
-function node(document: StateDocument, name: string): NodeRecord {
-  const record = document.nodes[name];
+function node(state: LabState, name: string): NodeRecord {
+  const record = state.nodes[name];
   if (record === undefined) throw new Error(`no ${name}`);
   return record;
 }
 
 function linesOf(name: string, given: SetupContext): ReturnType<typeof desiredSetup>['stages'] {
-  return desiredSetup(node(given.document, name), given).stages;
+  return desiredSetup(node(given.state, name), given).stages;
 }
 
 describe('desired guest setup', () => {
   it('includes the host name and every node with its aliases, by address', () => {
     const before = facts(lab());
-    const spec = node(before.document, 'node-2').spec;
-    const given = facts(before.document, {
+    const spec = node(before.state, 'node-2').spec;
+    const given = facts(before.state, {
       specs: { ...before.lab.specs, 'node-2': { ...spec, address: '10.10.10.9', aliases: ['db', 'db-2'] } },
     });
     const stages = linesOf('meta', given);
@@ -80,10 +78,8 @@ describe('desired guest setup', () => {
     const after = facts(
       updateNode('node-1' as NodeName & string, (record) => ({
         ...record,
-        parts: record.parts.map((part) =>
-          part.kind === 'host_key' ? { ...part, outputs: { publicKey: 'new' } } : part,
-        ),
-      }))(before.document),
+        hostKey: { ...record.hostKey, outputs: { publicKey: 'new' } },
+      }))(before.state),
     );
     expect(linesOf('meta', after).control.digest).not.toBe(linesOf('meta', before).control.digest);
     expect(linesOf('node-2', after)).toEqual(linesOf('node-2', before));
@@ -98,8 +94,13 @@ describe('desired guest setup', () => {
   it('omits the control key in a one-node lab and the names of nodes being destroyed', () => {
     const one = facts(modelDocument(1));
     expect(linesOf('meta', one).control.lines).toEqual([]);
-    const going = updateNode('node-1' as NodeName & string, (record) => ({ ...record, life: 'destroying' }))(lab());
-    expect(linesOf('meta', facts(going)).names.lines).toEqual(['host 10.10.10.10 meta', 'host 10.10.10.12 node-2']);
+    const destroying = updateNode('node-1' as NodeName & string, (record) => ({ ...record, phase: 'destroying' }))(
+      lab(),
+    );
+    expect(linesOf('meta', facts(destroying)).names.lines).toEqual([
+      'host 10.10.10.10 meta',
+      'host 10.10.10.12 node-2',
+    ]);
   });
 
   it('mounts its disks by serial', () => {
@@ -109,7 +110,7 @@ describe('desired guest setup', () => {
 
 describe('guest setup hash', () => {
   const given = facts(lab());
-  const meta = node(given.document, 'meta');
+  const meta = node(given.state, 'meta');
   const hash = (changes: object, envelope = given.lab.envelope): string =>
     guestSpecHash({ envelope, node: { ...meta.spec, ...changes } }, sha256);
 

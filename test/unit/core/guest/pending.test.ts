@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { pendingGuestUpdates } from '../../../../src/core/guest/pending.ts';
 import { type DesiredSetup, peerKeyTags } from '../../../../src/core/guest/setup.ts';
-import type { Deployment, GuestRecord, NodeRecord } from '../../../../src/core/state/model.ts';
+import type { LabRecord, GuestRecord, NodeRecord } from '../../../../src/core/state/model.ts';
 import type { NodeName, Uuid } from '../../../../src/core/base/primitives.ts';
 import { buildResource } from '../plan/model-lab.ts';
 
@@ -14,23 +14,25 @@ interface Known {
   readonly hostKey?: string | null;
   /** The data that the control stage sent to the guest. */
   readonly lines?: readonly string[];
-  readonly life?: NodeRecord['life'];
+  readonly phase?: NodeRecord['phase'];
 }
 
 function node(name: string, known: Known = {}): NodeRecord {
-  const { controlKey = key, hostKey: publicKey = hostKey(name), life = 'committed', lines } = known;
+  const { controlKey = key, hostKey: publicKey = hostKey(name), phase = 'committed', lines } = known;
   const told = { stages: { control: { lines: lines ?? [] } } } as unknown as DesiredSetup;
-  const parts = [
-    buildResource('host_key', 'complete', { outputs: { publicKey } }),
-    buildResource('guest', 'complete', { outputs: lines === undefined ? {} : { peers: peerKeyTags(told) } }),
-  ];
-  return { name: name as NodeName, life, guest: { controlKey } as GuestRecord, parts } as unknown as NodeRecord;
+  const resources = {
+    hostKey: buildResource('host_key', 'complete', { outputs: { publicKey } }),
+    guestSetup: buildResource('guest', 'complete', {
+      outputs: lines === undefined ? {} : { peers: peerKeyTags(told) },
+    }),
+  };
+  return { name: name as NodeName, phase, guest: { controlKey } as GuestRecord, ...resources } as unknown as NodeRecord;
 }
 
 function pendingUpdates(...records: readonly NodeRecord[]): readonly (readonly string[])[] {
-  const deployment = { control: 'meta', controlKey: key } as Deployment;
+  const lab = { control: 'meta', controlKey: key } as LabRecord;
   const nodes = Object.fromEntries(records.map((record) => [record.name, record]));
-  return records.map((record) => pendingGuestUpdates(record, { deployment, nodes }));
+  return records.map((record) => pendingGuestUpdates(record, { lab, nodes }));
 }
 
 const line = (name: string, of = name): string => `peer ${name},db,10.10.10.11 ${hostKey(of)}`;
@@ -51,7 +53,7 @@ test.each([
 
 test('ignores peers that never ran, are being destroyed or have no key', () => {
   const meta = node('meta', { lines: [] });
-  const peers = [node('a', { life: 'creating' }), node('b', { life: 'destroying' }), node('c', { hostKey: null })];
+  const peers = [node('a', { phase: 'creating' }), node('b', { phase: 'destroying' }), node('c', { hostKey: null })];
   expect(pendingUpdates(meta, ...peers)[0]).toEqual([]);
 });
 

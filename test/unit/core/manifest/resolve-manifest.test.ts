@@ -11,8 +11,8 @@ function only(text: string): ResolvedNode {
 }
 
 test('a host without variables resolves to a complete node', () => {
-  const deployment = resolved('all:\n  hosts:\n    10.10.10.10:\n');
-  expect(deployment).toEqual({
+  const desired = resolved('all:\n  hosts:\n    10.10.10.10:\n');
+  expect(desired).toEqual({
     envelope: { subnet: '10.10.10.0/24', user: 'dba', arch: 'native', image: 'u24:stable' },
     runtime: { accel: 'auto', network: 'user' },
     adminAddress: null,
@@ -167,14 +167,14 @@ test('the result omits opaque variables', () => {
 });
 
 describe('user data', () => {
-  const deployment = resolved(oneHost('vm_user_data: extra.yml'));
+  const desired = resolved(oneHost('vm_user_data: extra.yml'));
 
   test('adds its digest to the spec', () => {
-    const [node] = withUserData(deployment, new Map([['extra.yml', { sha256: 'abc', bytes: new Uint8Array() }]])).nodes;
+    const [node] = withUserData(desired, new Map([['extra.yml', { sha256: 'abc', bytes: new Uint8Array() }]])).nodes;
     expect(node).toMatchObject({ userDataFile: 'extra.yml', spec: { userDataSha256: 'abc' } });
   });
 
   test('throws if it was not loaded', () => {
-    expect(() => withUserData(deployment, new Map())).toThrow('user data was not loaded: extra.yml');
+    expect(() => withUserData(desired, new Map())).toThrow('user data was not loaded: extra.yml');
   });
 });

@@ -36,10 +36,10 @@ describe.each(texts)('$name', ({ text }) => {
   });
 
   test('round-trips through the saved manifest with the same hashes', () => {
-    const deployment = resolved(text);
-    const again = resolved(renderSavedManifest(deployment));
-    expect(hashes(again)).toEqual(hashes(deployment));
-    expect(withoutPositions(again)).toEqual(withoutPositions(deployment));
+    const desired = resolved(text);
+    const again = resolved(renderSavedManifest(desired));
+    expect(hashes(again)).toEqual(hashes(desired));
+    expect(withoutPositions(again)).toEqual(withoutPositions(desired));
   });
 });
 
@@ -58,6 +58,6 @@ test('the quickstart matches the demo lab', () => {
   expect(adminAddress).toBe('10.10.10.10');
 });
 
-function withoutPositions(deployment: ResolvedLab): unknown {
-  return { ...deployment, nodes: deployment.nodes.map((node) => ({ ...node, at: null })) };
+function withoutPositions(desired: ResolvedLab): unknown {
+  return { ...desired, nodes: desired.nodes.map((node) => ({ ...node, at: null })) };
 }

@@ -48,9 +48,9 @@ test.each([
   ['vm_ports: { host: 5300, guest: "53", protocol: udp, address: 127.0.0.2 }', 'ports', [udp(5300, 53, '127.0.0.2')]],
   ['vm_hosts: { address: 10.10.10.2, names: vip }', 'extraHosts', [{ address: '10.10.10.2', names: ['vip'] }]],
 ])('%s is parsed, matches the schema and survives in the saved manifest', (line, field, expected) => {
-  const deployment = resolved(oneHost(line));
-  expect(fields(deployment)[field]).toEqual(expected);
-  expect(fields(resolved(renderSavedManifest(deployment)))[field]).toEqual(expected);
+  const desired = resolved(oneHost(line));
+  expect(fields(desired)[field]).toEqual(expected);
+  expect(fields(resolved(renderSavedManifest(desired)))[field]).toEqual(expected);
   expect(manifestSchema.safeParse(parse(oneHost(line))).success).toBe(true);
 });
 

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import type { ResolvedLab, ResolvedNode } from '../../../../src/core/manifest/model.ts';
-import type { NodeRecord, Resource, ResourceState, StateDocument } from '../../../../src/core/state/model.ts';
+import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
+import { allResources, mapResources, type Resource, type ResourceState } from '../../../../src/core/state/resources.ts';
 import { converged, dataDisk, buildLab, buildNode, withRecord } from './model-lab.ts';
 
 const gib = 2 ** 30;
@@ -57,9 +58,13 @@ export const arbitraryLab: fc.Arbitrary<ResolvedLab> = fc
   });
 
 /** The commit that completes the VM start also completes the creation of the node. */
-function stateOf({ kind, state }: Resource, drawn: ResourceState | undefined, life: NodeRecord['life']): ResourceState {
+function stateOf(
+  { kind, state }: Resource,
+  drawn: ResourceState | undefined,
+  phase: NodeRecord['phase'],
+): ResourceState {
   if (drawn === undefined) return state;
-  return life === 'creating' && kind === 'vm' && drawn === 'complete' ? 'running' : drawn;
+  return phase === 'creating' && kind === 'vm' && drawn === 'complete' ? 'running' : drawn;
 }
 
 const partStates: readonly ResourceState[] = [
@@ -73,8 +78,8 @@ const partStates: readonly ResourceState[] = [
 ];
 
 /** Generates state with instances in every lifecycle phase and resources in any state. */
-export function arbitraryDocument(lab: ResolvedLab): fc.Arbitrary<StateDocument> {
-  const life = fc.constantFrom(
+export function arbitraryDocument(lab: ResolvedLab): fc.Arbitrary<LabState> {
+  const phase = fc.constantFrom(
     'committed' as const,
     'committed' as const,
     'creating' as const,
@@ -82,18 +87,22 @@ export function arbitraryDocument(lab: ResolvedLab): fc.Arbitrary<StateDocument>
     'destroyed' as const,
   );
   const lives = fc.array(
-    fc.record({ life, states: fc.array(fc.constantFrom(...partStates), { minLength: 9, maxLength: 9 }) }),
+    fc.record({ phase, states: fc.array(fc.constantFrom(...partStates), { minLength: 9, maxLength: 9 }) }),
     {
       minLength: lab.nodes.length,
       maxLength: lab.nodes.length,
     },
   );
   return lives.map((each) =>
-    lab.nodes.reduce((document, { spec }, index) => {
-      const record = document.nodes[spec.name];
-      const { life: own = 'committed', states = [] } = each[index] ?? {};
-      const parts = record?.parts.map((part, place) => ({ ...part, state: stateOf(part, states[place], own) })) ?? [];
-      return withRecord(document, spec.name, { life: own, parts });
+    lab.nodes.reduce((state, { spec }, index) => {
+      const record = state.nodes[spec.name];
+      const { phase: own = 'committed', states = [] } = each[index] ?? {};
+      const order = allResources(record);
+      const drawn = mapResources(record, (resource) => ({
+        ...resource,
+        state: stateOf(resource, states[order.indexOf(resource)], own),
+      }));
+      return withRecord(state, spec.name, { ...drawn, phase: own });
     }, converged(lab)),
   );
 }

@@ -4,10 +4,10 @@ import type { NodeRecord } from '../../../../src/core/state/model.ts';
 import { converged, buildLab, buildNode, withRecord } from './model-lab.ts';
 
 const lab = buildLab([buildNode('meta', 10), buildNode('node-1', 11)]);
-const document = converged(lab);
+const state = converged(lab);
 const plain = { scope: null, force: false, deletePersistent: false } as const;
 
-type Life = NodeRecord['life'];
+type Life = NodeRecord['phase'];
 const cells: { readonly [C in StateCommand]: { readonly [L in Life]: string } } = {
   start: {
     creating: '!not_created',
@@ -40,7 +40,7 @@ const cells: { readonly [C in StateCommand]: { readonly [L in Life]: string } } 
 
 describe('state-based commands', () => {
   const rows = Object.entries(cells).flatMap(([command, lives]) =>
-    Object.entries(lives).map(([life, cell]) => ({ command: command as StateCommand, life: life as Life, cell })),
+    Object.entries(lives).map(([phase, cell]) => ({ command: command as StateCommand, phase: phase as Life, cell })),
   );
 
   test('the table covers every command and phase', () => {
@@ -48,10 +48,10 @@ describe('state-based commands', () => {
     expect(keysOf(cells)).toEqual(keysOf(stateAuthorityTable));
   });
 
-  test.each(rows)('$command of a node that is $life: $cell', ({ command, life, cell }) => {
+  test.each(rows)('$command of a node that is $phase: $cell', ({ command, phase, cell }) => {
     // Purge accepts no names, so it selects every node.
     const scope = command === 'purge' ? null : ['node-1'];
-    const result = authorizeState({ ...plain, command, document: withRecord(document, 'node-1', { life }), scope });
+    const result = authorizeState({ ...plain, command, state: withRecord(state, 'node-1', { phase }), scope });
     if (cell.startsWith('!')) {
       expect(result).toMatchObject({ ok: false, failures: [{ reason: cell.slice(1), nodes: ['node-1'] }] });
       return;
@@ -61,25 +61,25 @@ describe('state-based commands', () => {
   });
 
   test('selects all existing nodes in manifest order by default', () => {
-    const one = withRecord(document, 'meta', { life: 'destroyed' });
-    expect(authorizeState({ ...plain, command: 'stop', document, force: true })).toMatchObject({
+    const one = withRecord(state, 'meta', { phase: 'destroyed' });
+    expect(authorizeState({ ...plain, command: 'stop', state, force: true })).toMatchObject({
       value: [
         { kind: 'stop', node: 'meta', force: true },
         { kind: 'stop', node: 'node-1', force: true },
       ],
     });
-    expect(authorizeState({ ...plain, command: 'start', document: one })).toMatchObject({
+    expect(authorizeState({ ...plain, command: 'start', state: one })).toMatchObject({
       value: [{ node: 'node-1' }],
     });
   });
 
   test('stop and destroy have nothing to do without a lab', () => {
-    expect(authorizeState({ ...plain, command: 'stop', document: null })).toEqual({ ok: true, value: [] });
-    expect(authorizeState({ ...plain, command: 'destroy', document: null })).toEqual({ ok: true, value: [] });
+    expect(authorizeState({ ...plain, command: 'stop', state: null })).toEqual({ ok: true, value: [] });
+    expect(authorizeState({ ...plain, command: 'destroy', state: null })).toEqual({ ok: true, value: [] });
   });
 
   test('purge destroys every node and its persistent disks, then the lab', () => {
-    expect(authorizeState({ ...plain, command: 'purge', document })).toEqual({
+    expect(authorizeState({ ...plain, command: 'purge', state })).toEqual({
       ok: true,
       value: [
         { kind: 'destroy', node: 'meta', force: false, deletePersistent: true },
@@ -90,7 +90,7 @@ describe('state-based commands', () => {
   });
 
   test('persistent disks are deleted only with the whole lab', () => {
-    const some = { ...plain, document, scope: ['node-1'] };
+    const some = { ...plain, state, scope: ['node-1'] };
     expect(authorizeState({ ...some, command: 'destroy', deletePersistent: true })).toEqual({
       ok: false,
       failures: [{ reason: 'whole_only', command: 'destroy', option: '--delete-persistent' }],
@@ -98,22 +98,22 @@ describe('state-based commands', () => {
     expect(authorizeState({ ...some, command: 'purge' })).toMatchObject({
       failures: [{ reason: 'whole_only', option: null }],
     });
-    expect(authorizeState({ ...plain, document, command: 'destroy', deletePersistent: true })).toMatchObject({
+    expect(authorizeState({ ...plain, state, command: 'destroy', deletePersistent: true })).toMatchObject({
       value: [{ deletePersistent: true }, { deletePersistent: true }],
     });
   });
 
   test.each(['destroy', 'purge'] as const)('%s changes nothing if one node is protected', (command) => {
     const guarded = converged(buildLab([buildNode('meta', 10), buildNode('node-1', 11, { protect: true })]));
-    expect(authorizeState({ ...plain, command, document: guarded })).toEqual({
+    expect(authorizeState({ ...plain, command, state: guarded })).toEqual({
       ok: false,
       failures: [{ reason: 'node_protected', nodes: ['node-1'], command }],
     });
-    expect(authorizeState({ ...plain, command: 'stop', document: guarded }).ok).toBe(true);
+    expect(authorizeState({ ...plain, command: 'stop', state: guarded }).ok).toBe(true);
   });
 
   test('rejects an unknown name and suggests the closest match', () => {
-    expect(authorizeState({ ...plain, command: 'destroy', document, scope: ['nod-1'] })).toEqual({
+    expect(authorizeState({ ...plain, command: 'destroy', state, scope: ['nod-1'] })).toEqual({
       ok: false,
       failures: [{ reason: 'unknown_node', name: 'nod-1', nearest: 'node-1' }],
     });

@@ -2,25 +2,24 @@ import { describe, expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { authorize } from '../../../../src/core/plan/authorize.ts';
 import type { Outcome, Plan, PlannedCommand } from '../../../../src/core/plan/model.ts';
-import type { StateDocument } from '../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { converged, planOf, buildLab, buildNode, withRecord } from './model-lab.ts';
 
 const meta = buildNode('meta', 10);
 const node1 = buildNode('node-1', 11);
 const lab = buildLab([meta, node1]);
-const document = converged(lab);
+const state = converged(lab);
 const gib = 2 ** 30;
 
 /** Builds a plan that gives node-1 the outcome. With `scope`, only node-1 is selected. */
 function planWith(outcome: Outcome, scope: readonly string[] | null): Plan {
   const edits: { readonly [O in Outcome]: () => Plan } = {
-    create: () => planOf(lab, withRecord(document, 'node-1', { life: 'destroyed' }), { scope }),
-    unchanged: () => planOf(lab, document, { scope }),
-    resize: () => planOf(buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]), document, { scope }),
-    recreate: () =>
-      planOf(buildLab([meta, buildNode('node-1', 11, { spec: { image: 'local-b' } })]), document, { scope }),
-    missing: () => planOf(buildLab([meta]), document, { scope }),
-    'envelope-drift': () => planOf({ ...lab, envelope: { ...lab.envelope, user: 'admin' } }, document, { scope }),
+    create: () => planOf(lab, withRecord(state, 'node-1', { phase: 'destroyed' }), { scope }),
+    unchanged: () => planOf(lab, state, { scope }),
+    resize: () => planOf(buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]), state, { scope }),
+    recreate: () => planOf(buildLab([meta, buildNode('node-1', 11, { spec: { image: 'local-b' } })]), state, { scope }),
+    missing: () => planOf(buildLab([meta]), state, { scope }),
+    'envelope-drift': () => planOf({ ...lab, envelope: { ...lab.envelope, user: 'admin' } }, state, { scope }),
   };
   return edits[outcome]();
 }
@@ -123,7 +122,7 @@ describe('refusals', () => {
       buildNode('node-1', 11, { spec: { memoryBytes: 8 * gib } }),
       buildNode('node-2', 12),
     ]);
-    const refused = authorize({ command: 'up', plan: planOf(edited, document) });
+    const refused = authorize({ command: 'up', plan: planOf(edited, state) });
     expect(refused).toEqual({ ok: false, failures: [{ reason: 'resize_required', nodes: ['meta', 'node-1'] }] });
   });
 
@@ -133,7 +132,7 @@ describe('refusals', () => {
       buildNode('node-1', 11),
       buildNode('node-2', 12),
     ]);
-    const refused = authorize({ command: 'up', plan: planOf(edited, document) });
+    const refused = authorize({ command: 'up', plan: planOf(edited, state) });
     expect(refused).toMatchObject({
       failures: [{ reason: 'recreate_required', nodes: ['meta'], changedFields: { meta: ['vm_image'] } }],
     });
@@ -142,7 +141,7 @@ describe('refusals', () => {
   test('a disk shrink reports the size that would keep the disk', () => {
     const smaller = buildNode('meta', 10, { spec: { rootDiskBytes: 32 * gib, cpus: 8 } });
     const edited = buildLab([smaller, buildNode('node-1', 11), buildNode('node-2', 12)]);
-    const refused = authorize({ command: 'up', plan: planOf(edited, document) });
+    const refused = authorize({ command: 'up', plan: planOf(edited, state) });
     if (refused.ok || refused.failures[0] === undefined) throw new Error('it was granted');
     expect(describeFailure(refused.failures[0]).message).toBe(
       'meta (vm_disk): the change needs a recreate, which erases the root disk and non-persistent data disks. Disks cannot shrink. To keep them, set vm_disk = 64GiB for meta',
@@ -167,7 +166,7 @@ describe('refusals', () => {
 
   test('a new node cannot be created with a different envelope from its peers', () => {
     const edited = buildLab([meta, node1, buildNode('node-2', 12)], { envelope: { ...lab.envelope, user: 'admin' } });
-    const refused = authorize({ command: 'up', plan: planOf(edited, document, { scope: ['node-2'] }) });
+    const refused = authorize({ command: 'up', plan: planOf(edited, state, { scope: ['node-2'] }) });
     expect(refused).toMatchObject({ ok: false, failures: [{ reason: 'envelope_changed', nodes: ['node-2'] }] });
   });
 
@@ -186,8 +185,8 @@ describe('refusals', () => {
   });
 
   test('a resize may restart exactly when the plan said so', () => {
-    const fewer = planOf(buildLab([buildNode('meta', 10, { spec: { cpus: 1 } }), node1]), document);
-    const more = planOf(buildLab([buildNode('meta', 10, { spec: { cpus: 3 } }), node1]), document);
+    const fewer = planOf(buildLab([buildNode('meta', 10, { spec: { cpus: 1 } }), node1]), state);
+    const more = planOf(buildLab([buildNode('meta', 10, { spec: { cpus: 3 } }), node1]), state);
     expect(authorize({ command: 'resize', plan: fewer })).toMatchObject({
       value: [{ kind: 'resize', allowRestart: true }],
     });
@@ -202,7 +201,7 @@ describe('incomplete instances', () => {
   const changed = buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]);
 
   test.each(commands)('%s leaves an interrupted destruction to destroy', (command) => {
-    const half: StateDocument = withRecord(document, 'node-1', { life: 'destroying' });
+    const half: LabState = withRecord(state, 'node-1', { phase: 'destroying' });
     for (const desired of [lab, changed, buildLab([meta])]) {
       const refused = authorize({ command, plan: planOf(desired, half, { scope: ['node-1'] }) });
       expect(refused).toEqual({ ok: false, failures: [{ reason: 'destruction_unfinished', nodes: ['node-1'] }] });
@@ -210,7 +209,7 @@ describe('incomplete instances', () => {
   });
 
   test.each(commands)('%s does not resume a creation whose spec has changed', (command) => {
-    const half = withRecord(document, 'node-1', { life: 'creating' });
+    const half = withRecord(state, 'node-1', { phase: 'creating' });
     const refused = authorize({ command, plan: planOf(changed, half, { scope: ['node-1'] }) });
     expect(refused).toEqual({ ok: false, failures: [{ reason: 'creation_unfinished', nodes: ['node-1'] }] });
   });
@@ -220,13 +219,13 @@ describe('addresses', () => {
   const renamed = buildLab([meta, buildNode('node-x', 11)]);
 
   test('a new node is blocked until the owner of its address is destroyed', () => {
-    const plan = planOf(renamed, document, { scope: ['node-x'] });
+    const plan = planOf(renamed, state, { scope: ['node-x'] });
     expect(plan.nodes[0]?.next).toBeNull();
     expect(authorize({ command: 'up', plan })).toMatchObject({
       failures: [{ reason: 'address_taken', node: 'node-x', address: '10.10.10.11', holder: 'node-1', isRename: true }],
     });
     expect(
-      authorize({ command: 'up', plan: planOf(renamed, withRecord(document, 'node-1', { life: 'destroyed' })) }).ok,
+      authorize({ command: 'up', plan: planOf(renamed, withRecord(state, 'node-1', { phase: 'destroyed' })) }).ok,
     ).toBe(true);
   });
 
@@ -252,10 +251,10 @@ describe('addresses', () => {
 
   test('nodes that swap addresses are recreated together or not at all', () => {
     const swapped = buildLab([buildNode('meta', 11), buildNode('node-1', 10)]);
-    const one = planOf(swapped, document, { scope: ['meta'] });
+    const one = planOf(swapped, state, { scope: ['meta'] });
     expect(one.nodes[0]?.next).toEqual(['recreate', 'node-1', 'meta']);
     expect(authorize({ command: 'recreate', plan: one })).toMatchObject({ failures: [{ reason: 'address_taken' }] });
-    const both = planOf(swapped, document, { scope: ['node-1', 'meta'] });
+    const both = planOf(swapped, state, { scope: ['node-1', 'meta'] });
     expect(authorize({ command: 'recreate', plan: both }).ok).toBe(true);
   });
 });

@@ -4,12 +4,12 @@ import { authorizeState } from '../../../../src/core/plan/authorize-state.ts';
 import { type Destruction, planDestruction } from '../../../../src/core/plan/destroy.ts';
 import { destructionHash } from '../../../../src/core/plan/hash.ts';
 import { destructionLines } from '../../../../src/core/plan/describe.ts';
-import type { RetainedDisk, StateDocument } from '../../../../src/core/state/model.ts';
+import type { RetainedDisk, LabState } from '../../../../src/core/state/model.ts';
 import { converged, dataDisk, sha256, uuidOf, buildLab, buildNode, withRecord } from './model-lab.ts';
 
 const disks = [dataDisk, { ...dataDisk, id: 'pg', path: '/pg', persistent: true }];
 const node = buildNode('node-1', 11, { spec: { disks } });
-const document = converged(buildLab([node]));
+const state = converged(buildLab([node]));
 const peers = converged(buildLab([buildNode('meta', 10), node, buildNode('node-2', 12)]));
 const retained: RetainedDisk = {
   diskUuid: uuidOf('kept'),
@@ -24,14 +24,14 @@ const retained: RetainedDisk = {
 
 type Asked = Partial<{ scope: readonly string[] | null; deletePersistent: boolean }>;
 
-function destruction(command: 'destroy' | 'purge', from: StateDocument, asked: Asked = {}): Destruction {
+function destruction(command: 'destroy' | 'purge', from: LabState, asked: Asked = {}): Destruction {
   const plain = { scope: null, force: false, deletePersistent: false };
-  const grants = authorizeState({ command, document: from, ...plain, ...asked });
+  const grants = authorizeState({ command, state: from, ...plain, ...asked });
   if (!grants.ok) throw new Error(JSON.stringify(grants.failures));
   return planDestruction(from, grants.value);
 }
 
-function lines(command: 'destroy' | 'purge', from: StateDocument, asked: Asked = {}): readonly string[] {
+function lines(command: 'destroy' | 'purge', from: LabState, asked: Asked = {}): readonly string[] {
   const what = destruction(command, from, asked);
   const files = [...what.nodes.flatMap((ended) => ended.disks), ...what.retained].map(({ file }) => file);
   return destructionLines(what, new Map(files.map((file) => [file, '2026-02-03T04:05:06.789Z' as Instant])));
@@ -40,7 +40,7 @@ function lines(command: 'destroy' | 'purge', from: StateDocument, asked: Asked =
 const written = 'last written 2026-02-03 04:05 UTC';
 
 test('lists deleted and retained resources with disk sizes and modification times', () => {
-  expect(lines('destroy', document)).toEqual([
+  expect(lines('destroy', state)).toEqual([
     'node node-1 (10.10.10.11)',
     `  deletes root disk, 64GiB, ${written}`,
     `  deletes disk /data, 128GiB, ${written}`,
@@ -51,10 +51,8 @@ test('lists deleted and retained resources with disk sizes and modification time
 });
 
 test('shows the actual size of a disk grown by an interrupted resize', () => {
-  const parts = document.nodes['node-1']?.parts.map((part) =>
-    part.kind === 'root_disk' ? { ...part, outputs: { virtualSizeBytes: 96 * 2 ** 30 } } : part,
-  );
-  const grown = withRecord(document, 'node-1', parts === undefined ? {} : { parts });
+  const rootDisk = { ...state.nodes['node-1'].rootDisk, outputs: { virtualSizeBytes: 96 * 2 ** 30 } };
+  const grown = withRecord(state, 'node-1', { rootDisk });
   expect(lines('destroy', grown)).toContain(`  deletes root disk, 96GiB, ${written}`);
 });
 
@@ -68,7 +66,7 @@ test('lists unselected nodes and previously retained disks as kept', () => {
 });
 
 test('purge also lists persistent disks, retained disks and keys', () => {
-  expect(lines('purge', { ...document, retained: [retained] })).toEqual([
+  expect(lines('purge', { ...state, retained: [retained] })).toEqual([
     'node node-1 (10.10.10.11)',
     `  deletes root disk, 64GiB, ${written}`,
     `  deletes disk /data, 128GiB, ${written}`,
@@ -81,7 +79,7 @@ test('purge also lists persistent disks, retained disks and keys', () => {
 });
 
 test('lists persistent disks to delete, including those of destroyed nodes', () => {
-  const told = lines('destroy', { ...document, retained: [retained] }, { deletePersistent: true });
+  const told = lines('destroy', { ...state, retained: [retained] }, { deletePersistent: true });
   expect(told.filter((line) => line.includes('/pg'))).toEqual([
     `  deletes disk /pg, 128GiB, ${written}`,
     `  deletes retained disk /pg of old, 1GiB, ${written}`,
@@ -89,10 +87,8 @@ test('lists persistent disks to delete, including those of destroyed nodes', () 
 });
 
 test('omits deleted resources and shows no time for a missing file', () => {
-  const parts = document.nodes['node-1']?.parts.map((part) =>
-    part.kind === 'root_disk' ? { ...part, state: 'destroyed' as const } : part,
-  );
-  const half = withRecord(document, 'node-1', { life: 'destroying', parts: parts ?? [] });
+  const rootDisk = { ...state.nodes['node-1'].rootDisk, state: 'destroyed' as const };
+  const half = withRecord(state, 'node-1', { phase: 'destroying', rootDisk });
   expect(destructionLines(destruction('destroy', half), new Map())).toEqual([
     'node node-1 (10.10.10.11)',
     '  deletes disk /data, 128GiB, not there',
@@ -102,7 +98,7 @@ test('omits deleted resources and shows no time for a missing file', () => {
   ]);
 });
 
-const hash = (command: 'destroy' | 'purge', from: StateDocument, asked: Asked = {}): string =>
+const hash = (command: 'destroy' | 'purge', from: LabState, asked: Asked = {}): string =>
   destructionHash(destruction(command, from, asked), sha256);
 
 test('the destruction hash covers only the deleted resources and their owners', () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { authorizeRetainedDisk } from '../../../../src/core/plan/authorize-disk.ts';
 import { whenDeletable } from '../../../../src/core/plan/disks.ts';
-import type { RetainedDisk, StateDocument } from '../../../../src/core/state/model.ts';
+import type { RetainedDisk, LabState } from '../../../../src/core/state/model.ts';
 
 const kept = (diskUuid: string, path: string, retainedAt: string, node = 'meta') =>
   ({ diskUuid, node, disk: path.slice(1), path, retainedAt }) as RetainedDisk;
@@ -13,7 +13,7 @@ const retained = [
   kept('c', '/log', '2026-01-01T00:00:00.000Z'),
   kept('d', '/data', '2026-01-03T00:00:00.000Z', 'other'),
 ];
-const document = { nodes: {}, retained } as unknown as StateDocument;
+const state = { nodes: {}, retained } as unknown as LabState;
 
 test.each([
   ['b', '/data', 'now'],
@@ -21,12 +21,12 @@ test.each([
   ['c', '/log', 'now'],
   ['of-the-node', '/data', 'after_its_node'],
 ])('disk %s at %s is deleted: %s', (diskUuid, path, expected) => {
-  expect(whenDeletable(document, kept(diskUuid, path, ''))).toBe(expected);
+  expect(whenDeletable(state, kept(diskUuid, path, ''))).toBe(expected);
 });
 
 test('authorizes the most recently retained disk for a node and path, even if the node is not in the state', () => {
   const grant = { kind: 'delete_retained', node: null };
-  expect(authorizeRetainedDisk(document, { node: 'meta', path: '/data' })).toEqual({
+  expect(authorizeRetainedDisk(state, { node: 'meta', path: '/data' })).toEqual({
     ok: true,
     value: { disk: last, grant },
   });
@@ -37,5 +37,5 @@ test.each([
   ['mete', '/data', { reason: 'unknown_node', name: 'mete' }],
   ['constructor', '/data', { reason: 'unknown_node', name: 'constructor' }],
 ])('for %s %s there is nothing to delete', (node, path, expected) => {
-  expect(authorizeRetainedDisk(document, { node, path })).toMatchObject({ ok: false, failures: [expected] });
+  expect(authorizeRetainedDisk(state, { node, path })).toMatchObject({ ok: false, failures: [expected] });
 });

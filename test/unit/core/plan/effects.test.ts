@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Instant, NodeName } from '../../../../src/core/base/primitives.ts';
 import type { DiskSpec, NodeSpec } from '../../../../src/core/spec/spec.ts';
-import type { NodeRecord, StateDocument } from '../../../../src/core/state/model.ts';
+import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
 import { converged, dataDisk, buildResource, planOf, uuidOf, buildLab, buildNode, withRecord } from './model-lab.ts';
 
 const gib = 2 ** 30;
@@ -13,12 +13,11 @@ const stopped = withVm(running, { power: 'stopped' });
 const noDisks = { replaces: [], removes: [], keeps: [], setsAside: [], attaches: [], makes: [] };
 const none = { starts: false, restarts: false, ...noDisks, introducedTo: null };
 
-function withVm(document: StateDocument, outputs: { readonly [name: string]: string | number }): StateDocument {
-  const parts = document.nodes['node-1']?.parts.map((each) => (each.kind === 'vm' ? { ...each, outputs } : each)) ?? [];
-  return withRecord(document, 'node-1', { parts });
+function withVm(state: LabState, outputs: { readonly [name: string]: string | number }): LabState {
+  return withRecord(state, 'node-1', { vm: { ...state.nodes['node-1'].vm, outputs } });
 }
 
-function kept({ id, path, fs, sizeBytes }: DiskSpec): StateDocument['retained'][number] {
+function kept({ id, path, fs, sizeBytes }: DiskSpec): LabState['retained'][number] {
   return {
     diskUuid: uuidOf(`kept ${id}`),
     node: 'node-1' as NodeName,
@@ -31,8 +30,8 @@ function kept({ id, path, fs, sizeBytes }: DiskSpec): StateDocument['retained'][
   };
 }
 
-function effectsOf(spec: Partial<NodeSpec>, document: StateDocument | null) {
-  return planOf(buildLab([buildNode('node-1', 11, { spec: { ...both, ...spec } })]), document).nodes[0]?.effects;
+function effectsOf(spec: Partial<NodeSpec>, state: LabState | null) {
+  return planOf(buildLab([buildNode('node-1', 11, { spec: { ...both, ...spec } })]), state).nodes[0]?.effects;
 }
 
 describe('effects', () => {
@@ -49,7 +48,7 @@ describe('effects', () => {
   test('create: reattaches disks retained under the same node name', () => {
     const makes = ['root disk', 'disk /data'];
     expect(effectsOf({}, null)).toEqual({ ...none, starts: true, makes: [...makes, 'disk /pg'] });
-    const gone = withRecord({ ...running, retained: [kept(pg)] }, 'node-1', { life: 'destroyed' });
+    const gone = withRecord({ ...running, retained: [kept(pg)] }, 'node-1', { phase: 'destroyed' });
     expect(effectsOf({}, gone)).toEqual({ ...none, starts: true, makes, attaches: ['disk /pg (disks/kept.qcow2)'] });
   });
 
@@ -60,10 +59,10 @@ describe('effects', () => {
       buildNode('node-2', 12, { spec: { image: 'other' } }),
     ]);
     const guest = { controlKey: null } as NodeRecord['guest'];
-    const document = converged(lab);
-    const held = { ...document.deployment, controlKey: uuidOf('key') } as StateDocument['deployment'];
-    const ready = withRecord({ ...document, deployment: held }, 'node-1', { guest });
-    const heard = (state: StateDocument, more = image) =>
+    const state = converged(lab);
+    const held = { ...state.lab, controlKey: uuidOf('key') } as LabState['lab'];
+    const ready = withRecord({ ...state, lab: held }, 'node-1', { guest });
+    const heard = (state: LabState, more = image) =>
       planOf(more, state).nodes.map(({ effects }) => effects.introducedTo);
     expect(heard(ready)).toEqual([null, 'node-1']);
     expect(heard(ready, lab)).toEqual([null, null]);
@@ -123,8 +122,8 @@ describe('effects', () => {
   test('destroy: lists deleted and retained resources', () => {
     const gone = { ...none, removes: ['root disk', 'disk /data'], keeps: ['disk /pg'] };
     expect(planOf(buildLab([]), running).nodes[0]?.effects).toEqual(gone);
-    expect(effectsOf({}, withRecord(running, 'node-1', { life: 'destroying' }))).toEqual(gone);
-    const changed = withRecord(running, 'node-1', { life: 'creating', parts: [buildResource('vm', 'error')] });
+    expect(effectsOf({}, withRecord(running, 'node-1', { phase: 'destroying' }))).toEqual(gone);
+    const changed = withRecord(running, 'node-1', { phase: 'creating', vm: buildResource('vm', 'error') });
     expect(effectsOf({ cpus: 8 }, changed)).toEqual(gone);
   });
 });

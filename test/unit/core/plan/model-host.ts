@@ -7,7 +7,8 @@ import type { Plan, PlannedCommand, PlanNode } from '../../../../src/core/plan/m
 import { stepActions, type StepGrant } from '../../../../src/core/plan/steps.ts';
 import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
 import { commitApplied } from '../../../../src/core/plan/desired.ts';
-import type { NodeRecord, ResourceState, StateDocument } from '../../../../src/core/state/model.ts';
+import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
+import { mapResources, type ResourceKind, type ResourceState } from '../../../../src/core/state/resources.ts';
 import { converged, planOf, recordOf, uuidOf } from './model-lab.ts';
 
 /** Simulates a power failure when the action budget runs out. */
@@ -15,13 +16,13 @@ export class Interrupted extends Error {}
 
 /** A host backed only by lab state. Every action succeeds until the action budget runs out. */
 export class ModelHost {
-  document: StateDocument;
+  state: LabState;
   readonly done: Action['kind'][] = [];
   private budget: number;
   private lives = 0;
 
-  constructor(document: StateDocument, budget = Infinity) {
-    this.document = document;
+  constructor(state: LabState, budget = Infinity) {
+    this.state = state;
     this.budget = budget;
   }
 
@@ -38,14 +39,14 @@ export class ModelHost {
       this.destroy(scope);
       return;
     }
-    const plan = planOf(desired, this.document, { scope });
+    const plan = planOf(desired, this.state, { scope });
     const granted = authorize({ command: command as PlannedCommand, plan });
     if (!granted.ok) throw new Error(`${words.join(' ')}: ${JSON.stringify(granted.failures)}`);
-    const deployment = this.document.deployment ?? { ...emptyDeployment(desired), control: plan.control };
-    this.document = { ...this.document, deployment };
+    const lab = this.state.lab ?? { ...emptyDeployment(desired), control: plan.control };
+    this.state = { ...this.state, lab };
     for (const grant of granted.value) this.perform(grant, plan);
-    this.document = commitApplied(
-      this.document,
+    this.state = commitApplied(
+      this.state,
       plan,
       granted.value.flatMap(({ node }) => node ?? []),
     );
@@ -56,22 +57,22 @@ export class ModelHost {
     if (node === undefined || node.desired === null)
       throw new Error(`a grant for ${grant.node}, which no manifest wants`);
     const { spec } = node.desired;
-    const madeFor = { envelope: plan.envelope, runtime: plan.runtime };
-    if (grant.kind === 'create') this.create(grant, spec, madeFor);
+    const labSettings = { envelope: plan.envelope, runtime: plan.runtime };
+    if (grant.kind === 'create') this.create(grant, spec, labSettings);
     else if (grant.kind === 'converge') this.act(grant, node.name);
-    else this.replace(grant, node, { spec, madeFor });
+    else this.replace(grant, node, { spec, labSettings });
   }
 
   /** The model treats each of these grants as a single action. */
-  private replace(grant: Grant, node: PlanNode, { spec, madeFor }: Pick<NodeRecord, 'spec' | 'madeFor'>): void {
+  private replace(grant: Grant, node: PlanNode, { spec, labSettings }: Pick<NodeRecord, 'spec' | 'labSettings'>): void {
     this.spend(grant.kind === 'resize' ? 'set_up_guest' : 'create_root_disk');
-    this.put(recordOf(spec, { madeFor, uuid: grant.kind === 'resize' ? uuidIn(node) : this.freshUuid(spec.name) }));
+    this.put(recordOf(spec, { labSettings, uuid: grant.kind === 'resize' ? uuidIn(node) : this.freshUuid(spec.name) }));
   }
 
-  private create(grant: Authorized<Grant>, spec: NodeSpec, madeFor: NodeRecord['madeFor']): void {
-    const before = this.document.nodes[spec.name];
-    if (before === undefined || before.life === 'destroyed') {
-      this.put(recordOf(spec, { madeFor, life: 'creating', state: 'pending', uuid: this.freshUuid(spec.name) }));
+  private create(grant: Authorized<Grant>, spec: NodeSpec, labSettings: NodeRecord['labSettings']): void {
+    const before = this.state.nodes[spec.name];
+    if (before === undefined || before.phase === 'destroyed') {
+      this.put(recordOf(spec, { labSettings, phase: 'creating', state: 'pending', uuid: this.freshUuid(spec.name) }));
     }
     this.act(grant, spec.name);
   }
@@ -79,7 +80,7 @@ export class ModelHost {
   private destroy(scope: readonly string[] | null): void {
     const request = {
       command: 'destroy',
-      document: this.document,
+      state: this.state,
       scope,
       force: false,
       deletePersistent: false,
@@ -88,20 +89,18 @@ export class ModelHost {
     if (!granted.ok) throw new Error(`destroy: ${JSON.stringify(granted.failures)}`);
     for (const grant of granted.value) {
       if (grant.node === null) continue;
-      this.put({ ...this.record(grant.node), life: 'destroying' });
+      this.put({ ...this.record(grant.node), phase: 'destroying' });
       this.act(grant, grant.node);
     }
   }
 
   private act(grant: Authorized<Grant>, name: NodeName): void {
     const record = this.record(name);
-    const vm = record.parts.some(({ kind, state }) => kind === 'vm' && state === 'complete')
-      ? 'running'
-      : 'not_running';
+    const vm = record.vm.state === 'complete' ? 'running' : 'not_running';
     for (const action of stepActions(grant as Authorized<StepGrant>, { record, vm, guest: 'not_asked' })) {
       this.spend(action.kind);
       this.put(after(this.record(name), action));
-      if (action.kind === 'remove_node_record') this.document = withoutApplied(this.document, name);
+      if (action.kind === 'remove_node_record') this.state = withoutApplied(this.state, name);
     }
   }
 
@@ -112,13 +111,13 @@ export class ModelHost {
   }
 
   private record(name: string): NodeRecord {
-    const record = this.document.nodes[name];
+    const record = this.state.nodes[name];
     if (record === undefined) throw new Error(`no record of ${name}`);
     return record;
   }
 
   private put(record: NodeRecord): void {
-    this.document = { ...this.document, nodes: { ...this.document.nodes, [record.name]: record } };
+    this.state = { ...this.state, nodes: { ...this.state.nodes, [record.name]: record } };
   }
 
   private freshUuid(name: string): NodeRecord['uuid'] {
@@ -132,13 +131,13 @@ function uuidIn(node: PlanNode): NodeRecord['uuid'] {
   return node.committed.uuid;
 }
 
-function emptyDeployment(desired: ResolvedLab): NonNullable<StateDocument['deployment']> {
-  const { deployment } = converged(desired);
-  if (deployment === null) throw new Error('no deployment');
-  return { ...deployment, applied: {} };
+function emptyDeployment(desired: ResolvedLab): NonNullable<LabState['lab']> {
+  const { lab } = converged(desired);
+  if (lab === null) throw new Error('no deployment');
+  return { ...lab, applied: {} };
 }
 
-const partOf: { readonly [K in Action['kind']]?: NodeRecord['parts'][number]['kind'] } = {
+const partOf: { readonly [K in Action['kind']]?: ResourceKind } = {
   write_node_record: 'node_record',
   create_host_key: 'host_key',
   create_root_disk: 'root_disk',
@@ -158,10 +157,10 @@ const partOf: { readonly [K in Action['kind']]?: NodeRecord['parts'][number]['ki
 function after(record: NodeRecord, action: Action): NodeRecord {
   const disk = 'disk' in action ? action.disk : null;
   const state = stateAfter(action.kind);
-  const parts = record.parts.map((part) =>
-    part.kind === partOf[action.kind] && part.disk === disk ? { ...part, state } : part,
+  const changed = mapResources(record, (resource) =>
+    resource.kind === partOf[action.kind] && resource.disk === disk ? { ...resource, state } : resource,
   );
-  return { ...record, parts, life: lifeAfter(record.life, action.kind) };
+  return { ...changed, phase: phaseAfter(record.phase, action.kind) };
 }
 
 function stateAfter(kind: Action['kind']): ResourceState {
@@ -169,17 +168,17 @@ function stateAfter(kind: Action['kind']): ResourceState {
   return kind.startsWith('remove_') || kind === 'stop_vm' ? 'destroyed' : 'complete';
 }
 
-function lifeAfter(life: NodeRecord['life'], kind: Action['kind']): NodeRecord['life'] {
+function phaseAfter(phase: NodeRecord['phase'], kind: Action['kind']): NodeRecord['phase'] {
   if (kind === 'remove_node_record') return 'destroyed';
-  return kind === 'start_vm' ? 'committed' : life;
+  return kind === 'start_vm' ? 'committed' : phase;
 }
 
-function withoutApplied(document: StateDocument, name: string): StateDocument {
-  const { deployment } = document;
-  const living = Object.values(document.nodes).some(({ life }) => life !== 'destroyed');
-  if (deployment === null || !living) return { ...document, deployment: null };
-  const applied = Object.fromEntries(Object.entries(deployment.applied).filter(([key]) => key !== name));
+function withoutApplied(state: LabState, name: string): LabState {
+  const { lab } = state;
+  const living = Object.values(state.nodes).some(({ phase }) => phase !== 'destroyed');
+  if (lab === null || !living) return { ...state, lab: null };
+  const applied = Object.fromEntries(Object.entries(lab.applied).filter(([key]) => key !== name));
   const [first] = Object.values(applied).sort((a, b) => a.order - b.order);
-  const control = deployment.control === name ? (first?.spec.name ?? null) : deployment.control;
-  return { ...document, deployment: { ...deployment, applied, control } };
+  const control = lab.control === name ? (first?.spec.name ?? null) : lab.control;
+  return { ...state, lab: { ...lab, applied, control } };
 }

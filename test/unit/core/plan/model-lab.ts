@@ -5,7 +5,9 @@ import { desiredFromManifest } from '../../../../src/core/plan/desired.ts';
 import { makePlan, type PlanRequest } from '../../../../src/core/plan/planner.ts';
 import type { Plan } from '../../../../src/core/plan/model.ts';
 import type { DiskSpec, NodeSpec } from '../../../../src/core/spec/spec.ts';
-import type { NodeRecord, Resource, ResourceState, StateDocument } from '../../../../src/core/state/model.ts';
+import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
+import type { Resource, ResourceState } from '../../../../src/core/state/resources.ts';
+import { labPaths } from '../../../../src/core/state/paths.ts';
 
 export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
@@ -79,9 +81,9 @@ export function recordOf(
     uuid,
     address: spec.address,
     createdAt: at,
-    life: 'committed',
+    phase: 'committed',
     spec,
-    madeFor: {
+    labSettings: {
       envelope: { subnet: '10.10.10.0/24', user: 'dba', arch: 'native', image: spec.image },
       runtime: { accel: 'auto', network: 'user' },
     },
@@ -94,17 +96,18 @@ export function recordOf(
     },
     image: { selector: spec.image, digest: `sha256:${sha256('image')}`, path: '/cache/mini.qcow2' },
     folder: `nodes/${spec.name}-${uuid.slice(0, 8)}`,
-    parts: [
-      buildResource('node_record', state),
-      buildResource('host_key', state),
-      buildResource('root_disk', state),
-      ...spec.disks.map(({ id }) =>
-        buildResource('data_disk', state, { disk: id, diskUuid: uuidOf(`${spec.name}/${id}`) }),
-      ),
-      buildResource('seed', state),
-      buildResource('vm', state),
-      buildResource('guest', state),
-    ],
+    recordFile: buildResource('node_record', state),
+    hostKey: buildResource('host_key', state),
+    rootDisk: buildResource('root_disk', state),
+    disks: spec.disks.map(({ id }) => {
+      const diskUuid = uuidOf(`${spec.name}/${id}`);
+      return { ...buildResource('data_disk', state), disk: id, diskUuid, file: labPaths.dataDisk(diskUuid) };
+    }),
+    seed: buildResource('seed', state),
+    firmwareVars: null,
+    shareServers: null,
+    vm: buildResource('vm', state),
+    guestSetup: buildResource('guest', state),
     process: null,
     sshPort: 2222,
     guest: null,
@@ -113,14 +116,14 @@ export function recordOf(
 }
 
 /** Returns the state after a complete `up` of this lab. */
-export function converged(resolved: ResolvedLab, control: string | null = null): StateDocument {
+export function converged(resolved: ResolvedLab, control: string | null = null): LabState {
   const desired = desiredFromManifest(resolved, { appliedControl: control as NodeName | null, sha256 });
   return {
     schema: 2,
     version: 7,
     writtenBy: '0.1.0',
     fence: { epoch: 1, owner: null },
-    deployment: {
+    lab: {
       id: uuidOf('deployment'),
       createdAt: at,
       envelope: resolved.envelope,
@@ -137,7 +140,7 @@ export function converged(resolved: ResolvedLab, control: string | null = null):
     nodes: Object.fromEntries(
       desired.nodes.map(({ spec }) => [
         spec.name,
-        recordOf(spec, { madeFor: { envelope: resolved.envelope, runtime: resolved.runtime } }),
+        recordOf(spec, { labSettings: { envelope: resolved.envelope, runtime: resolved.runtime } }),
       ]),
     ),
     replacements: {},
@@ -148,19 +151,15 @@ export function converged(resolved: ResolvedLab, control: string | null = null):
 }
 
 /** Returns the state with one node changed. */
-export function withRecord(document: StateDocument, name: string, change: Partial<NodeRecord>): StateDocument {
-  const record = document.nodes[name];
+export function withRecord(state: LabState, name: string, change: Partial<NodeRecord>): LabState {
+  const record = state.nodes[name];
   if (record === undefined) throw new Error(`no record ${name}`);
-  return { ...document, nodes: { ...document.nodes, [name]: { ...record, ...change } } };
+  return { ...state, nodes: { ...state.nodes, [name]: { ...record, ...change } } };
 }
 
-export function planOf(
-  desired: ResolvedLab | null,
-  document: StateDocument | null,
-  change: Partial<PlanRequest> = {},
-): Plan {
+export function planOf(desired: ResolvedLab | null, state: LabState | null, change: Partial<PlanRequest> = {}): Plan {
   const source = { kind: 'file', path: 'paddock.yml', sha256: sha256('manifest') } as const;
-  const plan = makePlan({ desired, document, source, scope: null, sha256, ...change });
+  const plan = makePlan({ desired, state, source, scope: null, sha256, ...change });
   if (!plan.ok) throw new Error(JSON.stringify(plan.failures));
   return plan.value;
 }

@@ -1,21 +1,21 @@
 import { describe, expect, test } from 'vitest';
-import { converged, planOf, sha256, uuidOf, buildLab, buildNode, withRecord } from './model-lab.ts';
+import { buildResource, converged, planOf, sha256, uuidOf, buildLab, buildNode, withRecord } from './model-lab.ts';
 
 const lab = buildLab([buildNode('meta', 10), buildNode('node-1', 11)], { adminAddress: '10.10.10.10' });
-const document = converged(lab);
-const hash = planOf(lab, document).planHash;
+const state = converged(lab);
+const hash = planOf(lab, state).planHash;
 
 describe('the plan hash', () => {
   test('is a deterministic SHA-256', () => {
     expect(hash).toMatch(/^[0-9a-f]{64}$/);
-    expect(planOf(structuredClone(lab), structuredClone(document)).planHash).toBe(hash);
+    expect(planOf(structuredClone(lab), structuredClone(state)).planHash).toBe(hash);
   });
 
   test('ignores the file, host order, source positions and state version', () => {
     const other = { kind: 'file', path: 'other.yml', sha256: sha256('with a comment') } as const;
     const moved = { ...buildNode('node-1', 11), at: { file: 'other.yml', line: 99, column: 7 } };
     const turned = { ...lab, nodes: [moved, buildNode('meta', 10)] };
-    expect(planOf(turned, { ...document, version: 99 }, { source: other }).planHash).toBe(hash);
+    expect(planOf(turned, { ...state, version: 99 }, { source: other }).planHash).toBe(hash);
   });
 
   test.each([
@@ -43,12 +43,12 @@ describe('the plan hash', () => {
     ['another control node', { ...lab, adminAddress: '10.10.10.11' }],
     ['a removed node', { ...lab, nodes: [buildNode('meta', 10)] }],
   ])('depends on %s', (_what, edited) => {
-    expect(planOf(edited, document).planHash).not.toBe(hash);
+    expect(planOf(edited, state).planHash).not.toBe(hash);
   });
 
   test('depends on the affected instance and its power state', () => {
-    expect(planOf(lab, withRecord(document, 'node-1', { uuid: uuidOf('another life') })).planHash).not.toBe(hash);
-    expect(planOf(lab, withRecord(document, 'node-1', { life: 'destroyed' })).planHash).not.toBe(hash);
-    expect(planOf(lab, withRecord(document, 'node-1', { parts: [] })).planHash).not.toBe(hash);
+    expect(planOf(lab, withRecord(state, 'node-1', { uuid: uuidOf('another life') })).planHash).not.toBe(hash);
+    expect(planOf(lab, withRecord(state, 'node-1', { phase: 'destroyed' })).planHash).not.toBe(hash);
+    expect(planOf(lab, withRecord(state, 'node-1', { vm: buildResource('vm', 'pending') })).planHash).not.toBe(hash);
   });
 });

@@ -4,7 +4,7 @@ import { converged, planOf, buildLab, buildNode, withRecord } from './model-lab.
 const meta = buildNode('meta', 10);
 const node1 = buildNode('node-1', 11);
 const lab = buildLab([meta, node1]);
-const document = converged(lab);
+const state = converged(lab);
 const gib = 2 ** 30;
 
 function outcomes(plan: ReturnType<typeof planOf>): Record<string, string> {
@@ -13,21 +13,21 @@ function outcomes(plan: ReturnType<typeof planOf>): Record<string, string> {
 
 describe('the outcome of one edit against a running lab', () => {
   test('an unedited manifest has no changes or blockers', () => {
-    const plan = planOf(lab, document);
+    const plan = planOf(lab, state);
     expect(outcomes(plan)).toEqual({ meta: 'unchanged', 'node-1': 'unchanged' });
     expect(plan.nodes.every((node) => node.settled && node.next === null)).toBe(true);
     expect(plan.blocked).toEqual([]);
   });
 
   test('a third host is created and nothing else is touched', () => {
-    const plan = planOf(buildLab([meta, node1, buildNode('node-2', 12)]), document);
+    const plan = planOf(buildLab([meta, node1, buildNode('node-2', 12)]), state);
     expect(outcomes(plan)).toEqual({ meta: 'unchanged', 'node-1': 'unchanged', 'node-2': 'create' });
     expect(plan.nodes[2]).toMatchObject({ next: ['up', 'node-2'], effects: { starts: true }, committed: null });
   });
 
   test('a host above the first changes no hash and moves no role', () => {
-    const before = planOf(lab, document);
-    const after = planOf(buildLab([buildNode('first', 9), meta, node1]), document);
+    const before = planOf(lab, state);
+    const after = planOf(buildLab([buildNode('first', 9), meta, node1]), state);
     expect(after.control).toBe('meta');
     expect(after.nodes.slice(1).map((node) => node.desired?.specHash)).toEqual(
       before.nodes.map((node) => node.desired?.specHash),
@@ -52,17 +52,17 @@ describe('the outcome of one edit against a running lab', () => {
     },
     { spec: { aliases: ['db'] }, outcome: 'unchanged', change: { path: 'vm_alias', from: [], to: ['db'] } },
   ])('$spec is $outcome and has a matching command', ({ spec, outcome, change }) => {
-    const plan = planOf(buildLab([meta, buildNode('node-1', 11, { spec })]), document);
+    const plan = planOf(buildLab([meta, buildNode('node-1', 11, { spec })]), state);
     const command = outcome === 'unchanged' ? 'up' : outcome;
     expect(plan.nodes[1]).toMatchObject({ outcome, changes: [change], next: [command, 'node-1'], settled: false });
     expect(plan.nodes[0]).toMatchObject({ outcome: 'unchanged', settled: true });
   });
 
   test('a host removed or skipped is missing', () => {
-    const removed = planOf(buildLab([meta]), document);
+    const removed = planOf(buildLab([meta]), state);
     const skipped = planOf(
       buildLab([meta], { skipped: [{ name: node1.spec.name, address: node1.spec.address }] }),
-      document,
+      state,
     );
     for (const plan of [removed, skipped]) {
       expect(plan.nodes[1]).toMatchObject({
@@ -86,7 +86,7 @@ describe('the outcome of one edit against a running lab', () => {
     [{ envelope: { ...lab.envelope, arch: 'arm64' as const } }, { path: 'vm_arch', from: 'native', to: 'arm64' }],
     [{ runtime: { ...lab.runtime, accel: 'tcg' as const } }, { path: 'vm_accel', from: 'auto', to: 'tcg' }],
   ])('detects envelope drift: %j', (change, drift) => {
-    const plan = planOf(buildLab([meta, node1], change), document);
+    const plan = planOf(buildLab([meta, node1], change), state);
     expect(outcomes(plan)).toEqual({ meta: 'envelope-drift', 'node-1': 'envelope-drift' });
     expect(plan.drift).toEqual([drift]);
     expect(plan.nodes.map((node) => node.next)).toEqual([['recreate'], ['recreate']]);
@@ -95,14 +95,14 @@ describe('the outcome of one edit against a running lab', () => {
   test('a changed default image replaces the nodes that inherit it and only re-records the others', () => {
     const own = buildNode('node-1', 11, { ownImage: true });
     const inherits = buildNode('meta', 10, { spec: { image: 'local-debian' } });
-    const plan = planOf(buildLab([inherits, own], { envelope: { ...lab.envelope, image: 'local-debian' } }), document);
+    const plan = planOf(buildLab([inherits, own], { envelope: { ...lab.envelope, image: 'local-debian' } }), state);
     expect(outcomes(plan)).toEqual({ meta: 'recreate', 'node-1': 'unchanged' });
     expect(plan.drift).toEqual([]);
     expect(plan.nodes[1]).toMatchObject({ changes: [], settled: false, next: ['up', 'node-1'] });
   });
 
   test('a moved control role recreates nothing', () => {
-    const plan = planOf(buildLab([meta, node1], { adminAddress: '10.10.10.11' }), document);
+    const plan = planOf(buildLab([meta, node1], { adminAddress: '10.10.10.11' }), state);
     expect(plan.control).toBe('node-1');
     expect(outcomes(plan)).toEqual({ meta: 'unchanged', 'node-1': 'unchanged' });
     expect(plan.nodes.map((node) => node.changes)).toEqual([
@@ -114,12 +114,12 @@ describe('the outcome of one edit against a running lab', () => {
 
 describe('incomplete instances', () => {
   test('a destroyed instance counts as absent', () => {
-    const plan = planOf(lab, withRecord(document, 'node-1', { life: 'destroyed' }));
+    const plan = planOf(lab, withRecord(state, 'node-1', { phase: 'destroyed' }));
     expect(plan.nodes[1]).toMatchObject({ outcome: 'create', committed: null });
   });
 
   test('an interrupted creation resumes if its spec is unchanged', () => {
-    const begun = withRecord(document, 'node-1', { life: 'creating' });
+    const begun = withRecord(state, 'node-1', { phase: 'creating' });
     expect(planOf(lab, begun).nodes[1]).toMatchObject({ outcome: 'create', next: ['up', 'node-1'] });
     const edited = planOf(buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]), begun);
     expect(edited.nodes[1]).toMatchObject({ outcome: 'resize', next: ['destroy', 'node-1'] });
@@ -127,7 +127,7 @@ describe('incomplete instances', () => {
   });
 
   test('an interrupted destruction can only be finished', () => {
-    const plan = planOf(lab, withRecord(document, 'node-1', { life: 'destroying' }));
+    const plan = planOf(lab, withRecord(state, 'node-1', { phase: 'destroying' }));
     expect(plan.nodes[1]).toMatchObject({ outcome: 'recreate', next: ['destroy', 'node-1'] });
     expect(plan.blocked).toMatchObject([{ reason: 'destruction_unfinished', next: [['destroy', 'node-1']] }]);
   });

@@ -5,19 +5,19 @@ import { authorize } from '../../../../src/core/plan/authorize.ts';
 import type { Authorized, Grant } from '../../../../src/core/plan/actions.ts';
 import type { Plan } from '../../../../src/core/plan/model.ts';
 import { stepActions, type StepGrant } from '../../../../src/core/plan/steps.ts';
-import type { StateDocument } from '../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { arbitraryDocument, arbitraryLab } from './arbitrary-lab.ts';
 import { Interrupted, ModelHost } from './model-host.ts';
 import { converged, planOf, buildNode } from './model-lab.ts';
 
 const labAndDocument = fc
   .tuple(arbitraryLab, arbitraryLab)
-  .chain(([before, after]) => arbitraryDocument(before).map((document) => ({ after, document })));
+  .chain(([before, after]) => arbitraryDocument(before).map((state) => ({ after, state })));
 
 const commands = ['up', 'reload', 'resize', 'recreate'] as const;
 /** Returns the step kinds of a grant for an existing node. The power state does not affect which kinds are allowed. */
-function stepsOf(grant: Authorized<Grant>, document: StateDocument): readonly string[] {
-  const record = document.nodes[String(grant.node)];
+function stepsOf(grant: Authorized<Grant>, state: LabState): readonly string[] {
+  const record = state.nodes[String(grant.node)];
   if (record === undefined) return [];
   const vm = record.uuid < '8' ? 'running' : 'not_running';
   return stepActions(grant as Authorized<StepGrant>, { record, vm, guest: 'not_asked' }).map(({ kind }) => kind);
@@ -28,9 +28,9 @@ const mildOutcomes = new Set(['unchanged', 'resize', 'recreate']);
 describe('planning and authorization', () => {
   test('never grant anything for a node that is absent from the manifest', () => {
     fc.assert(
-      fc.property(labAndDocument, fc.constantFrom(...commands), ({ after, document }, command) => {
+      fc.property(labAndDocument, fc.constantFrom(...commands), ({ after, state }, command) => {
         const wantedNames = new Set<string>(after.nodes.map(({ spec }) => spec.name));
-        const granted = authorize({ command, plan: planOf(after, document) });
+        const granted = authorize({ command, plan: planOf(after, state) });
         if (granted.ok) expect(granted.value.every(({ node }) => node !== null && wantedNames.has(node))).toBe(true);
       }),
       { numRuns: 200 },
@@ -39,11 +39,11 @@ describe('planning and authorization', () => {
 
   test('never let up, reload or resize replace or remove existing resources', () => {
     fc.assert(
-      fc.property(labAndDocument, fc.constantFrom('up', 'reload', 'resize'), ({ after, document }, command) => {
-        const granted = authorize({ command, plan: planOf(after, document) });
+      fc.property(labAndDocument, fc.constantFrom('up', 'reload', 'resize'), ({ after, state }, command) => {
+        const granted = authorize({ command, plan: planOf(after, state) });
         const kinds = granted.ok ? granted.value.map(({ kind }) => kind) : [];
         expect(kinds.filter((kind) => kind === 'recreate' || kind === 'destroy')).toEqual([]);
-        const steps = granted.ok && command === 'up' ? granted.value.flatMap((grant) => stepsOf(grant, document)) : [];
+        const steps = granted.ok && command === 'up' ? granted.value.flatMap((grant) => stepsOf(grant, state)) : [];
         expect(steps.filter((kind) => /^(stop|remove|retain|erase)_/u.test(kind))).toEqual([]);
       }),
       { numRuns: 200 },
@@ -52,10 +52,10 @@ describe('planning and authorization', () => {
 
   test('produce the same plan regardless of node order', () => {
     fc.assert(
-      fc.property(labAndDocument, ({ after, document }) => {
+      fc.property(labAndDocument, ({ after, state }) => {
         const control = { adminAddress: after.adminAddress ?? after.nodes[0]?.spec.address ?? null };
         const turned = { ...after, ...control, nodes: [...after.nodes].reverse() };
-        expect(planOf(turned, document).planHash).toBe(planOf({ ...after, ...control }, document).planHash);
+        expect(planOf(turned, state).planHash).toBe(planOf({ ...after, ...control }, state).planHash);
       }),
       { numRuns: 200 },
     );
@@ -64,10 +64,10 @@ describe('planning and authorization', () => {
   test('a host added above the first changes no other hash and moves no role', () => {
     fc.assert(
       fc.property(arbitraryLab, (lab) => {
-        const document = converged(lab);
+        const state = converged(lab);
         const grown = { ...lab, nodes: [buildNode('first', 99), ...lab.nodes] };
-        const before = planOf(lab, document);
-        const after = planOf(grown, document);
+        const before = planOf(lab, state);
+        const after = planOf(grown, state);
         expect(after.control).toBe(before.control);
         expect(after.nodes.slice(1).map((node) => node.desired?.specHash)).toEqual(
           before.nodes.map((node) => node.desired?.specHash),
@@ -89,13 +89,13 @@ describe('planning and authorization', () => {
 
   test('the most disruptive outcome takes precedence', () => {
     fc.assert(
-      fc.property(labAndDocument, ({ after, document }) => {
-        const plan = planOf(after, document);
+      fc.property(labAndDocument, ({ after, state }) => {
+        const plan = planOf(after, state);
         for (const node of plan.nodes) {
           if (node.desired === null) expect(node.outcome).toBe('missing');
           else if (node.committed === null) expect(node.outcome).toBe('create');
           else if (plan.drift.length > 0) expect(node.outcome).toBe('envelope-drift');
-          else if (node.committed.life === 'committed') expect(mildOutcomes.has(node.outcome)).toBe(true);
+          else if (node.committed.phase === 'committed') expect(mildOutcomes.has(node.outcome)).toBe(true);
         }
       }),
       { numRuns: 200 },
@@ -104,37 +104,37 @@ describe('planning and authorization', () => {
 });
 
 /** No command is suggested if a manifest removes `persistent` from a retained disk. The manifest must be edited. */
-function fitting({ after, document }: { readonly after: ResolvedLab; readonly document: StateDocument }) {
+function fitting({ after, state }: { readonly after: ResolvedLab; readonly state: LabState }) {
   const nodes = after.nodes.map((node) => {
-    const own = document.nodes[node.spec.name]?.spec.disks ?? [];
+    const own = state.nodes[node.spec.name]?.spec.disks ?? [];
     const isKept = (id: string): boolean => own.some((disk) => disk.id === id && disk.persistent);
     const disks = node.spec.disks.map((disk) => ({ ...disk, persistent: disk.persistent || isKept(disk.id) }));
     return { ...node, spec: { ...node.spec, disks } };
   });
-  return { after: { ...after, nodes }, document };
+  return { after: { ...after, nodes }, state };
 }
 
 const fittingLabAndDocument = labAndDocument.map(fitting);
 
 /** One node has taken the address of another, and some nodes were created with a different login user. */
 function halfWay(
-  document: StateDocument,
+  state: LabState,
   { from, to, followers }: { readonly [choice in 'from' | 'to' | 'followers']: number },
-): StateDocument {
-  const records = Object.values(document.nodes);
+): LabState {
+  const records = Object.values(state.nodes);
   const address = records[to % records.length]?.address ?? '';
   const nodes = records.map((record, index) => {
-    const { envelope } = record.madeFor;
+    const { envelope } = record.labSettings;
     const user = (followers >> index) % 2 === 1 ? 'admin' : envelope.user;
-    const madeFor = { ...record.madeFor, envelope: { ...envelope, user } };
+    const labSettings = { ...record.labSettings, envelope: { ...envelope, user } };
     const moved = index === from % records.length ? { address, spec: { ...record.spec, address } } : {};
-    return [record.name, { ...record, ...moved, madeFor }];
+    return [record.name, { ...record, ...moved, labSettings }];
   });
-  return { ...document, nodes: Object.fromEntries(nodes) as StateDocument['nodes'] };
+  return { ...state, nodes: Object.fromEntries(nodes) as LabState['nodes'] };
 }
 
-function withoutAliases(document: StateDocument): StateDocument {
-  return JSON.parse(JSON.stringify(document).replaceAll(/"aliases":\[[^\]]*\]/gu, '"aliases":[]')) as StateDocument;
+function withoutAliases(state: LabState): LabState {
+  return JSON.parse(JSON.stringify(state).replaceAll(/"aliases":\[[^\]]*\]/gu, '"aliases":[]')) as LabState;
 }
 
 /**
@@ -143,7 +143,7 @@ function withoutAliases(document: StateDocument): StateDocument {
  */
 function follow(host: ModelHost, desired: ResolvedLab): Plan {
   for (let round = 0; round < 40; round += 1) {
-    const plan = planOf(desired, host.document);
+    const plan = planOf(desired, host.state);
     const advised = plan.nodes.flatMap(({ next }) => (next === null ? [] : [next]));
     advised.push(...plan.renames.map(({ holder }) => ['destroy', holder]));
     const next = advised.find(([command]) => command === 'destroy') ?? advised[0];
@@ -156,15 +156,15 @@ function follow(host: ModelHost, desired: ResolvedLab): Plan {
 describe('running the suggested commands on a fault-free host', () => {
   test('converges from any state and then changes nothing', () => {
     fc.assert(
-      fc.property(fittingLabAndDocument, ({ after, document }) => {
-        const host = new ModelHost(document);
+      fc.property(fittingLabAndDocument, ({ after, state }) => {
+        const host = new ModelHost(state);
         const plan = follow(host, after);
         expect(plan.nodes.map(({ name, outcome, settled }) => ({ name, outcome, settled }))).toEqual(
           after.nodes.map(({ spec }) => ({ name: spec.name, outcome: 'unchanged', settled: true })),
         );
-        const before = { document: host.document, actions: host.done.length };
+        const before = { state: host.state, actions: host.done.length };
         host.run(['up'], after);
-        expect({ document: host.document, actions: host.done.length }).toEqual(before);
+        expect({ state: host.state, actions: host.done.length }).toEqual(before);
       }),
       { numRuns: 200 },
     );
@@ -172,8 +172,8 @@ describe('running the suggested commands on a fault-free host', () => {
 
   test('converges after a partial address swap or envelope change', () => {
     fc.assert(
-      fc.property(fittingLabAndDocument, fc.nat(), fc.nat(), fc.nat(), ({ after, document }, from, to, followers) => {
-        const half = halfWay(withoutAliases(document), { from, to, followers });
+      fc.property(fittingLabAndDocument, fc.nat(), fc.nat(), fc.nat(), ({ after, state }, from, to, followers) => {
+        const half = halfWay(withoutAliases(state), { from, to, followers });
         const nodes = after.nodes.map((node) => ({ ...node, spec: { ...node.spec, aliases: [] } }));
         const plan = follow(new ModelHost(half), { ...after, nodes });
         expect(plan.nodes.every(({ settled }) => settled)).toBe(true);
@@ -184,8 +184,8 @@ describe('running the suggested commands on a fault-free host', () => {
 
   test('converges after a power failure at any point', () => {
     fc.assert(
-      fc.property(fittingLabAndDocument, fc.nat({ max: 40 }), ({ after, document }, budget) => {
-        const host = new ModelHost(document, budget);
+      fc.property(fittingLabAndDocument, fc.nat({ max: 40 }), ({ after, state }, budget) => {
+        const host = new ModelHost(state, budget);
         try {
           follow(host, after);
         } catch (error) {

@@ -32,15 +32,15 @@ describe('choosing between a live resize and a restart', () => {
       'live',
     ],
     ['one live and one not', { cpus: 1, memoryBytes: 3 * gib }, tcg, 'restart'],
-  ] as const)('%s', (...[, change, facts, way]) => {
-    expect(chooseResizeMode(base, { ...base, ...change }, facts)).toBe(way);
+  ] as const)('%s', (...[, change, facts, mode]) => {
+    expect(chooseResizeMode(base, { ...base, ...change }, facts)).toBe(mode);
   });
 
   test('uses the outputs of the last start and falls back to the spec', () => {
     const spec = { ...buildNode('node-1', 11).spec, control: false };
     expect(hotplugLimits(recordOf(spec))).toEqual({ ...tcg, bootMemoryBytes: 4 * gib });
     const outputs = { bootMemoryBytes: gib, maxCpus: 8, hotplugMemoryBytes: 7 };
-    expect(hotplugLimits(recordOf(spec, { parts: [buildResource('vm', 'complete', { outputs })] }))).toEqual({
+    expect(hotplugLimits(recordOf(spec, { vm: buildResource('vm', 'complete', { outputs }) }))).toEqual({
       bootMemoryBytes: gib,
       maxCpus: 8,
       hotplugMemoryBytes: 7,

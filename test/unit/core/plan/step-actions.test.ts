@@ -2,7 +2,8 @@ import { describe, expect, test } from 'vitest';
 import type { Authorized, Grant } from '../../../../src/core/plan/actions.ts';
 import { stepActions, type StepGrant, labCleanupActions } from '../../../../src/core/plan/steps.ts';
 import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
-import type { NodeRecord, Resource, ResourceState } from '../../../../src/core/state/model.ts';
+import type { NodeRecord } from '../../../../src/core/state/model.ts';
+import { mapResources, type Resource, type ResourceState } from '../../../../src/core/state/resources.ts';
 import { dataDisk, buildResource, recordOf, uuidOf, buildNode } from './model-lab.ts';
 
 const kept = { ...dataDisk, id: 'pg', path: '/pg', persistent: true };
@@ -20,7 +21,7 @@ function actions(
 }
 
 function withPart(record: NodeRecord, kind: Resource['kind'], change: Partial<Resource>): NodeRecord {
-  return { ...record, parts: record.parts.map((each) => (each.kind === kind ? { ...each, ...change } : each)) };
+  return mapResources(record, (each) => (each.kind === kind ? { ...each, ...change } : each));
 }
 
 const create = { kind: 'create' } as const;
@@ -37,14 +38,14 @@ const wholeCreation = [
 ];
 
 describe('a creation', () => {
-  const pending = recordOf(spec, { life: 'creating', state: 'pending' });
+  const pending = recordOf(spec, { phase: 'creating', state: 'pending' });
 
   test('records the node first and contacts the guest last', () => {
     expect(actions(create, pending)).toEqual(wholeCreation);
   });
 
   test('has a variable store only under UEFI', () => {
-    const uefi = { ...pending, parts: [...pending.parts, buildResource('firmware_vars', 'pending')] };
+    const uefi = { ...pending, firmwareVars: buildResource('firmware_vars', 'pending') };
     expect(actions(create, uefi)).toEqual([
       ...wholeCreation.slice(0, 6),
       'create_firmware_vars',
@@ -64,7 +65,7 @@ describe('a creation', () => {
   );
 
   test('starts a VM that has exited and leaves a running VM alone', () => {
-    const made = withPart(recordOf(spec, { life: 'creating' }), 'guest', { state: 'error' });
+    const made = withPart(recordOf(spec, { phase: 'creating' }), 'guest', { state: 'error' });
     expect(actions(create, made, 'not_running')).toEqual(['start_vm', 'set_up_guest']);
     expect(actions(create, made, 'running')).toEqual(['set_up_guest']);
   });
@@ -130,9 +131,9 @@ describe('a destruction', () => {
 
   test('skips deleted and retained resources', () => {
     const half = withPart(withPart(whole, 'vm', { state: 'destroyed' }), 'root_disk', { state: 'destroyed' });
-    const parts = half.parts.map((each) => (each.disk === 'pg' ? { ...each, state: 'retained' as const } : each));
+    const disks = half.disks.map((each) => (each.disk === 'pg' ? { ...each, state: 'retained' as const } : each));
     const left = ['remove_runtime', 'remove_data_disk data', 'remove_seed', 'remove_host_key', 'remove_node_record'];
-    expect(actions(destroy, { ...half, parts })).toEqual(left);
+    expect(actions(destroy, { ...half, disks })).toEqual(left);
   });
 
   test('retains a disk only if it may have been created', () => {
@@ -143,7 +144,7 @@ describe('a destruction', () => {
   });
 
   test('removes the variable store if present', () => {
-    const uefi = { ...whole, parts: [...whole.parts, buildResource('firmware_vars', 'complete')] };
+    const uefi = { ...whole, firmwareVars: buildResource('firmware_vars', 'complete') };
     expect(actions(destroy, uefi)).toContain('remove_firmware_vars');
   });
 

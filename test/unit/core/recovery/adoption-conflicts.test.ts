@@ -46,8 +46,8 @@ test.each<[string, Facts, string[]]>([
 });
 
 test('for two nodes with one name, reports which never ran and which has a root disk', () => {
-  const coming = found({ ...other, name: 'a', folder: 'nodes/a-2', hasRun: false });
-  expect(adoptionConflicts(emptyState('1'), [found({ name: 'a', hasRoot: false }), coming], new Set())).toEqual([
+  const replacement = found({ ...other, name: 'a', folder: 'nodes/a-2', hasRun: false });
+  expect(adoptionConflicts(emptyState('1'), [found({ name: 'a', hasRoot: false }), replacement], new Set())).toEqual([
     `two nodes have the name a (nodes/a: ${made}, has run, root disk missing; nodes/a-2: ${made}, has never run, ${root})`,
   ]);
 });
@@ -55,9 +55,9 @@ test('for two nodes with one name, reports which never ran and which has a root 
 test('a discovered node conflicts with a recorded node unless the recorded directory is missing', () => {
   const base = modelDocument();
   const meta = base.nodes['meta'];
-  if (meta === undefined || base.deployment === null) throw new Error('no meta');
+  if (meta === undefined || base.lab === null) throw new Error('no meta');
   const late = found({ ...other, address: meta.spec.address });
-  const own = { ...late, file: { ...late.file, deploymentId: base.deployment.id } };
+  const own = { ...late, file: { ...late.file, deploymentId: base.lab.id } };
   const conflicts = (folders: readonly string[]) => adoptionConflicts(base, [own], new Set(folders));
   expect(conflicts([meta.folder])).toEqual([
     expect.stringContaining(`two nodes have the address ${meta.spec.address}`),

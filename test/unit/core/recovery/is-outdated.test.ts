@@ -6,7 +6,7 @@ import {
   maxEvents,
   type Operation,
   type RecordedEvent,
-  type StateDocument,
+  type LabState,
 } from '../../../../src/core/state/model.ts';
 
 const operation = (id: string, endedAt: string | null, ...states: readonly string[]): Operation =>
@@ -19,7 +19,7 @@ const operation = (id: string, endedAt: string | null, ...states: readonly strin
 const closed = (id: string): RecordedEvent =>
   ({ key: `${id}/operation.complete`, operationId: id as Uuid }) as unknown as RecordedEvent;
 
-const documentOf = (open: Operation | null, ...events: readonly RecordedEvent[]): StateDocument => ({
+const documentOf = (open: Operation | null, ...events: readonly RecordedEvent[]): LabState => ({
   ...emptyState('test'),
   operation: open,
   events,
@@ -28,7 +28,7 @@ const documentOf = (open: Operation | null, ...events: readonly RecordedEvent[])
 const last = operation('b', 'then', 'complete', 'complete');
 const many = Array.from({ length: maxEvents }, () => closed('c'));
 
-test.each<[string, boolean, StateDocument, Operation | null]>([
+test.each<[string, boolean, LabState, Operation | null]>([
   ['with no archived operations', false, documentOf(null), null],
   ['that knows of the end of the last operation', false, documentOf(null, closed('a'), closed('b')), last],
   ['that does not', true, documentOf(null, closed('a')), last],
@@ -48,6 +48,6 @@ test.each<[string, boolean, StateDocument, Operation | null]>([
     documentOf(operation('c', null, 'running'), ...many),
     last,
   ],
-])('a document %s: %s', (_, expected, document, onFile) => {
-  expect(isOutdatedState(document, onFile)).toBe(expected);
+])('a document %s: %s', (_, expected, state, onFile) => {
+  expect(isOutdatedState(state, onFile)).toBe(expected);
 });

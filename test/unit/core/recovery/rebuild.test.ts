@@ -11,9 +11,20 @@ test.each([
   const record = modelDocument().nodes['meta'];
   if (record === undefined) throw new Error('no meta');
   const disks = record.spec.disks.map((disk) => ({ ...disk, persistent }));
-  const { name, uuid, createdAt, madeFor, machine, image, sshPort, folder } = record;
+  const { name, uuid, createdAt, labSettings, machine, image, sshPort, folder } = record;
   const spec = { ...record.spec, disks };
-  const file = { format: 1, deploymentId: testUuid(9), uuid, name, createdAt, spec, madeFor, machine, image, sshPort };
+  const file = {
+    format: 1,
+    deploymentId: testUuid(9),
+    uuid,
+    name,
+    createdAt,
+    spec,
+    madeFor: labSettings,
+    machine,
+    image,
+    sshPort,
+  };
   const found = {
     file: { ...file, disks: { data: testUuid(1000) } },
     folder,
@@ -23,6 +34,6 @@ test.each([
     publicKey: null,
   } as unknown as FoundNode;
   const rebuilt = rebuildNodeRecord(found);
-  expect(rebuilt.life).toBe('creating');
+  expect(rebuilt.phase).toBe('creating');
   expect(teardownActions(rebuilt).flatMap(({ kind }) => (/data_disk/u.test(kind) ? [kind] : []))).toEqual([end]);
 });

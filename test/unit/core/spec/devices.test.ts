@@ -4,10 +4,10 @@ import type { Uuid } from '../../../../src/core/base/primitives.ts';
 import { diskSerial, macAddress, multicastGroup, rootSerial, seedSerial } from '../../../../src/core/spec/devices.ts';
 import { sha256 } from '../../../contract/backends/qemu/sample-vm.ts';
 
-const deployment = '11111111-2222-4333-8444-555555555555' as Uuid;
+const labId = '11111111-2222-4333-8444-555555555555' as Uuid;
 
 test('a MAC address is deterministic, locally administered and unicast', () => {
-  const place = { deployment, address: '10.10.10.11', nic: 'private' } as const;
+  const place = { labId, address: '10.10.10.11', nic: 'private' } as const;
   const mac = macAddress(place, sha256);
   expect(mac).toBe(macAddress(place, sha256));
   expect(mac).toMatch(/^52:54(:[0-9a-f]{2}){3}:0b$/);
@@ -19,7 +19,7 @@ test('no two NICs in a lab share a MAC address', () => {
       const octets = Array.from({ length: 254 }, (_, index) => index + 1);
       const macs = octets.flatMap((octet) =>
         (['management', 'private'] as const).map((nic) =>
-          macAddress({ deployment: id as Uuid, address: `10.10.10.${octet}`, nic }, sha256),
+          macAddress({ labId: id as Uuid, address: `10.10.10.${octet}`, nic }, sha256),
         ),
       );
       expect(new Set(macs).size).toBe(macs.length);
@@ -31,7 +31,7 @@ test('no two NICs in a lab share a MAC address', () => {
 test('different labs have different MAC addresses', () => {
   const other = '99999999-2222-4333-8444-555555555555' as Uuid;
   const at = { address: '10.10.10.11', nic: 'private' } as const;
-  expect(macAddress({ ...at, deployment }, sha256)).not.toBe(macAddress({ ...at, deployment: other }, sha256));
+  expect(macAddress({ ...at, labId }, sha256)).not.toBe(macAddress({ ...at, labId: other }, sha256));
 });
 
 test('the multicast group of any lab is within 239.192.0.0/14 and the port range', () => {
@@ -49,7 +49,7 @@ test('the multicast group of any lab is within 239.192.0.0/14 and the port range
 });
 
 test('the network segment of a lab is stable because running VMs use it', () => {
-  expect(multicastGroup(deployment, sha256)).toEqual({ multicast: '239.195.93.231', port: 30_884 });
+  expect(multicastGroup(labId, sha256)).toEqual({ multicast: '239.195.93.231', port: 30_884 });
 });
 
 test('two labs use different segments', () => {

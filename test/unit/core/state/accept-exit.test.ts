@@ -1,23 +1,22 @@
 import { expect, test } from 'vitest';
 import { acceptVmExit } from '../../../../src/core/state/operations.ts';
 import { updateNode } from '../../../../src/core/state/nodes.ts';
-import type { StateDocument } from '../../../../src/core/state/model.ts';
-import { resourceOutputs } from '../../../../src/core/state/queries.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { fakeIdentity } from '../../../fakes/fake-processes.ts';
 import { at, modelDocument } from '../../../fakes/model-document.ts';
 
-const started = (pid: number): StateDocument => {
-  const document = modelDocument();
-  const [record] = Object.values(document.nodes);
+const started = (pid: number): LabState => {
+  const state = modelDocument();
+  const [record] = Object.values(state.nodes);
   if (record === undefined) throw new Error('a lab without a node');
-  const parts = record.parts.map((part) => (part.kind === 'vm' ? { ...part, outputs: { power: 'running' } } : part));
-  return updateNode(record.name, (each) => ({ ...each, parts, process: fakeIdentity(pid) }))(document);
+  const vm = { ...record.vm, outputs: { power: 'running' } };
+  return updateNode(record.name, (each) => ({ ...each, vm, process: fakeIdentity(pid) }))(state);
 };
 
-const accepted = (document: StateDocument, asked: StateDocument): StateDocument => {
+const accepted = (state: LabState, asked: LabState): LabState => {
   const [record] = Object.values(asked.nodes);
   if (record === undefined) throw new Error('a lab without a node');
-  return acceptVmExit(document, { record, detail: 'it was started on another machine', at });
+  return acceptVmExit(state, { record, detail: 'it was started on another machine', at });
 };
 
 test('marks the VM stopped, keeps its process for auditing, and records the confirmation', () => {
@@ -25,7 +24,7 @@ test('marks the VM stopped, keeps its process for auditing, and records the conf
   const after = accepted(before, before);
   const [record] = Object.values(after.nodes);
   expect(record?.process).toEqual(fakeIdentity(7));
-  expect(record && resourceOutputs(record, 'vm')).toEqual({ power: 'stopped' });
+  expect(record && record.vm.outputs).toEqual({ power: 'stopped' });
   expect(after.events.at(-1)).toMatchObject({
     kind: 'vm.accepted',
     node: 'meta',

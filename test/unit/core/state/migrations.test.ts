@@ -1,10 +1,11 @@
 import { expect, it } from 'vitest';
-import { stateDocumentSchema, stateSchemaVersion } from '../../../../src/core/state/model.ts';
+import { stateSchemaVersion } from '../../../../src/core/state/model.ts';
 import { validate } from '../../../../src/core/base/schema.ts';
 import { migrateState } from '../../../../src/core/state/serialize.ts';
+import { storedStateSchema, toStored } from '../../../../src/core/state/stored-format.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
 
-const current: { readonly [key: string]: unknown } = { ...modelDocument(2), version: 1 };
+const current: { readonly [key: string]: unknown } = { ...toStored(modelDocument(2)), version: 1 };
 
 it('does not migrate state with a current, newer or missing schema', () => {
   for (const schema of [stateSchemaVersion, stateSchemaVersion + 1, 0, -1, '1', null, undefined]) {
@@ -26,18 +27,18 @@ it('preserves existing fields', () => {
 
 it('fills in valid placeholders for a node whose lab was destroyed', () => {
   const { replacements: _, ...older } = current;
-  const { meta } = modelDocument(1).nodes;
+  const { meta } = toStored(modelDocument(1)).nodes;
   const { madeFor: __, ...bare } = { ...meta, life: 'destroyed' };
   const upgraded = migrateState({ ...older, schema: 1, deployment: null, nodes: { meta: bare } });
-  expect(validate(stateDocumentSchema, upgraded, 'document').ok).toBe(true);
+  expect(validate(storedStateSchema, upgraded, 'state').ok).toBe(true);
   expect(upgraded).toMatchObject({ nodes: { meta: { madeFor: { envelope: { subnet: '10.10.10.0/24' } } } } });
 });
 
 it.each([
-  ['nodes', 'a list', 'document.nodes: is not'],
-  ['nodes', { meta: null }, 'document.nodes.meta: is not'],
-  ['deployment', 7, 'document.deployment: is not'],
+  ['nodes', 'a list', 'state.nodes: is not'],
+  ['nodes', { meta: null }, 'state.nodes.meta: is not'],
+  ['deployment', 7, 'state.deployment: is not'],
 ])('leaves %s = %j for the schema to reject', (key, value, problem) => {
   const upgraded = migrateState({ ...current, schema: 1, [key]: value });
-  expect(validate(stateDocumentSchema, upgraded, 'document').error).toContain(problem);
+  expect(validate(storedStateSchema, upgraded, 'state').error).toContain(problem);
 });

@@ -14,14 +14,14 @@ function backwards(value: unknown): unknown {
 }
 
 test('a parsed node record serializes to the original bytes', () => {
-  const { deployment, nodes } = modelDocument();
+  const { lab, nodes } = modelDocument();
   const [record] = Object.values(nodes);
-  if (record === undefined || deployment === null) throw new Error('the model document has no node');
-  const text = encodeNodeFile(record, deployment.id);
-  expect(encodeNodeFile(backwards(record) as NodeRecord, deployment.id)).toBe(text);
+  if (record === undefined || lab === null) throw new Error('the model document has no node');
+  const text = encodeNodeFile(record, lab.id);
+  expect(encodeNodeFile(backwards(record) as NodeRecord, lab.id)).toBe(text);
   expect(decodeNodeFile(text)).toMatchObject({
     format: 1,
-    deploymentId: deployment.id,
+    deploymentId: lab.id,
     uuid: record.uuid,
     spec: record.spec,
     disks: { data: testUuid(1000) },

@@ -14,8 +14,8 @@ describe('recordEvent', () => {
   });
 
   it('keeps the most recent events', () => {
-    let document = emptyState('x');
-    for (let count = 0; count < maxEvents + 3; count += 1) document = recordEvent(document, event(String(count)));
-    expect([document.events.length, document.events[0]?.key]).toEqual([500, '3']);
+    let state = emptyState('x');
+    for (let count = 0; count < maxEvents + 3; count += 1) state = recordEvent(state, event(String(count)));
+    expect([state.events.length, state.events[0]?.key]).toEqual([500, '3']);
   });
 });

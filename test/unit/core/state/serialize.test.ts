@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { Instant, NodeName } from '../../../../src/core/base/primitives.ts';
-import { type StateDocument, stateSchemaVersion } from '../../../../src/core/state/model.ts';
+import { type LabState, stateSchemaVersion } from '../../../../src/core/state/model.ts';
 import { decodeStateFile, encodeStateFile } from '../../../../src/core/state/serialize.ts';
+import { toStored } from '../../../../src/core/state/stored-format.ts';
 import { at, modelDocument, modelOperation, testUuid } from '../../../fakes/model-document.ts';
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
@@ -13,12 +14,12 @@ function read(text: string, version = 1) {
 
 /** Wraps any content with a valid checksum, as a bug or a manual edit could. */
 function sealed(change: (fields: Record<string, unknown>) => string | undefined): string {
-  const fields = JSON.parse(JSON.stringify(document)) as Record<string, unknown>;
+  const fields = JSON.parse(JSON.stringify(toStored(state))) as Record<string, unknown>;
   const json = change(fields) ?? JSON.stringify(fields);
   return `{"checksum":"${sha256(json)}",${json.slice(1)}\n`;
 }
 
-const document: StateDocument = {
+const state: LabState = {
   ...modelDocument(2),
   version: 1,
   retained: [
@@ -37,36 +38,32 @@ const document: StateDocument = {
 };
 describe('a state file', () => {
   it('round-trips through serialization', () => {
-    expect(read(encodeStateFile(document, sha256))).toEqual({ kind: 'good', document, schema: stateSchemaVersion });
+    expect(read(encodeStateFile(state, sha256))).toEqual({ kind: 'good', state, schema: stateSchemaVersion });
   });
 
   it('has the same text regardless of field order', () => {
-    const reversed = Object.fromEntries(Object.entries(document).reverse()) as unknown as StateDocument;
-    expect(encodeStateFile(reversed, sha256)).toBe(encodeStateFile(document, sha256));
+    const reversed = Object.fromEntries(Object.entries(state).reverse()) as unknown as LabState;
+    expect(encodeStateFile(reversed, sha256)).toBe(encodeStateFile(state, sha256));
   });
 
   it('is one line', () => {
-    expect(encodeStateFile(document, sha256).split('\n')).toHaveLength(2);
+    expect(encodeStateFile(state, sha256).split('\n')).toHaveLength(2);
   });
 
   it('is not written if it would fail to parse', () => {
-    const broken = { ...document, version: Number.NaN };
-    expect(() => encodeStateFile(broken, sha256)).toThrow('document.version: is not a whole number from 1');
+    const broken = { ...state, version: Number.NaN };
+    expect(() => encodeStateFile(broken, sha256)).toThrow('state.version: is not a whole number from 1');
   });
 
   it.each([
     ['a list', '[]', 'is not a JSON object'],
     ['null', 'null', 'is not a JSON object'],
-    ['no checksum', JSON.stringify(document), 'has no checksum'],
-    [
-      'another checksum',
-      encodeStateFile(document, sha256).replace(/"checksum":"./, '"checksum":"g'),
-      'has no checksum',
-    ],
-    ['a changed byte', encodeStateFile(document, sha256).replace('été', 'ete'), 'the checksum does not match'],
+    ['no checksum', JSON.stringify(toStored(state)), 'has no checksum'],
+    ['another checksum', encodeStateFile(state, sha256).replace(/"checksum":"./, '"checksum":"g'), 'has no checksum'],
+    ['a changed byte', encodeStateFile(state, sha256).replace('été', 'ete'), 'the checksum does not match'],
     [
       'a field twice',
-      sealed(() => `{"schema":1,${JSON.stringify(document).slice(1)}`).replace('"schema":1', '"schema":0'),
+      sealed(() => `{"schema":1,${JSON.stringify(toStored(state)).slice(1)}`).replace('"schema":1', '"schema":0'),
       'the checksum does not match',
     ],
   ])('is damaged by %s', (_, text, problem) => {
@@ -74,7 +71,7 @@ describe('a state file', () => {
   });
 
   it('is damaged if stored under a different version number', () => {
-    expect(read(encodeStateFile(document, sha256), 2)).toEqual({ kind: 'damaged', problem: 'holds version 1' });
+    expect(read(encodeStateFile(state, sha256), 2)).toEqual({ kind: 'damaged', problem: 'holds version 1' });
   });
 
   it('reports a newer schema before any other problem', () => {
@@ -114,126 +111,126 @@ describe('a state file with a valid checksum', () => {
       (f) => {
         f.events[0] = { ...f.events[0], extra: 1 };
       },
-      'document.events[0]: has the unknown field "extra"',
+      'state.events[0]: has the unknown field "extra"',
     ],
     [
       'a missing field',
       (f) => {
         delete meta(f)['guest'];
       },
-      'document.nodes.meta: has no guest',
+      'state.nodes.meta: has no guest',
     ],
     [
       'a wrong type',
       (f) => {
         meta(f)['sshPort'] = '22';
       },
-      'document.nodes.meta.sshPort: is not a whole number from 1',
+      'state.nodes.meta.sshPort: is not a whole number from 1',
     ],
     [
       'a fraction',
       (f) => {
         meta(f).spec['cpus'] = 1.5;
       },
-      'document.nodes.meta.spec.cpus: is not a whole number from 1',
+      'state.nodes.meta.spec.cpus: is not a whole number from 1',
     ],
     [
       'an unknown enum value',
       (f) => {
         meta(f)['life'] = 'dead';
       },
-      'document.nodes.meta.life: is not one of creating, committed, destroying, destroyed',
+      'state.nodes.meta.life: is not one of creating, committed, destroying, destroyed',
     ],
     [
       'an Object.prototype property as an enum value',
       (f) => {
         meta(f)['life'] = 'toString';
       },
-      'document.nodes.meta.life: is not one of creating, committed, destroying, destroyed',
+      'state.nodes.meta.life: is not one of creating, committed, destroying, destroyed',
     ],
     [
       'a path outside the lab directory',
       (f) => {
         meta(f)['folder'] = 'nodes/../../etc';
       },
-      'document.nodes.meta.folder: is not a path inside the lab directory',
+      'state.nodes.meta.folder: is not a path inside the lab directory',
     ],
     [
       'an absolute path',
       (f) => {
         (f.retained[0] ?? {})['file'] = '/etc/passwd';
       },
-      'document.retained[0].file: is not a path inside the lab directory',
+      'state.retained[0].file: is not a path inside the lab directory',
     ],
     [
       'a process group for a pid',
       (f) => {
         f.fence.owner.identity['pid'] = 0;
       },
-      'document.fence.owner.identity.pid: is not a whole number from 1',
+      'state.fence.owner.identity.pid: is not a whole number from 1',
     ],
     [
       'an unknown action',
       (f) => {
         actionOf(f, 0)['kind'] = 'format_host';
       },
-      'document.operation.steps[0].action.kind: is not known',
+      'state.operation.steps[0].action.kind: is not known',
     ],
     [
       'an Object.prototype property as an action',
       (f) => {
         actionOf(f, 0)['kind'] = 'constructor';
       },
-      'document.operation.steps[0].action.kind: is not known',
+      'state.operation.steps[0].action.kind: is not known',
     ],
     [
       'an action without its disk',
       (f) => {
         delete actionOf(f, 2)['diskUuid'];
       },
-      'document.operation.steps[2].action: has no diskUuid',
+      'state.operation.steps[2].action: has no diskUuid',
     ],
     [
       'an unknown command',
       (f) => {
         f.operation.command = 'format';
       },
-      'document.operation.command: is not one of',
+      'state.operation.command: is not one of',
     ],
     [
       'a node under another name',
       (f) => {
         f.nodes['other'] = meta(f);
       },
-      'document.nodes.other: holds meta',
+      'state.nodes.other: holds meta',
     ],
     [
       'an invalid name',
       (f) => {
         f.nodes['a_b'] = meta(f);
       },
-      'document.nodes: has the unknown field "a_b"',
+      'state.nodes: has the unknown field "a_b"',
     ],
     [
       'a list for an object',
       (f) => {
         f.nodes = [] as never;
       },
-      'document.nodes: is not an object',
+      'state.nodes: is not an object',
     ],
     [
       'an object for a list',
       (f) => {
         f.events = {} as never;
       },
-      'document.events: is not a list',
+      'state.events: is not a list',
     ],
     [
       'an output that is a list',
       (f) => {
         (meta(f).parts[0] ?? {})['outputs'] = { a: [] };
       },
-      'document.nodes.meta.parts[0].outputs.a: is not a plain value',
+      'state.nodes.meta.parts[0].outputs.a: is not a plain value',
     ],
   ])('is damaged by %s', (_, change, problem) => {
     const decoded = read(withChange(change));
@@ -242,28 +239,28 @@ describe('a state file with a valid checksum', () => {
 
   it('is damaged by a prototype key at the top level or in a table', () => {
     const top = sealed((fields) => JSON.stringify(fields).replace('{', '{"__proto__":{"admin":true},'));
-    expect(read(top)).toEqual({ kind: 'damaged', problem: 'document: has the unknown field "__proto__"' });
+    expect(read(top)).toEqual({ kind: 'damaged', problem: 'state: has the unknown field "__proto__"' });
     const table = sealed((fields) => JSON.stringify(fields).replace('"nodes":{', '"nodes":{"__proto__":{},'));
-    expect(read(table)).toEqual({ kind: 'damaged', problem: 'document.nodes: has the unknown field "__proto__"' });
+    expect(read(table)).toEqual({ kind: 'damaged', problem: 'state.nodes: has the unknown field "__proto__"' });
   });
 
   it('may be empty, with an operation that affects no node', () => {
     const erase = { kind: 'erase_home', node: '' as NodeName & string, uuid: testUuid(1) } as const;
-    const last: StateDocument = {
-      ...document,
+    const last: LabState = {
+      ...state,
       nodes: {},
       retained: [],
-      deployment: null,
+      lab: null,
       operation: { ...modelOperation([erase]), command: 'purge', scope: [] },
     };
-    expect(read(encodeStateFile(last, sha256))).toEqual({ kind: 'good', document: last, schema: stateSchemaVersion });
+    expect(read(encodeStateFile(last, sha256))).toEqual({ kind: 'good', state: last, schema: stateSchemaVersion });
   });
 
   it('accepts only UTC timestamps with milliseconds', () => {
     const local = {
-      ...document,
+      ...state,
       operation: { ...modelOperation([]), startedAt: '2026-01-01T00:00:00.000+02:00' as Instant & string },
     };
-    expect(() => encodeStateFile(local, sha256)).toThrow('document.operation.startedAt: is not a UTC time');
+    expect(() => encodeStateFile(local, sha256)).toThrow('state.operation.startedAt: is not a UTC time');
   });
 });

@@ -2,7 +2,8 @@ import { describe, expect, it } from 'vitest';
 import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import type { Action } from '../../../../src/core/plan/actions.ts';
 import { stepKinds } from '../../../../src/core/plan/step-kinds.ts';
-import type { Resource, ResourceKind, StateDocument, StepError } from '../../../../src/core/state/model.ts';
+import type { LabState, StepError } from '../../../../src/core/state/model.ts';
+import { allResources, type Resource, type ResourceKind } from '../../../../src/core/state/resources.ts';
 import { claimStep, completeStep, failStep, recordOutputs, startStep } from '../../../../src/core/state/steps.ts';
 import { at, modelDocument, modelOperation, pendingStep, testUuid } from '../../../fakes/model-document.ts';
 
@@ -44,20 +45,20 @@ const actions = {
   erase_home: { kind: 'erase_home', ...meta },
 } satisfies { readonly [K in Action['kind']]: Action };
 
-function open(action: Action): { readonly document: StateDocument; readonly step: string } {
+function open(action: Action): { readonly state: LabState; readonly step: string } {
   return {
-    document: { ...everyPart(modelDocument(2)), operation: modelOperation([action]) },
+    state: { ...everyPart(modelDocument(2)), operation: modelOperation([action]) },
     step: pendingStep(action).id,
   };
 }
 
-function parts(document: StateDocument, node = 'meta'): readonly Resource[] {
-  return document.nodes[node]?.parts ?? [];
+function resourcesOf(state: LabState, node = 'meta'): readonly Resource[] {
+  return allResources(state.nodes[node]);
 }
 
 /** A node without shares has no share resource. */
-function everyPart(document: StateDocument): StateDocument {
-  const part = {
+function everyPart(state: LabState): LabState {
+  const resource = {
     kind: 'shares',
     disk: null,
     diskUuid: null,
@@ -66,27 +67,27 @@ function everyPart(document: StateDocument): StateDocument {
     outputs: {},
     error: null,
   } as const;
-  const nodes = Object.entries(document.nodes).map(([name, node]) => [name, { ...node, parts: [...node.parts, part] }]);
-  return { ...document, nodes: Object.fromEntries(nodes) as StateDocument['nodes'] };
+  const nodes = Object.entries(state.nodes).map(([name, node]) => [name, { ...node, shareServers: resource }]);
+  return { ...state, nodes: Object.fromEntries(nodes) as LabState['nodes'] };
 }
 
-function changed(before: StateDocument, after: StateDocument): readonly ResourceKind[] {
-  return parts(after)
-    .filter((part, index) => part !== parts(before)[index])
-    .map((part) => part.kind);
+function changed(before: LabState, after: LabState): readonly ResourceKind[] {
+  return resourcesOf(after)
+    .filter((resource, index) => resource !== resourcesOf(before)[index])
+    .map((resource) => resource.kind);
 }
 
 const error: StepError = { reason: 'command_failed', message: 'qemu-img failed', command: null };
 
 describe.each(Object.values(actions))('the $kind step', (action) => {
-  const { document, step } = open(action);
-  const { part, children = [], effect } = stepKinds[action.kind];
-  const running = startStep(document, { step, at });
+  const { state, step } = open(action);
+  const { resource: part, children = [], effect } = stepKinds[action.kind];
+  const running = startStep(state, { step, at });
 
   it('updates only its own resource', () => {
     expect(running.operation?.steps[0]).toMatchObject({ state: 'running', startedAt: at, endedAt: null });
-    expect(changed(document, running)).toEqual(part === null ? [] : [part]);
-    expect(running.nodes['node-1']).toBe(document.nodes['node-1']);
+    expect(changed(state, running)).toEqual(part === null ? [] : [part]);
+    expect(running.nodes['node-1']).toBe(state.nodes['node-1']);
   });
 
   it('applies its effect to the resource on completion', () => {
@@ -99,7 +100,7 @@ describe.each(Object.values(actions))('the $kind step', (action) => {
       remove: 'destroyed',
       retain: 'retained',
     } as const;
-    for (const each of parts(complete)) {
+    for (const each of resourcesOf(complete)) {
       if (each.kind === part) expect(each).toMatchObject({ state: states[effect], outputs: { size: 1 }, error: null });
       else expect(each.state).toBe((children as readonly ResourceKind[]).includes(each.kind) ? 'destroyed' : 'pending');
     }
@@ -108,7 +109,7 @@ describe.each(Object.values(actions))('the $kind step', (action) => {
   it('records a failure without affecting children or invalidating a resource that it only modifies', () => {
     const failed = failStep(recordOutputs(running, step, { size: 1 }), { step, at }, error);
     expect(failed.operation?.steps[0]).toMatchObject({ state: 'error', endedAt: at, error });
-    for (const each of parts(failed)) {
+    for (const each of resourcesOf(failed)) {
       if (each.kind === part)
         expect(each).toMatchObject({ state: effect === 'change' ? 'complete' : 'error', outputs: { size: 1 }, error });
       else expect(each.state).toBe('pending');
@@ -117,19 +118,19 @@ describe.each(Object.values(actions))('the $kind step', (action) => {
 });
 
 describe('steps', () => {
-  const { document, step } = open(actions.start_vm);
-  const running = startStep(document, { step, at });
+  const { state, step } = open(actions.start_vm);
+  const running = startStep(state, { step, at });
 
   it('are claimed without changing a resource', () => {
-    const claimed = claimStep(document, step);
-    expect([claimed.operation?.steps[0]?.state, changed(document, claimed)]).toEqual(['claimed', []]);
+    const claimed = claimStep(state, step);
+    expect([claimed.operation?.steps[0]?.state, changed(state, claimed)]).toEqual(['claimed', []]);
     expect(startStep(claimed, { step, at }).operation?.steps[0]?.state).toBe('running');
   });
 
   it('start again after an error, keeping outputs and dropping the error', () => {
     const failed = failStep(recordOutputs(running, step, { pid: 3 }), { step, at }, error);
     const again = startStep(failed, { step, at });
-    expect(parts(again).find((part) => part.kind === 'vm')).toMatchObject({
+    expect(resourcesOf(again).find((resource) => resource.kind === 'vm')).toMatchObject({
       state: 'running',
       outputs: { pid: 3 },
       error: null,
@@ -141,28 +142,28 @@ describe('steps', () => {
     const complete = completeStep(running, { step, at });
     expect(() => startStep(complete, { step, at })).toThrow('step meta/start_vm is complete');
     expect(() => claimStep(running, step)).toThrow('step meta/start_vm is running');
-    expect(() => completeStep(document, { step, at })).toThrow('step meta/start_vm is pending');
-    expect(() => failStep(document, { step, at }, error)).toThrow('step meta/start_vm is pending');
-    expect(() => startStep(document, { step: 'meta/none', at })).toThrow('the open operation has no step meta/none');
-    expect(() => startStep({ ...document, operation: null }, { step, at })).toThrow('has no step');
+    expect(() => completeStep(state, { step, at })).toThrow('step meta/start_vm is pending');
+    expect(() => failStep(state, { step, at }, error)).toThrow('step meta/start_vm is pending');
+    expect(() => startStep(state, { step: 'meta/none', at })).toThrow('the open operation has no step meta/none');
+    expect(() => startStep({ ...state, operation: null }, { step, at })).toThrow('has no step');
   });
 
   it('do not affect another instance with the same name', () => {
     const earlier: Action = { ...actions.remove_root_disk, uuid: testUuid(77) };
     const other = open(earlier);
-    const removed = completeStep(startStep(other.document, { step: other.step, at }), { step: other.step, at });
-    expect(removed.nodes).toBe(other.document.nodes);
+    const removed = completeStep(startStep(other.state, { step: other.step, at }), { step: other.step, at });
+    expect(removed.nodes).toBe(other.state.nodes);
   });
 
   it('of one disk leave the other disks alone', () => {
     const wrong: Action = { ...actions.create_data_disk, diskUuid: testUuid(4242) };
     const other = open(wrong);
-    expect(changed(other.document, startStep(other.document, { step: other.step, at }))).toEqual([]);
+    expect(changed(other.state, startStep(other.state, { step: other.step, at }))).toEqual([]);
   });
 
   it('never treat an Object.prototype property as a node', () => {
     const strange: Action = { ...actions.start_vm, node: 'constructor' as NodeName & string };
     const other = open(strange);
-    expect(startStep(other.document, { step: other.step, at }).nodes).toBe(other.document.nodes);
+    expect(startStep(other.state, { step: other.step, at }).nodes).toBe(other.state.nodes);
   });
 });

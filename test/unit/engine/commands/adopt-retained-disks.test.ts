@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { StateDocument } from '../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { adopt } from '../../../../src/engine/commands/adopt.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
 import { destroy } from '../../../../src/engine/commands/destroy.ts';
@@ -9,7 +9,7 @@ import { withDocuments } from '../with-documents.ts';
 
 const { signal } = new AbortController();
 const yes = { yes: true, dryRun: false, signal };
-const newest = (fixture: Lab): StateDocument | undefined => fixture.store.history.at(-1);
+const newest = (fixture: Lab): LabState | undefined => fixture.store.history.at(-1);
 
 test('rebuilt state keeps a disk that was marked persistent after its creation', async () => {
   const made = lab();
@@ -33,7 +33,7 @@ test('an orphaned retained disk is reported and is never replaced by an empty di
   expect(reasonsOf(await converge(fixture.ports, upRequest(oneNode)))).toEqual(['unregistered_disks']);
   expect(valueOf(await adopt(fixture.ports, yes)).retained).toMatchObject([{ node: 'meta', disk: 'data' }]);
   valueOf(await converge(fixture.ports, upRequest(oneNode)));
-  expect(newest(fixture)?.nodes['meta']?.parts.find(({ kind }) => kind === 'data_disk')?.file).toBe(disk?.file);
+  expect(newest(fixture)?.nodes['meta']?.disks[0]?.file).toBe(disk?.file);
 });
 
 test('an adopted retained disk keeps its requested spec and matches its original manifest', async () => {

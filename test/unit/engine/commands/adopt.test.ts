@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import type { Instant } from '../../../../src/core/base/primitives.ts';
-import type { StateDocument } from '../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import type { StateStore } from '../../../../src/ports/state.ts';
 import { adopt } from '../../../../src/engine/commands/adopt.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
@@ -24,17 +24,17 @@ const guarded = oneNode.replace(
 const { signal } = new AbortController();
 const yes = { yes: true, dryRun: false, signal };
 
-const newest = (fixture: Lab): StateDocument | undefined => fixture.store.history.at(-1);
+const newest = (fixture: Lab): LabState | undefined => fixture.store.history.at(-1);
 
 test('rebuilt state has the applied specs, so the next up does nothing', async () => {
   const made = lab();
   await bringUp(made, guarded);
-  const before = newest(made)?.deployment;
+  const before = newest(made)?.lab;
   const fixture = withDocuments(made, []);
   const report = valueOf(await adopt(fixture.ports, yes));
   expect(report.adopted).toMatchObject([{ name: 'meta', protect: true, agreedOnFile: true }]);
-  expect(newest(fixture)?.deployment?.applied).toEqual(before?.applied);
-  expect(newest(fixture)?.deployment?.control).toBe(before?.control);
+  expect(newest(fixture)?.lab?.applied).toEqual(before?.applied);
+  expect(newest(fixture)?.lab?.control).toBe(before?.control);
   expect(reasonsOf(await destroy(fixture.ports, stateRequest()))).toEqual(['node_protected']);
 });
 
@@ -75,20 +75,20 @@ test('a node without history is adopted with its original spec and a notice', as
 test('adoption restores disk protection that was lost with the latest commits', async () => {
   const made = lab();
   await bringUp(made, guarded);
-  const before = newest(made)?.deployment;
-  const unapplied = made.store.history.findLast(({ deployment }) => deployment?.applied['meta'] === undefined);
+  const before = newest(made)?.lab;
+  const unapplied = made.store.history.findLast(({ lab: labRecord }) => labRecord?.applied['meta'] === undefined);
   if (unapplied === undefined) throw new Error('every state version has an applied spec for the node');
   const fixture = withDocuments(made, [unapplied]);
-  const rebuilt: StateDocument[] = [];
+  const rebuilt: LabState[] = [];
   const damage = failure('state_damaged', { file: '/h/state/0000000099.json', problem: 'is empty', lastGood: null });
   const store = {
     ...withMethods(fixture.store),
     read: () => Promise.resolve(fail(damage)),
     readLastGood: () => Promise.resolve(ok({ ...unapplied, fence: { ...unapplied.fence, owner: null } })),
-    rebuild: (next: StateDocument) => Promise.resolve(ok((rebuilt.push(next), next))),
+    rebuild: (next: LabState) => Promise.resolve(ok((rebuilt.push(next), next))),
   };
   valueOf(await adopt({ ...fixture.ports, store }, yes));
-  expect(rebuilt[0]?.deployment?.applied).toEqual(before?.applied);
+  expect(rebuilt[0]?.lab?.applied).toEqual(before?.applied);
 });
 
 /** A store whose methods can be replaced one by one. */
@@ -96,7 +96,7 @@ function withMethods(store: Lab['store']): StateStore {
   return {
     read: () => store.read(),
     readLastGood: () => store.readLastGood(),
-    schemaBackupOf: (document) => store.schemaBackupOf(document),
+    schemaBackupOf: (state) => store.schemaBackupOf(state),
     commit: (base, next) => store.commit(base, next),
     rebuild: (next) => store.rebuild(next),
     discard: (last) => store.discard(last),
@@ -180,10 +180,10 @@ test('state from another lab directory is rejected, but local VMs can be stopped
 test('state from another lab with the same node names is rejected and can be replaced', async () => {
   const made = lab();
   await bringUp(made, twoNodes);
-  const own = newest(made)?.deployment?.id ?? '';
+  const own = newest(made)?.lab?.id ?? '';
   const id = '0d0d0d0d-0000-4000-8000-000000000000';
   const text = JSON.stringify(made.store.history).replaceAll(own, id);
-  const fixture = withDocuments(made, JSON.parse(text) as StateDocument[]);
+  const fixture = withDocuments(made, JSON.parse(text) as LabState[]);
   const before = [...fixture.store.history];
   const refused = [
     await converge(fixture.ports, upRequest(twoNodes)),
@@ -203,18 +203,18 @@ test('state from another lab with the same node names is rejected and can be rep
   expect(fixture.store.history).toEqual(before);
   const { adopted } = valueOf(await adopt(fixture.ports, yes));
   expect(adopted.map(({ name }) => name)).toEqual(['meta', 'node-1']);
-  expect(newest(fixture)?.deployment?.id).toBe(own);
+  expect(newest(fixture)?.lab?.id).toBe(own);
   valueOf(await start(fixture.ports, stateRequest({ scope: ['meta'] })));
 });
 
 test('a single mismatched node.json does not mark the state as foreign', async () => {
   const made = lab();
   await bringUp(made, twoNodes);
-  const own = newest(made)?.deployment?.id ?? '';
+  const own = newest(made)?.lab?.id ?? '';
   const [file = ''] = [...made.host.files.keys()].filter((each) => each.endsWith('/node.json'));
   made.host.files.set(file, (made.host.files.get(file) ?? '').replace(own, '0d0d0d0d-0000-4000-8000-000000000000'));
   valueOf(await stop(made.ports, stateRequest({ scope: ['node-1'] })));
-  expect(newest(made)?.deployment?.id).toBe(own);
+  expect(newest(made)?.lab?.id).toBe(own);
 });
 
 test('rebuilt state dates from its oldest node, and a read-only reconstruction shows no age', async () => {
@@ -231,7 +231,7 @@ test('rebuilt state dates from its oldest node, and a read-only reconstruction s
   expect(shown).toMatchObject({ deployment: { createdAt: null }, unregistered: [] });
   expect(shown.nodes.map(({ name }) => name)).toEqual(['meta', 'node-1']);
   valueOf(await adopt(later, yes));
-  expect(newest(fixture)?.deployment?.createdAt).toBe(newest(made)?.nodes['meta']?.createdAt);
+  expect(newest(fixture)?.lab?.createdAt).toBe(newest(made)?.nodes['meta']?.createdAt);
 });
 
 test('a VM without a node directory is reported and blocks other changes', async () => {

@@ -56,14 +56,14 @@ test('restore expands the filesystem only if the snapshot predates a resize', as
   const fixture = await stopped();
   const warnings = () => fixture.ports.seen.filter(({ kind }) => kind === 'warning');
   // The restored filesystem is still damaged, so the guest does not mount it.
-  fixture.host.notGrown.set('data', 'unmounted');
+  fixture.host.growthBlocker.set('data', 'unmounted');
   valueOf(await restoreDisk(fixture.ports, request()));
   valueOf(await converge(fixture.ports, upRequest(oneNode)));
   expect(warnings()).toEqual([]);
   valueOf(await stop(fixture.ports, stateRequest()));
   const grown = oneNode.replace('path: /data, size: 1GiB', 'path: /data, size: 2GiB');
   valueOf(await converge(fixture.ports, upRequest(grown, { command: 'resize', scope: ['meta'] })));
-  fixture.host.notGrown.clear();
+  fixture.host.growthBlocker.clear();
   valueOf(await converge(fixture.ports, upRequest(grown)));
   valueOf(await stop(fixture.ports, stateRequest()));
   valueOf(await restoreDisk(fixture.ports, request({ snapshot: before })));
@@ -158,8 +158,8 @@ test.each([restoreDisk, deleteDiskSnapshot])(
     valueOf(await change(undisturbed.ports, request()));
     for (let point = 1; ; point += 1) {
       const fixture = await stopped();
-      const life = createCrashTrigger(point);
-      const died = await Promise.race([change(withCrashPoints(fixture.ports, life), request()), life.death]);
+      const trigger = createCrashTrigger(point);
+      const died = await Promise.race([change(withCrashPoints(fixture.ports, trigger), request()), trigger.death]);
       const left = fixture.store.history.at(-1);
       const isClosed = fixture.host.effects.length > 0 && left?.operation === null && left.fence.owner === null;
       if (typeof died !== 'string' || isClosed) break;
@@ -218,7 +218,7 @@ test('export reads a disk detached by a recreate while the node is running', asy
 
 test('a manifest cannot request disk changes, and they apply only to committed instances', () => {
   const granted = Object.values(diskAuthorityTable).map((row) =>
-    Object.entries(row).flatMap(([life, authority]) => ('grant' in authority ? [life] : [])),
+    Object.entries(row).flatMap(([phase, authority]) => ('grant' in authority ? [phase] : [])),
   );
   expect(granted).toEqual([['committed'], ['committed']]);
 });
@@ -241,8 +241,8 @@ test.each([
   async (_how, reason, changes, answer) => {
     for (const change of [restoreDisk, deleteDiskSnapshot]) {
       const fixture = await stopped();
-      const life = createCrashTrigger(6);
-      await Promise.race([start(withCrashPoints(fixture.ports, life), stateRequest()), life.death]);
+      const trigger = createCrashTrigger(6);
+      await Promise.race([start(withCrashPoints(fixture.ports, trigger), stateRequest()), trigger.death]);
       const open = fixture.store.history.at(-1);
       expect([open?.operation?.command, open?.fence.owner === null]).toEqual(['start', false]);
       const effects = fixture.host.effects.length;

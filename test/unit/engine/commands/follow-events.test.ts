@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { type RecordedEvent, recordEvent, type StateDocument } from '../../../../src/core/state/model.ts';
+import { type RecordedEvent, recordEvent, type LabState } from '../../../../src/core/state/model.ts';
 import { followEvents } from '../../../../src/engine/commands/history.ts';
 import type { StateStore } from '../../../../src/ports/state.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
@@ -10,18 +10,18 @@ const event = (key: string, node: string | null): RecordedEvent =>
   ({ key, kind: 'test', operationId: null, at: '2026-01-02T03:04:05.000Z', node, text: key }) as RecordedEvent;
 
 /** Follows events while successive polls return these documents. Null means unreadable state. */
-async function follow(probes: readonly (StateDocument | null)[], nodes: readonly string[] | null = null) {
+async function follow(probes: readonly (LabState | null)[], nodes: readonly string[] | null = null) {
   const stop = new AbortController();
   let look = 0;
   const { ports } = lab();
   const store: StateStore = {
     ...ports.store,
     read: () => {
-      const document = probes[look] ?? null;
+      const state = probes[look] ?? null;
       look += 1;
       if (look === probes.length) stop.abort();
       const damaged = failure('interrupted', { command: 'read' });
-      return Promise.resolve(document === null ? fail(damaged) : ok(document));
+      return Promise.resolve(state === null ? fail(damaged) : ok(state));
     },
   };
   const clock = { ...ports.clock, sleep: () => Promise.resolve() };

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { allResources } from '../../../../src/core/state/resources.ts';
 import { destroy, purge } from '../../../../src/engine/commands/destroy.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/lifecycle.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
@@ -63,7 +64,7 @@ test('stop records a VM that already exited as stopped', async () => {
   await bringUp(fixture, twoNodes);
   fixture.host.vms.clear();
   valueOf(await stop(fixture.ports, stateRequest({ scope: ['meta'] })));
-  const vm = fixture.store.history.at(-1)?.nodes['meta']?.parts.find((part) => part.kind === 'vm');
+  const vm = fixture.store.history.at(-1)?.nodes['meta']?.vm;
   expect(vm?.outputs['power']).toBe('stopped');
 });
 
@@ -79,9 +80,9 @@ test('destroy removes the listed resources, retains persistent disks and moves t
   expect(fixture.host.files.has(`/home/u/.paddock/${disk}`)).toBe(true);
   expect([...fixture.host.files.keys()].filter((file) => file.includes('/nodes/meta-'))).toEqual([]);
   const history = fixture.store.history;
-  const marked = history.findIndex((document) => document.nodes['meta']?.life === 'destroyed');
-  expect(history[marked - 1]?.deployment?.control).toBe('meta');
-  expect(history[marked]?.deployment?.control).toBe('node-1');
+  const marked = history.findIndex((state) => state.nodes['meta']?.phase === 'destroyed');
+  expect(history[marked - 1]?.lab?.control).toBe('meta');
+  expect(history[marked]?.lab?.control).toBe('node-1');
 });
 
 test('a retained disk is attached to a new node with the same name and mount path', async () => {
@@ -91,7 +92,7 @@ test('a retained disk is attached to a new node with the same name and mount pat
   fixture.host.effects.length = 0;
   const report = await bringUp(fixture, twoNodes);
   expect(report.retained).toEqual([]);
-  const disk = fixture.store.history.at(-1)?.nodes['meta']?.parts.find((part) => part.kind === 'data_disk');
+  const disk = fixture.store.history.at(-1)?.nodes['meta']?.disks[0];
   expect(disk?.diskUuid).toBe(retained[0]?.diskUuid);
   expect(fixture.host.effects.some((effect) => effect.startsWith('create /home/u/.paddock/disks'))).toBe(false);
 });
@@ -101,8 +102,8 @@ test('destroying the last node removes the lab', async () => {
   await bringUp(fixture, twoNodes);
   valueOf(await destroy(fixture.ports, stateRequest()));
   const last = fixture.store.history.at(-1);
-  expect(last?.deployment).toBeNull();
-  expect(Object.values(last?.nodes ?? {}).map((node) => node.life)).toEqual(['destroyed', 'destroyed']);
+  expect(last?.lab).toBeNull();
+  expect(Object.values(last?.nodes ?? {}).map((node) => node.phase)).toEqual(['destroyed', 'destroyed']);
   expect(fixture.host.vms.size).toBe(0);
 });
 
@@ -119,8 +120,8 @@ test('destroy keeps all resources of a node whose VM may still be running', asyn
   expect(fixture.host.effects).toEqual(['stop meta']);
   const record = fixture.store.history.at(-1)?.nodes['meta'];
   // Nothing was deleted, so the node can start again.
-  expect(record?.life).toBe('committed');
-  expect(record?.parts.every((part) => part.state !== 'destroyed')).toBe(true);
+  expect(record?.phase).toBe('committed');
+  expect(allResources(record).every((resource) => resource.state !== 'destroyed')).toBe(true);
   expect(valueOf(await destroy(fixture.ports, stateRequest({ scope: ['meta'] }))).status).toBe('complete');
 });
 

@@ -23,7 +23,7 @@ function from(directory, selectedBy = 'directory') {
   const selected = { name: 'default', home: '/h', project: join(root, 'original'), selectedBy, manifest: null };
   const location = { selected, cwd: join(root, directory), env: { HOME: root }, home: null };
   const guardPorts = { store: fixture.store, directories, labRegistry };
-  const discardGuard = (document, discarded) => requireOwnData(guardPorts, location, { document, discarded });
+  const discardGuard = (document, discarded) => requireOwnData(guardPorts, location, { state: document, discarded });
   return { ...fixture.ports, discardGuard };
 }
 

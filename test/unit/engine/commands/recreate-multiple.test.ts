@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
-import type { StateDocument } from '../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
 import { destroy } from '../../../../src/engine/commands/destroy.ts';
 import { bringUp, type Lab, lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
@@ -21,10 +21,10 @@ function recreate(fixture: Lab, text: string) {
   return converge(fixture.ports, upRequest(text, { command: 'recreate' }));
 }
 
-function last(fixture: Lab): StateDocument {
-  const document = fixture.store.history.at(-1);
-  if (document === undefined) throw new Error('nothing was committed');
-  return document;
+function last(fixture: Lab): LabState {
+  const state = fixture.store.history.at(-1);
+  if (state === undefined) throw new Error('nothing was committed');
+  return state;
 }
 
 const addressesOf = (fixture: Lab) =>
@@ -92,8 +92,11 @@ describe('recreating the whole lab', () => {
     await bringUp(fixture, before);
     expect(reasonsOf(await converge(fixture.ports, upRequest(otherUser)))).toEqual(['envelope_changed']);
     expect(valueOf(await recreate(fixture, otherUser)).status).toBe('complete');
-    expect(last(fixture).deployment?.envelope).toMatchObject({ user: 'admin', subnet: '10.20.20.0/24' });
-    expect(Object.values(last(fixture).nodes).map(({ madeFor }) => madeFor.envelope.user)).toEqual(['admin', 'admin']);
+    expect(last(fixture).lab?.envelope).toMatchObject({ user: 'admin', subnet: '10.20.20.0/24' });
+    expect(Object.values(last(fixture).nodes).map(({ labSettings }) => labSettings.envelope.user)).toEqual([
+      'admin',
+      'admin',
+    ]);
     expect(valueOf(await converge(fixture.ports, upRequest(otherUser))).operationId).toBeNull();
   });
 
@@ -109,11 +112,11 @@ describe('recreating the whole lab', () => {
         { name: 'node-2', action: 'failed', state: 'running', ssh: { user: 'dba' } },
       ],
     });
-    expect(last(fixture).deployment?.envelope.user).toBe('dba');
+    expect(last(fixture).lab?.envelope.user).toBe('dba');
     const up = await converge(fixture.ports, upRequest(otherUser));
     expect(up.ok ? [] : up.failures).toMatchObject([{ reason: 'envelope_changed', nodes: ['node-2'] }]);
     expect(valueOf(await recreate(fixture, otherUser)).status).toBe('complete');
-    expect(last(fixture).deployment?.envelope.user).toBe('admin');
+    expect(last(fixture).lab?.envelope.user).toBe('admin');
   });
 
   test('creates missing nodes', async () => {
@@ -133,7 +136,7 @@ describe('up --rollback', () => {
     const fixture = lab();
     failNext(fixture, 'launch node-2');
     expect(valueOf(await up(fixture)).status).toBe('partial');
-    expect(last(fixture).nodes).toMatchObject({ 'node-1': { life: 'committed' }, 'node-2': { life: 'destroyed' } });
+    expect(last(fixture).nodes).toMatchObject({ 'node-1': { phase: 'committed' }, 'node-2': { phase: 'destroyed' } });
     expect([...fixture.host.files.keys()].filter((file) => file.includes('node-2'))).toEqual([]);
     expect(fixture.host.vms.size).toBe(1);
     expect(valueOf(await up(fixture)).status).toBe('complete');
@@ -156,6 +159,6 @@ describe('up --rollback', () => {
     const fixture = lab();
     failNext(fixture, 'launch node-2');
     valueOf(await converge(fixture.ports, upRequest(before)));
-    expect(last(fixture).nodes['node-2']?.life).toBe('creating');
+    expect(last(fixture).nodes['node-2']?.phase).toBe('creating');
   });
 });

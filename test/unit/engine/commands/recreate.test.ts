@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
-import type { NodeRecord, StateDocument } from '../../../../src/core/state/model.ts';
+import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
 import { failure } from '../../../../src/core/errors/result.ts';
+import { allResources } from '../../../../src/core/state/resources.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
 import { stop } from '../../../../src/engine/commands/lifecycle.ts';
 import { bringUp, type Lab, lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
@@ -25,10 +26,10 @@ function recreate(fixture: Lab, text: string, changes: Partial<PlannedRequest> =
   return converge(fixture.ports, upRequest(text, { command: 'recreate', scope: ['node-1'], ...changes }));
 }
 
-function last(fixture: Lab): StateDocument {
-  const document = fixture.store.history.at(-1);
-  if (document === undefined) throw new Error('nothing was committed');
-  return document;
+function last(fixture: Lab): LabState {
+  const state = fixture.store.history.at(-1);
+  if (state === undefined) throw new Error('nothing was committed');
+  return state;
 }
 
 function nodeOf(fixture: Lab): NodeRecord {
@@ -44,7 +45,7 @@ async function runningLab(text = before): Promise<Lab & { readonly old: NodeReco
 }
 
 function diskUuid(record: NodeRecord, disk: string): unknown {
-  return record.parts.find((part) => part.disk === disk)?.diskUuid;
+  return record.disks.find((resource) => resource.disk === disk)?.diskUuid;
 }
 
 describe('recreating one node', () => {
@@ -55,7 +56,7 @@ describe('recreating one node', () => {
     const now = nodeOf(fixture);
     expect(report).toMatchObject({ status: 'complete', nodes: [{ name: 'node-1', action: 'recreated', ready: true }] });
     expect(now.uuid).not.toBe(fixture.old.uuid);
-    expect(now).toMatchObject({ life: 'committed', address: fixture.old.address, sshPort: fixture.old.sshPort });
+    expect(now).toMatchObject({ phase: 'committed', address: fixture.old.address, sshPort: fixture.old.sshPort });
     expect(diskUuid(now, 'data')).toBe(diskUuid(fixture.old, 'data'));
     expect(diskUuid(now, 'log')).not.toBe(diskUuid(fixture.old, 'log'));
     expect(last(fixture).replacements).toEqual({});
@@ -107,14 +108,14 @@ describe('a recreate that fails before the new VM has run', () => {
     const report = valueOf(await recreate(fixture, after));
     expect(report.status).toBe('error');
     expect(report.nodes).toMatchObject([{ name: 'node-1', action: 'failed', state: 'running' }]);
-    expect(nodeOf(fixture)).toMatchObject({ uuid: fixture.old.uuid, life: 'committed' });
+    expect(nodeOf(fixture)).toMatchObject({ uuid: fixture.old.uuid, phase: 'committed' });
     expect(fixture.host.vms.get(fixture.old.uuid)?.state).toBe('running');
     expect(fixture.host.vms.size).toBe(2);
     // A failure before the stop leaves the process alone. A later failure relaunches the same VM.
     const stopped = /launch|cont/u.test(String(pattern));
     expect(fixture.host.vms.get(fixture.old.uuid)?.identity.pid === pid).toBe(!stopped);
     expect(last(fixture)).toMatchObject({ replacements: {}, retained: [], operation: null });
-    expect(last(fixture).deployment?.applied['node-1']?.spec).toEqual(fixture.old.spec);
+    expect(last(fixture).lab?.applied['node-1']?.spec).toEqual(fixture.old.spec);
     expect(orphanedFiles(fixture)).toEqual([]);
   });
 
@@ -162,13 +163,13 @@ describe('a recreate whose new guest is not ready', () => {
     const larger = after.replace('vm_mem: 256MiB', 'vm_mem: 512MiB');
     const report = valueOf(await converge(fixture.ports, upRequest(larger, { command: 'resize', scope: ['node-1'] })));
     expect(report).toMatchObject({ status: 'complete', nodes: [{ repairs: [] }] });
-    expect(last(fixture).replacements['node-1']?.going.map(({ uuid }) => uuid)).toEqual([fixture.old.uuid]);
+    expect(last(fixture).replacements['node-1']?.superseded.map(({ uuid }) => uuid)).toEqual([fixture.old.uuid]);
   });
 
   test('keeps the old root disk with --no-wait, and the next recreate creates another instance', async () => {
     const fixture = await runningLab();
     expect(valueOf(await recreate(fixture, after, { wait: 'running' })).nodes).toMatchObject([{ ready: false }]);
-    expect(last(fixture).replacements['node-1']?.going.map(({ uuid }) => uuid)).toEqual([fixture.old.uuid]);
+    expect(last(fixture).replacements['node-1']?.superseded.map(({ uuid }) => uuid)).toEqual([fixture.old.uuid]);
     const { uuid } = nodeOf(fixture);
     const report = valueOf(await recreate(fixture, after));
     expect(last(fixture).replacements).toEqual({});
@@ -232,7 +233,7 @@ function failOnce(fixture: Lab, pattern: RegExp): void {
 function orphanedFiles(fixture: Lab): readonly string[] {
   const known = Object.values(last(fixture).nodes).flatMap((record) => [
     record.folder,
-    ...record.parts.flatMap((part) => part.file ?? []),
+    ...allResources(record).flatMap((resource) => resource.file ?? []),
   ]);
   return [...fixture.host.files.keys()].filter((file) => !known.some((path) => file.includes(path)));
 }

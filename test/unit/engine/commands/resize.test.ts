@@ -37,7 +37,7 @@ function record(name = 'meta'): NodeRecord {
 }
 
 function applied(): NodeSpec | undefined {
-  return fixture.store.history.at(-1)?.deployment?.applied['meta']?.spec;
+  return fixture.store.history.at(-1)?.lab?.applied['meta']?.spec;
 }
 
 function vm() {
@@ -145,10 +145,10 @@ describe('a running node', () => {
     const stopped = fixture.store.history.at(-1);
     valueOf(await start(fixture.ports, stateRequest()));
     const behind = record();
-    const parts = stopped?.nodes['meta']?.parts ?? behind.parts;
+    const stoppedVm = stopped.nodes['meta'].vm;
     const last = fixture.store.history.at(-1);
     if (last === undefined) throw new Error('no document');
-    valueOf(await fixture.store.commit(last, { ...last, nodes: { meta: { ...behind, parts } } }));
+    valueOf(await fixture.store.commit(last, { ...last, nodes: { meta: { ...behind, vm: stoppedVm } } }));
     expect(reasonsOf(await resize(base.replace('1GiB', '2GiB')))).toEqual(['resize_needs_restart']);
     expect(vm()?.state).toBe('running');
   });
@@ -163,10 +163,10 @@ describe('growing a data disk of a running node', () => {
   const grown = base.replace('size: 1GiB', 'size: 2GiB');
   const warnings = () =>
     fixture.ports.seen.flatMap((event) => (event.kind === 'warning' ? [warningText(event.warning)] : []));
-  const dataPart = () => record().parts.find(({ kind }) => kind === 'data_disk')?.outputs;
+  const dataPart = () => record().disks[0]?.outputs;
 
   test('succeeds with a warning if the disk is not mounted', async () => {
-    fixture.host.notGrown.set('data', 'unmounted');
+    fixture.host.growthBlocker.set('data', 'unmounted');
     const report = valueOf(await resize(grown));
     expect(report).toMatchObject({ status: 'complete', nodes: [{ action: 'resized' }] });
     const text = expect.stringMatching(/^vm_disks\[\/data\]\.size: .*no whole-disk file system is mounted/u) as string;
@@ -178,14 +178,14 @@ describe('growing a data disk of a running node', () => {
     expect(warningTexts(valueOf(await status(fixture.ports, { scope: null })).nodes[0]?.warnings)).toEqual([text]);
     // The disk does not block other resizes, and `up` expands it when possible.
     expect(valueOf(await resize(grown.replace('vm_cpu: 1', 'vm_cpu: 2'))).status).toBe('complete');
-    fixture.host.notGrown.clear();
+    fixture.host.growthBlocker.clear();
     const up = valueOf(await converge(fixture.ports, upRequest(grown.replace('vm_cpu: 1', 'vm_cpu: 2'))));
     expect(up.steps.at(-1)?.kind).toBe('grow_guest_disks');
     expect([up.nodes[0]?.warnings, dataPart()]).toEqual([[], expect.objectContaining({ growthDue: false })]);
   });
 
   test('warns only once if the user must expand the contents manually', async () => {
-    fixture.host.notGrown.set('data', 'foreign');
+    fixture.host.growthBlocker.set('data', 'foreign');
     expect(valueOf(await resize(grown)).status).toBe('complete');
     expect(warnings()).toEqual([expect.stringMatching(/Grow the contents manually in the guest$/u)]);
     expect(valueOf(await converge(fixture.ports, upRequest(grown))).status).toBe('complete');
@@ -193,12 +193,12 @@ describe('growing a data disk of a running node', () => {
   });
 
   test('fails if the mounted filesystem does not grow', async () => {
-    fixture.host.notGrown.set('data', 'failed resize2fs: no');
+    fixture.host.growthBlocker.set('data', 'failed resize2fs: no');
     const { failures } = valueOf(await resize(grown));
     expect(failures[0]?.failure).toMatchObject({ reason: 'resize_unfinished', detail: 'resize2fs: no' });
     expect([applied()?.disks[0]?.sizeBytes, warnings()]).toEqual([1024 * mib, []]);
     // Other commands succeed, with a warning for as long as the problem lasts.
-    fixture.host.notGrown.set('data', 'failed resize2fs: no');
+    fixture.host.growthBlocker.set('data', 'failed resize2fs: no');
     const warned = {
       warnings: [
         {

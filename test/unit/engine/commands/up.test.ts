@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { allResources } from '../../../../src/core/state/resources.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
 import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
@@ -15,7 +16,7 @@ test('up creates, starts and waits for two nodes, committing each step before it
   const last = fixture.store.history.at(-1);
   expect(last?.operation).toBeNull();
   expect(last?.fence.owner).toBeNull();
-  expect(Object.keys(last?.deployment?.applied ?? {})).toEqual(['meta', 'node-1']);
+  expect(Object.keys(last?.lab?.applied ?? {})).toEqual(['meta', 'node-1']);
   expect(fixture.store.archived.map((operation) => operation.status)).toEqual(['complete']);
 });
 
@@ -60,12 +61,12 @@ test('a step is stored as running before the backend is called, and a failure ke
   expect(report.failures.map((each) => [each.node, each.stage, each.failure.reason])).toEqual([
     ['meta', 'start_vm', 'qemu_exited'],
   ]);
-  const vmStates = fixture.store.history.map((document) => partState(document, 'vm'));
+  const vmStates = fixture.store.history.map((state) => state.nodes['meta']?.vm.state);
   expect([...new Set(vmStates)]).toEqual([undefined, 'pending', 'running', 'error']);
-  const parts = fixture.store.history.at(-1)?.nodes['meta']?.parts ?? [];
-  expect(parts.find((part) => part.kind === 'vm')?.error?.command).toEqual(command);
-  expect(parts.find((part) => part.kind === 'root_disk')?.outputs).toEqual({ virtualSizeBytes: 2 ** 30 });
-  expect(parts.find((part) => part.kind === 'guest')?.state).toBe('pending');
+  const meta = fixture.store.history.at(-1)?.nodes['meta'];
+  expect(meta?.vm.error?.command).toEqual(command);
+  expect(meta?.rootDisk.outputs).toEqual({ virtualSizeBytes: 2 ** 30 });
+  expect(meta?.guestSetup.state).toBe('pending');
   expect(report.steps.at(-1)).toEqual({ node: 'meta', kind: 'set_up_guest', state: 'pending' });
 });
 
@@ -123,7 +124,7 @@ test('an interrupt before a step is picked leaves it pending and closes the oper
   const fixture = lab();
   const controller = new AbortController();
   fixture.store.beforeCommit = (next) => {
-    if (partState(next, 'seed') === 'complete') controller.abort();
+    if (next.nodes['meta']?.seed.state === 'complete') controller.abort();
   };
   const report = valueOf(await converge(fixture.ports, upRequest(oneNode, { signal: controller.signal })));
   expect(report.status).toBe('cancelled');
@@ -132,11 +133,6 @@ test('an interrupt before a step is picked leaves it pending and closes the oper
   fixture.store.beforeCommit = null;
   expect((await bringUp(fixture, oneNode)).status).toBe('complete');
 });
-
-function partState(document: { readonly nodes: object }, kind: string): string | undefined {
-  const nodes = document.nodes as { readonly meta?: { readonly parts: readonly { kind: string; state: string }[] } };
-  return nodes.meta?.parts.find((part) => part.kind === kind)?.state;
-}
 
 test('a guest that boots after its timeout is marked ready by the next run, without a restart', async () => {
   const fixture = lab();
@@ -151,6 +147,6 @@ test('a guest that boots after its timeout is marked ready by the next run, with
   const report = await bringUp(fixture, oneNode);
   expect(report.steps.map((step) => [step.kind, step.state])).toEqual([['set_up_guest', 'complete']]);
   const record = fixture.store.history.at(-1)?.nodes['meta'];
-  expect(record?.parts.map((part) => part.state)).not.toContain('error');
+  expect(allResources(record).map((resource) => resource.state)).not.toContain('error');
   expect([...fixture.host.vms.values()].map((vm) => vm.identity.pid)).toEqual(pids);
 });

@@ -78,7 +78,7 @@ test('without state, the correctly named directory is adopted and its copy is ig
   const report = valueOf(await adopt(fixture.ports, yes));
   expect(report.adopted).toMatchObject([{ folder }, { name: 'node-1' }]);
   expect(report.leftAlone.map(({ path }) => path)).toEqual(['nodes/a-copy']);
-  expect(fixture.store.history.at(-1)?.nodes['meta']).toMatchObject({ folder, life: 'committed' });
+  expect(fixture.store.history.at(-1)?.nodes['meta']).toMatchObject({ folder, phase: 'committed' });
   expect((await refusal(fixture)).next).toEqual([['status']]);
 });
 

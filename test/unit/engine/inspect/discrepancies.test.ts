@@ -38,10 +38,10 @@ test('the advice for a VM that exited during a resize is not to run up', async (
 test.each([
   ['committed', 'start'],
   ['creating', 'up'],
-] as const)('a VM that never ran, on a node that is %s, is resumed by %s', async (life, command) => {
+] as const)('a VM that never ran, on a node that is %s, is resumed by %s', async (phase, command) => {
   const record = await recorded();
   const paused: Evidence = { kind: 'running', paused: true, qmp: 'ours', process: 'ours', pid: 1 };
   const live = { status: 'prelaunch', stall: null };
   const seen = { live, exit: null, lacksDisks: false, shutdownRequested: false };
-  expect(describeDiscrepancy({ ...record, life }, paused, seen)).toContain(`. To continue, run ${command}`);
+  expect(describeDiscrepancy({ ...record, phase }, paused, seen)).toContain(`. To continue, run ${command}`);
 });

@@ -12,10 +12,10 @@ test('without state, finds every running node and prefers the running instance o
   expect(valueOf(await converge(fixture.ports, recreate)).status).toBe('complete');
   const nodes = fixture.store.history.at(-1)?.nodes ?? {};
   const ports = modelPorts(fixture.host, { store: createMemoryStore(), firstIdentifier: 500, pid: 3 });
-  const { document, fromDirectories } = valueOf(await readBestEffortState(ports));
+  const { state, fromDirectories } = valueOf(await readBestEffortState(ports));
   expect([...fromDirectories].sort()).toEqual(Object.keys(nodes).sort());
   expect(
-    Object.values(document?.nodes ?? {})
+    Object.values(state?.nodes ?? {})
       .map(({ uuid }) => uuid)
       .sort(),
   ).toEqual(

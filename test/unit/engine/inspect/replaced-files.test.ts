@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { allDisks } from '../../../../src/core/state/resources.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
 import { destroy } from '../../../../src/engine/commands/destroy.ts';
 import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
@@ -13,8 +14,8 @@ const smaller = oneNode.replace('vm_disk: 1GiB', 'vm_disk: 768MiB');
 async function withDeleted(kind: 'root_disk' | 'data_disk'): Promise<Lab & { readonly file: string }> {
   const fixture = lab();
   await bringUp(fixture, oneNode);
-  const part = fixture.store.history.at(-1)?.nodes['meta']?.parts.find((each) => each.kind === kind);
-  const file = fixture.ports.layout.absolute(part?.file ?? '');
+  const resource = allDisks(fixture.store.history.at(-1).nodes['meta']).find((each) => each.kind === kind);
+  const file = fixture.ports.layout.absolute(resource?.file ?? '');
   const replacedDisks = ({ uuid }: VmTarget) => (fixture.host.vms.has(uuid) ? [file] : []);
   return { ...fixture, ports: { ...fixture.ports, hypervisor: { ...fixture.ports.hypervisor, replacedDisks } }, file };
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { fail, failure, type Failure, ok } from '../../../../src/core/errors/result.ts';
-import type { StateDocument } from '../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { readStateOrLastValid } from '../../../../src/engine/inspect/orphans.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
@@ -11,7 +11,7 @@ const damage = failure('state_damaged', {
   lastGood: null,
 });
 
-function read(newest: Failure, lastGood: StateDocument | null) {
+function read(newest: Failure, lastGood: LabState | null) {
   const store = createMemoryStore();
   store.read = () => Promise.resolve(fail(newest));
   store.readLastGood = () => Promise.resolve(ok(lastGood));
@@ -24,11 +24,11 @@ describe('reading the state', () => {
     const committed = await store.commit(null, modelDocument());
     expect(await readStateOrLastValid({ store })).toEqual({
       ok: true,
-      value: { document: committed.ok && committed.value, note: null },
+      value: { state: committed.ok && committed.value, note: null },
     });
     expect(await readStateOrLastValid({ store: createMemoryStore() })).toEqual({
       ok: true,
-      value: { document: null, note: null },
+      value: { state: null, note: null },
     });
   });
 
@@ -37,7 +37,7 @@ describe('reading the state', () => {
     expect(await read(damage, good)).toEqual({
       ok: true,
       value: {
-        document: good,
+        state: good,
         note: '/h/state/0000000008.json: cannot be read (the checksum does not match). Showing the last valid state, version 7',
       },
     });

@@ -80,7 +80,7 @@ test.each([
   ['local-mimi', 'unknown', 'local-mini', ['image_unknown']],
 ])('the plan reports %s as %s', async (image, status, nearest, blocked) => {
   const { ports } = lab();
-  const planned = valueOf(computePlan(ports, { ...upRequest(withImage(image)), document: null }));
+  const planned = valueOf(computePlan(ports, { ...upRequest(withImage(image)), state: null }));
   const { plan, missingImages } = await checkPlanImages(ports, planned);
   expect(missingImages).toEqual([{ image, nodes: ['meta', 'node-1'], status, nearest }]);
   expect(plan.blocked.map(({ reason }) => reason)).toEqual(blocked);
@@ -91,8 +91,8 @@ test.each([
   ['local-mimi', ['image list']],
 ])('a plan that changes the image to %s suggests only commands that can succeed', async (image, suggested) => {
   const fixture = await watchedLab(twoNodes);
-  const document = valueOf(await fixture.ports.store.read());
-  const planned = valueOf(computePlan(fixture.ports, { ...upRequest(withImage(image)), document }));
+  const state = valueOf(await fixture.ports.store.read());
+  const planned = valueOf(computePlan(fixture.ports, { ...upRequest(withImage(image)), state }));
   const { plan } = await checkPlanImages(fixture.ports, planned);
   expect(plan.blocked.flatMap(({ next }) => next.map((argv) => argv.join(' ')))).toEqual(suggested);
 });

@@ -9,7 +9,7 @@ async function multicastLab() {
   const fixture = lab();
   await bringUp(fixture, oneNode);
   const networks = () => [...fixture.host.vms.values()].map(({ config }) => config.privateNetwork);
-  const group = multicastGroup(fixture.store.history.at(-1).deployment.id, fixture.ports.identifiers.sha256);
+  const group = multicastGroup(fixture.store.history.at(-1).lab.id, fixture.ports.identifiers.sha256);
   Object.assign(networks()[0], { transport: 'multicast', ...group });
   return { ...fixture, networks, group };
 }

@@ -58,7 +58,7 @@ describe('recreate preflight', () => {
     const effects = fixture.host.effects.map((effect) => effect.split(' ')[0]);
     expect(effects.indexOf('stop')).toBeLessThan(effects.indexOf('grow'));
     expect(effects.indexOf('grow')).toBeLessThan(effects.indexOf('launch'));
-    const disk = fixture.store.history.at(-1)?.nodes['meta']?.parts.find((part) => part.disk === 'a-data');
+    const disk = fixture.store.history.at(-1)?.nodes['meta']?.disks.find((resource) => resource.disk === 'a-data');
     expect(disk?.outputs).toMatchObject({ virtualSizeBytes: 3 * 2 ** 30 });
   });
 

@@ -32,6 +32,6 @@ test('an interrupted address swap never leaves two VMs at one address', async ()
 });
 
 function runningAt(cli: ModelCli): readonly string[] {
-  const nodes = Object.values(cli.document()?.nodes ?? {});
+  const nodes = Object.values(cli.state()?.nodes ?? {});
   return nodes.filter(({ uuid }) => cli.host.vms.get(uuid)?.state === 'running').map(({ address }) => address);
 }

@@ -20,7 +20,7 @@ async function killedRecreate(words = ''): Promise<void> {
   cli.manifests.set('paddock.yml', manifest());
   expect(await cli.run('up')).toMatchObject({ exit: 0 });
   expect(await cli.run('stop')).toMatchObject({ exit: 0 });
-  old = cli.document()?.nodes['meta']?.uuid ?? '';
+  old = cli.state()?.nodes['meta']?.uuid ?? '';
   cli.manifests.set('paddock.yml', manifest(words));
   expect(await cli.killedAt('recreate --yes', 'after hypervisor.launch')).not.toBeNull();
   expect(vms()).toEqual([[expect.not.stringMatching(old), 'paused']]);
@@ -48,7 +48,7 @@ describe('a replacement VM left by a killed recreate', () => {
     expect(answer.nodes).toMatchObject([{ name: 'meta', ...told }]);
     expect(await cli.run('recreate meta --yes')).toMatchObject({ exit: 0 });
     expect(vms()).toEqual([[expect.not.stringMatching(old), 'running']]);
-    expect(cli.document()?.replacements).toEqual({});
+    expect(cli.state()?.replacements).toEqual({});
   });
 
   test('stop terminates it once', async () => {
@@ -94,7 +94,7 @@ test('the suggested commands undo a recreate killed during shutdown of the old V
   cli = modelCli();
   cli.manifests.set('paddock.yml', manifest());
   expect(await cli.run('up')).toMatchObject({ exit: 0 });
-  old = cli.document()?.nodes['meta']?.uuid ?? '';
+  old = cli.state()?.nodes['meta']?.uuid ?? '';
   expect(await cli.killedAt('recreate --yes', 'before hypervisor.stop')).not.toBeNull();
   expect((await cli.run('plan')).answer.note).toMatch(
     /^recreate \(operation .+\) has not finished, at meta-.+\/stop_vm$/u,
@@ -152,7 +152,7 @@ describe('a port held by a VM of this lab', () => {
   });
 
   test('includes the SSH port of the VM', async () => {
-    const port = String(cli.document()?.nodes['meta']?.sshPort);
+    const port = String(cli.state()?.nodes['meta']?.sshPort);
     cli.manifests.set('paddock.yml', manifest(`, vm_ports: ["${port}:80"]`));
     const { answer } = await cli.run('up');
     expect(answer.message).toContain(`127.0.0.1:${port} is in use by the VM of node meta.`);

@@ -75,12 +75,12 @@ test.each([
   const cli = modelCli();
   cli.manifests.set('paddock.yml', twoNodes);
   for (const first of ['up', 'stop']) expect(await cli.run(first)).toMatchObject({ exit: 0 });
-  const document = cli.document();
-  const deployment = document?.deployment ?? null;
-  if (document === null || deployment === null) throw new Error('no deployment');
+  const state = cli.state();
+  const lab = state?.lab ?? null;
+  if (state === null || lab === null) throw new Error('no deployment');
   const without = <T>({ 'node-1': _, ...others }: Readonly<Record<string, T>>): Readonly<Record<string, T>> => others;
-  const lost = { ...document, nodes: without(document.nodes), version: document.version + 1 };
-  await cli.store.commit(document, { ...lost, deployment: { ...deployment, applied: without(deployment.applied) } });
+  const lost = { ...state, nodes: without(state.nodes), version: state.version + 1 };
+  await cli.store.commit(state, { ...lost, lab: { ...lab, applied: without(lab.applied) } });
   const { exit, answer } = await cli.run(line);
   expect([exit, answer.reason, answer.next?.[0]]).toEqual([7, 'unregistered_nodes', 'paddock recover --adopt']);
   expect(answer.message).toContain('node node-1');
@@ -148,7 +148,7 @@ test.each([0, 1])(
     for (const file of [...host.files.keys()]) if (file.includes(folders[1 - kept] ?? '')) host.files.delete(file);
     expect(await cli.run('recover --adopt --yes')).toMatchObject({ exit: 0 });
     expect(await cli.run('up')).toMatchObject({ exit: 0 });
-    expect(cli.document()?.nodes['meta']?.folder).toBe(folders[kept]?.slice(0, -1));
+    expect(cli.state()?.nodes['meta']?.folder).toBe(folders[kept]?.slice(0, -1));
   },
 );
 
@@ -192,7 +192,7 @@ test('without state, a VM that may run elsewhere is reported without circular su
     expect([line, exit, answer.next?.filter((next) => next !== 'paddock status')]).toEqual([line, 7, []]);
     expect(stderr, line).toContain('the root disk is locked');
   }
-  expect(Object.keys(cli.document()?.nodes ?? {})).toEqual(['meta']);
+  expect(Object.keys(cli.state()?.nodes ?? {})).toEqual(['meta']);
 });
 
 test.each(['plan', 'hosts', 'ssh-config'])('%s behaves normally if no lab ever existed', async (line) => {

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { evaluateEvidence, type Observations } from '../../../../src/core/recovery/evidence.ts';
-import { resourceOutputs } from '../../../../src/core/state/queries.ts';
 import type { Approver } from '../../../../src/ports/host.ts';
 import { lab, twoNodes } from '../lab.ts';
 import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
@@ -53,8 +52,8 @@ async function movedAfter(before: string | null): Promise<Elsewhere> {
 }
 
 const powerOf = ({ cli }: Elsewhere, name: string) => {
-  const record = cli.document()?.nodes[name];
-  return record === undefined ? null : resourceOutputs(record, 'vm')['power'];
+  const record = cli.state()?.nodes[name];
+  return record === undefined ? null : record.vm.outputs['power'];
 };
 
 describe('a lab that was stopped before its directory was moved', () => {
@@ -105,7 +104,7 @@ describe('a lab with a VM that died with its previous host', () => {
         exit: 7,
         answer: { reason: 'evidence_unknown', next: ['paddock recover --accept node-1'] },
       });
-      const { nodes, operation } = cli.document() ?? {};
+      const { nodes, operation } = cli.state() ?? {};
       expect({ nodes, operation }).toEqual({ nodes: before?.nodes, operation: null });
       expect(asked).toEqual([]);
     },
@@ -124,7 +123,7 @@ describe('a lab with a VM that died with its previous host', () => {
     expect(powerOf(moved, 'node-1')).toBe('running');
     expect(await cli.run(next)).toMatchObject({ exit: 0, answer: { accepted: [{ node: 'node-1' }] } });
     expect(powerOf(moved, 'node-1')).toBe('stopped');
-    expect(cli.document()?.events.at(-1)).toMatchObject({ kind: 'vm.accepted', node: 'node-1' });
+    expect(cli.state()?.events.at(-1)).toMatchObject({ kind: 'vm.accepted', node: 'node-1' });
     expect(await cli.run('recover --accept')).toMatchObject({ exit: 0, answer: { accepted: [] } });
     expect((await cli.run('up')).exit).toBe(0);
   });

@@ -29,7 +29,7 @@ async function leftBehind(...names: readonly string[]): Promise<ModelCli> {
 }
 
 const instancesOf = (cli: ModelCli) =>
-  Object.fromEntries(Object.values(cli.document()?.nodes ?? {}).map(({ name, uuid }) => [name, uuid]));
+  Object.fromEntries(Object.values(cli.state()?.nodes ?? {}).map(({ name, uuid }) => [name, uuid]));
 
 describe('a partially completed recreate of the whole lab', () => {
   test.each([[['a']], [['a', 'c']]])('is finished by the suggested command for only %j', async (names) => {
@@ -38,7 +38,7 @@ describe('a partially completed recreate of the whole lab', () => {
     expect((await cli.run(`recreate ${names.join(' ')} --yes`)).exit).toBe(0);
     const changed = Object.entries(instancesOf(cli)).flatMap(([name, uuid]) => (lives[name] === uuid ? [] : [name]));
     expect(changed).toEqual(names);
-    expect(cli.document()?.deployment?.envelope.user).toBe('ops');
+    expect(cli.state()?.lab?.envelope.user).toBe('ops');
     expect((await cli.run('up')).exit).toBe(0);
     expect(await cli.run('plan --exit-code')).toMatchObject({ exit: 0 });
   });

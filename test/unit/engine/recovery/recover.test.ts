@@ -15,10 +15,10 @@ type Run = (ports: ModelPorts) => Promise<unknown>;
 /** Runs a command as process 2 and kills it when it first reaches `where`. */
 async function killedAt(fixture: Lab, run: Run, where: string): Promise<ModelPorts> {
   const ports = modelPorts(fixture.host, { store: fixture.store, pid: 2 });
-  const life = createCrashTrigger(null);
+  const trigger = createCrashTrigger(null);
   const death = new Promise<void>((resolve) => {
     const reach = (point: string): Promise<void> => {
-      if (!`${point} `.startsWith(`${where} `)) return life.reach(point);
+      if (!`${point} `.startsWith(`${where} `)) return trigger.reach(point);
       resolve();
       return new Promise<void>(() => undefined);
     };
@@ -86,7 +86,7 @@ test('a VM that was launched is adopted, and up continues it with the same proce
   const [vm] = fixture.host.vms.values();
   expect(verdictsOf(await recover(ports, request()))).toEqual(['start_vm adopt']);
   const [record] = Object.values(fixture.store.history.at(-1)?.nodes ?? {});
-  expect(record).toMatchObject({ life: 'creating', process: vm?.identity });
+  expect(record).toMatchObject({ phase: 'creating', process: vm?.identity });
   fixture.host.effects.length = 0;
   valueOf(await converge(ports, upRequest(oneNode)));
   expect(fixture.host.effects.filter((effect) => /^(?:cont|launch) /u.test(effect))).toEqual(['cont meta']);

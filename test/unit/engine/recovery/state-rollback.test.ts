@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { StateDocument } from '../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { lab, oneNode } from '../lab.ts';
@@ -14,7 +14,7 @@ async function labAfter(lines: readonly string[]): Promise<ModelCli> {
 }
 
 /** Returns the same host without this state version or any later version. */
-function rollBackState({ host, store: before }: ModelCli, history: readonly StateDocument[]): ModelCli {
+function rollBackState({ host, store: before }: ModelCli, history: readonly LabState[]): ModelCli {
   const store = createMemoryStore({ history, archived: before.archived, inputs: before.inputs });
   const cli = modelCli({ host, store, ports: modelPorts(host, { store, firstIdentifier: 500, pid: 3 }) });
   cli.manifests.set('paddock.yml', oneNode);
@@ -103,9 +103,7 @@ test.each(versionsOfRecreate)(
     expect(await cli.run('recover --adopt --yes')).toMatchObject({ exit: 0 });
     expect(await runWithSuggestions(cli, 'up')).toBe('done');
     expect(disksOf(cli)).toEqual(disks);
-    expect(cli.document()?.nodes['meta']?.parts.find(({ kind }) => kind === 'data_disk')?.diskUuid).toBe(
-      /([0-9a-f-]{36})\.qcow2/u.exec(disks[0] ?? '')?.[1],
-    );
+    expect(cli.state()?.nodes['meta']?.disks[0]?.diskUuid).toBe(/([0-9a-f-]{36})\.qcow2/u.exec(disks[0] ?? '')?.[1]);
   },
 );
 
@@ -181,6 +179,6 @@ test('state from another lab is not treated as a rollback', async () => {
   for (const line of ['plan', 'up'])
     expect((await cli.run(line)).answer, line).toMatchObject({
       reason: 'unregistered_nodes',
-      message: expect.stringContaining(theirs.document()?.deployment?.id ?? '-') as string,
+      message: expect.stringContaining(theirs.state()?.lab?.id ?? '-') as string,
     });
 });

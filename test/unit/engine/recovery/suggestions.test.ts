@@ -28,7 +28,7 @@ async function recovered(cli: ModelCli): Promise<readonly Step[]> {
   return operations.flatMap(({ steps }) => steps);
 }
 
-const nodeOf = (cli: ModelCli, name: string) => cli.document()?.nodes[name];
+const nodeOf = (cli: ModelCli, name: string) => cli.state()?.nodes[name];
 const pids = (cli: ModelCli): ReadonlyMap<string, number> =>
   new Map([...cli.host.vms].map(([uuid, { identity }]) => [uuid, identity.pid]));
 
@@ -180,7 +180,7 @@ describe('suggestions repeat the options stored with the operation', () => {
     ['reload --no-wait node-1', 'after hypervisor.launch', '', 'up node-1 --no-wait'],
   ])('%s', async (line, where, was, advised) => {
     const cli = await killedWith(line, where, was);
-    const home = cli.document()?.operation?.id ?? '';
+    const home = cli.state()?.operation?.id ?? '';
     const steps = await recovered(cli);
     expect(new Set(steps.flatMap(({ next }) => next ?? []))).toEqual(new Set([`paddock ${advised}`]));
     const shown = (await cli.run(`history show ${home}`)).answer as { readonly again: string };
@@ -195,7 +195,7 @@ describe('suggestions repeat the options stored with the operation', () => {
     const [next = ''] = steps.flatMap((step) => step.next ?? []);
     expect(await cli.run(`${next} --yes`)).toMatchObject({ exit: 0 });
     expect([...cli.host.files.keys()].filter((file) => file.includes('/disks/'))).toEqual([]);
-    expect(cli.document()?.retained).toEqual([]);
+    expect(cli.state()?.retained).toEqual([]);
   });
 });
 

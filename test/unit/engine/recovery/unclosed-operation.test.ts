@@ -22,11 +22,11 @@ async function pastStop(cli: ModelCli): Promise<unknown> {
 test.each(['recover', 'start'])('%s treats an operation as completed if all its steps are complete', async (next) => {
   const cli = await labOf();
   expect(await cli.killedAt('stop', 'before store.archive')).not.toBeNull();
-  const ends = cli.document()?.operation?.steps.map(({ endedAt }) => endedAt) ?? [];
+  const ends = cli.state()?.operation?.steps.map(({ endedAt }) => endedAt) ?? [];
   expect(await cli.run(next)).toMatchObject({ exit: 0 });
   const endedAt = ends.toSorted().at(-1);
   expect(await pastStop(cli)).toMatchObject({ status: 'complete', endedAt, steps: { complete: 2, all: 2 } });
-  expect(cli.document()?.events.map(({ kind }) => kind)).not.toContain('operation.lost');
+  expect(cli.state()?.events.map(({ kind }) => kind)).not.toContain('operation.lost');
 });
 
 test.each([
@@ -40,8 +40,8 @@ test.each([
   expect(filed).toMatchObject({ status });
   expect(await cli.run('recover')).toMatchObject({ exit: 0 });
   expect(await pastStop(cli)).toEqual(filed);
-  expect(cli.document()).toMatchObject({ operation: null });
-  expect(cli.document()?.events.at(-1)?.kind).toBe(`operation.${status}`);
+  expect(cli.state()).toMatchObject({ operation: null });
+  expect(cli.state()?.events.at(-1)?.kind).toBe(`operation.${status}`);
 });
 
 test.each([
@@ -51,7 +51,7 @@ test.each([
 ])('an unobserved end has no timestamp: %s, killed %s, then %s', async (line, where, next, status, words) => {
   const cli = await labOf();
   expect(await cli.killedAt(line, where)).not.toBeNull();
-  const id = cli.document()?.operation?.id ?? '';
+  const id = cli.state()?.operation?.id ?? '';
   await cli.ports.clock.sleep(25_000);
   expect(await cli.run(next)).toMatchObject({ exit: 0 });
   const past = valueOf(await operationDetails(cli.ports, id));

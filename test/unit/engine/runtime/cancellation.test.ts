@@ -24,6 +24,6 @@ test('a canceled wait for the guest stays pending and is not an error', async ()
   const record = fixture.store.history.at(-1)?.nodes['meta'];
   if (record === undefined) throw new Error('no record');
   expect(recordedState(record)).toBe('running');
-  expect(record.parts.find((part) => part.kind === 'guest')).toMatchObject({ state: 'pending', error: null });
+  expect(record.guestSetup).toMatchObject({ state: 'pending', error: null });
   expect(valueOf(await converge(fixture.ports, upRequest(oneNode))).status).toBe('complete');
 });

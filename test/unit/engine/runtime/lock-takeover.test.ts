@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import type { Instant } from '../../../../src/core/base/primitives.ts';
-import type { FenceOwner, StateDocument } from '../../../../src/core/state/model.ts';
+import type { FenceOwner, LabState } from '../../../../src/core/state/model.ts';
 import { acquireFence } from '../../../../src/core/state/operations.ts';
 import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
@@ -64,27 +64,27 @@ test('a VM launched after a takeover is killed unless the new owner has adopted 
   }
 });
 
-function knowing(document: StateDocument, process: FenceOwner['identity']): StateDocument {
-  const meta = document.nodes['meta'];
-  return meta === undefined ? document : { ...document, nodes: { ...document.nodes, meta: { ...meta, process } } };
+function knowing(state: LabState, process: FenceOwner['identity']): LabState {
+  const meta = state.nodes['meta'];
+  return meta === undefined ? state : { ...state, nodes: { ...state.nodes, meta: { ...meta, process } } };
 }
 
 test('a refusal waits for a live lock owner to finish, unless the request itself is invalid', async () => {
-  const { processes, document, store, conflict } = await refused();
-  expect(await shouldRetryUnderLock({ processes, store }, document, conflict)).toBe(true);
+  const { processes, state, store, conflict } = await refused();
+  expect(await shouldRetryUnderLock({ processes, store }, state, conflict)).toBe(true);
   expect(await shouldRetryUnderLock({ processes, store }, null, conflict)).toBe(false);
-  const free = { ...document, fence: { ...document.fence, owner: null } };
+  const free = { ...state, fence: { ...state.fence, owner: null } };
   expect(await shouldRetryUnderLock({ processes, store }, free, conflict)).toBe(false);
   const usage = fail(...conflict.failures, failure('unknown_node', { name: 'x', known: [] } as never));
-  expect(await shouldRetryUnderLock({ processes, store }, document, usage)).toBe(false);
+  expect(await shouldRetryUnderLock({ processes, store }, state, usage)).toBe(false);
 });
 
 test('an exited command counts as interrupted unless it committed after the state was read', async () => {
-  const { processes, document, store, conflict } = await refused();
+  const { processes, state, store, conflict } = await refused();
   processes.verdicts.set(77, 'gone');
-  expect(await shouldRetryUnderLock({ processes, store }, document, conflict)).toBe(false);
-  await store.commit(document, { ...document, fence: { ...document.fence, owner: null } });
-  expect(await shouldRetryUnderLock({ processes, store }, document, conflict)).toBe(true);
+  expect(await shouldRetryUnderLock({ processes, store }, state, conflict)).toBe(false);
+  await store.commit(state, { ...state, fence: { ...state.fence, owner: null } });
+  expect(await shouldRetryUnderLock({ processes, store }, state, conflict)).toBe(true);
 });
 
 /** A destroy in progress, as read by a second command that it would block. */
@@ -94,5 +94,5 @@ async function refused() {
   const committed = await store.commit(null, { ...modelDocument(), fence: { epoch: 3, owner: other } });
   if (!committed.ok) throw new Error('the commit failed');
   const conflict = fail(failure('destruction_unfinished', { nodes: ['meta' as never] }));
-  return { processes, store, document: committed.value, conflict };
+  return { processes, store, state: committed.value, conflict };
 }

@@ -9,10 +9,10 @@ test.each([
 ])('the steps %j report the guest repairs %j', async (done, repairs) => {
   const fixture = lab();
   await bringUp(fixture, oneNode);
-  const document = valueOf(await fixture.store.read());
-  const record = document?.nodes['meta'];
-  if (document === null || record === undefined || record.guest === null) throw new Error('meta is not set up');
+  const state = valueOf(await fixture.store.read());
+  const record = state?.nodes['meta'];
+  if (state === null || record === undefined || record.guest === null) throw new Error('meta is not set up');
   const repaired = { ...record, guest: { ...record.guest, repairs: ['time: the clock was moved by 45 s'] } };
   const run = { stage: null, failures: [], interrupted: false, done };
-  expect(nodeReport(repaired, { outcome: null, before: null, action: 'none', document, run }).repairs).toEqual(repairs);
+  expect(nodeReport(repaired, { outcome: null, before: null, action: 'none', state, run }).repairs).toEqual(repairs);
 });

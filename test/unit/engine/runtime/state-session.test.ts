@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import type { NodeName } from '../../../../src/core/base/primitives.ts';
-import { emptyState, type StateDocument } from '../../../../src/core/state/model.ts';
+import { emptyState, type LabState } from '../../../../src/core/state/model.ts';
 import { acquireFence } from '../../../../src/core/state/operations.ts';
 import { createStateSession } from '../../../../src/engine/runtime/lock.ts';
 import { fakeIdentity } from '../../../fakes/fake-processes.ts';
@@ -31,7 +31,7 @@ async function openSession() {
     store,
     clock,
     events: { emit: () => undefined },
-    document: first.value,
+    state: first.value,
     token: 'ours',
     ticket: place,
   });
@@ -40,25 +40,25 @@ async function openSession() {
 
 /** An identifiable change that adds an event with this key. */
 function note(key: string) {
-  return (document: StateDocument): StateDocument => ({
-    ...document,
+  return (state: LabState): LabState => ({
+    ...state,
     events: [
-      ...document.events,
+      ...state.events,
       { key, at: clock.now(), kind: 'note', node: 'n' as NodeName, operationId: null, text: key },
     ],
   });
 }
 
-function keys(document: StateDocument | undefined): readonly string[] {
-  return document?.events.map((event) => event.key) ?? [];
+function keys(state: LabState | undefined): readonly string[] {
+  return state?.events.map((event) => event.key) ?? [];
 }
 
 describe('StateSession', () => {
   it('resolves after the commit and exposes the new state', async () => {
     const { store, session } = await openSession();
     expect((await session.commit(note('a'))).ok).toBe(true);
-    expect(keys(session.document)).toEqual(['a']);
-    expect(session.document).toBe(store.history.at(-1));
+    expect(keys(session.state)).toEqual(['a']);
+    expect(session.state).toBe(store.history.at(-1));
   });
 
   it('batches changes requested during a commit, in order', async () => {
@@ -78,7 +78,7 @@ describe('StateSession', () => {
 
   it('skips the commit if nothing changed', async () => {
     const { store, session } = await openSession();
-    expect((await session.commit((document) => document)).ok).toBe(true);
+    expect((await session.commit((state) => state)).ok).toBe(true);
     expect(store.history).toHaveLength(1);
   });
 
@@ -97,7 +97,7 @@ describe('StateSession', () => {
     const { store, session } = await openSession();
     store.failNext(failure('disk_full', { path: '/x', mountPoint: '/' }));
     expect(await session.commit(note('a'))).toMatchObject({ ok: false, failures: [{ reason: 'disk_full' }] });
-    expect(keys(session.document)).toEqual([]);
+    expect(keys(session.state)).toEqual([]);
     expect((await session.commit(note('b'))).ok).toBe(true);
     expect(keys(store.history.at(-1))).toEqual(['b']);
   });
@@ -112,7 +112,7 @@ describe('StateSession', () => {
 
   it('stays fenced once another owner has committed', async () => {
     const { store, session } = await openSession();
-    await store.commit(session.document, acquireFence(session.document, owner('theirs')));
+    await store.commit(session.state, acquireFence(session.state, owner('theirs')));
     expect(await session.commit(note('a'))).toEqual({ ok: false, failures: [{ reason: 'fenced', epoch: 2 }] });
     expect(await session.commit(note('b'))).toMatchObject({ ok: false, failures: [{ reason: 'fenced' }] });
     expect(keys(store.history.at(-1))).toEqual([]);
@@ -120,7 +120,7 @@ describe('StateSession', () => {
 
   it('checks the fence before a barrier if its queue slot was disturbed, even without a stale commit', async () => {
     const { store, session, room } = await openSession();
-    await store.commit(session.document, acquireFence(session.document, owner('theirs')));
+    await store.commit(session.state, acquireFence(session.state, owner('theirs')));
     room.disturbed = true;
     expect(await session.commit(note('a'))).toMatchObject({ ok: false, failures: [{ reason: 'fenced' }] });
   });

@@ -2,15 +2,16 @@ import { describe, expect, it } from 'vitest';
 import type { Event } from '../../../../src/core/events.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import type { ActionKind, ActionOf, Authorized } from '../../../../src/core/plan/actions.ts';
-import type { FailedCommand, Resource, StateDocument } from '../../../../src/core/state/model.ts';
+import type { FailedCommand, LabState } from '../../../../src/core/state/model.ts';
 import type { Step } from '../../../../src/core/state/permits.ts';
+import { allResources, type Resource } from '../../../../src/core/state/resources.ts';
 import { createStateSession } from '../../../../src/engine/runtime/lock.ts';
 import { runStep } from '../../../../src/engine/runtime/step-runner.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
 
-async function open(first: StateDocument = modelDocument()) {
+async function open(first: LabState = modelDocument()) {
   const store = createMemoryStore();
   const committed = await store.commit(null, first);
   if (!committed.ok) throw new Error('no first document');
@@ -19,25 +20,26 @@ async function open(first: StateDocument = modelDocument()) {
     store,
     clock: createManualClock(),
     events: { emit: (event) => events.push(event) },
-    document: committed.value,
+    state: committed.value,
     token: 'ours',
     ticket: null,
   });
   return { store, session, events };
 }
 
-function stepOf<K extends ActionKind>(document: StateDocument, kind: K): Step<Authorized<ActionOf<K>>> {
-  const record = document.operation?.steps.find((each) => each.action.kind === kind);
+function stepOf<K extends ActionKind>(state: LabState, kind: K): Step<Authorized<ActionOf<K>>> {
+  const record = state.operation?.steps.find((each) => each.action.kind === kind);
   if (record === undefined) throw new Error(`no step ${kind}`);
   return { id: record.id, action: record.action as Authorized<ActionOf<K>> };
 }
 
-function stateOf(document: StateDocument | undefined, kind: ActionKind): string | undefined {
-  return document?.operation?.steps.find((each) => each.action.kind === kind)?.state;
+function stateOf(state: LabState | undefined, kind: ActionKind): string | undefined {
+  return state?.operation?.steps.find((each) => each.action.kind === kind)?.state;
 }
 
-function partOf(document: StateDocument | undefined, kind: Resource['kind']): Resource | undefined {
-  return document?.nodes['meta']?.parts.find((each) => each.kind === kind);
+function partOf(state: LabState | undefined, kind: Resource['kind']): Resource | undefined {
+  const meta = state?.nodes['meta'];
+  return meta && allResources(meta).find((each) => each.kind === kind);
 }
 
 const qemuImg: FailedCommand = {
@@ -53,7 +55,7 @@ describe('withRunning', () => {
   it('commits the barrier, runs the effect, then commits the result', async () => {
     const { store, session, events } = await open();
     const seen: unknown[] = [];
-    const result = await runStep(session, stepOf(session.document, 'create_root_disk'), (running) => {
+    const result = await runStep(session, stepOf(session.state, 'create_root_disk'), (running) => {
       seen.push(
         running.kind,
         stateOf(store.history.at(-1), 'create_root_disk'),
@@ -75,19 +77,19 @@ describe('withRunning', () => {
     const { store, session, events } = await open();
     store.failNext(failure('disk_full', { path: '/x', mountPoint: '/' }));
     let called = false;
-    const result = await runStep(session, stepOf(session.document, 'start_vm'), () => {
+    const result = await runStep(session, stepOf(session.state, 'start_vm'), () => {
       called = true;
       return Promise.resolve(ok({}));
     });
     expect(result).toMatchObject({ ok: false, failures: [{ reason: 'disk_full' }] });
-    expect([called, events, stateOf(session.document, 'start_vm')]).toEqual([false, [], 'pending']);
+    expect([called, events, stateOf(session.state, 'start_vm')]).toEqual([false, [], 'pending']);
   });
 
   it('does not start an effect whose barrier is published but not durable', async () => {
     const { store, session } = await open();
     store.failNext(failure('state_not_durable', { folder: '/x', problem: 'EIO' }));
     let called = false;
-    await runStep(session, stepOf(session.document, 'start_vm'), () => {
+    await runStep(session, stepOf(session.state, 'start_vm'), () => {
       called = true;
       return Promise.resolve(ok({}));
     });
@@ -96,30 +98,30 @@ describe('withRunning', () => {
 
   it('accepts a result that is published but not durable, since the next commit makes it durable', async () => {
     const { store, session, events } = await open();
-    const result = await runStep(session, stepOf(session.document, 'start_vm'), () => {
+    const result = await runStep(session, stepOf(session.state, 'start_vm'), () => {
       store.failNext(failure('state_not_durable', { folder: '/x', problem: 'EIO' }));
       return Promise.resolve(ok({}));
     });
     expect(result.ok).toBe(true);
-    expect(stateOf(session.document, 'start_vm')).toBe('complete');
+    expect(stateOf(session.state, 'start_vm')).toBe('complete');
     expect(events.map(({ kind }) => kind)).toContain('warning');
   });
 
   it('records a failure with the program that failed, and keeps outputs and later steps', async () => {
     const { store, session, events } = await open();
-    const step = stepOf(session.document, 'create_data_disk');
+    const step = stepOf(session.state, 'create_data_disk');
     const result = await runStep(session, step, async (_, record) => {
       await record({ outputs: { actualSizeBytes: 7 } });
       return fail(failure('command_failed', { command: { ...qemuImg, stderr: `${'x\n'.repeat(50)}last` } }));
     });
     expect(result.ok).toBe(false);
-    const part = partOf(store.history.at(-1), 'data_disk');
-    expect(part).toMatchObject({
+    const resource = partOf(store.history.at(-1), 'data_disk');
+    expect(resource).toMatchObject({
       state: 'error',
       outputs: { actualSizeBytes: 7 },
       error: { reason: 'command_failed', command: { exitStatus: 1 } },
     });
-    expect(part?.error?.command?.stderr.split('\n')).toHaveLength(20);
+    expect(resource?.error?.command?.stderr.split('\n')).toHaveLength(20);
     expect(stateOf(store.history.at(-1), 'create_data_disk')).toBe('error');
     expect(stateOf(store.history.at(-1), 'start_vm')).toBe('pending');
     expect(events.at(-1)).toMatchObject({ kind: 'step_changed', disk: 'data', state: 'error' });
@@ -128,10 +130,10 @@ describe('withRunning', () => {
   it('commits intermediate results before the effect continues', async () => {
     const { store, session } = await open();
     const whileRunning: unknown[] = [];
-    await runStep(session, stepOf(session.document, 'start_vm'), async (_, record) => {
+    await runStep(session, stepOf(session.state, 'start_vm'), async (_, record) => {
       const recorded = await record({
         outputs: { power: 'launched' },
-        change: (document) => ({ ...document, retained: [] }),
+        change: (state) => ({ ...state, retained: [] }),
       });
       whileRunning.push(
         recorded.ok,
@@ -146,10 +148,10 @@ describe('withRunning', () => {
 
   it('includes other changes in the commit that completes the step', async () => {
     const { store, session } = await open();
-    await runStep(session, stepOf(session.document, 'start_vm'), () =>
-      Promise.resolve(ok({ change: (document: StateDocument) => ({ ...document, deployment: null }) })),
+    await runStep(session, stepOf(session.state, 'start_vm'), () =>
+      Promise.resolve(ok({ change: (state: LabState) => ({ ...state, lab: null }) })),
     );
-    expect(store.history.map((each) => [each.deployment === null, stateOf(each, 'start_vm')])).toEqual([
+    expect(store.history.map((each) => [each.lab === null, stateOf(each, 'start_vm')])).toEqual([
       [false, 'pending'],
       [false, 'running'],
       [true, 'complete'],
@@ -158,7 +160,7 @@ describe('withRunning', () => {
 
   it('reports a successful effect that cannot be recorded', async () => {
     const { store, session, events } = await open();
-    const result = await runStep(session, stepOf(session.document, 'start_vm'), () => {
+    const result = await runStep(session, stepOf(session.state, 'start_vm'), () => {
       store.failNext(failure('disk_full', { path: '/x', mountPoint: '/' }));
       return Promise.resolve(ok({}));
     });
@@ -172,7 +174,7 @@ describe('withRunning', () => {
 
   it('keeps both failures when a failure cannot be recorded', async () => {
     const { store, session } = await open();
-    const result = await runStep(session, stepOf(session.document, 'start_vm'), () => {
+    const result = await runStep(session, stepOf(session.state, 'start_vm'), () => {
       store.failNext(failure('disk_full', { path: '/x', mountPoint: '/' }));
       return Promise.resolve(fail(failure('qemu_exited', { node: 'meta', command: qemuImg })));
     });
@@ -181,7 +183,7 @@ describe('withRunning', () => {
 
   it('records and rethrows an exception from an effect', async () => {
     const { store, session } = await open();
-    const run = runStep(session, stepOf(session.document, 'start_vm'), () => Promise.reject(new Error('a bug')));
+    const run = runStep(session, stepOf(session.state, 'start_vm'), () => Promise.reject(new Error('a bug')));
     await expect(run).rejects.toThrow('a bug');
     expect(partOf(store.history.at(-1), 'vm')).toMatchObject({
       state: 'error',
@@ -191,7 +193,7 @@ describe('withRunning', () => {
 
   it('refuses to start a completed step', async () => {
     const { session } = await open();
-    const step = stepOf(session.document, 'start_vm');
+    const step = stepOf(session.state, 'start_vm');
     await runStep(session, step, () => Promise.resolve(ok({})));
     await expect(runStep(session, step, () => Promise.resolve(ok({})))).rejects.toThrow(
       'step meta/start_vm is complete',

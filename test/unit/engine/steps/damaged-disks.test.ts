@@ -65,7 +65,7 @@ test('a damaged disk is snapshotted, reformatted and mounted, in that order and 
   // The step was committed before the snapshot, and the snapshot name before the first write.
   const recorded = fixture.store.history.map(({ operation, nodes }) => [
     operation?.steps.find(({ action }) => action.kind === 'reset_data_disk')?.state,
-    nodes['meta']?.parts.find(({ kind }) => kind === 'data_disk')?.outputs['resetSnapshot'],
+    nodes['meta']?.disks[0]?.outputs['resetSnapshot'],
   ]);
   expect(recorded).toContainEqual(['running', undefined]);
   expect(recorded).toContainEqual(['running', snapshot]);

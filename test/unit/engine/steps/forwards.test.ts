@@ -21,7 +21,7 @@ async function live(name = 'meta'): Promise<readonly string[]> {
 }
 
 async function applied() {
-  return valueOf(await testLab.store.read())?.deployment?.applied['meta']?.ports.map(({ hostPort }) => hostPort);
+  return valueOf(await testLab.store.read())?.lab?.applied['meta']?.ports.map(({ hostPort }) => hostPort);
 }
 
 /** A host on which these ports are taken. */

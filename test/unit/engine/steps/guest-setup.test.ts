@@ -12,14 +12,14 @@ const threeNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: []
 const controlledBy = (address: string) => threeNodes.replace('vars: {', `vars: { admin_ip: ${address},`);
 
 function documentOf(fixture: Lab) {
-  const document = fixture.store.history.at(-1);
-  const deployment = document?.deployment ?? null;
-  if (document === undefined || deployment === null) throw new Error('no deployment');
-  return { document, deployment };
+  const state = fixture.store.history.at(-1);
+  const labRecord = state?.lab ?? null;
+  if (state === undefined || labRecord === null) throw new Error('no deployment');
+  return { state, lab: labRecord };
 }
 
 function uuidOf(fixture: Lab, name: string): Uuid {
-  const record = documentOf(fixture).document.nodes[name];
+  const record = documentOf(fixture).state.nodes[name];
   if (record === undefined) throw new Error(`no ${name}`);
   return record.uuid;
 }
@@ -33,7 +33,7 @@ function received(fixture: Lab, name: string, about: 'names' | 'control'): reado
 test('every guest knows its peers, the control node holds the key, and the others authorize it', async () => {
   const fixture = lab();
   await bringUp(fixture, threeNodes);
-  const key = documentOf(fixture).deployment.controlKey;
+  const key = documentOf(fixture).lab.controlKey;
   expect(received(fixture, 'node-1', 'names')).toEqual([
     'host 10.10.10.10 meta',
     'host 10.10.10.11 node-1',
@@ -45,7 +45,7 @@ test('every guest knows its peers, the control node holds the key, and the other
     ['peer', 'node-2,10.10.10.12'],
   ]);
   expect(received(fixture, 'node-2', 'control')).toEqual([`accept ssh-ed25519 ${key}`]);
-  expect(documentOf(fixture).document.nodes['node-2']?.guest).toMatchObject({
+  expect(documentOf(fixture).state.nodes['node-2']?.guest).toMatchObject({
     controlKey: key,
     warnings: [],
     stages: { names: 'ok' },
@@ -81,13 +81,13 @@ test('guests outside the selection are unchanged', async () => {
 test('moving the control role generates a new key', async () => {
   const fixture = lab();
   await bringUp(fixture, controlledBy('10.10.10.10'));
-  const before = documentOf(fixture).deployment.controlKey;
+  const before = documentOf(fixture).lab.controlKey;
   await bringUp(fixture, controlledBy('10.10.10.11'));
-  const { deployment } = documentOf(fixture);
-  expect(deployment.control).toBe('node-1');
-  expect(deployment.controlKey).not.toBe(before);
+  const { lab: labRecord } = documentOf(fixture);
+  expect(labRecord.control).toBe('node-1');
+  expect(labRecord.controlKey).not.toBe(before);
   for (const name of ['meta', 'node-2'])
-    expect(received(fixture, name, 'control')).toEqual([`accept ssh-ed25519 ${deployment.controlKey}`]);
+    expect(received(fixture, name, 'control')).toEqual([`accept ssh-ed25519 ${labRecord.controlKey}`]);
   expect(received(fixture, 'node-1', 'control')[1]).toMatch(/^peer meta,10\.10\.10\.10 /u);
   expect((await bringUp(fixture, controlledBy('10.10.10.11'))).operationId).toBeNull();
 });
@@ -157,12 +157,12 @@ test('setup gives up on a guest that keeps disconnecting', async () => {
 test('destroying the control node moves the role, and peers accept only the new key', async () => {
   const fixture = lab();
   await bringUp(fixture, threeNodes);
-  const before = documentOf(fixture).deployment.controlKey;
+  const before = documentOf(fixture).lab.controlKey;
   valueOf(await destroy(fixture.ports, stateRequest({ scope: ['meta'] })));
-  expect(documentOf(fixture).deployment).toMatchObject({ control: 'node-1', controlKey: null });
+  expect(documentOf(fixture).lab).toMatchObject({ control: 'node-1', controlKey: null });
   const rest = threeNodes.replace(/ {4}10\.10\.10\.10:\n(?: {6}.*\n)*/u, '');
   await bringUp(fixture, rest);
-  const after = documentOf(fixture).deployment.controlKey;
+  const after = documentOf(fixture).lab.controlKey;
   expect(after).not.toBe(before);
   expect(received(fixture, 'node-2', 'control')).toEqual([`accept ssh-ed25519 ${after}`]);
   expect(received(fixture, 'node-1', 'control').map((line) => line.split(' ')[0])).toEqual(['private', 'peer']);
@@ -173,7 +173,7 @@ test('the applied specs keep the control role on its current node', async () => 
   await bringUp(fixture, threeNodes);
   valueOf(await destroy(fixture.ports, stateRequest({ scope: ['meta'] })));
   valueOf(await converge(fixture.ports, upRequest(null)));
-  expect(documentOf(fixture).deployment.applied['node-1']?.spec.control).toBe(true);
+  expect(documentOf(fixture).lab.applied['node-1']?.spec.control).toBe(true);
   expect(reasonsOf(await converge(fixture.ports, upRequest(null)))).toEqual([]);
 });
 
@@ -207,12 +207,8 @@ test('recreate sends the new host key to the control node, so the next up does n
   await bringUp(fixture, twoNodes);
   const before = received(fixture, 'meta', 'control');
   valueOf(await converge(fixture.ports, upRequest(twoNodes, { command: 'recreate', scope: ['node-1'], yes: true })));
-  expect(received(fixture, 'node-1', 'control')).toEqual([
-    `accept ssh-ed25519 ${documentOf(fixture).deployment.controlKey}`,
-  ]);
-  const hostKey = documentOf(fixture).document.nodes['node-1']?.parts.find((part) => part.kind === 'host_key')?.outputs[
-    'publicKey'
-  ];
+  expect(received(fixture, 'node-1', 'control')).toEqual([`accept ssh-ed25519 ${documentOf(fixture).lab.controlKey}`]);
+  const hostKey = documentOf(fixture).state.nodes['node-1']?.hostKey?.outputs['publicKey'];
   expect(received(fixture, 'meta', 'control')).not.toEqual(before);
   expect(received(fixture, 'meta', 'control')[1]).toBe(`peer node-1,10.10.10.11 ${hostKey}`);
   fixture.host.effects.length = 0;

@@ -2,8 +2,9 @@ import { setImmediate } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import type { Event } from '../../../../src/core/events.ts';
-import type { NodeRecord, StateDocument } from '../../../../src/core/state/model.ts';
+import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
 import { pendingGuestUpdates } from '../../../../src/core/guest/pending.ts';
+import { withOutputs } from '../../../../src/core/state/resources.ts';
 import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
 import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
@@ -22,10 +23,10 @@ function run(fixture: Lab, changes: Partial<PlannedRequest>, text = twoNodes) {
 const recreated = async (fixture: Lab, names: readonly string[] | null = ['node-1'], text = twoNodes) =>
   valueOf(await run(fixture, { command: 'recreate', scope: names }, text));
 
-function last(fixture: Lab): StateDocument {
-  const document = fixture.store.history.at(-1);
-  if (document === undefined) throw new Error('nothing was committed');
-  return document;
+function last(fixture: Lab): LabState {
+  const state = fixture.store.history.at(-1);
+  if (state === undefined) throw new Error('nothing was committed');
+  return state;
 }
 
 function nodeOf(fixture: Lab, name: string): NodeRecord {
@@ -49,8 +50,8 @@ function keys(fixture: Lab, control = 'meta') {
     line.startsWith('# control peer'),
   );
   const peers = Object.values(last(fixture).nodes).filter(({ name }) => name !== control);
-  const wanted = peers.map(({ name, address, parts }) => {
-    const key = parts.find(({ kind }) => kind === 'host_key')?.outputs['publicKey'];
+  const wanted = peers.map(({ name, address, hostKey }) => {
+    const key = hostKey.outputs['publicKey'];
     return `# control peer ${name},${address} ${key}`;
   });
   return { received, wanted };
@@ -84,7 +85,7 @@ describe('a new or recreated peer', () => {
     const now = nodeOf(fixture, 'meta');
     expect(now.process).toEqual(before.process);
     expect(now.guest).toEqual(before.guest);
-    expect(now.parts.find(({ kind }) => kind === 'guest')).toMatchObject({ state: 'complete' });
+    expect(now.guestSetup).toMatchObject({ state: 'complete' });
     expect(fixture.host.guests.get(now.uuid)).toContain(marker);
     expect(last(fixture).events.map(({ kind, node }) => `${kind} ${node}`)).toContain('peers.introduced meta');
     expect(valueOf(await run(fixture, {})).operationId).toBeNull();
@@ -111,7 +112,7 @@ describe('a new or recreated peer', () => {
     const fixture = await runningLab(twoNodes.replace(/ *10\.10\.10\.11.*\n/u, ''));
     valueOf(await run(fixture, { scope: ['node-1'] }));
     expectIntroduced(fixture);
-    expect(nodeOf(fixture, 'meta').guest?.controlKey).toBe(last(fixture).deployment?.controlKey);
+    expect(nodeOf(fixture, 'meta').guest?.controlKey).toBe(last(fixture).lab?.controlKey);
   });
 
   test('shares one introduction step with other peers', async () => {
@@ -161,7 +162,7 @@ describe('an incomplete peer introduction', () => {
       expect.stringMatching(/^meta: could not update peer host keys: .*The next up will retry$/u),
     ]);
     expect(pendingFor(fixture)).toEqual(['peer_keys']);
-    expect(nodeOf(fixture, 'meta').parts.find(({ kind }) => kind === 'guest')).toMatchObject({ state: 'complete' });
+    expect(nodeOf(fixture, 'meta').guestSetup).toMatchObject({ state: 'complete' });
     valueOf(await run(fixture, {}));
     expectIntroduced(fixture);
   });
@@ -200,8 +201,8 @@ describe('an incomplete peer introduction', () => {
     const fixture = await runningLab();
     await recreated(fixture);
     const meta = nodeOf(fixture, 'meta');
-    const parts = meta.parts.map((part) => ({ ...part, outputs: { ...part.outputs, peers: null } }));
-    const lost = { ...last(fixture), nodes: { ...last(fixture).nodes, meta: { ...meta, parts } } };
+    const guestSetup = withOutputs(meta.guestSetup, { peers: null });
+    const lost = { ...last(fixture), nodes: { ...last(fixture).nodes, meta: { ...meta, guestSetup } } };
     const store = createMemoryStore({ history: [...fixture.store.history.slice(0, -1), lost] });
     const again = { host: fixture.host, store, ports: modelPorts(fixture.host, { store, pid: 2 }) };
     expect(pendingFor(again)).toEqual(['peer_keys']);

@@ -64,10 +64,7 @@ it('switching an existing lab to the host uid is drift', async () => {
 it('prefers the IDs that the guest reports, and asks for a restart if they differ', async () => {
   const { record } = await startLab(sharing);
   const outputs = { ...parseGuestCheck('id\npaddock-login 88 88\n1\n').login };
-  const reported = {
-    ...record,
-    parts: record.parts.map((part) => (part.kind === 'guest' ? { ...part, outputs } : part)),
-  };
+  const reported = { ...record, guestSetup: { ...record.guestSetup, outputs } };
   expect(loginIds(reported)).toEqual({ uid: 88, gid: 88 });
   expect(staleMappingWarnings(record)).toEqual([]);
   expect(warningTexts(staleMappingWarnings(reported))).toEqual([expect.stringContaining('paddock restart meta')]);

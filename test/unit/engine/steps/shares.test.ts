@@ -28,9 +28,9 @@ it('each share has a server that listens before QEMU starts', async () => {
   await bringUp(fixture, sharing);
   const order = fixture.host.effects.filter((effect) => /^(?:serve|launch) /u.test(effect));
   expect(order).toEqual(['serve /srv/a readonly', 'serve /srv/b writable', 'launch meta']);
-  const part = fixture.store.history.at(-1)?.nodes['meta']?.parts.find(({ kind }) => kind === 'shares');
-  expect(part).toMatchObject({ state: 'complete' });
-  expect(JSON.parse(String(part?.outputs['server1']))).toMatchObject({ bootId: 'boot' });
+  const resource = fixture.store.history.at(-1)?.nodes['meta']?.shareServers;
+  expect(resource).toMatchObject({ state: 'complete' });
+  expect(JSON.parse(String(resource?.outputs['server1']))).toMatchObject({ bootId: 'boot' });
 });
 
 it('share servers stop and start with the VM', async () => {
@@ -193,8 +193,8 @@ describe('without virtiofsd', () => {
       const fixture = without({ nineP: true, ways });
       expect((await bringUp(fixture, sharing)).nodes[0]?.warnings).toEqual([]);
       expect(served(fixture)).toEqual([]);
-      const part = fixture.store.history.at(-1)?.nodes['meta']?.parts.find(({ kind }) => kind === 'shares');
-      expect(part).toMatchObject({ state: 'complete', outputs: { way: '9p' } });
+      const resource = fixture.store.history.at(-1)?.nodes['meta']?.shareServers;
+      expect(resource).toMatchObject({ state: 'complete', outputs: { transport: '9p' } });
       expect(valueOf(await status(fixture.ports, { scope: null })).nodes[0]?.warnings).toEqual([]);
     },
   );

@@ -4,7 +4,7 @@ import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { resolveManifest } from '../../../../src/core/manifest/resolve.ts';
 import type { ResolvedLab } from '../../../../src/core/manifest/model.ts';
 import { planDocumentSchema } from '../../../../src/core/report/schemas.ts';
-import type { NodeRecord, StateDocument } from '../../../../src/core/state/model.ts';
+import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
 import { planJson, planText } from '../../../../src/ui/plan.ts';
 import { converged, planOf, sha256, withRecord } from '../../core/plan/model-lab.ts';
 import { onTerminal } from '../../ui/terminal.ts';
@@ -20,26 +20,24 @@ const names = readdirSync(here, { withFileTypes: true }).flatMap((entry) => (ent
 function resolved(file: URL): ResolvedLab | null {
   if (!existsSync(file)) return null;
   const manifest = parseManifest(readFileSync(file, 'utf8'), 'paddock.yml');
-  const deployment = manifest.ok ? resolveManifest(manifest.value) : manifest;
-  if (!deployment.ok) throw new Error(JSON.stringify(deployment.failures));
-  return deployment.value;
+  const desired = manifest.ok ? resolveManifest(manifest.value) : manifest;
+  if (!desired.ok) throw new Error(JSON.stringify(desired.failures));
+  return desired.value;
 }
 
 interface Life {
-  readonly life?: NodeRecord['life'];
+  readonly life?: NodeRecord['phase'];
   readonly power?: 'stopped';
 }
 
-function recorded(folder: URL): StateDocument | null {
+function recorded(folder: URL): LabState | null {
   const before = resolved(new URL('before.yml', folder));
   if (before === null) return null;
   const lives = new URL('lives.json', folder);
   const changes = existsSync(lives) ? (JSON.parse(readFileSync(lives, 'utf8')) as { [name: string]: Life }) : {};
-  return Object.entries(changes).reduce((document, [name, { life, power }]) => {
-    const parts = document.nodes[name]?.parts ?? [];
-    const vm = power === undefined ? {} : { outputs: { power } };
-    const own = parts.map((part) => (part.kind === 'vm' ? { ...part, ...vm } : part));
-    return withRecord(document, name, { parts: own, ...(life === undefined ? {} : { life }) });
+  return Object.entries(changes).reduce((state, [name, { life: phase, power }]) => {
+    const vm = { ...state.nodes[name].vm, ...(power === undefined ? {} : { outputs: { power } }) };
+    return withRecord(state, name, { vm, ...(phase === undefined ? {} : { phase }) });
   }, converged(before));
 }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it, type TestContext } from 'vitest';
 import type { Result } from '../../../../../src/core/errors/result.ts';
-import type { StateDocument } from '../../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../../src/core/state/model.ts';
 import { checkErasable } from '../../../../../src/host/state/lab-directory.ts';
 import { type CommitPoint, removeReserveFile, isReserveFile } from '../../../../../src/host/state/commit.ts';
 import { bundleScript } from '../../../../fakes/bundle-script.ts';
@@ -146,7 +146,7 @@ describe('with a single stored state version', () => {
   });
 });
 
-async function mustCommit(committing: Promise<Result<StateDocument>>): Promise<StateDocument> {
+async function mustCommit(committing: Promise<Result<LabState>>): Promise<LabState> {
   const committed = await committing;
   if (!committed.ok) throw new Error(JSON.stringify(committed));
   return committed.value;

@@ -4,8 +4,10 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { StatusReport } from '../../../../../src/core/report/reports.ts';
-import type { StateDocument } from '../../../../../src/core/state/model.ts';
+import type { LabState } from '../../../../../src/core/state/model.ts';
+import { type StoredState, toStored } from '../../../../../src/core/state/stored-format.ts';
 import { type FakeLab, openFakeLab } from '../../../../crash/fake-lab.ts';
+import { parseState } from '../../../../lab/parse-state.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -21,15 +23,15 @@ const damages: { readonly [name: string]: readonly [damage: (text: string) => st
   NULs: [(text) => '\0'.repeat(text.length), 'is not a JSON object'],
   'wrong types': [
     (text) => withChecksum(text.replace(/"epoch":\d+/u, '"epoch":"one"')),
-    'document.fence.epoch: is not a whole number',
+    'state.fence.epoch: is not a whole number',
   ],
   'an unknown field': [
     (text) => withChecksum(text.replace('"events":', '"eventz":[],"events":')),
-    'document: has the unknown field "eventz"',
+    'state: has the unknown field "eventz"',
   ],
   ['__proto__']: [
     (text) => withChecksum(text.replace('"events":', '"__proto__":{"version":1},"events":')),
-    'document: has the unknown field "__proto__"',
+    'state: has the unknown field "__proto__"',
   ],
   'empty object': [() => '{}', 'has no checksum'],
   'a wrong checksum': [
@@ -45,7 +47,7 @@ function withChecksum(text: string): string {
 }
 
 /** The file that 0.1.0 would have written. */
-function inSchema1({ replacements: _, nodes, deployment, ...rest }: StateDocument): string {
+function inSchema1({ replacements: _, nodes, deployment, ...rest }: StoredState): string {
   const older = {
     ...rest,
     schema: 1,
@@ -74,8 +76,8 @@ function stateFiles(): readonly string[] {
     .map((name) => join(directory, name));
 }
 
-function newestDocument(): StateDocument {
-  return JSON.parse(readFileSync(stateFiles().at(-1) ?? '', 'utf8')) as StateDocument;
+function newestDocument(): LabState {
+  return parseState(readFileSync(stateFiles().at(-1) ?? '', 'utf8'));
 }
 
 const run = (...args: string[]) => fakeLab.lab.run(args, fakeLab);
@@ -137,11 +139,11 @@ test('recovers a lab and its disks without any state file and without stopping i
   expect(adopted.exit, adopted.stderr).toBe(0);
   expect(JSON.parse(adopted.stdout)).toMatchObject({ adopted: [{ name: 'meta' }, { name: 'node-1' }] });
   const after = newestDocument();
-  expect(after.deployment?.id).toBe(before.deployment?.id);
-  expect(after.deployment?.control).toBe(before.deployment?.control);
+  expect(after.lab?.id).toBe(before.lab?.id);
+  expect(after.lab?.control).toBe(before.lab?.control);
   for (const name of ['meta', 'node-1']) {
-    const { uuid, spec, sshPort, process, image, madeFor } = before.nodes[name] ?? {};
-    expect(after.nodes[name]).toMatchObject({ uuid, spec, sshPort, process, image, madeFor, life: 'committed' });
+    const { uuid, spec, sshPort, process, image, labSettings } = before.nodes[name] ?? {};
+    expect(after.nodes[name]).toMatchObject({ uuid, spec, sshPort, process, image, labSettings, phase: 'committed' });
   }
   const up = await run('up', '--json');
   expect(up.exit, up.stderr).toBe(0);
@@ -182,7 +184,7 @@ test.each([
 
 test('reads an older state format unchanged, and upgrades it with a notice on the first write', async () => {
   const newest = stateFiles().at(-1) ?? '';
-  writeFileSync(newest, inSchema1(newestDocument()));
+  writeFileSync(newest, inSchema1(toStored(newestDocument())));
   const bytes = readFileSync(newest, 'utf8');
   const vms = fakeLab.lab.vms();
   expect((await statusOf()).nodes.map(({ observed }) => observed)).toEqual(['running', 'running']);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { emptyState, type StateDocument } from '../../../../../src/core/state/model.ts';
+import { emptyState, type LabState } from '../../../../../src/core/state/model.ts';
 import type { StateStore } from '../../../../../src/ports/state.ts';
 import { modelDocument } from '../../../../fakes/model-document.ts';
 
@@ -26,7 +26,7 @@ export function describeStateStore(
 
     it('increments the version on each commit', async () => {
       const { store } = await open();
-      let base: StateDocument | null = null;
+      let base: LabState | null = null;
       for (let version = 1; version <= 12; version += 1) base = await commit(store, base);
       expect(base?.version).toBe(12);
     });
@@ -61,8 +61,8 @@ export function describeStateStore(
 
     it('refuses to write invalid state', async () => {
       const { store } = await open();
-      const broken = { ...modelDocument(), events: [{ key: 1 }] } as unknown as StateDocument;
-      await expect(store.commit(null, broken)).rejects.toThrow('document.events[0].key: is not text');
+      const broken = { ...modelDocument(), events: [{ key: 1 }] } as unknown as LabState;
+      await expect(store.commit(null, broken)).rejects.toThrow('state.events[0].key: is not text');
       expect(await store.read()).toEqual({ ok: true, value: null });
     });
 
@@ -86,7 +86,7 @@ export function describeStateStore(
   });
 }
 
-export async function commit(store: StateStore, base: StateDocument | null): Promise<StateDocument> {
+export async function commit(store: StateStore, base: LabState | null): Promise<LabState> {
   const committed = await store.commit(base, base ?? modelDocument());
   if (!committed.ok) throw new Error(JSON.stringify(committed.failures));
   return committed.value;

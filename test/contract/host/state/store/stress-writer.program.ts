@@ -18,9 +18,9 @@ const own: number[] = [];
 for (;;) {
   const base = await store.read();
   if (!base.ok) throw new Error(JSON.stringify(base.failures));
-  const document = base.value ?? emptyState('stress');
-  if (document.version >= Number(goal)) break;
-  const next = { ...document, fence: { ...document.fence, epoch: document.fence.epoch + 1 } };
+  const state = base.value ?? emptyState('stress');
+  if (state.version >= Number(goal)) break;
+  const next = { ...state, fence: { ...state.fence, epoch: state.fence.epoch + 1 } };
   const committed = await store.commit(base.value, next);
   if (committed.ok) own.push(committed.value.version);
   else if (committed.failures[0]?.reason !== 'state_stale') throw new Error(JSON.stringify(committed.failures));

@@ -3,7 +3,8 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from '
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { type StateDocument, stateSchemaVersion } from '../../../../../src/core/state/model.ts';
+import { type LabState, stateSchemaVersion } from '../../../../../src/core/state/model.ts';
+import { type StoredState, toStored } from '../../../../../src/core/state/stored-format.ts';
 import { bundleScript } from '../../../../fakes/bundle-script.ts';
 import { isReserveFile } from '../../../../../src/host/state/commit.ts';
 import { temporaryHome } from '../../../../fakes/temporary-home.ts';
@@ -28,7 +29,7 @@ const names = (home: string): readonly string[] =>
     .sort();
 const bytesOf = (home: string, name: string): string => readFileSync(join(home, 'state', name), 'utf8');
 
-async function documentOf(home: string): Promise<StateDocument> {
+async function documentOf(home: string): Promise<LabState> {
   const read = await openFileStore(home).read();
   if (!read.ok || read.value === null) throw new Error(JSON.stringify(read));
   return read.value;
@@ -37,34 +38,37 @@ async function documentOf(home: string): Promise<StateDocument> {
 describe('a schema 1 state file', () => {
   it('is read as the current schema without losing data or writing', async () => {
     const home = oldHome();
-    const document = await documentOf(home);
-    expect(document).toMatchObject({ schema: stateSchemaVersion, version, writtenBy: '0.1.0', replacements: {} });
-    expect(document.deployment).toMatchObject({ control: 'meta', controlKey: null });
-    const { meta, 'node-1': second, 'node-2': gone } = document.nodes;
-    expect([meta?.life, second?.life, gone?.life]).toEqual(['committed', 'committed', 'destroyed']);
+    const state = await documentOf(home);
+    expect(state).toMatchObject({ schema: stateSchemaVersion, version, writtenBy: '0.1.0', replacements: {} });
+    expect(state.lab).toMatchObject({ control: 'meta', controlKey: null });
+    const { meta, 'node-1': second, 'node-2': gone } = state.nodes;
+    expect([meta?.phase, second?.phase, gone?.phase]).toEqual(['committed', 'committed', 'destroyed']);
     expect(meta?.guest).toMatchObject({ stages: {}, controlKey: null });
-    expect(meta?.madeFor.envelope).toEqual(document.deployment?.envelope);
-    expect(document.retained.map((disk) => disk.path)).toEqual(['/keep']);
-    const old = JSON.parse(oldBytes) as StateDocument;
-    expect(meta).toMatchObject({ ...old.nodes['meta'], guest: { ...old.nodes['meta']?.guest } });
+    expect(meta?.labSettings.envelope).toEqual(state.lab?.envelope);
+    expect(state.retained.map((disk) => disk.path)).toEqual(['/keep']);
+    const old = JSON.parse(oldBytes) as StoredState;
+    expect(toStored(state).nodes['meta']).toMatchObject({
+      ...old.nodes['meta'],
+      guest: { ...old.nodes['meta']?.guest },
+    });
     expect([names(home), bytesOf(home, oldName)]).toEqual([[oldName], oldBytes]);
   });
 
   it('is upgraded in one commit, with a backup that stays until a purge', async () => {
     const home = oldHome();
     const store = openFileStore(home, { keep: 2 });
-    let document = await documentOf(home);
-    expect(store.schemaBackupOf(document)).toEqual({ schema: 1, file: join(home, 'state', keptName) });
+    let state = await documentOf(home);
+    expect(store.schemaBackupOf(state)).toEqual({ schema: 1, file: join(home, 'state', keptName) });
     for (let count = 0; count < 5; count += 1) {
-      const committed = await store.commit(document, document);
+      const committed = await store.commit(state, state);
       if (!committed.ok) throw new Error(JSON.stringify(committed));
-      document = committed.value;
-      expect(store.schemaBackupOf(document)).toBeNull();
+      state = committed.value;
+      expect(store.schemaBackupOf(state)).toBeNull();
       expect(bytesOf(home, keptName)).toBe(oldBytes);
     }
-    expect(document).toMatchObject({ schema: stateSchemaVersion, version: version + 5, writtenBy: 'contract' });
+    expect(state).toMatchObject({ schema: stateSchemaVersion, version: version + 5, writtenBy: 'contract' });
     expect(names(home)).toEqual([keptName, '0000000093.json', '0000000094.json']);
-    expect((await store.discard(document)).ok).toBe(true);
+    expect((await store.discard(state)).ok).toBe(true);
     expect(existsSync(home)).toBe(false);
   });
 
@@ -116,12 +120,12 @@ describe('an upgrade that is killed', () => {
       const home = oldHome();
       await expect(promisify(execFile)('node', [script, home, point])).rejects.toMatchObject({ signal: 'SIGKILL' });
       const isPublished = ['check', 'sync_folder', 'prune', 'done'].includes(point);
-      const document = await documentOf(home);
-      expect(document.version).toBe(isPublished ? version + 1 : version);
+      const state = await documentOf(home);
+      expect(state.version).toBe(isPublished ? version + 1 : version);
       expect(bytesOf(home, keptName)).toBe(oldBytes);
       expect(bytesOf(home, oldName)).toBe(oldBytes);
-      const next = await openFileStore(home).commit(document, document);
-      expect(next).toMatchObject({ ok: true, value: { schema: stateSchemaVersion, version: document.version + 1 } });
+      const next = await openFileStore(home).commit(state, state);
+      expect(next).toMatchObject({ ok: true, value: { schema: stateSchemaVersion, version: state.version + 1 } });
       expect(bytesOf(home, keptName)).toBe(oldBytes);
     },
   );
