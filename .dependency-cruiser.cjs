@@ -5,10 +5,11 @@ const allowedImports = {
   engine: ['ports', 'core'],
   backends: ['ports', 'core'],
   host: ['ports', 'core'],
-  ui: ['core'],
+  ui: ['api', 'core'],
   api: ['engine', 'backends', 'host', 'ports', 'core'],
-  cli: ['api', 'engine', 'ui', 'ports', 'core'],
-  library: ['api', 'engine', 'ui', 'core'],
+  cli: ['api', 'ui', 'ports', 'core'],
+  worker: ['api', 'ui', 'ports', 'core'],
+  library: ['api', 'ui', 'core'],
 };
 
 const directions = Object.entries(allowedImports).map(([layer, targets]) => ({
@@ -54,7 +55,7 @@ module.exports = {
       name: 'main-imports-cli',
       severity: 'error',
       from: { path: '^src/[^/]+\\.ts$' },
-      to: { path: '^src/', pathNot: '^src/(cli/|api/version\\.ts$|[^/]+\\.ts$)' },
+      to: { path: '^src/', pathNot: '^src/(cli/|worker/|api/version\\.ts$|[^/]+\\.ts$)' },
     },
     {
       name: 'compose-alone-builds',
@@ -68,6 +69,13 @@ module.exports = {
       comment: "the library runs in the user's process, so it loads only itself and Node.js modules",
       from: { path: '^src/library/' },
       to: { pathNot: '^src/library/', dependencyTypesNot: ['type-only', 'core'] },
+    },
+    {
+      name: 'ui-imports-api-types',
+      severity: 'error',
+      comment: 'ui renders the results of operations and never calls an operation',
+      from: { path: '^src/ui/' },
+      to: { path: '^src/api/', dependencyTypesNot: ['type-only'] },
     },
     { name: 'not-to-test', severity: 'error', from: { path: '^src/' }, to: { path: '^test/' } },
     {

@@ -8,7 +8,7 @@ export function runProgram(argv: readonly string[]): Promise<number> {
 
 /** Serves one library call over the IPC channel of this process. */
 export async function runWorker(): Promise<void> {
-  const { serveCall } = await import('./cli/worker.ts');
+  const { serveCall } = await import('./worker/serve.ts');
   await serveCall(handleSignals());
 }
 

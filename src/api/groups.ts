@@ -8,7 +8,7 @@ import { lastManifest, loadManifest } from './manifest.ts';
 
 type GroupPorts = Pick<ReadOnlyPorts, 'manifests' | 'store'>;
 
-interface LabGroups {
+export interface LabGroups {
   readonly state: LabState;
   readonly groups: GroupMembers;
 }

@@ -17,8 +17,10 @@ import { type Warning, warning } from '../core/warnings/catalog.ts';
 import { labHosts } from '../engine/commands/access.ts';
 import { status } from '../engine/commands/status.ts';
 import { failWithoutLab } from '../engine/runtime/mutation.ts';
-import { readHostsFile, rewriteScript } from '../host/network/hosts-file.ts';
-import { directories } from '../host/state/lab-registry.ts';
+import { requireConfirmation } from '../engine/runtime/confirmation.ts';
+import type { Confirmation } from '../ports/host.ts';
+import { readHostsFile, rewriteScript } from './adapters.ts';
+import { directories } from './compose.ts';
 import type { LabPorts } from './environment.ts';
 import { loadManifestOrApplied, type ManifestLocation, readExtraHosts } from './manifest.ts';
 
@@ -144,4 +146,9 @@ async function bridgedNodes(
 function toChange(commands: readonly (readonly string[])[]): HostChange {
   const plan = commands.map(shellQuote);
   return { plan, script: plan.length === 0 ? null : plan.join('\n'), warnings: [] };
+}
+
+/** Fails unless the user approves a planned change. */
+export function confirmHostChange(ports: LabPorts, question: Omit<Confirmation, 'expected'>): Promise<Result<void>> {
+  return requireConfirmation(ports, { ...question, expected: 'yes' });
 }

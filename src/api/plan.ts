@@ -14,8 +14,8 @@ import { addFileBlockers } from '../engine/commands/apply-assess.ts';
 import { computePlan } from '../engine/commands/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
 import { selectShareTransport } from '../engine/inspect/shares.ts';
-import { checkPlanImages } from '../engine/preflight/images.ts';
-import { checkShareTransport } from '../engine/preflight/share-transport.ts';
+import { checkPlanImages, type ImageLookup } from '../engine/preflight/images.ts';
+import { checkShareTransport, type TransportPorts } from '../engine/preflight/share-transport.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import { loadManifestOrApplied, type ManifestLocation } from './manifest.ts';
 
@@ -24,11 +24,13 @@ interface PlanOptions extends ManifestLocation {
   readonly scope: readonly string[] | null;
 }
 
-interface LabPlan extends Awaited<ReturnType<typeof checkPlanImages>> {
+export interface LabPlan extends Awaited<ReturnType<typeof checkPlanImages>> {
   /** Describes a running or interrupted operation that may make the plan stale. */
   readonly note: string | null;
   readonly notices: readonly Notice[];
 }
+
+type SharePorts = TransportPorts & Pick<ImageLookup, 'resources'>;
 
 /** Compares a manifest with the lab, without locking or changing anything. */
 export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: PlanOptions): Promise<Result<LabPlan>> {
@@ -61,7 +63,8 @@ export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: Plan
   }
 
   const checked = await addFileBlockers(plan.value, labState, ports.inspection);
-  const shares = await checkPlannedShares(ports, checked, labState);
+  const inspection = probingShareServerOnce(await ports.inspection());
+  const shares = await checkPlannedShares(inspection, checked, labState);
   const bridge = await checkPlannedBridge(ports, checked);
   const blocked = [...checked.blocked, ...[...shares.failures, ...bridge].map(blockedBy)];
   const withImages = await checkPlanImages(await ports.inspection(), { ...checked, blocked });
@@ -78,13 +81,20 @@ export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: Plan
           },
         ],
   );
-  const limits = await shareLimitNotices(ports, desired?.nodes ?? [], checked, labState);
+  const limits = await shareLimitNotices(inspection, desired?.nodes ?? [], checked, labState);
   const notices = [...(desired?.notices ?? []), ...warnings, ...limits];
   return ok({ ...withImages, note: operationNote(labState, ports.processes), notices });
 }
 
+/** Finding the share server runs a program, and two checks need the answer. */
+function probingShareServerOnce(inspection: SharePorts): SharePorts {
+  const { hypervisor } = inspection;
+  let server: ReturnType<typeof hypervisor.shareServer> | undefined;
+  return { ...inspection, hypervisor: { shareServer: () => (server ??= hypervisor.shareServer()) } };
+}
+
 async function shareLimitNotices(
-  ports: ReadOnlyPorts,
+  { hypervisor }: SharePorts,
   desired: readonly Omit<SharingNode, 'record'>[],
   plan: Plan,
   state: LabState | null,
@@ -98,7 +108,6 @@ async function shareLimitNotices(
       record: replaced.has(spec.name) ? null : (state?.nodes[spec.name] ?? null),
     }));
   if (nodes.length === 0) return [];
-  const { hypervisor } = await ports.inspection();
   const transport = selectShareTransport(await hypervisor.shareServer(), null, null);
   const server = transport.ok && transport.value.kind === 'virtiofs' ? transport.value.server : null;
   return [...lockNotices(nodes), ...(server === null ? [] : cacheNotices(nodes, server))];
@@ -113,11 +122,10 @@ async function checkPlannedBridge(ports: ReadOnlyPorts, { runtime, nodes }: Plan
 }
 
 async function checkPlannedShares(
-  ports: ReadOnlyPorts,
+  inspection: SharePorts,
   { envelope, nodes }: Plan,
   state: LabState | null,
 ): ReturnType<typeof checkShareTransport> {
-  const inspection = await ports.inspection();
   return checkShareTransport(inspection, {
     arch: envelope.arch === 'native' ? inspection.resources.arch() : envelope.arch,
     // Asking QEMU would write to the cache, so the plan assumes a build with 9p.

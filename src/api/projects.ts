@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { defaultLabName } from '../core/state/paths.ts';
-import { directories, labRegistry } from '../host/state/lab-registry.ts';
+import { directories, labRegistry } from './compose.ts';
 import { composeState, askUser } from './compose.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { unusedLabName } from './lab-name.ts';

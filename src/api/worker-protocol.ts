@@ -1,12 +1,37 @@
 // The messages between the library and the worker process that runs one of its calls.
 import type { DisplayEvent } from '../core/events.ts';
+import type { RequestOf } from './operations.ts';
+
+/** The operations that the library offers. */
+export type WorkerOperation =
+  | 'plan'
+  | 'status'
+  | 'up'
+  | 'resize'
+  | 'reload'
+  | 'recreate'
+  | 'start'
+  | 'stop'
+  | 'restart'
+  | 'suspend'
+  | 'resume'
+  | 'destroy'
+  | 'purge'
+  | 'exec'
+  | 'cp'
+  | `snapshot ${'save' | 'list' | 'restore' | 'delete'}`
+  | `network ${'partition' | 'delay' | 'heal'}`;
+
+export interface OperationCall<Name extends WorkerOperation = WorkerOperation> {
+  readonly operation: Name;
+  readonly request: RequestOf<Name>;
+}
 
 export interface WorkerRequest {
-  /** A name from the command table, or null to only select the lab. */
-  readonly command: string | null;
-  /** Already parsed, so that an argument is never mistaken for an option. */
-  readonly arguments: readonly string[];
-  readonly options: { readonly [name: string]: string | boolean | undefined };
+  /** Null only selects the lab. */
+  readonly call: OperationCall | null;
+  /** The manifest's path, or `-` for stdin. Absent to search for the manifest. */
+  readonly file?: string | undefined;
   readonly cwd: string;
   readonly home: string | null;
   readonly lab: string | null;
@@ -27,7 +52,7 @@ export type WorkerMessage =
   | WorkerReply;
 
 export type WorkerReply =
-  | { readonly kind: 'result'; readonly document: unknown }
+  | { readonly kind: 'result'; readonly json: unknown }
   | { readonly kind: 'failed'; readonly error: WorkerError };
 
 export interface WorkerError {

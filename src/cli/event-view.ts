@@ -16,8 +16,8 @@ interface EventViewOptions {
   readonly stderr: Streams['stderr'];
   readonly env: Invocation['env'];
   readonly verbose: boolean;
-  /** `live` falls back to `lines` if the terminal does not support it. */
-  readonly mode: 'live' | 'lines';
+  /** Shows the live view instead of lines, if the terminal supports it. */
+  readonly live: boolean;
 }
 
 const progressLineIntervalMs = 5_000;
@@ -76,11 +76,11 @@ export function withInterruptNotice(view: EventView, signal: AbortSignal): Event
   };
 }
 
-function supportsLiveView({ mode, stderr, env, verbose }: EventViewOptions): boolean {
+function supportsLiveView({ live, stderr, env, verbose }: EventViewOptions): boolean {
   const inCi = (env['CI'] ?? '') !== '' && env['CI'] !== 'false';
   // Drawing on a terminal of unknown size would clear the screen.
   const isLargeEnough = stderr.isTTY === true && (stderr.rows ?? 0) >= 5 && (stderr.columns ?? 0) >= 20;
-  return mode === 'live' && !verbose && isLargeEnough && env['TERM'] !== 'dumb' && !inCi;
+  return live && !verbose && isLargeEnough && env['TERM'] !== 'dumb' && !inCi;
 }
 
 function lineView({ stderr, verbose }: EventViewOptions): EventView {
@@ -91,7 +91,7 @@ function lineView({ stderr, verbose }: EventViewOptions): EventView {
         if (performance.now() < nextProgressMs) return;
         nextProgressMs = performance.now() + progressLineIntervalMs;
       }
-      const line = eventLine(event, verbose ? 'verbose' : 'normal');
+      const line = eventLine(event, verbose);
       if (line !== null) stderr.write(fitToTerminal(`${oneLine(line)}\n`, stderr));
     },
     close: () => undefined,

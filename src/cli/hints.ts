@@ -1,8 +1,6 @@
 // Hints for mistyped commands and for the habits of other tools. They are never aliases, because a wrong guess could
 // delete data.
 import { nearestName } from '../core/base/text.ts';
-import type { NextCommand } from '../core/errors/classes.ts';
-import type { Failure } from '../core/errors/result.ts';
 
 /** Suggests commands for an unknown name, with the most likely first. */
 export function suggestCommands(input: string, names: readonly string[]): readonly string[] {
@@ -24,25 +22,6 @@ export function optionHint(command: string, option: string): string | null {
   const [flag = ''] = option.split('=');
   const found = foreignOptions.find((each) => each.commands.includes(command) && each.flags.includes(flag));
   return found?.hint ?? null;
-}
-
-/**
- * Vagrant takes the node before the snapshot name. Returns the command in Paddock's order if the failure and the lab's
- * nodes show that the two were swapped.
- */
-export function reorderedSnapshotCommand(
-  command: string,
-  args: readonly string[],
-  { failures, nodes }: { readonly failures: readonly Failure[]; readonly nodes: readonly string[] },
-): NextCommand | null {
-  const [node = '', name = ''] = args;
-  if (args.length !== 2 || !nodes.includes(node)) return null;
-  const isSwapped = failures.some(
-    (each) =>
-      (command === 'snapshot save' && each.reason === 'unknown_node' && each.name === name) ||
-      (command === 'snapshot restore' && each.reason === 'snapshot_not_found' && each.known.includes(name)),
-  );
-  return isSwapped ? [...command.split(' '), name, node] : null;
 }
 
 interface ForeignOption {

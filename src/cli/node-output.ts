@@ -1,20 +1,21 @@
 // Presents the output of a command or script that runs on several nodes.
+import type { OutputSink } from '../api/context.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { ProvisionReport } from '../core/report/reports.ts';
-import type { NodeOutput } from '../engine/commands/exec.ts';
 import { LinePrefixer } from '../ui/progress.ts';
-import { type CommandOutcome, type OutputChunk, success } from './command.ts';
+import { success } from '../ui/outcomes.ts';
+import { type CommandOutcome, type OutputChunk } from './command.ts';
 import { openChannel } from './streaming.ts';
 
 /** Starts `run` and streams its output, with each line prefixed by its node name. */
 export function streamNodeOutput(
-  labels: 'always' | 'if_several',
-  run: (onOutput: (output: NodeOutput) => Promise<void>) => Promise<CommandOutcome>,
+  { labelSingleNode }: { readonly labelSingleNode: boolean },
+  run: (onOutput: OutputSink) => Promise<CommandOutcome>,
 ): CommandOutcome {
   const channel = openChannel<OutputChunk>();
   const prefixers = new Map<string, LinePrefixer>();
-  const onOutput = ({ node, nodeCount, from, text }: NodeOutput): Promise<void> => {
-    if (labels === 'if_several' && nodeCount === 1) return channel.send({ to: from, text });
+  const onOutput: OutputSink = ({ node, nodeCount, from, text }) => {
+    if (!labelSingleNode && nodeCount === 1) return channel.send({ to: from, text });
     const prefixer = prefixers.get(`${from} ${node}`) ?? new LinePrefixer(`${node} | `);
     prefixers.set(`${from} ${node}`, prefixer);
     const lines = prefixer.add(text);
@@ -40,11 +41,11 @@ export function nodesOutcome(
   if (!result.ok) return { kind: 'failed', failures: result.failures, report: null };
   const { status, nodes } = result.value;
   const { text, exit } = summarize(result.value);
-  const document = {
+  const json = {
     status,
     nodes: nodes.map(({ failure: problem, ...node }) => ({ ...node, reason: problem?.reason ?? null })),
   };
-  if (status === 'complete') return success({ document, text });
+  if (status === 'complete') return success({ json, text });
   const failures = nodes.flatMap((node) => node.failure ?? []);
-  return { kind: 'failed', failures, report: { document, text, status }, ...(exit === null ? {} : { exit }) };
+  return { kind: 'failed', failures, report: { json, text, status }, ...(exit === null ? {} : { exit }) };
 }

@@ -4,6 +4,14 @@ import type { ManifestLocation } from '../api/manifest.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { ArgumentSpec, Invocation, OptionSpec } from './command.ts';
 
+export interface ChangeOptions {
+  readonly nodes: readonly string[] | null;
+  readonly parallel: number | undefined;
+  readonly yes: boolean;
+  readonly wait: boolean;
+  readonly expectPlan: string | null;
+}
+
 export const globalOptions: readonly OptionSpec[] = [
   { flags: '--json', description: 'Print the result as JSON' },
   { flags: '--yaml', description: 'Print the result as YAML' },
@@ -42,28 +50,34 @@ export const parallelOption: OptionSpec = {
   description: 'Maximum number of nodes at a time (default: 32)',
 };
 
-/** For commands that apply a manifest. They use its groups, which may differ from those of the lab. */
-export const selectorsArgument: ArgumentSpec = {
+/** For commands that run steps on several nodes. */
+export const stepParallelOption: OptionSpec = {
+  ...parallelOption,
+  description: 'Maximum number of nodes at a time (default: depends on the host)',
+};
+
+export const nodesArgument: ArgumentSpec = {
   name: 'node',
   required: false,
   variadic: true,
   description: 'Node or group names (default: all nodes)',
 };
 
-export const nodesArgument: ArgumentSpec = { ...selectorsArgument, selects: 'nodes' };
-
 export const nodeArgument: ArgumentSpec = {
   name: 'node',
   required: true,
   variadic: false,
   description: 'Node name',
-  selects: 'node',
 };
 
 /** Returns the value of an option, or null if the option was not given. */
 export function textOption({ options }: Pick<Invocation, 'options'>, name: string): string | null {
   const value = options[name];
   return typeof value === 'string' ? value : null;
+}
+
+export function flag({ options }: Pick<Invocation, 'options'>, name: string): boolean {
+  return options[name] === true;
 }
 
 /** Returns the values of a repeatable option. */
@@ -82,6 +96,19 @@ export function parallelLimit(invocation: Invocation): Result<number | undefined
 /** Returns the node names on the command line, or null for all nodes. */
 export function selectedNodes({ arguments: names }: Pick<Invocation, 'arguments'>): readonly string[] | null {
   return names.length === 0 ? null : names;
+}
+
+/** Reads the arguments and options that the commands which change nodes share. Absent options have their defaults. */
+export function changeRequest(invocation: Invocation): Result<ChangeOptions> {
+  const parallel = parallelLimit(invocation);
+  if (!parallel.ok) return parallel;
+  return ok({
+    nodes: selectedNodes(invocation),
+    parallel: parallel.value,
+    yes: flag(invocation, 'yes'),
+    wait: invocation.options['wait'] !== false,
+    expectPlan: textOption(invocation, 'expectPlan'),
+  });
 }
 
 export function manifestLocation(invocation: Invocation): ManifestLocation {

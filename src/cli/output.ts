@@ -6,25 +6,24 @@ import { fitToTerminal, type TextDestination } from '../core/base/wrap.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import { type InvocationOptions, commandFailureJson, type CommandFailureJson, failureLines } from '../ui/errors.ts';
-import { type ColorMode, escapeForTerminal, escapeKeepingColor, jsonText } from '../ui/format.ts';
-import type { CommandOutcome, Output, OutputFormat } from './command.ts';
+import { escapeForTerminal, escapeKeepingColor, jsonText } from '../ui/format.ts';
+import { type FailedOutcome, failedOutcomeJson, type Output } from '../ui/outcomes.ts';
+import type { CommandOutcome, OutputFormat } from './command.ts';
 
 export interface Presentation {
   readonly format: OutputFormat;
   readonly streams: Streams;
   readonly commandOptions: InvocationOptions;
-  readonly color: ColorMode;
+  readonly color: boolean;
   /** Overrides the exit status of every failure. */
   readonly failureExit: number | null;
 }
-
-type FailedOutcome = Extract<CommandOutcome, { readonly kind: 'failed' }>;
 
 type StreamOutcome = Extract<CommandOutcome, { readonly kind: 'stream' }>;
 
 /**
  * Prints the outcome of a command and returns the exit status. With `--json` or `--yaml`, stdout receives exactly one
- * document, whether the command succeeded or failed.
+ * value, whether the command succeeded or failed.
  */
 export async function present(outcome: CommandOutcome, presentation: Presentation): Promise<number> {
   switch (outcome.kind) {
@@ -78,26 +77,14 @@ async function presentStream({ chunks, end }: StreamOutcome, presentation: Prese
   return exitAfterWrite(writeStatus, end === undefined ? 0 : await present(await end(), presentation), presentation);
 }
 
-/** Describes a failed command for the CLI and the library, including the failed nodes and the command to retry. */
-export function failedOutcomeJson(outcome: FailedOutcome, options: InvocationOptions): CommandFailureJson {
-  const { report, firstSuggestion = null } = outcome;
-  const failed = commandFailureJson(outcome.failures, options);
-  const failures = failed.failures.map((each, index) => {
-    const node = report?.failureNodes?.[index] ?? null;
-    return node === null || each.nodes.length > 0 ? each : { ...each, nodes: [node] };
-  });
-  const next = [...new Set([firstSuggestion, ...failed.next, report?.retry ?? null])].filter((line) => line !== null);
-  return { ...failed, failures, next };
-}
-
 async function presentFailure(outcome: FailedOutcome, presentation: Presentation): Promise<number> {
   const failed = failedOutcomeJson(outcome, presentation.commandOptions);
   const { report } = outcome;
   // A partial or cancelled status is more specific than the error class.
   const error = report === null || report.status === 'error' ? failed.error : report.status;
   // The report has more detailed `failures` and `nodes`, so its keys take precedence.
-  const document = { ...failed, error, ...(typeof report?.document === 'object' ? report.document : {}) };
-  const written = await writeResult({ document, text: report?.text ?? '' }, presentation);
+  const json = { ...failed, error, ...(typeof report?.json === 'object' ? report.json : {}) };
+  const written = await writeResult({ json, text: report?.text ?? '' }, presentation);
   const { failures } = commandFailureJson(
     [...outcome.failures, ...outputFailures(written)],
     presentation.commandOptions,
@@ -126,10 +113,10 @@ async function writeResult(output: Output, { format, streams, color }: Presentat
       return write(streams.stdout, `${escapeKeepingColor(output.text, color)}\n`);
     }
     case 'json':
-      return writeVerbatim(streams.stdout, jsonText(output.document));
+      return writeVerbatim(streams.stdout, jsonText(output.json));
     case 'yaml': {
       const { yamlText } = await import('../ui/yaml.ts');
-      return writeVerbatim(streams.stdout, yamlText(output.document));
+      return writeVerbatim(streams.stdout, yamlText(output.json));
     }
     default:
       return unreachable(format);

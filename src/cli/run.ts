@@ -1,29 +1,30 @@
 // Runs one command line, from parsing to output and exit status.
-import { compose, composeNewFiles, composeReadOnly, composeSshConfig } from '../api/compose.ts';
-import type { Environment, Streams } from '../api/environment.ts';
+import { composeNewFiles } from '../api/compose.ts';
+import { describeLab, type Environment, type Streams } from '../api/environment.ts';
+import { changesLab, chooseLab, type LabChoice } from '../api/lab-choice.ts';
+import { describeException, finishCall, openContext } from '../api/open-context.ts';
+import { selectLab } from '../api/select-lab.ts';
 import { oneLine } from '../core/base/text.ts';
 import { failure, type Result } from '../core/errors/result.ts';
-import type { DisplayEvent, Event } from '../core/events.ts';
-import { warning } from '../core/warnings/catalog.ts';
+import type { Event } from '../core/events.ts';
 import { escapeForTerminal } from '../ui/format.ts';
+import { failureOptions, success } from '../ui/outcomes.ts';
 import { eventLine } from '../ui/progress.ts';
+import { otherProjectOf, withLabDetails } from '../ui/results.ts';
 import { toDisplayEvent } from '../ui/warnings.ts';
 import { commands } from './command-table.ts';
 import {
-  type ArgumentSpec,
   type Command,
   type CommandOutcome,
   type GlobalOptions,
   type Invocation,
   type OutputFormat,
-  success,
+  runCommand,
+  suggestionContext,
 } from './command.ts';
-import { userSshConfig } from './commands/connections.ts';
 import { versionCommand } from './commands/setup.ts';
 import { type EventView, openEventView, withInterruptNotice } from './event-view.ts';
-import { chooseLab, type LabChoice, splitQualifiedNode, withLabDetails } from './lab-choice.ts';
-import { runCommand } from './node-arguments.ts';
-import { suggestionOptionsAfter } from './outcomes.ts';
+import { fileOption, flag, textOption } from './options.ts';
 import { present, type Presentation, writeAll } from './output.ts';
 import {
   type CommandInput,
@@ -36,16 +37,15 @@ import {
 interface CliHost {
   readonly process: Streams & { readonly env: Invocation['env']; cwd(): string };
   readonly signal: AbortSignal;
-  /** Replaces the progress view, and receives the warnings and notes that would be printed. */
-  readonly onEvent?: (event: DisplayEvent) => void;
-  /** `--lab` only repeats an earlier selection by directory, so it does not count as the user's choice. */
-  readonly labInferred?: boolean;
-  /** Replaces the prompts. */
-  readonly approver?: Environment['approver'];
 }
 
 interface Execution extends Pick<Presentation, 'commandOptions'> {
   readonly outcome: CommandOutcome;
+}
+
+interface Call {
+  readonly command: Command;
+  readonly invocation: Invocation;
 }
 
 interface CliPresentation extends Presentation {
@@ -68,7 +68,7 @@ export async function runCli(argv: readonly string[], host: CliHost): Promise<nu
   const views: EventView[] = [];
   try {
     if (line.kind === 'help')
-      return await present(success({ document: { help: line.text }, text: line.text }), presentation);
+      return await present(success({ json: { help: line.text }, text: line.text }), presentation);
     if (line.kind === 'invalid')
       return await present({ kind: 'failed', failures: line.failures, report: null }, presentation);
     const { command, input } =
@@ -79,46 +79,81 @@ export async function runCli(argv: readonly string[], host: CliHost): Promise<nu
     closeViews(views);
     const { problem, stack } = describeException(error);
     if (presentation.global.verbose) await writeAll(host.process.stderr, `${escapeForTerminal(stack)}\n`);
-    return present({ kind: 'failed', failures: [failure('internal_error', { problem })], report: null }, presentation);
+    return await present(
+      { kind: 'failed', failures: [failure('internal_error', { problem })], report: null },
+      presentation,
+    );
+  } finally {
+    // A command that streams its output opens its view late.
+    closeViews(views);
   }
 }
 
-/** Runs a parsed command for the library, and returns its outcome instead of printing it. */
-export function runEmbedded(line: Extract<CommandLine, { kind: 'run' }>, host: CliHost): Promise<Execution> {
-  const command = line.command.takesGuestCommand === true ? onOneNode(line.command) : line.command;
-  return execute(command, line.input, { host, presentation: createPresentation(line, [], host), views: [] });
-}
-
-/** The library returns the output of one guest command, so a group must have one node. */
-function onOneNode(command: Command): Command {
-  const specs = command.arguments.map(
-    (spec): ArgumentSpec => (spec.selects === 'nodes' ? { ...spec, selects: 'node' } : spec),
-  );
-  return { ...command, arguments: specs };
-}
-
-async function execute(
-  command: Command,
-  input: CommandInput,
-  { host, presentation, views }: Omit<Context, 'choice'>,
-): Promise<Execution> {
+async function execute(command: Command, typed: CommandInput, context: Omit<Context, 'choice'>): Promise<Execution> {
+  const { host, presentation, views } = context;
   const { global, streams } = presentation;
-  const notify = (event: Event): Promise<void> => showNotice(host, toDisplayEvent(event, presentation.commandOptions));
-  const request = await splitQualifiedNode({ ...processContext(host), command, input, global, streams, notify });
-  const choice = await chooseLab(request);
-  const invocation = createInvocation(command, request.input, { host, presentation, views, choice });
+  const notify = async (event: Event): Promise<void> => {
+    const line = eventLine(toDisplayEvent(event, presentation.commandOptions), false);
+    await writeAll(streams.stderr, `${oneLine(line ?? '')}\n`);
+  };
+  const location = { ...processContext(host), home: global.home, lab: global.lab ?? null };
+  const { input, lab } = await splitQualifiedNode(command, typed, location);
+  const choice = await chooseLab({
+    ...location,
+    lab,
+    command: command.name,
+    file: textOption(input, 'file'),
+    needsManifest: command.options.some(({ flags }) => flags === fileOption.flags),
+    interactive: isInteractive(input, presentation),
+    streams,
+    notify,
+  });
+  const invocation = createInvocation(command, input, { ...context, choice });
   const outcome = await runCommand(command, invocation);
   closeViews(views);
-  if (command.changesLab === true) await updateSshConfig(command, invocation, notify);
+  for (const event of await finishCall(command.name, invocation)) await notify(event);
   const commandOptions = await suggestionOptionsAfter(outcome, { command, invocation });
-  const detailed = choice.ok ? withLabDetails(outcome, choice.value, request) : outcome;
-  return { outcome: detailed, commandOptions };
+  return { outcome: choice.ok ? nameLab(outcome, choice.value, { command, invocation }) : outcome, commandOptions };
 }
 
-/** Shows a warning or a note while no progress view is open. */
-async function showNotice({ onEvent, process }: CliHost, event: DisplayEvent): Promise<void> {
-  if (onEvent !== undefined) onEvent(event);
-  else await writeAll(process.stderr, `${oneLine(eventLine(event, 'normal') ?? '')}\n`);
+/** Rewrites `ssh NODE.LAB` as `--lab LAB ssh NODE` if that lab exists. Node names contain no dots. */
+async function splitQualifiedNode(
+  command: Command,
+  input: CommandInput,
+  location: Pick<Environment, 'env' | 'cwd' | 'home'> & { readonly lab: string | null },
+): Promise<{ readonly input: CommandInput; readonly lab: string | null }> {
+  const unchanged = { input, lab: location.lab };
+  const [first = '', ...rest] = input.arguments;
+  const [, node, lab] = /^([\w-]+)\.([\w-]+)$/u.exec(first) ?? [];
+  if (command.takesGuestCommand !== true || flag(input, 'all')) return unchanged;
+  if (node === undefined || lab === undefined) return unchanged;
+  const selected = await selectLab({ ...location, lab: location.lab ?? lab, file: null });
+  if (!selected.ok || selected.value.name !== lab) return unchanged;
+  return { lab, input: { ...input, arguments: [node, ...rest] } };
+}
+
+function isInteractive({ options }: CommandInput, { streams, format }: Presentation): boolean {
+  const isScripted = format !== 'text' || options['yes'] === true || options['expectPlan'] !== undefined;
+  return streams.stdin.isTTY === true && streams.stderr.isTTY === true && !isScripted;
+}
+
+/** Returns the options for the commands that an outcome suggests. */
+export async function suggestionOptionsAfter(
+  outcome: CommandOutcome,
+  { command, invocation }: Call,
+): Promise<Presentation['commandOptions']> {
+  if (outcome.kind !== 'failed') return invocation.commandOptions;
+  const readsManifest = command.options.includes(fileOption);
+  return failureOptions(outcome.failures, { ...suggestionContext(invocation), readsManifest });
+}
+
+/** Adds the lab's details, and starts the text of `status`, `plan` and a deletion preview with the lab's name. */
+function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command: { name }, invocation }: Call): CommandOutcome {
+  if (outcome.kind !== 'result' && outcome.kind !== 'failed') return outcome;
+  const detailed = withLabDetails(outcome, { command: name, lab: lab.name, otherProject: invocation.otherProject });
+  const hasHeading = name === 'status' || name === 'plan' || (changesLab(name) && flag(invocation, 'dryRun'));
+  if (detailed.kind !== 'result' || lab.name === null || !hasHeading) return detailed;
+  return { ...detailed, text: [describeLab(lab), detailed.text].join('\n\n') };
 }
 
 function closeViews(views: EventView[]): void {
@@ -142,7 +177,7 @@ function createPresentation(line: CommandLine, argv: readonly string[], host: Cl
     format: global.format,
     streams: host.process,
     commandOptions: { file: typeof file === 'string' ? file : null, home: global.home },
-    color: supportsColor(host) ? 'color' : 'plain',
+    color: supportsColor(host),
     failureExit: commands.find((command) => command.name === name)?.failureExit ?? null,
   };
 }
@@ -170,44 +205,32 @@ function createInvocation(
   const { color, global, streams } = presentation;
   const commandOptions = { ...presentation.commandOptions, lab: choice.ok ? choice.value.labOption : null };
   const shared = processContext(host);
-  const openView = async (): Promise<EventView['emit']> => {
-    const mode = command.showsProgress === true && global.format === 'text' ? 'live' : 'lines';
-    const options = { stderr: streams.stderr, env: shared.env, verbose: global.verbose, mode } as const;
-    const view = withInterruptNotice(await openEventView(options), host.signal);
-    views.push(view);
-    return (event) => {
-      view.emit(event);
-    };
-  };
   const environment: Environment = {
     ...shared,
     streams,
     home: global.home,
-    ...(choice.ok && {
-      selected: host.labInferred === true ? { ...choice.value.lab, selectedBy: 'directory' } : choice.value.lab,
-    }),
+    ...(choice.ok && { selected: choice.value.lab }),
     async openEvents() {
-      const show = host.onEvent ?? (await openView());
+      const live = command.showsProgress === true && global.format === 'text';
+      const options = { stderr: streams.stderr, env: shared.env, verbose: global.verbose, live };
+      const view = withInterruptNotice(await openEventView(options), host.signal);
+      views.push(view);
       return {
         emit: (event) => {
-          show(toDisplayEvent(event, commandOptions));
+          view.emit(toDisplayEvent(event, commandOptions));
         },
       };
     },
-    ...(host.approver !== undefined && { approver: host.approver }),
   };
   return {
     ...input,
-    ...shared,
+    ...openContext(choice, environment),
     global,
     commandOptions,
-    ...(choice.ok && choice.value.conflict !== null && { otherProject: choice.value.conflict }),
+    otherProject: choice.ok ? otherProjectOf(choice.value, commandOptions.file) : undefined,
     color,
     environment,
     newFiles: composeNewFiles,
-    readOnlyPorts: () => (choice.ok ? composeReadOnly(environment) : choice),
-    sshConfigPorts: () => (choice.ok ? composeSshConfig(environment) : choice),
-    ports: () => (choice.ok ? compose(environment) : Promise.resolve(choice)),
   };
 }
 
@@ -222,24 +245,4 @@ function workingDirectory(host: CliHost): string | null {
   } catch {
     return null;
   }
-}
-
-/** Failures are only warnings, because the command itself has already finished. */
-async function updateSshConfig(
-  command: Command,
-  { env, sshConfigPorts }: Invocation,
-  notify: (event: Event) => Promise<void>,
-): Promise<void> {
-  const ports = sshConfigPorts();
-  if (!ports.ok) return;
-  const { refreshSshConfig } = await import('../engine/commands/access.ts');
-  const failures = await refreshSshConfig(ports.value, { command: command.name, config: userSshConfig(env).path });
-  for (const cause of failures)
-    await notify({ kind: 'warning', node: null, warning: warning('ssh_config_not_updated', { causes: [cause] }) });
-}
-
-export function describeException(error: unknown): { readonly problem: string; readonly stack: string } {
-  if (!(error instanceof Error)) return { problem: String(error), stack: '' };
-  const [line = ''] = error.message.split('\n');
-  return { problem: line, stack: error.stack ?? '' };
 }

@@ -38,6 +38,7 @@ const rules = {
   nodes: list,
   onEvent: callback,
   options: ['an object', isRecord],
+  parallel: ['a whole number of at least 1', (value) => Number.isSafeInteger(value) && Number(value) >= 1],
   path: text,
   preserve: flag,
   recursive: flag,
@@ -46,6 +47,7 @@ const rules = {
   shares: flag,
   signal: ['an AbortSignal', (value) => isRecord(value) && 'aborted' in value && 'addEventListener' in value],
   temporary: flag,
+  wait: flag,
   yes: flag,
 } satisfies Record<string, Rule>;
 

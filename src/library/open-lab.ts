@@ -1,9 +1,7 @@
-// The library's entry point. Each method checks its arguments and runs a command from the CLI's command table.
-import { isAbsolute } from 'node:path';
+// The library's entry point. Each method checks its arguments and sends a request for an operation to a worker.
+import type { RequestOf, ResultOf } from '../api/operations.ts';
+import type { WorkerOperation } from '../api/worker-protocol.ts';
 import type { OperationReport, StatusReport, WithWarningText } from '../core/report/reports.ts';
-import type { SnapshotListReport } from '../core/report/snapshots.ts';
-import type { NetworkFault } from '../core/state/network-faults.ts';
-import type { CapturedOutput } from '../engine/commands/exec.ts';
 import type { planJson } from '../ui/plan.ts';
 import { type ArgumentName, checked, checkOptions } from './arguments.ts';
 import { type Call, openSession, type Session } from './session.ts';
@@ -14,43 +12,42 @@ export { PaddockError } from './error.ts';
 const commands = {
   plan: { accepts: ['nodes'], readsManifest: true, concurrent: true },
   status: { accepts: ['nodes'], concurrent: true },
-  up: { accepts: ['nodes', 'expectPlan'], readsManifest: true },
-  resize: { accepts: ['nodes', 'expectPlan', 'restart'], readsManifest: true },
-  reload: { accepts: ['nodes', 'expectPlan', 'shares'], readsManifest: true },
-  recreate: { accepts: ['nodes', 'expectPlan', 'yes', 'approve'], readsManifest: true },
-  start: { accepts: ['nodes'] },
-  stop: { accepts: ['nodes', 'force'] },
-  restart: { accepts: ['nodes'] },
-  suspend: { accepts: ['nodes'] },
-  resume: { accepts: ['nodes', 'keepClock', 'setClock'] },
-  destroy: { accepts: ['nodes', 'yes', 'approve'] },
-  purge: { accepts: ['yes', 'approve'] },
+  up: { accepts: ['nodes', 'expectPlan', 'parallel'], readsManifest: true },
+  resize: { accepts: ['nodes', 'expectPlan', 'restart', 'parallel'], readsManifest: true },
+  reload: { accepts: ['nodes', 'expectPlan', 'shares', 'parallel'], readsManifest: true },
+  recreate: { accepts: ['nodes', 'expectPlan', 'yes', 'approve', 'parallel'], readsManifest: true },
+  start: { accepts: ['nodes', 'parallel'] },
+  stop: { accepts: ['nodes', 'force', 'parallel'] },
+  restart: { accepts: ['nodes', 'parallel'] },
+  suspend: { accepts: ['nodes', 'parallel'] },
+  resume: { accepts: ['nodes', 'keepClock', 'setClock', 'wait', 'parallel'] },
+  destroy: { accepts: ['nodes', 'yes', 'approve', 'parallel'] },
+  purge: { accepts: ['yes', 'approve', 'parallel'] },
   exec: { accepts: ['input'], concurrent: true },
   cp: { accepts: ['recursive', 'preserve'], concurrent: true },
-  'snapshot save': { accepts: ['nodes', 'diskOnly'] },
+  'snapshot save': { accepts: ['nodes', 'diskOnly', 'parallel'] },
   'snapshot list': { accepts: [], concurrent: true },
-  'snapshot restore': { accepts: ['yes', 'approve', 'keepClock'] },
-  'snapshot delete': { accepts: ['yes', 'approve'] },
+  'snapshot restore': { accepts: ['yes', 'approve', 'keepClock', 'wait', 'parallel'] },
+  'snapshot delete': { accepts: ['yes', 'approve', 'parallel'] },
   'network partition': { accepts: [] },
   'network delay': { accepts: ['lossPercent'] },
   'network heal': { accepts: ['nodes'] },
-} satisfies Record<string, Pick<Call, 'readsManifest' | 'concurrent'> & { accepts: ArgumentName[] }>;
+} satisfies Record<WorkerOperation, Pick<Call, 'readsManifest' | 'concurrent'> & { accepts: ArgumentName[] }>;
 
-type CommandName = keyof typeof commands;
-
-/** The JSON results of commands that return no OperationReport. The compiler checks the public types against them. */
-interface Documents
-  extends Record<'network partition' | 'network delay' | 'network heal', { readonly faults: readonly NetworkFault[] }> {
+/** The results that differ from the operation's own. The compiler checks the public types against them. */
+interface Rendered {
   plan: ReturnType<typeof planJson>;
   status: WithWarningText<StatusReport>;
-  exec: CapturedOutput;
-  cp: unknown;
-  'snapshot list': SnapshotListReport;
 }
 
-type DocumentOf<Name> = Name extends keyof Documents ? Documents[Name] : WithWarningText<OperationReport>;
+type JsonOf<Name extends WorkerOperation> = Name extends keyof Rendered
+  ? Rendered[Name]
+  : ResultOf<Name> extends { readonly report: OperationReport }
+    ? WithWarningText<OperationReport>
+    : ResultOf<Name>;
 
-type Options = Public.ApplyOptions & Public.ApprovalOptions & Pick<Call, 'input'> & { readonly lossPercent?: number };
+/** The options that are not part of the request. */
+type ContextOptions = Pick<Call, 'signal' | 'onEvent' | 'approve' | 'input'>;
 
 export async function openLab(openOptions: Public.OpenOptions = {}): ReturnType<typeof Public.openLab> {
   const session = await openSession(openOptions);
@@ -78,69 +75,54 @@ export async function openLab(openOptions: Public.OpenOptions = {}): ReturnType<
 }
 
 function nodeMethods(session: Session, node: string): Public.LabNode {
-  const onGuest = (path: string): string => `${node}:${checked('path', path)}`;
-  // The prefix keeps `a:b` from naming a node.
-  const onHost = (path: string): string => (isAbsolute(checked('path', path)) ? path : `./${path}`);
+  const copy = async (direction: RequestOf<'cp'>['direction'], from: string, to: string, options?: ContextOptions) => {
+    const paths = { direction, node, sources: [checked('path', from)], destination: checked('path', to) };
+    await run(session, 'cp', options, paths);
+  };
   return {
     async exec(argv, options) {
-      const { exitStatus, stdout, stderr, truncated } = await run(session, 'exec', options, [
+      const { exitStatus, stdout, stderr, truncated } = await run(session, 'exec', options, {
         node,
-        ...checked('argv', argv),
-      ]);
+        argv: checked('argv', argv),
+      });
       return { exitCode: exitStatus, stdout, stderr, truncated };
     },
-    async upload(hostPath, guestPath, options) {
-      await run(session, 'cp', options, [onHost(hostPath), onGuest(guestPath)]);
-    },
-    async download(guestPath, hostPath, options) {
-      await run(session, 'cp', options, [onGuest(guestPath), onHost(hostPath)]);
-    },
+    upload: (hostPath, guestPath, options) => copy('to_node', hostPath, guestPath, options),
+    download: (guestPath, hostPath, options) => copy('from_node', guestPath, hostPath, options),
   };
 }
 
 function snapshotMethods(session: Session): Public.Lab['snapshots'] {
   return {
-    save: async (name, options) => run(session, 'snapshot save', options, [checked('name', name)]),
+    save: async (name, options) => run(session, 'snapshot save', options, { name: checked('name', name) }),
     list: async (options) => (await run(session, 'snapshot list', options)).snapshots,
-    restore: async (name, options) => run(session, 'snapshot restore', options, [checked('name', name)]),
-    delete: async (name, options) => run(session, 'snapshot delete', options, [checked('name', name)]),
+    restore: async (name, options) => run(session, 'snapshot restore', options, { name: checked('name', name) }),
+    delete: async (name, options) => run(session, 'snapshot delete', options, { name: checked('name', name) }),
   };
 }
 
 function networkMethods(session: Session): Public.Lab['network'] {
   return {
     partition: async (nodes, options) =>
-      (await run(session, 'network partition', options, checked('nodes', nodes))).faults,
+      (await run(session, 'network partition', options, { nodes: checked('nodes', nodes) })).faults,
     async delay(node, delayMs, options) {
-      const args = [checked('node', node), `${checked('delayMs', delayMs)}ms`];
+      const args = { node: checked('node', node), delayMs: checked('delayMs', delayMs) };
       return (await run(session, 'network delay', options, args)).faults;
     },
     heal: async (options) => (await run(session, 'network heal', options)).faults,
   };
 }
 
-async function run<Name extends CommandName>(
+/** The request consists of `args` and the options that are data. */
+async function run<Name extends WorkerOperation>(
   session: Session,
-  command: Name,
-  options: Options = {},
-  args: readonly string[] = [],
-): Promise<DocumentOf<Name>> {
-  const { accepts, ...traits } = commands[command];
-  checkOptions(command, options, accepts);
-  const { nodes = [], signal, onEvent, approve, input, lossPercent, ...flags } = options;
-  const document = await session.call({
-    ...traits,
-    command,
-    arguments: [...args, ...nodes],
-    options: {
-      ...flags,
-      ...(command === 'resize' && { all: nodes.length === 0 }),
-      ...(lossPercent !== undefined && { loss: `${lossPercent}%` }),
-    },
-    signal,
-    onEvent,
-    approve,
-    input,
-  });
-  return document as DocumentOf<Name>;
+  operation: Name,
+  options: ContextOptions = {},
+  args?: RequestOf<Name>,
+): Promise<JsonOf<Name>> {
+  const { accepts, ...traits } = commands[operation];
+  checkOptions(operation, options, accepts);
+  const { signal, onEvent, approve, input, ...fields } = options;
+  const request = { ...fields, ...args };
+  return (await session.call({ ...traits, operation, request, signal, onEvent, approve, input })) as JsonOf<Name>;
 }

@@ -54,7 +54,17 @@ export interface NodeOptions extends CallOptions {
   readonly nodes?: readonly string[] | undefined;
 }
 
-export interface ApplyOptions extends NodeOptions {
+export interface ParallelOptions {
+  /** How many nodes may work at the same time. The default depends on the host. */
+  readonly parallel?: number | undefined;
+}
+
+export interface WaitOptions {
+  /** With `false`, the call returns once the VMs run and does not log in to the guests. */
+  readonly wait?: boolean | undefined;
+}
+
+export interface ApplyOptions extends NodeOptions, ParallelOptions {
   /** Fails unless the plan has this hash. */
   readonly expectPlan?: string | undefined;
 }
@@ -73,7 +83,7 @@ export interface ClockOptions {
   readonly keepClock?: boolean | undefined;
 }
 
-export interface ResumeOptions extends NodeOptions, ClockOptions {
+export interface ResumeOptions extends NodeOptions, ClockOptions, ParallelOptions, WaitOptions {
   /** Sets clocks that were kept, also on running nodes. */
   readonly setClock?: boolean | undefined;
 }
@@ -87,19 +97,19 @@ export interface Lab extends AsyncDisposable {
   resize(options?: ApplyOptions & { readonly restart?: boolean }): Promise<Operation>;
   reload(options?: ApplyOptions & { readonly shares?: boolean }): Promise<Operation>;
   recreate(options?: ApplyOptions & ApprovalOptions): Promise<Operation>;
-  start(options?: NodeOptions): Promise<Operation>;
-  stop(options?: NodeOptions & { readonly force?: boolean }): Promise<Operation>;
-  restart(options?: NodeOptions): Promise<Operation>;
-  suspend(options?: NodeOptions): Promise<Operation>;
+  start(options?: NodeOptions & ParallelOptions): Promise<Operation>;
+  stop(options?: NodeOptions & ParallelOptions & { readonly force?: boolean }): Promise<Operation>;
+  restart(options?: NodeOptions & ParallelOptions): Promise<Operation>;
+  suspend(options?: NodeOptions & ParallelOptions): Promise<Operation>;
   resume(options?: ResumeOptions): Promise<Operation>;
-  destroy(options?: NodeOptions & ApprovalOptions): Promise<Operation>;
-  purge(options?: ApprovalOptions): Promise<Operation>;
+  destroy(options?: NodeOptions & ParallelOptions & ApprovalOptions): Promise<Operation>;
+  purge(options?: ApprovalOptions & ParallelOptions): Promise<Operation>;
   node(name: string): LabNode;
   readonly snapshots: {
-    save(name: string, options?: NodeOptions & { readonly diskOnly?: boolean }): Promise<Operation>;
+    save(name: string, options?: NodeOptions & ParallelOptions & { readonly diskOnly?: boolean }): Promise<Operation>;
     list(options?: CallOptions): Promise<readonly Snapshot[]>;
-    restore(name: string, options?: ApprovalOptions & ClockOptions): Promise<Operation>;
-    delete(name: string, options?: ApprovalOptions): Promise<Operation>;
+    restore(name: string, options?: ApprovalOptions & ParallelOptions & ClockOptions & WaitOptions): Promise<Operation>;
+    delete(name: string, options?: ApprovalOptions & ParallelOptions): Promise<Operation>;
   };
   /** Each method returns all active faults. */
   readonly network: {

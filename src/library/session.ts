@@ -4,13 +4,13 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { SelectedLab } from '../api/environment.ts';
-import type { WorkerRequest } from '../api/worker-protocol.ts';
+import type { OperationCall, WorkerRequest } from '../api/worker-protocol.ts';
 import { checkOptions } from './arguments.ts';
 import { attempt, localError } from './error.ts';
 import type { ApprovalOptions, OpenOptions } from './public-api.ts';
 import { callWorker } from './worker-client.ts';
 
-export interface Call extends Pick<WorkerRequest, 'command' | 'arguments' | 'options'>, Omit<ApprovalOptions, 'yes'> {
+export interface Call extends OperationCall, Omit<ApprovalOptions, 'yes'> {
   readonly readsManifest?: true;
   /** The call takes no lock, so it does not wait for earlier calls. */
   readonly concurrent?: true;
@@ -32,7 +32,7 @@ export async function openSession(options: OpenOptions): Promise<Session> {
   const location = { ...settings.location, home: directory ?? settings.location.home };
   const { signal = new AbortController().signal } = options;
   try {
-    const request = { ...location, command: null, arguments: [], options: { file } };
+    const request = { ...location, call: null, file };
     const { home, name, selectedBy } = (await callWorker(request, { env, signal })) as SelectedLab;
     const selected =
       selectedBy === 'home'
@@ -115,17 +115,20 @@ export class Session {
     const { temporary, location, env } = this.#settings;
     if (temporary !== true) return;
     // The purge has no listeners, because a listener that throws would interrupt it.
-    const request = { ...location, command: 'purge', arguments: [], options: { yes: true } };
+    const request = { ...location, call: { operation: 'purge', request: { yes: true } } } as const;
     await callWorker(request, { env, signal: new AbortController().signal });
     await removeDirectory(this.home);
   }
 
   #run(call: Call, signal: AbortSignal): Promise<unknown> {
     const { location, env, file, manifest, onEvent } = this.#settings;
-    const { options, input } =
-      call.readsManifest === true ? { options: { ...call.options, file }, input: manifest } : call;
+    const { operation, request } = call;
+    const [message, input] =
+      call.readsManifest === true
+        ? [{ call: { operation, request: { ...request, file } }, file }, manifest]
+        : [{ call: { operation, request } }, call.input];
     return callWorker(
-      { ...location, command: call.command, arguments: call.arguments, options },
+      { ...location, ...message },
       { env, signal, input, approve: call.approve, listeners: [onEvent, call.onEvent] },
     );
   }

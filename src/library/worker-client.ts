@@ -24,9 +24,9 @@ interface WorkerOutput {
   readonly callbackErrors: unknown[];
 }
 
-/** Returns the command's JSON result. Settles only after the worker has exited, so the lock is available again. */
+/** Returns the call's JSON result. Settles only after the worker has exited, so the lock is available again. */
 export async function callWorker(request: Omit<WorkerRequest, 'canApprove'>, options: WorkerOptions): Promise<unknown> {
-  const command = request.command ?? 'openLab';
+  const command = request.call?.operation ?? 'openLab';
   if (options.signal.aborted) throw interruptedError(command, options.signal);
   const { reply, stderr, callbackErrors, exit } = await attempt('internal_error', 'cannot start a worker process', () =>
     runWorker({ ...request, canApprove: options.approve !== undefined }, options),
@@ -34,7 +34,7 @@ export async function callWorker(request: Omit<WorkerRequest, 'canApprove'>, opt
   if (callbackErrors.length > 0) throw callbackErrors[0];
   if (reply === null)
     throw localError('internal_error', `the worker process of ${command} exited with ${exit}\n${stderr}`.trim());
-  if (reply.kind === 'result') return reply.document;
+  if (reply.kind === 'result') return reply.json;
   const { signal } = options;
   const { reason } = reply.error;
   // The CLI's messages for these two reasons describe a terminal.

@@ -37,16 +37,16 @@ export interface InvocationOptions {
 
 /** Builds the JSON output of a failed command. `failures` must not be empty. */
 export function commandFailureJson(failures: readonly Failure[], options: InvocationOptions): CommandFailureJson {
-  const documents = failures.map((failure) => failureJson(failure, options));
-  const error = mostSevereClass(documents.map((document) => document.error));
-  const first = documents.find((document) => document.error === error);
+  const described = failures.map((failure) => failureJson(failure, options));
+  const error = mostSevereClass(described.map((each) => each.error));
+  const first = described.find((each) => each.error === error);
   if (first === undefined) throw new Error('a failed command has at least one failure');
   const next = orderSuggestions(failures.flatMap((failure) => describeFailure(failure).next));
   return {
     ...first,
-    nodes: [...new Set(documents.flatMap(({ nodes }) => nodes))],
+    nodes: [...new Set(described.flatMap(({ nodes }) => nodes))],
     next: next.map((command) => formatCommand(command, options)),
-    failures: documents,
+    failures: described,
   };
 }
 

@@ -63,16 +63,13 @@ export function describeShare({ host, guest, readonly }: ShareSpec): string {
   return `shares ${host} at ${guest}, ${readonly ? 'read-only' : 'writable'}`;
 }
 
-/** Whether output may contain color. The caller decides; renderers never inspect the terminal. */
-export type ColorMode = 'color' | 'plain';
-
 const sgrCodes = { bold: 1, faint: 2, red: 31, green: 32, yellow: 33, cyan: 36 } as const;
 const styleSequence = /(\u001b\[(?:0|1|2|31|32|33|36)m)/u;
 
 export type Style = keyof typeof sgrCodes;
 
-export function colorize(text: string, style: Style, mode: ColorMode): string {
-  return mode === 'plain' ? text : `\u001b[${sgrCodes[style]}m${text}\u001b[0m`;
+export function colorize(text: string, style: Style, color: boolean): string {
+  return color ? `\u001b[${sgrCodes[style]}m${text}\u001b[0m` : text;
 }
 
 /** C0 controls except newline and tab, DEL, C1 controls, and the Unicode line and bidirectional controls. */
@@ -85,8 +82,8 @@ export function escapeForTerminal(text: string): string {
 }
 
 /** Escapes control characters but keeps the sequences that `colorize` writes. */
-export function escapeKeepingColor(text: string, mode: ColorMode): string {
-  if (mode === 'plain') return escapeForTerminal(text);
+export function escapeKeepingColor(text: string, color: boolean): string {
+  if (!color) return escapeForTerminal(text);
   return text
     .split(styleSequence)
     .map((part) => (styleSequence.test(part) ? part : escapeForTerminal(part)))
@@ -94,8 +91,8 @@ export function escapeKeepingColor(text: string, mode: ColorMode): string {
 }
 
 /** Serializes a result as JSON that is safe to print even if it contains guest output. */
-export function jsonText(document: unknown): string {
-  return `${escapeQuoted(JSON.stringify(document, null, 2))}\n`;
+export function jsonText(value: unknown): string {
+  return `${escapeQuoted(JSON.stringify(value, null, 2))}\n`;
 }
 
 /** Escapes control characters in JSON or YAML source. They must occur only inside double-quoted strings. */

@@ -5,7 +5,7 @@ import type { DoctorReport } from '../core/report/reports.ts';
 import type { DiskListReport } from '../core/report/schemas.ts';
 import type { SnapshotListReport } from '../core/report/snapshots.ts';
 import { failureJson, formatCommand, type InvocationOptions } from './errors.ts';
-import { colorize, type ColorMode, formatTable, formatTime } from './format.ts';
+import { colorize, formatTable, formatTime } from './format.ts';
 
 const checkStyles = { ok: 'green', limited: 'yellow', missing: 'red' } as const;
 const stateWidth = 9;
@@ -14,7 +14,7 @@ const nameWidth = 15;
 /** Renders each host check with its problems, then the suggested commands and the overall result. */
 export function doctorText(
   report: DoctorReport,
-  view: { readonly commandOptions: InvocationOptions; readonly color: ColorMode },
+  view: { readonly commandOptions: InvocationOptions; readonly color: boolean },
 ): string {
   const { ready, checks } = doctorJson(report, view.commandOptions);
   const indent = ' '.repeat(stateWidth);

@@ -34,7 +34,7 @@ function switchProblem({ state, pid, pending }: SwitchStatus): string {
 export function networkStatusOutput(
   status: NetworkStatus,
   options: InvocationOptions,
-): { readonly document: unknown; readonly text: string } {
+): { readonly json: unknown; readonly text: string } {
   const problems = status.problems
     .map((each) => describeFailure(each))
     .map(({ reason, message, next }) => ({ reason, message, next: next.map((each) => formatCommand(each, options)) }));
@@ -52,7 +52,7 @@ export function networkStatusOutput(
       ? ['note: no node uses the bridge', `  next: ${formatCommand(['network', 'uninstall'], options)}`]
       : []),
   ];
-  return { document: { ...status, problems }, text: lines.join('\n') };
+  return { json: { ...status, problems }, text: lines.join('\n') };
 }
 
 function switchState(observed: NetworkStatus['switch']): string {

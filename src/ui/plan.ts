@@ -15,7 +15,7 @@ import type { DestructionDocument, MissingImage, PlanDocument, ValidateDocument 
 import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import { type InvocationOptions, formatCommand } from './errors.ts';
-import { collapsePortRanges, colorize, type ColorMode, describeShare, type Style } from './format.ts';
+import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
 import { missingImageLine } from './images.ts';
 
 interface PlanView {
@@ -30,7 +30,7 @@ interface PlanView {
 }
 
 /** Renders a plan as a diff, followed by its blockers, the commands that apply it, and a one-line summary. */
-export function planText(plan: Plan, view: PlanView & { readonly color: ColorMode }): string {
+export function planText(plan: Plan, view: PlanView & { readonly color: boolean }): string {
   const { color } = view;
   const section = (title: string, lines: readonly string[]): readonly string[] =>
     lines.length === 0 ? [] : [colorize(title, 'bold', color), ...lines];
@@ -99,7 +99,7 @@ function diffKind({ outcome, settled, effects, changes }: PlanNode): DiffKind {
   return effects.starts && changes.length === 0 ? 'start' : 'update';
 }
 
-function diffLines(nodes: readonly PlanNode[], color: ColorMode): readonly string[] {
+function diffLines(nodes: readonly PlanNode[], color: boolean): readonly string[] {
   const nameWidth = Math.max(...nodes.map(({ name }) => name.length));
   const addressWidth = Math.max(...nodes.map(({ address }) => address.length));
   return nodes.flatMap((node) => {
@@ -306,7 +306,7 @@ export function validateText(manifest: ValidateDocument): string {
 
 /** Describes a valid manifest after inheritance and defaults have been applied. */
 export function validateJson(
-  resolved: ResolvedLab,
+  resolved: Pick<ResolvedLab, 'envelope' | 'runtime' | 'nodes' | 'skipped'>,
   source: PlanSource,
   missingImages: readonly MissingImage[] = [],
 ): ValidateDocument {

@@ -103,7 +103,7 @@ function updateRow(model: LiveModel, { node: nodeName, atMs, stage, result = 'wo
 }
 
 /** Formats an event as a log line. Null if it is hidden at this verbosity. */
-export function eventLine(event: DisplayEvent, detail: 'normal' | 'verbose'): string | null {
+export function eventLine(event: DisplayEvent, verbose: boolean): string | null {
   switch (event.kind) {
     case 'note':
       return event.text;
@@ -114,17 +114,17 @@ export function eventLine(event: DisplayEvent, detail: 'normal' | 'verbose'): st
     case 'waiting':
       return `${prefix(event.node)}waiting for ${event.what} (at most ${formatTimeout(event.timeoutMs)})`;
     case 'checked':
-      return detail === 'verbose' ? checkLine(event) : null;
+      return verbose ? checkLine(event) : null;
     case 'operation_opened':
       return `${event.command}${event.nodes.length === 0 ? '' : `: ${event.nodes.join(', ')}`} (operation ${event.operationId})`;
     case 'step_changed':
-      return stepLine(event, detail);
+      return stepLine(event, verbose);
     case 'node_finished':
       return `${nodeLabel(event.node)}: ${event.result.replaceAll('_', ' ')}${event.detail === null ? '' : ` (${event.detail})`}`;
     case 'node_failed':
       return `${nodeLabel(event.node)}: error: ${describeFailure(event.failure).message}`;
     case 'operation_closed':
-      return detail === 'verbose' ? `operation ${event.operationId}: ${event.status}` : null;
+      return verbose ? `operation ${event.operationId}: ${event.status}` : null;
     default:
       return unreachable(event);
   }
@@ -137,10 +137,10 @@ function checkLine({ name, needs, failures }: Extract<DisplayEvent, { readonly k
 
 type StepChanged = Extract<DisplayEvent, { readonly kind: 'step_changed' }>;
 
-function stepLine(event: StepChanged, detail: 'normal' | 'verbose'): string | null {
+function stepLine(event: StepChanged, verbose: boolean): string | null {
   const { label, milestone } = stepKinds[event.action];
   const line = `${nodeLabel(event.node)}: ${label}${event.disk === null ? '' : ` (${event.disk})`}`;
-  if (detail === 'verbose') return event.state === 'running' ? line : `${line}: ${event.state}`;
+  if (verbose) return event.state === 'running' ? line : `${line}: ${event.state}`;
   return milestone && event.state === 'running' ? line : null;
 }
 

@@ -3,8 +3,8 @@ import { Document, Scalar, visit } from 'yaml';
 import { controlCharacters, escapeQuoted } from './format.ts';
 
 /** Serializes a result as YAML that is safe to print even if it contains guest output. */
-export function yamlText(document: unknown): string {
-  const yaml = new Document(document);
+export function yamlText(value: unknown): string {
+  const yaml = new Document(value);
   visit(yaml, {
     Scalar(_, scalar) {
       // YAML supports escapes only in double-quoted strings.

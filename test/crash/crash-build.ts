@@ -24,7 +24,7 @@ const composing = (composer: string): Plugin => ({
   name: 'composing',
   setup(plan) {
     plan.onResolve({ filter: /\/compose\.ts$/ }, (found) =>
-      found.importer.endsWith('/cli/run.ts') ? { path: join(checkout, 'test/crash', composer) } : undefined,
+      found.importer.endsWith('/api/open-context.ts') ? { path: join(checkout, 'test/crash', composer) } : undefined,
     );
     plan.onResolve({ filter: /\/live-view\.tsx$/ }, (found) => ({ path: found.path, external: true }));
   },

@@ -1,45 +1,28 @@
 // Commands that let other tools reach the nodes: `ssh-config`, `inventory`, `hosts` and `proxy`.
-import { homedir, userInfo } from 'node:os';
-import { join, resolve } from 'node:path';
-import { lastManifestPath, loadManifest, readExtraHosts } from '../../api/manifest.ts';
+import { resolve } from 'node:path';
+import { operations } from '../../api/operations.ts';
+import { userSshConfig } from '../../api/operations/connections.ts';
 import { shellQuote } from '../../core/base/text.ts';
-import { ok, type Result } from '../../core/errors/result.ts';
-import type { AnsibleHost } from '../../core/guest/ansible.ts';
-import { checkSshPath, hostsLines, includeLine } from '../../core/guest/ssh.ts';
-import type { LabState } from '../../core/state/model.ts';
-import { labPaths } from '../../core/state/paths.ts';
-import type { SshConfigPorts } from '../../engine/commands/access.ts';
+import { ok } from '../../core/errors/result.ts';
+import { hostsLines, includeLine } from '../../core/guest/ssh.ts';
 import type { SshNameConflict } from '../../ports/host.ts';
-import type { Layout } from '../../ports/state.ts';
 import { formatCommand } from '../../ui/errors.ts';
+import { success } from '../../ui/outcomes.ts';
 import {
   type Command,
   type CommandResult,
   type Invocation,
   type OutputChunk,
   type OutputFormat,
-  success,
   usageError,
-  withPorts,
 } from '../command.ts';
-import { fileOption, manifestLocation, nodeArgument, resolvePath, textOption } from '../options.ts';
-
-interface LabConfig {
-  readonly text: string;
-  readonly hosts: readonly { readonly names: readonly string[]; readonly port: number; readonly user: string }[];
-}
+import { fileOption, nodeArgument, resolvePath, textOption } from '../options.ts';
 
 interface ConfigTarget {
   readonly path: string;
   readonly notes: readonly string[];
   /** The ssh command that reads this file. */
   readonly ssh: readonly string[];
-}
-
-interface UserSshConfig {
-  readonly path: string;
-  /** The file that ssh reads, if it differs. ssh uses the account's home directory and ignores HOME. */
-  readonly accountConfig: string | null;
 }
 
 export const sshConfigCommand: Command = {
@@ -60,22 +43,17 @@ export const sshConfigCommand: Command = {
       return usageError('--config requires --install or --remove');
     const path = config === null ? ok(null) : resolvePath(invocation, config);
     if (!path.ok) return path;
-    const ports = invocation.sshConfigPorts();
-    if (!ports.ok) return ports;
-    if (remove === true) return removeConfig(ports.value, invocation);
-    const lab = await readLab(invocation, 'ssh-config');
+    if (remove === true) return removeConfig(invocation);
+    if (install === true) return installConfig(invocation);
+    const lab = await operations['ssh-config']({}, invocation);
     if (!lab.ok) return lab;
-    const { sshConfigHosts, renderLabSshConfig } = await import('../../engine/commands/access.ts');
-    const text = renderLabSshConfig(lab.value.layout, lab.value.state);
-    if (!text.ok) return text;
-    const hosts = sshConfigHosts(lab.value.state, lab.value.layout.name);
-    if (install === true) return installConfig(ports.value, invocation, { text: text.value, hosts });
+    const { text, hosts } = lab.value;
     return success({
-      document: {
-        config: text.value,
+      json: {
+        config: text,
         hosts: hosts.map(({ names, port, user }) => ({ names, host: '127.0.0.1', port, user })),
       },
-      text: text.value.replace(/\n$/, ''),
+      text: text.replace(/\n$/, ''),
       verbatim: true,
     });
   },
@@ -99,76 +77,34 @@ export const hostsCommand: Command = {
   ],
   examples: ['paddock hosts', 'paddock hosts --json'],
   async run(invocation) {
-    const lab = await readLab(invocation, 'hosts');
-    if (!lab.ok) return lab;
-    const ports = invocation.readOnlyPorts();
-    if (!ports.ok) return ports;
-    const extra = await readExtraHosts(ports.value, manifestLocation(invocation));
-    if (!extra.ok) return extra;
-    const { labHosts } = await import('../../engine/commands/access.ts');
-    const hosts = [...labHosts(lab.value.state), ...extra.value];
-    return success({ document: { hosts }, text: hostsLines(hosts).join('\n'), verbatim: true });
+    const hosts = await operations.hosts({ file: textOption(invocation, 'file') }, invocation);
+    if (!hosts.ok) return hosts;
+    return success({ json: { hosts: hosts.value }, text: hostsLines(hosts.value).join('\n'), verbatim: true });
   },
 };
 
-/** Locates the user's SSH configuration file. */
-export function userSshConfig(env: Invocation['env']): UserSshConfig {
-  const account = accountHome();
-  const home = env['HOME'] ?? '';
-  const path = join(home === '' ? (account ?? homedir()) : home, '.ssh', 'config');
-  const accountPath = account === null ? path : join(account, '.ssh', 'config');
-  return { path, accountConfig: accountPath === path ? null : accountPath };
-}
-
-/** Returns null if the user has no passwd entry, as in some containers. */
-function accountHome(): string | null {
-  try {
-    return userInfo().homedir;
-  } catch {
-    return null;
-  }
-}
-
-/** Reads the state of an existing lab. The full set of ports is built only to diagnose a missing lab. */
-async function readLab(invocation: Invocation, command: string): Promise<Result<{ layout: Layout; state: LabState }>> {
-  const ports = invocation.sshConfigPorts();
-  if (!ports.ok) return ports;
-  const { readStateOrLastValid } = await import('../../engine/inspect/orphans.ts');
-  const read = await readStateOrLastValid(ports.value);
-  if (!read.ok) return read;
-  const state = read.value.state;
-  if (state?.lab) return ok({ layout: ports.value.layout, state });
-  const allPorts = await invocation.ports();
-  if (!allPorts.ok) return allPorts;
-  const { failWithoutLab } = await import('../../engine/runtime/mutation.ts');
-  return failWithoutLab(allPorts.value, command);
-}
-
-async function installConfig(ports: SshConfigPorts, invocation: Invocation, lab: LabConfig): Promise<CommandResult> {
-  const { sshConfig } = ports;
+async function installConfig(invocation: Invocation): Promise<CommandResult> {
   const target = configTarget(invocation);
-  await sshConfig.updateIncludeAfterMove(target.path);
-  const written = await sshConfig.write(lab.text);
-  if (!written.ok) return written;
-  const included = await sshConfig.include(target.path);
-  const paths = { config: target.path, fragment: sshConfig.fragment };
+  const installed = await operations['ssh-config install']({ config: target.path }, invocation);
+  if (!installed.ok) return installed;
+  const { lab, hosts, fragment, included, conflicts } = installed.value;
+  const paths = { config: target.path, fragment };
   if (!included.ok) {
     // Print the Include line so that the user or a script can add it manually.
-    const line = includeLine(sshConfig.fragment);
-    const report = { document: { ...paths, line }, text: line, status: 'error' as const };
+    const line = includeLine(fragment);
+    const report = { json: { ...paths, line }, text: line, status: 'error' as const };
     return { kind: 'failed', failures: included.failures, report };
   }
-  const conflicts = await sshConfig.conflicts(target.path);
-  const suffix = ports.layout.name === undefined ? '' : `.${ports.layout.name}`;
+  const suffix = lab === null ? '' : `.${lab}`;
   return success({
-    document: { ...paths, outcome: included.value, conflicts },
+    json: { ...paths, outcome: included.value, conflicts },
     text: [
       included.value === 'included'
         ? `${target.path} now includes the lab; Paddock keeps the entries up to date`
         : `${target.path} already includes the lab`,
       ...conflicts.map(conflictWarning),
       ...target.notes,
-      ...lab.hosts.slice(0, 1).map(({ names: [name = ''] }) => `next: ${shellQuote([...target.ssh, name + suffix])}`),
+      ...hosts.slice(0, 1).map(({ names: [name = ''] }) => `next: ${shellQuote([...target.ssh, name + suffix])}`),
     ].join('\n'),
   });
 }
@@ -178,14 +114,14 @@ function conflictWarning({ home, names, takesPrecedence }: SshNameConflict): str
   return `warning: the lab in ${home} also uses ${names.join(', ')}; ${winner} takes precedence for these names`;
 }
 
-async function removeConfig({ sshConfig }: SshConfigPorts, invocation: Invocation): Promise<CommandResult> {
+async function removeConfig(invocation: Invocation): Promise<CommandResult> {
   const { path } = configTarget(invocation);
-  const excluded = await sshConfig.exclude(path);
+  const excluded = await operations['ssh-config remove']({ config: path }, invocation);
   if (!excluded.ok) return excluded;
   return success({
-    document: { config: path, fragment: sshConfig.fragment, outcome: excluded.value },
+    json: { config: path, ...excluded.value },
     text:
-      excluded.value === 'excluded'
+      excluded.value.outcome === 'excluded'
         ? `${path} no longer includes the lab; run ${formatCommand(['ssh-config', '--install'], invocation.commandOptions)} to add it again`
         : `${path} does not include the lab`,
   });
@@ -206,37 +142,17 @@ function configTarget(invocation: Invocation): ConfigTarget {
 }
 
 async function buildInventory(invocation: Invocation): Promise<CommandResult> {
-  const { sshConfigHosts } = await import('../../engine/commands/access.ts');
+  const inventory = await operations.inventory({ file: textOption(invocation, 'file') }, invocation);
+  if (!inventory.ok) return inventory;
   const { connectionInventory, renderConnectionInventory } = await import('../../core/guest/ansible.ts');
-  const lab = await readLab(invocation, 'inventory');
-  if (!lab.ok) return lab;
-  const { layout, state } = lab.value;
-  const usable = checkSshPath(layout.home);
-  if (!usable.ok) return usable;
-  const ports = invocation.readOnlyPorts();
-  if (!ports.ok) return ports;
-  const { file, cwd } = manifestLocation(invocation);
-  const manifest = await loadManifest(ports.value, { file: file ?? (await lastManifestPath(ports.value, cwd)), cwd });
-  if (!manifest.ok) return manifest;
-
-  const connections = sshConfigHosts(state);
-  const hosts = manifest.value.desired.nodes.map(
-    ({ hostKey, spec }): AnsibleHost => ({
-      hostKey,
-      address: spec.address,
-      connection: connections.find(({ names }) => names[0] === spec.name) ?? null,
-    }),
-  );
-  const document = connectionInventory(hosts, {
-    loginKey: layout.absolute(labPaths.loginKey),
-    knownHosts: layout.absolute(labPaths.knownHosts),
-  });
+  const { hosts, ...keyFiles } = inventory.value;
+  const json = connectionInventory(hosts, keyFiles);
   const notes = hosts
     .filter((host) => host.connection === null)
     .map((host) => `# ${host.hostKey} has not been created, so Ansible reports it as unreachable.`);
   const heading = '# Generated by `paddock inventory`. Generate it again after creating or recreating a node.';
-  const text = [heading, ...notes, renderConnectionInventory(document)].join('\n');
-  return success({ document, text, verbatim: true });
+  const text = [heading, ...notes, renderConnectionInventory(json)].join('\n');
+  return success({ json, text, verbatim: true });
 }
 
 export const proxyCommand: Command = {
@@ -246,21 +162,23 @@ export const proxyCommand: Command = {
   arguments: [{ ...nodeArgument, required: false, description: 'Node to connect through (default: any running node)' }],
   options: [{ flags: '-p, --port <port>', description: 'Port to listen on, or 0 for a free port (default: 1080)' }],
   examples: ['paddock proxy', 'paddock proxy meta --port 9050'],
-  run: withPorts(async (ports, invocation) => {
+  async run(invocation) {
     const port = textOption(invocation, 'port') ?? '1080';
     if (!/^\d+$/u.test(port) || Number(port) > 65_535)
       return usageError(`--port ${JSON.stringify(port)}: expected a number from 0 to 65535`);
-    const { serveProxy } = await import('../../engine/commands/proxy.ts');
     const { openChannel } = await import('../streaming.ts');
     const output = openChannel<OutputChunk>();
-    const served = serveProxy(ports, {
-      node: invocation.arguments[0] ?? null,
-      port: Number(port),
-      signal: invocation.signal,
-      onListening: (proxy) => output.send({ to: 'stdout', text: describeProxy(proxy, invocation.global.format) }),
-    }).finally(() => {
-      output.close();
-    });
+    const served = operations
+      .proxy(
+        { node: invocation.arguments[0] ?? null, port: Number(port) },
+        {
+          ...invocation,
+          onListening: (proxy) => output.send({ to: 'stdout', text: describeProxy(proxy, invocation.global.format) }),
+        },
+      )
+      .finally(() => {
+        output.close();
+      });
     return {
       kind: 'stream',
       chunks: output.values,
@@ -270,12 +188,12 @@ export const proxyCommand: Command = {
         return { kind: 'failed', failures: result.failures, report: null };
       },
     };
-  }),
+  },
 };
 
 function describeProxy({ node, port }: { readonly node: string; readonly port: number }, format: OutputFormat): string {
   const url = `socks5h://127.0.0.1:${port}`;
   if (format === 'text') return `listening on ${url} through ${node}; press Ctrl-C to stop\n`;
-  const document = JSON.stringify({ url, port, node });
-  return format === 'json' ? `${document}\n` : `--- ${document}\n...\n`;
+  const json = JSON.stringify({ url, port, node });
+  return format === 'json' ? `${json}\n` : `--- ${json}\n...\n`;
 }

@@ -1,16 +1,22 @@
 // The `disk` subcommands, which manage data disks and their snapshots.
+import { operations, type RequestOf } from '../../api/operations.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
-import type { DiskExportRequest } from '../../engine/commands/disk-read.ts';
-import type { DiskRequest } from '../../engine/commands/disk.ts';
 import { diskListText } from '../../ui/listings.ts';
-import { type ArgumentSpec, type Command, type Invocation, success, usageError, withPorts } from '../command.ts';
-import { nodeArgument, resolvePath, textOption, yesOption } from '../options.ts';
-import { operationOutcome } from '../outcomes.ts';
+import { operationOutcome, success } from '../../ui/outcomes.ts';
+import {
+  type ArgumentSpec,
+  type Command,
+  type CommandResult,
+  type Invocation,
+  suggestionContext,
+  usageError,
+} from '../command.ts';
+import { flag, nodeArgument, resolvePath, textOption, yesOption } from '../options.ts';
 
 const formats = ['qcow2', 'raw'] as const;
 
 const diskArguments: readonly ArgumentSpec[] = [
-  { ...nodeArgument, selects: 'disk owner' },
+  nodeArgument,
   { name: 'disk', required: true, variadic: false, description: 'Mount path of the disk, such as /data' },
 ];
 
@@ -27,12 +33,10 @@ const diskListCommand: Command = {
   arguments: [],
   options: [],
   examples: ['paddock disk list', 'paddock disk list --json'],
-  run: withPorts(async (ports) => {
-    const { listDisks } = await import('../../engine/commands/disk-read.ts');
-    const listed = await listDisks(ports);
-    if (!listed.ok) return listed;
-    return success({ document: listed.value, text: diskListText(listed.value) });
-  }),
+  async run(invocation) {
+    const listed = await operations['disk list']({}, invocation);
+    return listed.ok ? success({ json: listed.value, text: diskListText(listed.value) }) : listed;
+  },
 };
 
 const diskRestoreCommand: Command = {
@@ -43,11 +47,7 @@ const diskRestoreCommand: Command = {
   options: [yesOption],
   examples: ['paddock disk restore meta /data paddock-reset-20260101T120000Z'],
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { restoreDisk } = await import('../../engine/commands/disk.ts');
-    const result = await restoreDisk(ports, diskRequest(invocation));
-    return operationOutcome('disk restore', result, invocation);
-  }),
+  run: (invocation) => changeDisk(invocation, 'disk restore'),
 };
 
 const diskExportCommand: Command = {
@@ -65,13 +65,10 @@ const diskExportCommand: Command = {
   async run(invocation) {
     const request = exportRequest(invocation);
     if (!request.ok) return request;
-    const ports = await invocation.ports();
-    if (!ports.ok) return ports;
-    const { exportDisk } = await import('../../engine/commands/disk-read.ts');
-    const exported = await exportDisk(ports.value, request.value);
+    const exported = await operations['disk export'](request.value, invocation);
     if (!exported.ok) return exported;
     const { node, path, file } = exported.value;
-    return success({ document: exported.value, text: `exported disk ${path} of ${node} to ${file}` });
+    return success({ json: exported.value, text: `exported disk ${path} of ${node} to ${file}` });
   },
 };
 
@@ -82,11 +79,7 @@ const diskDeleteSnapshotCommand: Command = {
   options: [yesOption],
   examples: ['paddock disk delete-snapshot meta /data paddock-reset-20260101T120000Z'],
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { deleteDiskSnapshot } = await import('../../engine/commands/disk.ts');
-    const result = await deleteDiskSnapshot(ports, diskRequest(invocation));
-    return operationOutcome('disk delete-snapshot', result, invocation);
-  }),
+  run: (invocation) => changeDisk(invocation, 'disk delete-snapshot'),
 };
 
 const diskDeleteCommand: Command = {
@@ -96,11 +89,7 @@ const diskDeleteCommand: Command = {
   options: [yesOption],
   examples: ['paddock disk delete meta /data'],
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { deleteRetainedDisk } = await import('../../engine/commands/disk.ts');
-    const result = await deleteRetainedDisk(ports, diskRequest(invocation));
-    return operationOutcome('disk delete', result, invocation);
-  }),
+  run: (invocation) => changeDisk(invocation, 'disk delete'),
 };
 
 export const diskCommands: readonly Command[] = [
@@ -111,7 +100,7 @@ export const diskCommands: readonly Command[] = [
   diskDeleteCommand,
 ];
 
-function exportRequest(invocation: Invocation): Result<DiskExportRequest> {
+function exportRequest(invocation: Invocation): Result<RequestOf<'disk export'>> {
   const [node = '', path = '', file = ''] = invocation.arguments;
   const requested = textOption(invocation, 'format') ?? 'qcow2';
   const format = formats.find((each) => each === requested);
@@ -126,11 +115,20 @@ function exportRequest(invocation: Invocation): Result<DiskExportRequest> {
     snapshot: textOption(invocation, 'snapshot'),
     format,
     to: destination.value,
-    signal: invocation.signal,
   });
 }
 
-function diskRequest({ arguments: args, options, signal }: Invocation): DiskRequest {
-  const [node = '', path = '', snapshot = ''] = args;
-  return { node, path, snapshot, yes: options['yes'] === true, signal };
+async function changeDisk(
+  invocation: Invocation,
+  command: `disk ${'restore' | 'delete-snapshot' | 'delete'}`,
+): Promise<CommandResult> {
+  const [node = '', path = '', snapshot = ''] = invocation.arguments;
+  const change = await operations[command]({ node, path, snapshot, yes: flag(invocation, 'yes') }, invocation);
+  if (!change.ok) return change;
+  const args = [...(change.value.scope ?? []), ...invocation.arguments.slice(1)];
+  return operationOutcome(command, change.value.report, {
+    ...suggestionContext(invocation),
+    arguments: args,
+    options: {},
+  });
 }

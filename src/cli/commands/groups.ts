@@ -1,7 +1,8 @@
 // `groups`: lists the inventory groups that select the nodes of a lab.
+import { operations } from '../../api/operations.ts';
 import { oneLine } from '../../core/base/text.ts';
-import { existingNodeNames, restrictGroups } from '../../core/state/groups.ts';
-import { type Command, success } from '../command.ts';
+import { success } from '../../ui/outcomes.ts';
+import type { Command } from '../command.ts';
 
 export const groupsCommand: Command = {
   name: 'groups',
@@ -10,19 +11,11 @@ export const groupsCommand: Command = {
   arguments: [],
   options: [],
   examples: ['paddock groups', 'paddock groups --json'],
-  async run({ readOnlyPorts, cwd }) {
-    const ports = readOnlyPorts();
-    if (!ports.ok) return ports;
-    const { readLabGroups } = await import('../../api/groups.ts');
-    const lab = await readLabGroups(ports.value, { names: null, cwd });
-    if (!lab.ok) return lab;
-    if (lab.value === null) {
-      const state = await ports.value.store.read();
-      if (!state.ok) return state;
-    }
-    const members = lab.value === null ? [] : restrictGroups(lab.value.groups, existingNodeNames(lab.value.state));
-    const groups = [...members].map(([name, nodes]) => ({ name, nodes })).filter(({ nodes }) => nodes.length > 0);
+  async run(invocation) {
+    const listed = await operations.groups({}, invocation);
+    if (!listed.ok) return listed;
+    const groups = listed.value;
     const lines = groups.map(({ name, nodes }) => `${oneLine(name)}: ${nodes.join(' ')}`);
-    return success({ document: { groups }, text: lines.length === 0 ? 'the lab has no nodes' : lines.join('\n') });
+    return success({ json: { groups }, text: lines.length === 0 ? 'the lab has no nodes' : lines.join('\n') });
   },
 };

@@ -13,15 +13,8 @@ import {
   imageListText,
   imageUpdateText,
 } from '../../ui/images.ts';
-import {
-  type Command,
-  type CommandResult,
-  type Invocation,
-  type Output,
-  success,
-  usageError,
-  withPorts,
-} from '../command.ts';
+import { type Output, success } from '../../ui/outcomes.ts';
+import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
 import { requestedArch } from '../options.ts';
 
 interface ImageInvocation extends Invocation {
@@ -53,7 +46,7 @@ const list: Command = {
   examples: ['paddock image list', 'paddock image list --json'],
   run: withImages(async ({ images }) =>
     outcome(await images.list(), (listing) => ({
-      document: {
+      json: {
         images: listing.images.map((image) => ({ ...imageJson(image), problem: image.problem })),
         damagedRecords: listing.damagedRecords,
         catalog: catalogJson(),
@@ -75,7 +68,7 @@ const info: Command = {
     if (found.value.kind === 'unknown')
       return fail(failure('image_unknown', { selector, nearest: found.value.nearest }));
     const image = imageInfoJson(found.value, arch);
-    return success({ document: { image }, text: imageInfoText(image) });
+    return success({ json: { image }, text: imageInfoText(image) });
   }),
 };
 
@@ -93,7 +86,7 @@ const pull: Command = {
       if (signal.aborted) break;
     }
     return batchOutcome(results, (pulled) => ({
-      document: { images: pulled.map(imageJson) },
+      json: { images: pulled.map(imageJson) },
       text: pulled.map((image) => imageCachedText(image, hostArch)).join('\n'),
     }));
   }),
@@ -122,7 +115,7 @@ const update: Command = {
       if (signal.aborted) break;
     }
     return batchOutcome(results, (updates) => ({
-      document: {
+      json: {
         images: updates.map(({ image, previousDigest }) => ({
           ...imageJson(image),
           previousDigest,
@@ -184,7 +177,7 @@ const remove: Command = {
   examples: ['paddock image rm u22'],
   run: withImages(async ({ images, arch, options, arguments: selectors }) =>
     outcome(await images.remove({ selectors, arch, force: options['force'] === true }), (cleanup) => ({
-      document: cleanup,
+      json: cleanup,
       text: cleanupText(cleanup, { dryRun: false }),
     })),
   ),
@@ -203,7 +196,7 @@ const prune: Command = {
   run: withImages(async ({ images, options }) => {
     const dryRun = options['dryRun'] === true;
     const pruned = await images.prune({ dryRun, all: options['all'] === true, force: options['force'] === true });
-    return outcome(pruned, (cleanup) => ({ document: { dryRun, ...cleanup }, text: cleanupText(cleanup, { dryRun }) }));
+    return outcome(pruned, (cleanup) => ({ json: { dryRun, ...cleanup }, text: cleanupText(cleanup, { dryRun }) }));
   }),
 };
 
@@ -267,7 +260,10 @@ async function importImage({
 }
 
 function withImages(run: (invocation: ImageInvocation) => Promise<CommandResult>): Command['run'] {
-  return withPorts(async ({ images, events, resources }, invocation) => {
+  return async (invocation) => {
+    const ports = await invocation.ports();
+    if (!ports.ok) return ports;
+    const { images, events, resources } = ports.value;
     const requested = requestedArch(invocation);
     if (!requested.ok) return requested;
     const arch = requested.value ?? resources.arch();
@@ -281,7 +277,7 @@ function withImages(run: (invocation: ImageInvocation) => Promise<CommandResult>
       },
     };
     return run({ ...invocation, images, arch, hostArch: resources.arch(), fetchRequest });
-  });
+  };
 }
 
 function outcome<T>(result: Result<T>, render: (value: T) => Output): CommandResult {
@@ -299,7 +295,7 @@ function batchOutcome<T>(results: readonly Result<T>[], render: (values: readonl
 
 function imageOutcome(result: Result<StoredImage>, hostArch: StoredImage['arch']): CommandResult {
   return outcome(result, (image) => ({
-    document: { image: imageJson(image) },
+    json: { image: imageJson(image) },
     text: imageCachedText(image, hostArch),
   }));
 }

@@ -1,14 +1,13 @@
 // Commands that inspect or repair the state: `status`, `history` and `recover`.
-import type { LabPorts } from '../../api/environment.ts';
-import { failure, ok } from '../../core/errors/result.ts';
+import { operations, type RequestOf } from '../../api/operations.ts';
+import { failure } from '../../core/errors/result.ts';
 import { type RecoverReport, adoptedNothing } from '../../core/report/reports.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { adoptText, historyText, operationHistoryText, recoverJson, recoverText } from '../../ui/history.ts';
-import { statusJson, statusText } from '../../ui/status.ts';
-import { suggestedByWarnings } from '../../ui/warnings.ts';
-import { type Command, type CommandResult, type Invocation, success, usageError, withPorts } from '../command.ts';
-import { nodesArgument, selectedNodes, yesOption } from '../options.ts';
-import { suggestionOptions } from '../outcomes.ts';
+import { success, suggestionOptions } from '../../ui/outcomes.ts';
+import { statusOutcome } from '../../ui/results.ts';
+import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
+import { flag, nodesArgument, selectedNodes, yesOption } from '../options.ts';
 
 export const statusCommand: Command = {
   name: 'status',
@@ -16,25 +15,13 @@ export const statusCommand: Command = {
   arguments: [nodesArgument],
   options: [{ flags: '--check', description: 'Also log in to each running node and correct its clock' }],
   examples: ['paddock status', 'paddock status --check', 'paddock status meta --json'],
-  run: withPorts(async (ports, invocation) => {
-    const { status } = await import('../../engine/commands/status.ts');
-    const report = await status(ports, {
-      scope: selectedNodes(invocation),
-      ...(invocation.options['check'] === true ? { guestProbe: { signal: invocation.signal } } : {}),
-    });
-    if (!report.ok) return report;
-    const commandOptions = await suggestionOptions(
-      report.value.nodes.flatMap(({ resize, warnings, guest }) => [
-        resize?.next ?? null,
-        ...suggestedByWarnings([...warnings, ...(guest?.undone ?? [])]),
-      ]),
+  async run(invocation) {
+    const report = await operations.status(
+      { nodes: selectedNodes(invocation), check: flag(invocation, 'check') },
       invocation,
     );
-    return success({
-      document: statusJson(report.value, commandOptions),
-      text: statusText(report.value, commandOptions),
-    });
-  }),
+    return report.ok ? statusOutcome(report.value, suggestionContext(invocation)) : report;
+  },
 };
 
 export const historyCommand: Command = {
@@ -44,12 +31,9 @@ export const historyCommand: Command = {
   options: [],
   examples: ['paddock history', 'paddock history --json'],
   async run(invocation) {
-    const ports = invocation.readOnlyPorts();
-    if (!ports.ok) return ports;
-    const { history } = await import('../../engine/commands/history.ts');
-    const report = await history(ports.value);
+    const report = await operations.history({}, invocation);
     if (!report.ok) return report;
-    return success({ document: report.value, text: historyText(report.value) });
+    return success({ json: report.value, text: historyText(report.value) });
   },
 };
 
@@ -60,16 +44,13 @@ export const historyShowCommand: Command = {
   options: [],
   examples: ['paddock history show 1f0c9a4e'],
   async run(invocation) {
-    const ports = invocation.readOnlyPorts();
-    if (!ports.ok) return ports;
-    const { operationDetails } = await import('../../engine/commands/history.ts');
-    const found = await operationDetails(ports.value, invocation.arguments[0] ?? '');
+    const found = await operations['history show']({ id: invocation.arguments[0] ?? '' }, invocation);
     if (!found.ok) return found;
     const commandOptions = { ...invocation.commandOptions, file: null };
     // `again` is the command that repeats the operation.
     const { again } = found.value;
     return success({
-      document: { ...found.value, again: again === null ? null : formatCommand(again, commandOptions) },
+      json: { ...found.value, again: again === null ? null : formatCommand(again, commandOptions) },
       text: operationHistoryText(found.value, commandOptions),
     });
   },
@@ -98,40 +79,30 @@ export const recoverCommand: Command = {
     if (nodes !== null && !accepted) return usageError('node names can only be used with --accept');
     const shouldAdopt = invocation.options['adopt'] === true;
     if (shouldAdopt && accepted) return usageError('--adopt cannot be used with --accept');
-    const ports = await invocation.ports();
-    if (!ports.ok) return ports;
-    if (shouldAdopt) return runAdopt(ports.value, invocation);
-    const { recover } = await import('../../engine/commands/recover.ts');
-    const report = await recover(ports.value, {
-      dryRun: invocation.options['dryRun'] === true,
-      accept: accepted ? { nodes } : null,
-      yes: invocation.options['yes'] === true,
-      signal: invocation.signal,
-    });
+    const request = { dryRun: flag(invocation, 'dryRun'), yes: flag(invocation, 'yes') };
+    if (shouldAdopt) return runAdopt(request, invocation);
+    const report = await operations.recover({ ...request, nodes, accept: accepted }, invocation);
     if (!report.ok) return report;
     return recoverOutcome(report.value, invocation);
   },
 };
 
-async function runAdopt(ports: LabPorts, { options, signal }: Invocation): Promise<CommandResult> {
-  const { adopt, requireAdopted } = await import('../../engine/commands/adopt.ts');
-  const dryRun = options['dryRun'] === true;
-  const report = await adopt(ports, { yes: options['yes'] === true, dryRun, signal });
-  if (!report.ok) return report;
-  const output = { document: report.value, text: adoptText(report.value, { dryRun }) };
-  const verified = dryRun ? ok(undefined) : await requireAdopted(ports);
-  if (verified.ok) return success(output);
-  const status = adoptedNothing(report.value) ? 'error' : 'partial';
-  return { kind: 'failed', failures: verified.failures, report: { ...output, status } };
+async function runAdopt(request: RequestOf<'adopt'>, invocation: Invocation): Promise<CommandResult> {
+  const adopted = await operations.adopt(request, invocation);
+  if (!adopted.ok) return adopted;
+  const { report, failures } = adopted.value;
+  const output = { json: report, text: adoptText(report, request) };
+  if (failures.length === 0) return success(output);
+  return { kind: 'failed', failures, report: { ...output, status: adoptedNothing(report) ? 'error' : 'partial' } };
 }
 
 async function recoverOutcome(report: RecoverReport, invocation: Invocation): Promise<CommandResult> {
   const steps = report.operations.flatMap((operation) => operation.steps);
   const commandOptions = await suggestionOptions(
     steps.map(({ next }) => next),
-    invocation,
+    suggestionContext(invocation),
   );
-  const output = { document: recoverJson(report, commandOptions), text: recoverText(report, commandOptions) };
+  const output = { json: recoverJson(report, commandOptions), text: recoverText(report, commandOptions) };
   const undecided = report.operations.filter((operation) =>
     operation.steps.some(
       ({ verdict, evidence }) => verdict === 'manual' || (verdict === 'retry' && evidence.seen.kind === 'unknown'),

@@ -2,7 +2,8 @@
 import type { LabSummary } from '../../api/list-labs.ts';
 import { displaySize } from '../../core/base/text.ts';
 import { formatTable } from '../../ui/format.ts';
-import { type ArgumentSpec, type Command, success } from '../command.ts';
+import { success } from '../../ui/outcomes.ts';
+import { type ArgumentSpec, type Command } from '../command.ts';
 import { resolvePath } from '../options.ts';
 
 const labArgument: ArgumentSpec = { name: 'lab', required: true, variadic: false, description: 'Lab name' };
@@ -17,7 +18,7 @@ const listCommand: Command = {
   async run({ environment }) {
     const { listLabs } = await import('../../api/list-labs.ts');
     const labs = await listLabs(environment);
-    return labs.ok ? success({ document: { labs: labs.value }, text: listText(labs.value) }) : labs;
+    return labs.ok ? success({ json: { labs: labs.value }, text: listText(labs.value) }) : labs;
   },
 };
 
@@ -40,7 +41,7 @@ const attachCommand: Command = {
     if (!attached.ok) return attached;
     const { project, previous } = attached.value;
     const change = previous === null || previous === project ? '' : ` (was ${previous})`;
-    return success({ document: attached.value, text: `attached lab ${name} to ${project}${change}` });
+    return success({ json: attached.value, text: `attached lab ${name} to ${project}${change}` });
   },
 };
 
@@ -55,7 +56,7 @@ const forgetCommand: Command = {
     const [name = ''] = invocation.arguments;
     const { forgetLab } = await import('../../api/projects.ts');
     const forgotten = await forgetLab(invocation, name);
-    return forgotten.ok ? success({ document: { lab: name }, text: `removed lab ${name} from the list` }) : forgotten;
+    return forgotten.ok ? success({ json: { lab: name }, text: `removed lab ${name} from the list` }) : forgotten;
   },
 };
 

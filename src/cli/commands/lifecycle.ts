@@ -1,17 +1,26 @@
 // Lifecycle commands that need no manifest: `start`, `stop`, `restart`, `suspend`, `resume`, `destroy` and `purge`.
-import type { StateRequest } from '../../engine/runtime/ports.ts';
+import { operations } from '../../api/operations.ts';
+import { success } from '../../ui/outcomes.ts';
 import { destructionJson, destructionText } from '../../ui/plan.ts';
+import { changeOutcome } from '../../ui/results.ts';
 import {
   type Command,
   type CommandResult,
   type Invocation,
   type OptionSpec,
-  success,
+  suggestionContext,
   usageError,
-  withPorts,
 } from '../command.ts';
-import { expectPlanOption, ignoredYesOption, nodesArgument, selectedNodes, textOption, yesOption } from '../options.ts';
-import { operationOutcome } from '../outcomes.ts';
+import {
+  changeRequest,
+  expectPlanOption,
+  flag,
+  ignoredYesOption,
+  nodesArgument,
+  noWaitOption,
+  stepParallelOption,
+  yesOption,
+} from '../options.ts';
 
 const dryRunOption: OptionSpec = { flags: '--dry-run', description: 'Show what would be deleted and kept' };
 
@@ -19,14 +28,10 @@ export const startCommand: Command = {
   name: 'start',
   summary: 'Start stopped nodes without reading the manifest',
   arguments: [nodesArgument],
-  options: [ignoredYesOption],
+  options: [ignoredYesOption, stepParallelOption],
   examples: ['paddock start', 'paddock start node-1'],
-  changesLab: true,
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { start } = await import('../../engine/commands/lifecycle.ts');
-    return operationOutcome('start', await start(ports, stateRequest(invocation)), invocation);
-  }),
+  run: (invocation) => runLifecycle(invocation, 'start'),
 };
 
 export const stopCommand: Command = {
@@ -36,28 +41,21 @@ export const stopCommand: Command = {
   options: [
     { flags: '--force', description: 'Skip the guest shutdown, and discard suspended memory' },
     ignoredYesOption,
+    stepParallelOption,
   ],
   examples: ['paddock stop', 'paddock stop --force node-1'],
-  changesLab: true,
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { stop } = await import('../../engine/commands/lifecycle.ts');
-    return operationOutcome('stop', await stop(ports, stateRequest(invocation)), invocation);
-  }),
+  run: (invocation) => runLifecycle(invocation, 'stop'),
 };
 
 export const restartCommand: Command = {
   name: 'restart',
   summary: 'Restart nodes without reading the manifest',
   arguments: [nodesArgument],
-  options: [ignoredYesOption],
+  options: [ignoredYesOption, stepParallelOption],
   examples: ['paddock restart', 'paddock restart node-1'],
-  changesLab: true,
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { restart } = await import('../../engine/commands/lifecycle.ts');
-    return operationOutcome('restart', await restart(ports, stateRequest(invocation)), invocation);
-  }),
+  run: (invocation) => runLifecycle(invocation, 'restart'),
 };
 
 export const suspendCommand: Command = {
@@ -65,14 +63,10 @@ export const suspendCommand: Command = {
   summary: 'Save the memory of nodes and end their VMs',
   details: 'A suspended lab survives a host reboot. Continue it with resume, start or up.',
   arguments: [nodesArgument],
-  options: [ignoredYesOption],
+  options: [ignoredYesOption, stepParallelOption],
   examples: ['paddock suspend', 'paddock suspend node-1'],
-  changesLab: true,
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { suspend } = await import('../../engine/commands/lifecycle.ts');
-    return operationOutcome('suspend', await suspend(ports, stateRequest(invocation)), invocation);
-  }),
+  run: (invocation) => runLifecycle(invocation, 'suspend'),
 };
 
 export const resumeCommand: Command = {
@@ -83,19 +77,13 @@ export const resumeCommand: Command = {
   options: [
     { flags: '--keep-clock', description: "Do not set the guests' clocks, now or in later commands" },
     { flags: '--set-clock', description: 'Set clocks that were kept, also on running nodes' },
+    noWaitOption,
     ignoredYesOption,
+    stepParallelOption,
   ],
   examples: ['paddock resume', 'paddock resume node-1 --keep-clock', 'paddock resume --set-clock'],
-  changesLab: true,
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { keepClock, setClock } = invocation.options;
-    if (keepClock === true && setClock === true) return usageError('--keep-clock cannot be used with --set-clock');
-    const kept = keepClock === true ? 'keep' : undefined;
-    const clock = setClock === true ? 'set' : kept;
-    const { resume } = await import('../../engine/commands/lifecycle.ts');
-    return operationOutcome('resume', await resume(ports, stateRequest(invocation), clock), invocation);
-  }),
+  run: (invocation) => runLifecycle(invocation, 'resume'),
 };
 
 export const destroyCommand: Command = {
@@ -110,16 +98,16 @@ export const destroyCommand: Command = {
     { flags: '--purge', description: 'Same as paddock purge' },
     dryRunOption,
     expectPlanOption,
+    stepParallelOption,
   ],
   examples: ['paddock destroy node-3', 'paddock destroy --yes', 'paddock destroy --dry-run --json'],
-  changesLab: true,
   showsProgress: true,
   run(invocation) {
     const purge = invocation.options['purge'] === true;
     if (invocation.arguments.length > 0 && (purge || invocation.options['deletePersistent'] === true)) {
       return usageError(`${purge ? '--purge' : '--delete-persistent'} applies to the whole lab; omit the node names`);
     }
-    return runDestroy(invocation, purge ? 'purge' : 'destroy');
+    return runLifecycle(invocation, purge ? 'purge' : 'destroy');
   },
 };
 
@@ -128,36 +116,30 @@ export const purgeCommand: Command = {
   summary: 'Delete the lab, including all disks, keys and state',
   details: 'Keeps the image cache. Asks for confirmation.',
   arguments: [],
-  options: [yesOption, dryRunOption, expectPlanOption],
+  options: [yesOption, dryRunOption, expectPlanOption, stepParallelOption],
   examples: ['paddock purge', 'paddock purge --dry-run'],
-  changesLab: true,
   showsProgress: true,
-  run: (invocation) => runDestroy(invocation, 'purge'),
+  run: (invocation) => runLifecycle(invocation, 'purge'),
 };
 
-async function runDestroy(invocation: Invocation, command: 'destroy' | 'purge'): Promise<CommandResult> {
-  const ports = await invocation.ports();
-  if (!ports.ok) return ports;
-  const request = stateRequest(invocation);
-  const { destroy, previewDestruction, purge } = await import('../../engine/commands/destroy.ts');
-  if (invocation.options['dryRun'] !== true) {
-    const operation = command === 'purge' ? purge : destroy;
-    return operationOutcome(command, await operation(ports.value, request), invocation);
-  }
-  const preview = await previewDestruction(ports.value, { command, request });
-  if (!preview.ok) return preview;
-  const view = { command, ...preview.value };
-  return success({ document: destructionJson(view), text: destructionText(view) });
-}
+type LifecycleCommand = 'start' | 'stop' | 'restart' | 'suspend' | 'resume' | 'destroy' | 'purge';
 
-function stateRequest(invocation: Invocation): StateRequest {
-  const { options, signal } = invocation;
-  return {
-    scope: selectedNodes(invocation),
-    force: options['force'] === true,
-    yes: options['yes'] === true,
-    deletePersistent: options['deletePersistent'] === true,
-    expectPlan: textOption(invocation, 'expectPlan'),
-    signal,
+async function runLifecycle(invocation: Invocation, command: LifecycleCommand): Promise<CommandResult> {
+  const shared = changeRequest(invocation);
+  if (!shared.ok) return shared;
+  const request = {
+    ...shared.value,
+    force: flag(invocation, 'force'),
+    keepClock: flag(invocation, 'keepClock'),
+    setClock: flag(invocation, 'setClock'),
+    deletePersistent: flag(invocation, 'deletePersistent'),
   };
+  if ((command === 'destroy' || command === 'purge') && flag(invocation, 'dryRun')) {
+    const preview = await operations['destroy preview']({ ...request, command }, invocation);
+    if (!preview.ok) return preview;
+    const view = { command, ...preview.value };
+    return success({ json: destructionJson(view), text: destructionText(view) });
+  }
+  const change = await operations[command](request, invocation);
+  return change.ok ? changeOutcome(command, request, change.value, suggestionContext(invocation)) : change;
 }

@@ -1,19 +1,12 @@
 // `logs`: prints or follows the logs of a lab and its nodes.
-import type { LabPorts } from '../../api/environment.ts';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { NodeRecord, RecordedEvent } from '../../core/state/model.ts';
-import { labPaths } from '../../core/state/paths.ts';
+import { operations } from '../../api/operations.ts';
+import { followEventLog, followNodeLog } from '../../api/operations/inspect.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
+import type { RecordedEvent } from '../../core/state/model.ts';
+import { success } from '../../ui/outcomes.ts';
 import { recordedEventLines } from '../../ui/progress.ts';
-import {
-  type Command,
-  type CommandResult,
-  type Invocation,
-  type OutputChunk,
-  success,
-  usageError,
-} from '../command.ts';
-import { onlyMember } from '../node-arguments.ts';
-import { selectedNodes, textOption } from '../options.ts';
+import { type Command, type CommandResult, type Invocation, type OutputChunk, usageError } from '../command.ts';
+import { textOption } from '../options.ts';
 
 const sources = ['serial', 'qemu', 'events'] as const;
 
@@ -22,16 +15,10 @@ const defaultLines = 100;
 const maxLines = 100_000;
 
 interface LogRequest {
-  readonly nodes: readonly string[] | null;
+  readonly node: string | null;
   readonly source: (typeof sources)[number];
   readonly lines: number;
   readonly follow: boolean;
-}
-
-interface FileLog {
-  readonly request: LogRequest;
-  readonly record: NodeRecord;
-  readonly signal: AbortSignal;
 }
 
 export const logsCommand: Command = {
@@ -43,7 +30,6 @@ export const logsCommand: Command = {
       required: false,
       variadic: false,
       description: 'Node name, or a group for events (default: the control node; all nodes for events)',
-      selects: 'nodes',
     },
   ],
   options: [
@@ -55,16 +41,10 @@ export const logsCommand: Command = {
   async run(invocation) {
     const request = logRequest(invocation);
     if (!request.ok) return request;
-    const ports = await invocation.ports();
-    if (!ports.ok) return ports;
-    if (request.value.source === 'events') return eventLog(ports.value, request.value, invocation.signal);
-    const { findNode } = await import('../../engine/commands/access.ts');
-    const node =
-      invocation.group === undefined ? ok(invocation.arguments[0] ?? null) : onlyMember(invocation.group, 'logs');
-    if (!node.ok) return node;
-    const found = await findNode(ports.value, { node: node.value, command: 'logs' });
-    if (!found.ok) return found;
-    return fileLog(ports.value, { request: request.value, record: found.value.record, signal: invocation.signal });
+    const { source } = request.value;
+    return source === 'events'
+      ? eventLog(request.value, invocation)
+      : fileLog({ ...request.value, source }, invocation);
   },
 };
 
@@ -72,7 +52,7 @@ function logRequest(invocation: Invocation): Result<LogRequest> {
   const sourceName = textOption(invocation, 'source') ?? 'serial';
   const source = sources.find((each) => each === sourceName);
   const lines = Number(textOption(invocation, 'lines') ?? defaultLines);
-  const nodes = invocation.group?.nodes ?? selectedNodes(invocation);
+  const node = invocation.arguments[0] ?? null;
   const follow = invocation.options['follow'] === true;
   if (source === undefined) return usageError(`--source ${sourceName}: expected one of ${sources.join(', ')}`);
   if (!Number.isInteger(lines) || lines < 0 || lines > maxLines) {
@@ -81,32 +61,18 @@ function logRequest(invocation: Invocation): Result<LogRequest> {
     );
   }
   if (follow && invocation.global.format !== 'text') return usageError('--follow cannot be used with --json or --yaml');
-  return ok({ nodes, source, lines, follow });
+  return ok({ node, source, lines, follow });
 }
 
-async function eventLog(
-  ports: LabPorts,
-  { nodes, lines, follow }: LogRequest,
-  signal: AbortSignal,
-): Promise<CommandResult> {
-  const { readStateOrLastValid, requireRegistered } = await import('../../engine/inspect/orphans.ts');
-  const { matchesEventQuery, followEvents } = await import('../../engine/commands/history.ts');
-  const read = await readStateOrLastValid(ports);
-  if (!read.ok) return read;
-  const { state, note } = read.value;
-  if (note !== null) ports.events.emit({ kind: 'note', text: note });
-  if (state === null) {
-    const registered = await requireRegistered(ports, null, 'all');
-    if (!registered.ok) return registered;
-  }
-  const seen = state?.events ?? [];
-  const all = seen.filter((event) => matchesEventQuery(event, { nodes }));
-  const recent = lines === 0 ? [] : all.slice(-lines);
+async function eventLog({ node, lines, follow }: LogRequest, invocation: Invocation): Promise<CommandResult> {
+  const log = await operations['event log']({ node, lines }, invocation);
+  if (!log.ok) return log;
+  const { recent } = log.value;
   if (follow) {
-    const added = followEvents(ports, { nodes, seen, signal });
-    return { kind: 'stream', chunks: eventChunks(recent, added) };
+    const added = await followEventLog(log.value, invocation);
+    return added.ok ? { kind: 'stream', chunks: eventChunks(recent, added.value) } : added;
   }
-  return success({ document: { events: recent }, text: recordedEventLines(recent).join('\n'), verbatim: true });
+  return success({ json: { events: recent }, text: recordedEventLines(recent).join('\n'), verbatim: true });
 }
 
 async function* eventChunks(
@@ -121,19 +87,19 @@ function eventChunk(events: readonly RecordedEvent[]): OutputChunk {
   return { to: 'stdout', text: `${recordedEventLines(events).join('\n')}\n` };
 }
 
-async function fileLog(ports: LabPorts, { request, record, signal }: FileLog): Promise<CommandResult> {
-  const folder = record.folder;
-  const path = ports.layout.absolute(
-    request.source === 'serial' ? labPaths.serialLog(folder) : labPaths.qemuLog(folder),
-  );
-  const tail = await ports.logs.tail(path, request.lines);
-  if (!tail.ok) return tail;
-  if (tail.value === null) return fail(failure('log_absent', { node: record.name, source: request.source }));
-  if (request.follow)
-    return { kind: 'stream', chunks: logChunks(ports.logs.follow(path, { lines: request.lines, signal })) };
-  const text = stripCarriageReturns(tail.value).replace(/\n$/, '');
+async function fileLog(
+  { node, source, lines, follow }: LogRequest & { readonly source: 'serial' | 'qemu' },
+  invocation: Invocation,
+): Promise<CommandResult> {
+  const log = await operations['node log']({ node, source, lines }, invocation);
+  if (!log.ok) return log;
+  if (follow) {
+    const chunks = await followNodeLog(log.value, lines, invocation);
+    return chunks.ok ? { kind: 'stream', chunks: logChunks(chunks.value) } : chunks;
+  }
+  const text = stripCarriageReturns(log.value.text).replace(/\n$/, '');
   return success({
-    document: { node: record.name, source: request.source, lines: text.split('\n') },
+    json: { node: log.value.node, source, lines: text.split('\n') },
     text,
     verbatim: true,
   });

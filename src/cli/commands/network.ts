@@ -1,11 +1,12 @@
 // The `network` and `hosts` subcommands, which inject network faults and connect the host to a lab.
 import { describeLab } from '../../api/environment.ts';
 import type { OwnedLab } from '../../api/lab-owner.ts';
+import { operations, type ResultOf } from '../../api/operations.ts';
 import type { Result } from '../../core/errors/result.ts';
-import type { FaultChange } from '../../engine/commands/network.ts';
 import { faultLines } from '../../ui/network.ts';
 import { warningMessages } from '../../ui/warnings.ts';
-import { type Command, type CommandResult, type Invocation, type OptionSpec, success, usageError } from '../command.ts';
+import { success } from '../../ui/outcomes.ts';
+import { type Command, type CommandResult, type Invocation, type OptionSpec, usageError } from '../command.ts';
 import {
   fileOption,
   manifestLocation,
@@ -23,7 +24,8 @@ const partitionCommand: Command = {
   arguments: [{ ...nodesArgument, required: true, description: 'Node or group names' }],
   options: [],
   examples: ['paddock network partition node-1', 'paddock network partition node-1 node-2'],
-  run: (invocation) => applyFaultChange(invocation, { kind: 'partition', nodes: invocation.arguments }),
+  run: async (invocation) =>
+    faultsOutcome(await operations['network partition']({ nodes: invocation.arguments }, invocation)),
 };
 
 const delayCommand: Command = {
@@ -31,12 +33,12 @@ const delayCommand: Command = {
   summary: 'Delay or drop the packets that a node sends',
   details: "Replaces the node's previous delay and loss. Affects only the private network.",
   arguments: [
-    { ...nodeArgument, selects: 'nodes', description: 'Node or group name' },
+    { ...nodeArgument, description: 'Node or group name' },
     { name: 'time', required: true, variadic: false, description: 'Delay, such as 100ms or 1.5s' },
   ],
   options: [{ flags: '--loss <percent>', description: 'Share of packets to drop, such as 5%' }],
   examples: ['paddock network delay node-1 100ms', 'paddock network delay node-1 0ms --loss 5%'],
-  run(invocation) {
+  async run(invocation) {
     const [node = '', time = ''] = invocation.arguments;
     const [, amount, unit] = /^(\d+(?:\.\d+)?)(ms|s)$/u.exec(time === '0' ? '0ms' : time) ?? [];
     if (amount === undefined) return usageError(`delay ${time}: expected a time with a unit, such as 100ms or 1.5s`);
@@ -44,8 +46,8 @@ const delayCommand: Command = {
     if (!/^(?:0|\d+(?:\.\d+)?%)$/u.test(loss)) return usageError(`--loss ${loss}: expected a percentage, such as 5%`);
     // An exponent converts seconds exactly, which multiplication does not.
     const delayMs = Number(unit === 's' ? `${amount}e3` : amount);
-    const nodes = invocation.group?.nodes ?? [node];
-    return applyFaultChange(invocation, { kind: 'delay', nodes, delayMs, lossPercent: Number.parseFloat(loss) });
+    const request = { node, delayMs, lossPercent: Number.parseFloat(loss) };
+    return faultsOutcome(await operations['network delay'](request, invocation));
   },
 };
 
@@ -55,20 +57,17 @@ const healCommand: Command = {
   arguments: [nodesArgument],
   options: [],
   examples: ['paddock network heal', 'paddock network heal node-1'],
-  run: (invocation) => applyFaultChange(invocation, { kind: 'heal', nodes: selectedNodes(invocation) }),
+  run: async (invocation) =>
+    faultsOutcome(await operations['network heal']({ nodes: selectedNodes(invocation) }, invocation)),
 };
 
 export const networkFaultCommands: readonly Command[] = [partitionCommand, delayCommand, healCommand];
 
-async function applyFaultChange(invocation: Invocation, change: FaultChange): Promise<CommandResult> {
-  const ports = await invocation.ports();
-  if (!ports.ok) return ports;
-  const { changeFaults } = await import('../../engine/commands/network.ts');
-  const changed = await changeFaults(ports.value, change, invocation.signal);
+function faultsOutcome(changed: Result<ResultOf<'network heal'>>): CommandResult {
   if (!changed.ok) return changed;
   const { faults } = changed.value;
   const text = faults.length === 0 ? 'the network has no faults' : faultLines(faults).join('\n');
-  return success({ document: changed.value, text });
+  return success({ json: changed.value, text });
 }
 
 interface HostChangeCommand extends Pick<Command, 'name' | 'summary' | 'options'> {
@@ -174,7 +173,7 @@ async function changeHost(
   ];
   const finish = (status: string, summary: string, shown = [describeLab(lab), ...lines]): CommandResult =>
     success({
-      document: { status, home: lab.home, uid: ports.resources.uid(), plan, warnings },
+      json: { status, home: lab.home, uid: ports.resources.uid(), plan, warnings },
       text: [...shown, `${name}: ${summary}`].join('\n'),
     });
   if (script === null) return finish('unchanged', 'nothing to do');
@@ -184,12 +183,10 @@ async function changeHost(
     return applied.ok ? finish('changed', 'done') : applied;
   }
 
-  const { requireConfirmation } = await import('../../engine/runtime/confirmation.ts');
   const user = textOption(invocation, 'user');
   const confirmArgs = [...name.split(' '), ...(user === null ? [] : ['--user', user]), '--yes'];
-  const approved = await requireConfirmation(ports, {
+  const approved = await planners.confirmHostChange(ports, {
     lines,
-    expected: 'yes',
     command: name,
     nonInteractiveCommand: confirmArgs,
   });

@@ -1,14 +1,16 @@
 // `init`, `doctor`, `setup`, `explain`, `version` and `completion`.
 import { join } from 'node:path';
-import { type LabPorts, packageRoot } from '../../api/environment.ts';
+import { packageRoot } from '../../api/environment.ts';
+import { initProject } from '../../api/lab-choice.ts';
+import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
 import { initTemplate, templateNames } from '../../core/manifest/templates.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
-import { type Command, type CommandResult, success, usageError, withPorts } from '../command.ts';
-import { initProject } from '../lab-choice.ts';
-import { requestedArch, resolvePath, textOption, yesOption } from '../options.ts';
+import { success } from '../../ui/outcomes.ts';
+import { type Command, type CommandResult, usageError } from '../command.ts';
+import { flag, requestedArch, resolvePath, textOption, yesOption } from '../options.ts';
 
 const defaultFile = 'paddock.yml';
 
@@ -51,15 +53,17 @@ export const initCommand: Command = {
     const settings = await initSettings(invocation);
     if (!settings.ok) return settings;
     const schema = join(packageRoot(), 'schemas', 'manifest.schema.json');
-    const written = await initProject(invocation, path.value, () =>
-      invocation.newFiles().create(path.value, initTemplate(name, schema, settings.value)),
+    const written = await initProject(
+      { env: invocation.env, cwd: invocation.cwd, home: invocation.global.home, lab: invocation.global.lab ?? null },
+      path.value,
+      () => invocation.newFiles().create(path.value, initTemplate(name, schema, settings.value)),
     );
     if (!written.ok) return written;
     const lab = written.value;
     const commandOptions = { ...invocation.commandOptions, lab: invocation.global.lab ?? null };
     const next = ['plan', 'up'].map((command) => formatCommand([command], commandOptions));
     return success({
-      document: { file: path.value, template: name, next, ...(lab !== null && { lab }) },
+      json: { file: path.value, template: name, next, ...(lab !== null && { lab }) },
       text: [
         `wrote ${file} (${name})`,
         ...(lab === null ? [] : [`created lab ${lab} for this project`]),
@@ -75,20 +79,20 @@ export const doctorCommand: Command = {
   arguments: [],
   options: [],
   examples: ['paddock doctor', 'paddock doctor --json'],
-  run: withPorts(async (ports, invocation) => {
-    const { doctor } = await import('../../engine/commands/doctor.ts');
-    const arch = await manifestArch(ports, invocation.cwd);
-    const report = await doctor(ports, arch === 'native' ? ports.resources.arch() : arch);
+  async run(invocation) {
+    const checked = await operations.doctor({}, invocation);
+    if (!checked.ok) return checked;
+    const report = checked.value;
     const { commandOptions, color } = invocation;
     const output = {
-      document: doctorJson(report, commandOptions),
+      json: doctorJson(report, commandOptions),
       text: doctorText(report, { commandOptions, color }),
     };
     if (report.ready) return success(output);
     const missing = report.findings.filter(({ state }) => state === 'missing');
     const failures = missing.flatMap((finding) => finding.failures);
     return { kind: 'failed', failures, report: { ...output, status: 'error' } };
-  }),
+  },
 };
 
 export const setupCommand: Command = {
@@ -107,24 +111,21 @@ export const setupCommand: Command = {
     { flags: '--all', description: 'Also install the tools for `image build debian`' },
   ],
   examples: ['paddock setup --dry-run', 'paddock setup --yes'],
-  run: withPorts(async (ports, invocation) => {
-    const { options, signal, cwd } = invocation;
-    const requested = requestedArch(invocation);
-    if (!requested.ok) return requested;
-    const arch = requested.value ?? (await manifestArch(ports, cwd));
-    const { setUpHost } = await import('../../engine/commands/doctor.ts');
-    const report = await setUpHost(ports, {
-      everything: options['all'] === true,
-      ...(arch !== 'native' && { arch }),
-      dryRun: options['dryRun'] === true,
-      confirmed: options['yes'] === true,
-      signal,
-    });
+  async run(invocation) {
+    const arch = requestedArch(invocation);
+    if (!arch.ok) return arch;
+    const request = {
+      arch: arch.value,
+      all: flag(invocation, 'all'),
+      dryRun: flag(invocation, 'dryRun'),
+      yes: flag(invocation, 'yes'),
+    };
+    const report = await operations.setup(request, invocation);
     if (!report.ok) return report;
     const { status, missing, packages, command } = report.value;
-    const document = { status, missing: missing.map(({ tool }) => tool), packages, command };
-    return success({ document, text: setupText(report.value) });
-  }),
+    const json = { status, missing: missing.map(({ tool }) => tool), packages, command };
+    return success({ json, text: setupText(report.value) });
+  },
 };
 
 export const explainCommand: Command = {
@@ -149,10 +150,10 @@ export const explainCommand: Command = {
       const text = Object.entries(all)
         .map(([kind, names]) => [`${kind}:`, ...names].join('\n'))
         .join('\n\n');
-      return success({ document: all, text });
+      return success({ json: all, text });
     }
     const found = explain(name);
-    if (found !== null) return success({ document: found, text: explainText(found) });
+    if (found !== null) return success({ json: found, text: explainText(found) });
     const nearest = nearestTopic(name);
     const problem = `unknown reason code, variable or outcome ${JSON.stringify(name)}${nearest === null ? '; run paddock explain to list all names' : `, did you mean ${nearest}`}`;
     return usageError(problem);
@@ -167,7 +168,7 @@ export const versionCommand: Command = {
   examples: ['paddock version --json'],
   run: () =>
     success({
-      document: { version, node: process.versions.node, platform: process.platform, arch: process.arch },
+      json: { version, node: process.versions.node, platform: process.platform, arch: process.arch },
       text: version,
     }),
 };
@@ -191,16 +192,9 @@ export function completionCommand(commands: () => readonly Command[]): Command {
       }
       const { completionTable, shellScript } = await import('../completion.ts');
       const script = shellScript(shell, completionTable(commands()));
-      return success({ document: { shell, script }, text: script, verbatim: true });
+      return success({ json: { shell, script }, text: script, verbatim: true });
     },
   };
-}
-
-/** The `vm_arch` of the project's manifest, or `native` if there is no valid manifest. */
-async function manifestArch(ports: LabPorts, cwd: string | null): Promise<'native' | 'amd64' | 'arm64'> {
-  const { loadManifest } = await import('../../api/manifest.ts');
-  const manifest = await loadManifest(ports, { file: null, cwd });
-  return manifest.ok ? manifest.value.desired.envelope.arch : 'native';
 }
 
 function setupText({ status, missing, packages, command }: SetUpHostReport): string {

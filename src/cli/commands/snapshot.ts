@@ -1,9 +1,21 @@
 // The `snapshot` subcommands, which save and restore several nodes at once.
-import type { SnapshotRequest } from '../../engine/commands/snapshot.ts';
+import { operations } from '../../api/operations.ts';
+import type { NextCommand } from '../../core/errors/classes.ts';
+import type { Failure } from '../../core/errors/result.ts';
+import { formatCommand } from '../../ui/errors.ts';
 import { snapshotListText } from '../../ui/listings.ts';
-import { type ArgumentSpec, type Command, type Invocation, success, withPorts } from '../command.ts';
-import { ignoredYesOption, nodesArgument, yesOption } from '../options.ts';
-import { operationOutcome } from '../outcomes.ts';
+import { repeatedFlags, success } from '../../ui/outcomes.ts';
+import { changeOutcome } from '../../ui/results.ts';
+import { type ArgumentSpec, type Command, type CommandResult, type Invocation, suggestionContext } from '../command.ts';
+import {
+  changeRequest,
+  flag,
+  ignoredYesOption,
+  nodesArgument,
+  noWaitOption,
+  stepParallelOption,
+  yesOption,
+} from '../options.ts';
 
 const nameArgument: ArgumentSpec = { name: 'name', required: true, variadic: false, description: 'Snapshot name' };
 
@@ -12,20 +24,14 @@ const saveCommand: Command = {
   summary: 'Save the disks and memory of nodes at one instant',
   details: 'Pauses the nodes during the save. A stopped node is saved as disks only.',
   arguments: [nameArgument, nodesArgument],
-  options: [{ flags: '--disk-only', description: 'Save no memory; a restore boots the nodes' }, ignoredYesOption],
+  options: [
+    { flags: '--disk-only', description: 'Save no memory; a restore boots the nodes' },
+    ignoredYesOption,
+    stepParallelOption,
+  ],
   examples: ['paddock snapshot save installed', 'paddock snapshot save before-upgrade node-1 --disk-only'],
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { saveSnapshot } = await import('../../engine/commands/snapshot-save.ts');
-    const [name = '', ...nodes] = invocation.arguments;
-    const result = await saveSnapshot(ports, {
-      name,
-      scope: nodes.length === 0 ? null : nodes,
-      diskOnly: invocation.options['diskOnly'] === true,
-      signal: invocation.signal,
-    });
-    return operationOutcome('snapshot save', result, invocation);
-  }),
+  run: (invocation) => changeSnapshot(invocation, 'snapshot save'),
 };
 
 const listCommand: Command = {
@@ -34,12 +40,11 @@ const listCommand: Command = {
   arguments: [],
   options: [],
   examples: ['paddock snapshot list', 'paddock snapshot list --json'],
-  run: withPorts(async (ports, { commandOptions }) => {
-    const { listSnapshots } = await import('../../engine/commands/snapshot.ts');
-    const listed = await listSnapshots(ports);
+  async run(invocation) {
+    const listed = await operations['snapshot list']({}, invocation);
     if (!listed.ok) return listed;
-    return success({ document: listed.value, text: snapshotListText(listed.value, commandOptions) });
-  }),
+    return success({ json: listed.value, text: snapshotListText(listed.value, invocation.commandOptions) });
+  },
 };
 
 const restoreCommand: Command = {
@@ -49,18 +54,13 @@ const restoreCommand: Command = {
   arguments: [nameArgument, { ...nodesArgument, description: 'Node names (default: all nodes of the snapshot)' }],
   options: [
     { flags: '--keep-clock', description: "Leave the guests' clocks at the time of the save, also in later commands" },
+    noWaitOption,
     yesOption,
+    stepParallelOption,
   ],
   examples: ['paddock snapshot restore installed', 'paddock snapshot restore installed node-1 --yes'],
-  changesLab: true,
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { restoreSnapshot } = await import('../../engine/commands/snapshot-restore.ts');
-    const nodes = invocation.arguments.slice(1);
-    const keepClock = invocation.options['keepClock'] === true;
-    const request = { ...snapshotRequest(invocation), scope: nodes.length === 0 ? null : nodes, keepClock };
-    return operationOutcome('snapshot restore', await restoreSnapshot(ports, request), invocation);
-  }),
+  run: (invocation) => changeSnapshot(invocation, 'snapshot restore'),
 };
 
 const deleteCommand: Command = {
@@ -68,17 +68,55 @@ const deleteCommand: Command = {
   summary: 'Delete a snapshot',
   details: 'Keeps the current state of the nodes. Asks for confirmation.',
   arguments: [nameArgument],
-  options: [yesOption],
+  options: [yesOption, stepParallelOption],
   examples: ['paddock snapshot delete installed'],
   showsProgress: true,
-  run: withPorts(async (ports, invocation) => {
-    const { deleteSnapshot } = await import('../../engine/commands/snapshot.ts');
-    return operationOutcome('snapshot delete', await deleteSnapshot(ports, snapshotRequest(invocation)), invocation);
-  }),
+  run: (invocation) => changeSnapshot(invocation, 'snapshot delete'),
 };
 
 export const snapshotCommands: readonly Command[] = [saveCommand, listCommand, restoreCommand, deleteCommand];
 
-function snapshotRequest({ arguments: [name = ''], options, signal }: Invocation): SnapshotRequest {
-  return { name, yes: options['yes'] === true, signal };
+async function changeSnapshot(
+  invocation: Invocation,
+  command: `snapshot ${'save' | 'restore' | 'delete'}`,
+): Promise<CommandResult> {
+  const [name = '', ...nodes] = invocation.arguments;
+  const shared = changeRequest({ ...invocation, arguments: nodes });
+  if (!shared.ok) return shared;
+  const request = {
+    ...shared.value,
+    name,
+    diskOnly: flag(invocation, 'diskOnly'),
+    keepClock: flag(invocation, 'keepClock'),
+  };
+  const change = await operations[command](request, invocation);
+  if (change.ok) return changeOutcome(command, request, change.value, suggestionContext(invocation));
+
+  const { failures } = change;
+  const known = await operations['node names']({}, invocation);
+  const reordered = known.ok
+    ? reorderedSnapshotCommand(command, invocation.arguments, { failures, nodes: known.value })
+    : null;
+  if (reordered === null) return change;
+  const firstSuggestion = formatCommand([...reordered, ...repeatedFlags(request)], invocation.commandOptions);
+  return { kind: 'failed', failures, report: null, firstSuggestion };
+}
+
+/**
+ * Vagrant takes the node before the snapshot name. Returns the command in Paddock's order if the failure and the lab's
+ * nodes show that the two were swapped.
+ */
+function reorderedSnapshotCommand(
+  command: string,
+  args: readonly string[],
+  { failures, nodes }: { readonly failures: readonly Failure[]; readonly nodes: readonly string[] },
+): NextCommand | null {
+  const [node = '', name = ''] = args;
+  if (args.length !== 2 || !nodes.includes(node)) return null;
+  const isSwapped = failures.some(
+    (each) =>
+      (command === 'snapshot save' && each.reason === 'unknown_node' && each.name === name) ||
+      (command === 'snapshot restore' && each.reason === 'snapshot_not_found' && each.known.includes(name)),
+  );
+  return isSwapped ? [...command.split(' '), name, node] : null;
 }

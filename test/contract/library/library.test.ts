@@ -73,6 +73,8 @@ test('a mistaken argument never selects the whole lab or approves a deletion', a
   for (const options of [{ nodes: [] }, { nodes: 'db' }, { node: 'db' }, ['db'], 'db', null, { yes: 'false' }])
     await expect(lab.destroy(options)).rejects.toMatchObject(usageError);
   await expect(lab.purge({ nodes: ['db'], yes: true })).rejects.toMatchObject(usageError);
+  for (const parallel of [0, 1.5, '2']) await expect(lab.stop({ parallel })).rejects.toMatchObject(usageError);
+  await expect(lab.resume({ wait: false, setClock: true })).rejects.toMatchObject(usageError);
   await expect(lab.node('db').exec('uname -a')).rejects.toMatchObject(usageError);
   expect(() => lab.node('db.other')).toThrow(paddock.PaddockError);
 });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { changesLab } from '../../../src/api/lab-choice.ts';
 import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 
@@ -40,7 +41,7 @@ describe('command table', () => {
     const changing = 'up resize recreate reload start stop restart destroy purge'.split(' ');
     const there = commands.filter((command) => changing.includes(command.name));
     expect(there.length).toBeGreaterThan(4);
-    expect(there.filter((command) => command.changesLab !== true).map((command) => command.name)).toEqual([]);
+    expect(there.filter((command) => !changesLab(command.name)).map((command) => command.name)).toEqual([]);
   });
 
   it('gives each command a one-line summary', () => {

@@ -20,12 +20,12 @@ const warning = (reason: string, text: string) => ({ kind: 'warning', node: null
 async function shown(options: {
   readonly stderr: ReturnType<typeof terminal>;
   readonly env?: { readonly [name: string]: string };
-  readonly mode?: 'live' | 'lines';
+  readonly live?: boolean;
   readonly verbose?: boolean;
   readonly events?: readonly object[];
 }): Promise<string> {
-  const { stderr, env = { TERM: 'xterm' }, mode = 'live', verbose = false, events = [finished] } = options;
-  const view = await openEventView({ stderr, env, mode, verbose });
+  const { stderr, env = { TERM: 'xterm' }, live = true, verbose = false, events = [finished] } = options;
+  const view = await openEventView({ stderr, env, live, verbose });
   for (const event of events) view.emit(event);
   view.close();
   return String(stderr.read());
@@ -43,7 +43,7 @@ describe('openEventView', () => {
     ['a dumb terminal', { stderr: terminal(), env: { TERM: 'dumb' } }],
     ['continuous integration', { stderr: terminal(), env: { TERM: 'xterm', CI: 'true' } }],
     ['a terminal without a size', { stderr: terminal({ rows: 0, columns: 0 }) }],
-    ['a command without a live view', { stderr: terminal(), mode: 'lines' as const }],
+    ['a command without a live view', { stderr: terminal(), live: false }],
     ['-v', { stderr: terminal(), verbose: true }],
   ])('writes plain lines for %s', async (_, options) => {
     expect(await shown({ ...options, events: [opened, finished] })).toBe(

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import { operationOutcome } from '../../../src/cli/outcomes.ts';
-import { failedOutcomeJson } from '../../../src/cli/output.ts';
+import { failedOutcomeJson, operationOutcome } from '../../../src/ui/outcomes.ts';
 import { failure } from '../../../src/core/errors/result.ts';
 import { PaddockError } from '../../../src/library/error.ts';
 
@@ -16,7 +15,7 @@ test('a library error names the failed nodes, suggests the retry and repeats no 
   };
   const commandOptions = { file: null, home: '/lab' };
   const invocation = { commandOptions, arguments: ['db', 'web'], options: {} };
-  const outcome = await operationOutcome('start', { ok: true, value: report }, invocation);
+  const outcome = await operationOutcome('start', report, invocation);
 
   const error = new PaddockError(failedOutcomeJson(outcome, commandOptions));
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { PassThrough } from 'node:stream';
-import { runCommand } from '../../../src/cli/node-arguments.ts';
-import { suggestionOptionsAfter } from '../../../src/cli/outcomes.ts';
+import { runCommand } from '../../../src/cli/command.ts';
+import { suggestionOptionsAfter } from '../../../src/cli/run.ts';
 import type { LabPorts } from '../../../src/api/environment.ts';
 import type { Command, Invocation } from '../../../src/cli/command.ts';
 import { commands } from '../../../src/cli/command-table.ts';
@@ -105,7 +105,7 @@ async function runLine(words: readonly string[], world: World): Promise<ModelCli
   const file = parsed.kind === 'run' ? parsed.input.options['file'] : undefined;
   const commandOptions = { file: typeof file === 'string' ? file : null, home: null };
   const streams = { stdin: new PassThrough().end(), stdout: out.stream, stderr: err.stream };
-  const presentation = { format: 'json', streams, color: 'plain' } as const;
+  const presentation = { format: 'json', streams, color: false } as const;
   if (parsed.kind !== 'run') {
     const failures = parsed.kind === 'invalid' ? parsed.failures : [];
     const exit = await present(
@@ -147,7 +147,7 @@ function invocationOf(command: Command, { input, commandOptions, world }: Runnin
     env: {},
     cwd: '/work',
     signal: new AbortController().signal,
-    color: 'plain',
+    color: false,
     newFiles: unused,
     sshConfigPorts: () => ok(ports as unknown as SshConfigPorts),
     readOnlyPorts: () => ok({ identifiers, store, processes, manifests: files, inspection, cachedAccelerator }),

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { retryCommand } from '../../../src/cli/outcomes.ts';
+import { retryCommand } from '../../../src/ui/outcomes.ts';
 import type { Failure } from '../../../src/core/errors/result.ts';
 import type { NodeName } from '../../../src/core/base/primitives.ts';
 import type { NodeReport, OperationReport } from '../../../src/core/report/reports.ts';

@@ -95,7 +95,7 @@ it('announces the wait for a guest once', async () => {
   const { ports } = await labAfter(plainNodes(1), 'up', 'stop');
   const lines: (string | null)[] = [];
   valueOf(
-    await start({ ...ports, events: { emit: (event) => void lines.push(eventLine(event, 'normal')) } }, stateRequest()),
+    await start({ ...ports, events: { emit: (event) => void lines.push(eventLine(event, false)) } }, stateRequest()),
   );
   expect(lines.filter((line) => /waiting for (the guest|ssh)/u.test(line ?? ''))).toHaveLength(1);
 });

@@ -20,13 +20,13 @@ function terminal() {
 
 async function presented(outcome, { format = 'text', stdout = terminal(), stderr = terminal() } = {}) {
   const streams = { stdout: stdout.stream, stderr: stderr.stream };
-  await present(outcome, { format, streams, color: 'plain', commandOptions: { file: null, home: null } });
+  await present(outcome, { format, streams, color: false, commandOptions: { file: null, home: null } });
   return { stdout: stdout.text(), stderr: stderr.text() };
 }
 
 test('each stream is wrapped only if it is a terminal', async () => {
   const failures = [failure('usage_error', { problem: long })];
-  const outcome = { kind: 'failed', failures, report: { status: 'error', document: {}, text: long } };
+  const outcome = { kind: 'failed', failures, report: { status: 'error', json: {}, text: long } };
   const piped = await presented(outcome, { stdout: collector() });
   expect(piped.stdout).toBe(`${long}\n`);
   expect(piped.stderr.replaceAll('\n  ', ' ')).toBe(`error: ${long}\n`);
@@ -38,8 +38,8 @@ test('each stream is wrapped only if it is a terminal', async () => {
 });
 
 test.each([
-  ['JSON', 'json', { kind: 'result', exit: 0, document: { long }, text: '' }],
-  ['a file', 'text', { kind: 'result', exit: 0, document: {}, text: long, verbatim: true }],
+  ['JSON', 'json', { kind: 'result', exit: 0, json: { long }, text: '' }],
+  ['a file', 'text', { kind: 'result', exit: 0, json: {}, text: long, verbatim: true }],
   [
     'guest output',
     'text',

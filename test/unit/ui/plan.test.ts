@@ -8,7 +8,7 @@ import { converged, planOf, sha256, buildLab, buildNode } from '../core/plan/mod
 const lab = buildLab([buildNode('meta', 10), buildNode('node-1', 11)]);
 const source = { kind: 'file', path: 'lab.yml', sha256: sha256('lab') } as const;
 const commandOptions = { file: 'my lab.yml', home: '/tmp/h' };
-const plain = { note: null, probed: null, commandOptions: { file: null, home: null }, color: 'plain' } as const;
+const plain = { note: null, probed: null, commandOptions: { file: null, home: null }, color: false } as const;
 
 describe('plan text', () => {
   test('repeats the given options in every suggested command', () => {
@@ -75,7 +75,7 @@ describe('plan text', () => {
 
   test('uses color only on request, without changing the text', () => {
     const plan = planOf(buildLab([buildNode('meta', 10, { spec: { cpus: 9 } })]), converged(lab));
-    const colored = planText(plan, { ...plain, color: 'color' });
+    const colored = planText(plan, { ...plain, color: true });
     expect(colored).toContain('\u001b[31m  - node-1  10.10.10.11  missing\u001b[0m');
     expect(planText(plan, plain)).not.toContain('\u001b');
     expect(colored.replaceAll(/\u001b\[\d+m/g, '')).toBe(planText(plan, plain));

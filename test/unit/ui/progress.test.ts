@@ -67,8 +67,8 @@ describe('progress event lines', () => {
     ],
     [{ kind: 'operation_closed', operationId: id, status: 'complete' }, null, 'operation op-1: complete'],
   ])('%j', (event, normal, verbose) => {
-    expect(eventLine(event, 'normal')).toBe(normal);
-    expect(eventLine(event, 'verbose')).toEqual(verbose);
+    expect(eventLine(event, false)).toBe(normal);
+    expect(eventLine(event, true)).toEqual(verbose);
   });
 
   it('shows the message of a failure', () => {
@@ -77,7 +77,7 @@ describe('progress event lines', () => {
       node: meta,
       failure: failure('port_taken', { port: 80, address: '127.0.0.1', holder: null }),
     } as const;
-    expect(eventLine(event, 'normal')).toBe(
+    expect(eventLine(event, false)).toBe(
       'meta: error: port 127.0.0.1:80 is in use by another program. Free the port and retry',
     );
   });

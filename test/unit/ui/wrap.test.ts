@@ -56,7 +56,7 @@ test('a value continues below itself', () => {
 });
 
 test('color takes no columns', () => {
-  const line = colorize('exactly twenty chars', 'red', 'color');
+  const line = colorize('exactly twenty chars', 'red', true);
   expect(onTerminal(line, 20)).toBe(line);
 });
 

@@ -1,0 +1,74 @@
+// The context of an operation: everything that it needs and that cannot be part of a request.
+import { ok, type Result } from '../core/errors/result.ts';
+import type { SshConfigPorts } from '../engine/commands/access.ts';
+import type { NodeOutput } from '../engine/commands/exec.ts';
+import type { StateStore } from '../ports/state.ts';
+import type { Environment, LabPorts, ReadOnlyPorts } from './environment.ts';
+import { lastManifestPath } from './manifest.ts';
+
+/** Ports are built on demand. They carry the caller's event sink, approver and streams. */
+export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'signal'> {
+  readonly readOnlyPorts: () => Result<ReadOnlyPorts>;
+  readonly sshConfigPorts: () => Result<SshConfigPorts>;
+  readonly ports: () => Promise<Result<LabPorts>>;
+  /** Receives the output of a command that runs on several nodes. The result then omits the output. */
+  readonly onOutput?: OutputSink;
+  /** Called when the proxy accepts connections. */
+  readonly onListening?: (proxy: { readonly node: string; readonly port: number }) => Promise<void>;
+}
+
+export type OutputSink = (output: NodeOutput) => Promise<void>;
+
+/** Runs `run` with every port, or fails if the ports cannot be built. */
+export async function withPorts<T>(
+  context: OperationContext,
+  run: (ports: LabPorts) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  const ports = await context.ports();
+  return ports.ok ? run(ports.value) : ports;
+}
+
+/**
+ * Answers the engine's first read of the state with the read that resolved the group names. Not for an operation that
+ * changes the lab, because its first read may be under the lock.
+ */
+export function readingStateOnce(context: OperationContext): OperationContext {
+  let earlier: ReturnType<StateStore['read']> | undefined;
+  return {
+    ...context,
+    readOnlyPorts() {
+      const ports = context.readOnlyPorts();
+      if (!ports.ok) return ports;
+      const { store } = ports.value;
+      return ok({ ...ports.value, store: withRead(store, () => (earlier ??= store.read())) });
+    },
+    async ports() {
+      const ports = await context.ports();
+      if (!ports.ok) return ports;
+      const { store } = ports.value;
+      const read: StateStore['read'] = () => {
+        const state = earlier ?? store.read();
+        earlier = undefined;
+        return state;
+      };
+      return ok({ ...ports.value, store: withRead(store, read) });
+    },
+  };
+}
+
+/** A spread would lose the methods of a store that is a class instance. */
+function withRead(store: StateStore, read: StateStore['read']): StateStore {
+  return new Proxy(store, {
+    get(target, key): unknown {
+      if (key === 'read') return read;
+      const member: unknown = Reflect.get(target, key);
+      return typeof member === 'function' ? member.bind(target) : member;
+    },
+  });
+}
+
+/** Returns the manifest that a suggested command must name, or null if the default search finds it. */
+export async function suggestedManifest({ readOnlyPorts, cwd }: OperationContext): Promise<string | null> {
+  const ports = readOnlyPorts();
+  return ports.ok ? lastManifestPath(ports.value, cwd) : null;
+}

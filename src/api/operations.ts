@@ -1,0 +1,81 @@
+// The table of operations. Every request and result is plain data that survives JSON; the rest is in the context.
+import type { Result } from '../core/errors/result.ts';
+import type { OperationContext } from './context.ts';
+import * as access from './operations/access.ts';
+import * as apply from './operations/apply.ts';
+import * as changes from './operations/changes.ts';
+import * as connections from './operations/connections.ts';
+import * as host from './operations/host.ts';
+import * as inspect from './operations/inspect.ts';
+import * as nodes from './operations/nodes.ts';
+
+const table = {
+  validate: apply.validate,
+  plan: apply.plan,
+  up: apply.applyOperation('up'),
+  resize: apply.applyOperation('resize'),
+  recreate: apply.applyOperation('recreate'),
+  reload: apply.applyOperation('reload'),
+  start: changes.powerOperation('start'),
+  stop: changes.powerOperation('stop'),
+  restart: changes.powerOperation('restart'),
+  suspend: changes.powerOperation('suspend'),
+  resume: changes.resume,
+  destroy: changes.destroyOperation('destroy'),
+  purge: changes.destroyOperation('purge'),
+  'destroy preview': changes.previewDestruction,
+  'snapshot save': changes.saveSnapshot,
+  'snapshot list': inspect.listSnapshots,
+  'snapshot restore': changes.restoreSnapshot,
+  'snapshot delete': changes.deleteSnapshot,
+  'disk list': inspect.listDisks,
+  'disk export': inspect.exportDisk,
+  'disk restore': changes.diskOperation('disk restore', 'restoreDisk'),
+  'disk delete-snapshot': changes.diskOperation('disk delete-snapshot', 'deleteDiskSnapshot'),
+  'disk delete': changes.diskOperation('disk delete', 'deleteRetainedDisk'),
+  'network partition': changes.partition,
+  'network delay': changes.delay,
+  'network heal': changes.heal,
+  recover: changes.recover,
+  adopt: changes.adopt,
+  status: inspect.status,
+  history: inspect.history,
+  'history show': inspect.showOperation,
+  'event log': inspect.readEventLog,
+  'node log': inspect.readNodeLog,
+  groups: nodes.listGroups,
+  'group members': nodes.groupMembers,
+  'node names': nodes.listNodeNames,
+  'check access': access.checkAccess,
+  exec: access.exec,
+  'exec nodes': access.execOnNodes,
+  session: access.runSession,
+  console: access.attachConsole,
+  cp: access.copy,
+  provision: access.provision,
+  proxy: access.serveProxy,
+  'ssh-config': connections.readSshConfig,
+  'ssh-config install': connections.installSshConfig,
+  'ssh-config remove': connections.removeSshConfig,
+  inventory: connections.readInventory,
+  hosts: connections.listHosts,
+  doctor: host.doctor,
+  setup: host.setUp,
+};
+
+export type OperationName = keyof typeof table;
+
+export type RequestOf<Name extends OperationName> = Parameters<(typeof table)[Name]>[0];
+
+export type ResultOf<Name extends OperationName> = Extract<
+  Awaited<ReturnType<(typeof table)[Name]>>,
+  { readonly ok: true }
+>['value'];
+
+/** The mapped type lets a caller that is generic in the name keep the request and the result together. */
+export const operations: {
+  readonly [Name in OperationName]: (
+    request: RequestOf<Name>,
+    context: OperationContext,
+  ) => Promise<Result<ResultOf<Name>>>;
+} = table;

@@ -1,0 +1,230 @@
+// Operations that connect to a guest.
+import { basename, join, resolve } from 'node:path';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { CopyRequest } from '../../core/guest/commands.ts';
+import type { Forwarding } from '../../core/guest/session.ts';
+import type { ProvisionReport } from '../../core/report/reports.ts';
+import type { findGuest } from '../../engine/commands/access.ts';
+import type { CapturedOutput } from '../../engine/commands/exec.ts';
+import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
+import type { LabPorts } from '../environment.ts';
+import type { ChangeRequest } from './changes.ts';
+import { selectNode, selectNodes, selectOptionalNode } from './nodes.ts';
+
+/** OpenSSH exits with this status for its own errors. */
+export const sshFailureExit = 255;
+
+/** The time within which ssh verifies a host key, even under software emulation. */
+const handshakeWindowMs = 10_000;
+
+/** Keeps the host key check short when the guest has just shut down. */
+const hostKeyCheckTimeoutMs = 3_000;
+
+const detachMessages = {
+  left: 'detached from the console; the node is still running',
+  input_ended: 'the input ended; the node is still running',
+  vm_ended: 'the node has stopped',
+  aborted: 'interrupted; the node is still running',
+} as const;
+
+interface GuestCommand {
+  /** Null selects the control node. */
+  readonly node: string | null;
+  readonly argv: readonly string[];
+}
+
+interface SessionRequest extends GuestCommand {
+  /** Only `ssh` allocates a terminal. */
+  readonly command: 'ssh' | 'exec';
+  readonly forwarding?: Forwarding;
+}
+
+interface CopyFilesRequest extends CopyRequest {
+  readonly recursive?: boolean | undefined;
+  readonly preserve?: boolean | undefined;
+  /** Shows progress if the caller has a terminal. */
+  readonly progress?: boolean;
+}
+
+interface ProvisionRequest extends ChangeRequest {
+  /** An absolute path, or `-` for stdin. */
+  readonly script: string;
+  readonly timeoutSeconds: number;
+  readonly sudo: boolean;
+}
+
+type Guest = Extract<Awaited<ReturnType<typeof findGuest>>, { readonly ok: true }>['value'];
+
+/** Fails as `ssh` or `console` would if the node is unavailable, but does not connect. */
+export async function checkAccess(
+  { node, command }: { readonly node: string | null; readonly command: 'ssh' | 'console' },
+  context: OperationContext,
+): Promise<Result<null>> {
+  const selected = await selectOptionalNode(node, command, context);
+  if (!selected.ok) return selected;
+  const access = await import('../../engine/commands/access.ts');
+  const find = command === 'ssh' ? access.findGuest : access.findVm;
+  const found = await withPorts<unknown>(context, (ports) => find(ports, { node: selected.value, command }));
+  return found.ok ? ok(null) : found;
+}
+
+/** Runs a command on one node and captures its output. */
+export function exec({ node, argv }: GuestCommand, context: OperationContext): Promise<Result<CapturedOutput>> {
+  return withGuest({ node, command: 'exec' }, context, async (ports, guest) => {
+    const { captureCommand } = await import('../../engine/commands/exec.ts');
+    return captureCommand(ports, guest, { argv, signal: context.signal });
+  });
+}
+
+/** Runs a command on the caller's streams and returns its exit status. */
+export function runSession(request: SessionRequest, context: OperationContext): Promise<Result<number>> {
+  const { node, argv, command, ...session } = request;
+  const { signal, env } = context;
+  return withGuest({ node, command }, context, async (ports, guest) => {
+    if (session.forwarding?.agent === true && (env['SSH_AUTH_SOCK'] ?? '') === '')
+      ports.events.emit({ kind: 'note', text: '-A has no agent to forward, because SSH_AUTH_SOCK is not set' });
+    const startMs = performance.now();
+    const terminal = command === 'ssh' ? 'auto' : 'never';
+    const exit = await ports.guest.run(guest, argv, { ...session, terminal, signal });
+    if (!exit.ok) return exit;
+    // An early failure may be a changed host key. ssh suggests deleting the old key, which would hide a replaced guest.
+    if (exit.value === sshFailureExit && performance.now() - startMs < handshakeWindowMs && !signal.aborted) {
+      const limit = AbortSignal.any([signal, AbortSignal.timeout(hostKeyCheckTimeoutMs)]);
+      const checked = await ports.guest.check(guest, limit);
+      const mismatches = checked.ok ? [] : checked.failures.filter(({ reason }) => reason === 'guest_identity');
+      if (mismatches.length > 0) return fail(...mismatches);
+    }
+    return exit;
+  });
+}
+
+export async function execOnNodes(
+  request: ChangeRequest & Pick<GuestCommand, 'argv'>,
+  caller: OperationContext,
+): Promise<Result<ProvisionReport>> {
+  const context = readingStateOnce(caller);
+  const scope = await selectNodes(request, context);
+  if (!scope.ok) return scope;
+  const engine = await import('../../engine/commands/exec.ts');
+  const { argv, parallel } = request;
+  return withPorts(context, (ports) =>
+    engine.execOnNodes(ports, { scope: scope.value, argv, parallel, ...outputOptions(context) }),
+  );
+}
+
+export async function provision(
+  request: ProvisionRequest,
+  context: OperationContext,
+): Promise<Result<ProvisionReport>> {
+  const scope = await selectNodes(request, context);
+  if (!scope.ok) return scope;
+  const { timeoutSeconds, sudo, parallel } = request;
+  return withPorts(context, async (ports) => {
+    const script = await ports.scripts.read(request.script, context.signal);
+    if (!script.ok) return script;
+    const engine = await import('../../engine/commands/exec.ts');
+    const command = { scope: scope.value, script: script.value, timeoutSeconds, sudo, parallel };
+    return engine.provision(ports, { ...command, ...outputOptions(context) });
+  });
+}
+
+/** Connects the caller's streams to a serial console until the user detaches. */
+export async function attachConsole(
+  { node }: { readonly node: string },
+  caller: OperationContext,
+): Promise<Result<{ readonly interrupted: boolean }>> {
+  const context = readingStateOnce(caller);
+  const selected = await selectNode({ name: node, command: 'console' }, context);
+  if (!selected.ok) return selected;
+  return withPorts(context, async (ports) => {
+    const { findVm } = await import('../../engine/commands/access.ts');
+    const found = await findVm(ports, { node: selected.value, command: 'console' });
+    if (!found.ok) return found;
+    const { target } = found.value;
+    ports.events.emit({ kind: 'note', text: `console of ${target.name}; press Ctrl-] to detach` });
+    const end = await ports.console.attach(target, context.signal);
+    if (!end.ok) return end;
+    ports.events.emit({ kind: 'note', text: detachMessages[end.value] });
+    return ok({ interrupted: end.value === 'aborted' });
+  });
+}
+
+/** Returns the copy with its node resolved and its host paths absolute. */
+export async function copy(request: CopyFilesRequest, caller: OperationContext): Promise<Result<CopyRequest>> {
+  const { recursive = false, preserve = false, progress = false, ...paths } = request;
+  const context = readingStateOnce(caller);
+  const node = await selectNode({ name: paths.node, command: 'cp' }, context);
+  const files = node.ok ? resolveHostPaths({ ...paths, node: node.value }, context.cwd) : node;
+  if (!files.ok) return files;
+  return withPorts(context, async (ports) => {
+    const allowed = await checkDestination(ports, files.value, { recursive });
+    if (!allowed.ok) return allowed;
+    const access = await import('../../engine/commands/access.ts');
+    const guest = await access.findGuest(ports, { node: files.value.node, command: 'cp' });
+    if (!guest.ok) return guest;
+    const options = { recursive, preserve, progress: progress ? 'auto' : 'never', signal: context.signal } as const;
+    const copied = await ports.guest.copy(guest.value, { ...files.value, ...options });
+    return copied.ok ? files : copied;
+  });
+}
+
+/** Serves until the signal aborts. */
+export async function serveProxy(
+  { node, port }: { readonly node: string | null; readonly port: number },
+  context: OperationContext,
+): Promise<Result<null>> {
+  const { signal, onListening = () => Promise.resolve() } = context;
+  const selected = await selectOptionalNode(node, 'proxy', context);
+  if (!selected.ok) return selected;
+  const proxy = await import('../../engine/commands/proxy.ts');
+  const request = { node: selected.value, port, signal, onListening };
+  const served = await withPorts(context, (ports) => proxy.serveProxy(ports, request));
+  return served.ok ? ok(null) : served;
+}
+
+async function withGuest<T>(
+  { node, command }: { readonly node: string | null; readonly command: string },
+  caller: OperationContext,
+  run: (ports: LabPorts, guest: Guest) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  const context = readingStateOnce(caller);
+  const selected = await selectOptionalNode(node, command, context);
+  if (!selected.ok) return selected;
+  return withPorts(context, async (ports) => {
+    const access = await import('../../engine/commands/access.ts');
+    const guest = await access.findGuest(ports, { node: selected.value, command });
+    return guest.ok ? run(ports, guest.value) : guest;
+  });
+}
+
+function outputOptions({ signal, onOutput }: OperationContext) {
+  return onOutput === undefined ? { signal } : { signal, onOutput, maxOutputCharacters: 0 };
+}
+
+/** Refuses a download that could overwrite files in the lab directory. */
+async function checkDestination(
+  ports: LabPorts,
+  { direction, sources, destination }: CopyRequest,
+  { recursive }: { readonly recursive: boolean },
+): Promise<Result<unknown>> {
+  if (direction === 'to_node') return ok(null);
+  const { requireNotAboveLab, requireOutsideLab } = await import('../../engine/commands/disk-read.ts');
+  const targets = sources.map((source) => join(destination, basename(source)));
+  const checked = await requireOutsideLab(ports, [destination, ...targets]);
+  // A recursive copy merges into existing directories, which may contain the lab directory.
+  return checked.ok && recursive ? requireNotAboveLab(ports, targets) : checked;
+}
+
+/** Makes host paths absolute, because scp runs in another directory and would read `a:b` as a remote path. */
+function resolveHostPaths(request: CopyRequest, cwd: string | null): Result<CopyRequest> {
+  const hostPaths = request.direction === 'to_node' ? request.sources : [request.destination];
+  const relative = hostPaths.find((path) => !path.startsWith('/'));
+  if (cwd === null && relative !== undefined) return fail(failure('working_directory_gone', { wanted: relative }));
+  // Keep a trailing slash, which requires a directory.
+  const absolute = (path: string): string => `${resolve(cwd ?? '/', path)}${/.\/$/.test(path) ? '/' : ''}`;
+  // Keep a trailing dot, which selects the contents of a directory.
+  const source = (path: string): string =>
+    path === '.' || path.endsWith('/.') ? `${absolute(path)}/.` : absolute(path);
+  if (request.direction === 'to_node') return ok({ ...request, sources: request.sources.map(source) });
+  return ok({ ...request, destination: absolute(request.destination) });
+}

@@ -1,0 +1,144 @@
+// Operations that check or apply a manifest.
+import { dirname } from 'node:path';
+import { ok, type Result } from '../../core/errors/result.ts';
+import { formatNotice, type Notice } from '../../core/manifest/diagnostics.ts';
+import { expandGroups } from '../../core/manifest/groups.ts';
+import type { ResolvedLab } from '../../core/manifest/model.ts';
+import { renderSavedManifest } from '../../core/manifest/render.ts';
+import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
+import type { MissingImage } from '../../core/report/schemas.ts';
+import { labPaths } from '../../core/state/paths.ts';
+import type { Prefetch } from '../../engine/commands/apply.ts';
+import { type OperationContext, withPorts } from '../context.ts';
+import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
+import { type AppliedSpecs, type LoadedManifest, loadManifest, loadManifestOrApplied } from '../manifest.ts';
+import type { LabPlan } from '../plan.ts';
+import type { Change, ChangeRequest, WaitRequest } from './changes.ts';
+import type { NodesRequest } from './nodes.ts';
+
+export interface ManifestRequest {
+  /** A path, or `-` for stdin. Null or absent to search for the manifest. */
+  readonly file?: string | null | undefined;
+}
+
+interface ApplyRequest extends ManifestRequest, ChangeRequest, WaitRequest {
+  readonly expectPlan?: string | null | undefined;
+  readonly yes?: boolean | undefined;
+  /** `up` only: removes a new node that fails to start. */
+  readonly rollback?: boolean | undefined;
+  /** `resize` only: restarts nodes even if a live resize is possible. */
+  readonly restart?: boolean | undefined;
+  /** `reload` only: also applies changed shares. */
+  readonly shares?: boolean | undefined;
+}
+
+export interface Applied extends Change {
+  readonly source: PlanSource;
+  readonly notices: readonly Notice[];
+  /** The path of the operation's copy of the manifest, or null if no operation was recorded. */
+  readonly savedManifest: string | null;
+}
+
+interface Validated {
+  readonly desired: Pick<ResolvedLab, 'envelope' | 'runtime' | 'nodes' | 'skipped' | 'notices'>;
+  readonly source: PlanSource;
+  readonly missingImages: readonly MissingImage[];
+}
+
+export interface Planned extends LabPlan {
+  readonly probed: Awaited<ReturnType<ReadOnlyPorts['cachedAccelerator']>>;
+}
+
+export async function validate(
+  { file = null }: ManifestRequest,
+  context: OperationContext,
+): Promise<Result<Validated>> {
+  const ports = context.readOnlyPorts();
+  if (!ports.ok) return ports;
+  const manifest = await loadManifest(ports.value, { file, cwd: context.cwd });
+  if (!manifest.ok) return manifest;
+  const { envelope, runtime, nodes, skipped, notices } = manifest.value.desired;
+  const specs = nodes.map(({ spec }) => spec);
+  const { findMissingImages } = await import('../../engine/preflight/images.ts');
+  const { missingImages } = await findMissingImages(await ports.value.inspection(), specs, envelope.arch);
+  return ok({ desired: { envelope, runtime, nodes, skipped, notices }, source: manifest.value.source, missingImages });
+}
+
+export async function plan(
+  { file = null, nodes = null }: ManifestRequest & NodesRequest,
+  context: OperationContext,
+): Promise<Result<Planned>> {
+  const ports = context.readOnlyPorts();
+  if (!ports.ok) return ports;
+  const { planLab } = await import('../plan.ts');
+  const planned = await planLab(ports.value, { file, cwd: context.cwd, scope: nodes });
+  if (!planned.ok) return planned;
+  return ok({ ...planned.value, probed: await ports.value.cachedAccelerator(planned.value.plan.envelope.arch) });
+}
+
+/** The operation applies the manifest, or the last applied specs if there is no manifest. */
+export function applyOperation(command: PlannedCommand) {
+  return (request: ApplyRequest, context: OperationContext): Promise<Result<Applied>> =>
+    withPorts(context, async (ports) => {
+      const { startPrefetch } = await import('../../engine/commands/apply.ts');
+      // Probe the lab while the manifest is loading.
+      const prefetch = await startPrefetch(ports, { command, scope: request.nodes ?? null });
+      try {
+        const manifest = await loadManifestOrApplied(ports, { file: request.file ?? null, cwd: context.cwd });
+        if (!manifest.ok) return manifest;
+        return await applyManifest(ports, { command, request, manifest: manifest.value, prefetch }, context);
+      } finally {
+        prefetch.cancel();
+      }
+    });
+}
+
+interface Application {
+  readonly command: PlannedCommand;
+  readonly request: Omit<ApplyRequest, 'file'>;
+  readonly manifest: LoadedManifest | AppliedSpecs;
+  readonly prefetch: Prefetch;
+}
+
+/** Applies a manifest that is already loaded. Groups are those of the manifest, which may differ from the lab's. */
+async function applyManifest(
+  ports: LabPorts,
+  { command, request, manifest, prefetch }: Application,
+  { cwd, signal }: OperationContext,
+): Promise<Result<Applied>> {
+  const { desired, source, userData, groups } = manifest;
+  const scope = expandGroups(request.nodes ?? null, groups, prefetch.state.ok ? prefetch.state.value : null);
+  if (!scope.ok) return scope;
+  if (desired === null)
+    ports.events.emit({ kind: 'note', text: 'no manifest found; using the last applied configuration' });
+  const notices = desired?.notices ?? [];
+  for (const notice of notices) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
+
+  const isInManifestDirectory = source.kind === 'file' && dirname(source.path) === cwd;
+  const { converge } = await import('../../engine/commands/apply.ts');
+  const report = await converge(
+    ports,
+    {
+      command,
+      desired,
+      source,
+      ...(cwd !== null && !isInManifestDirectory && { workingDirectory: cwd }),
+      userData,
+      scope: scope.value,
+      expectPlan: request.expectPlan ?? null,
+      savedManifest: desired === null ? null : renderSavedManifest(desired),
+      onFailure: request.rollback === true ? 'undo' : 'keep',
+      yes: request.yes === true,
+      wait: request.wait === false ? 'running' : 'ready',
+      restart: request.restart === true,
+      shares: request.shares === true,
+      parallel: request.parallel,
+      signal,
+    },
+    prefetch,
+  );
+  if (!report.ok) return report;
+  const { operationId } = report.value;
+  const savedManifest = operationId === null ? null : ports.layout.absolute(labPaths.savedManifest(operationId));
+  return ok({ report: report.value, scope: scope.value, source, notices, savedManifest });
+}

@@ -1,0 +1,236 @@
+// Operations that change a lab without reading a manifest.
+import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import type { AdoptReport, OperationReport, RecoverReport } from '../../core/report/reports.ts';
+import type { NetworkFault } from '../../core/state/network-faults.ts';
+import type { previewDestruction as previewInEngine } from '../../engine/commands/destroy.ts';
+import type { FaultChange } from '../../engine/commands/network.ts';
+import type { StateRequest } from '../../engine/runtime/ports.ts';
+import { type OperationContext, withPorts } from '../context.ts';
+import type { LabPorts } from '../environment.ts';
+import { groupMembers, type NodesRequest, selectNode, selectNodes } from './nodes.ts';
+
+export interface ChangeRequest extends NodesRequest {
+  /** How many nodes may work at the same time. The default depends on the host. */
+  readonly parallel?: number | undefined;
+}
+
+export interface WaitRequest {
+  /** With `false`, the operation returns once the VMs run and does not log in to the guests. */
+  readonly wait?: boolean | undefined;
+}
+
+interface ApprovalRequest {
+  /** Skips the confirmation. */
+  readonly yes?: boolean | undefined;
+}
+
+interface PowerRequest extends ChangeRequest {
+  /** `stop` only: skips the guest shutdown, and discards suspended memory. */
+  readonly force?: boolean | undefined;
+}
+
+interface WakeRequest extends ChangeRequest, WaitRequest {
+  readonly keepClock?: boolean | undefined;
+}
+
+interface DestroyRequest extends ChangeRequest, ApprovalRequest {
+  readonly deletePersistent?: boolean | undefined;
+  readonly expectPlan?: string | null | undefined;
+}
+
+interface SnapshotName {
+  readonly name: string;
+}
+
+interface DiskRequest extends ApprovalRequest {
+  readonly node: string;
+  /** The mount path of the disk. */
+  readonly path: string;
+  /** Ignored by `disk delete`. */
+  readonly snapshot: string;
+}
+
+/** The result of an operation that runs steps. */
+export interface Change {
+  readonly report: OperationReport;
+  /** The requested nodes with groups expanded, or null for all nodes. */
+  readonly scope: readonly string[] | null;
+}
+
+interface Faults {
+  readonly faults: readonly NetworkFault[];
+}
+
+type Scope = Change['scope'];
+
+export function powerOperation(command: 'start' | 'stop' | 'restart' | 'suspend') {
+  return (request: PowerRequest, context: OperationContext): Promise<Result<Change>> =>
+    changeNodes(request, context, async (ports, scope) => {
+      const lifecycle = await import('../../engine/commands/lifecycle.ts');
+      return lifecycle[command](ports, stateRequest(request, scope, context));
+    });
+}
+
+export async function resume(
+  request: WakeRequest & { readonly setClock?: boolean | undefined },
+  context: OperationContext,
+): Promise<Result<Change>> {
+  const { keepClock = false, setClock = false, wait = true } = request;
+  if (setClock && (keepClock || !wait)) {
+    const problem = `${keepClock ? '--keep-clock' : '--no-wait'} cannot be used with --set-clock`;
+    return fail(failure('usage_error', { problem }));
+  }
+  const kept = keepClock ? 'keep' : undefined;
+  return changeNodes(request, context, async (ports, scope) => {
+    const lifecycle = await import('../../engine/commands/lifecycle.ts');
+    const change = { ...stateRequest(request, scope, context), wait: wait ? 'ready' : 'running' } as const;
+    return lifecycle.resume(ports, change, setClock ? 'set' : kept);
+  });
+}
+
+export function destroyOperation(command: 'destroy' | 'purge') {
+  return (request: DestroyRequest, context: OperationContext): Promise<Result<Change>> =>
+    changeNodes(request, context, async (ports, scope) => {
+      const destruction = await import('../../engine/commands/destroy.ts');
+      return destruction[command](ports, stateRequest(request, scope, context));
+    });
+}
+
+export function previewDestruction(
+  request: DestroyRequest & { readonly command: 'destroy' | 'purge' },
+  context: OperationContext,
+): ReturnType<typeof previewInEngine> {
+  return withScope(request, context, async (ports, scope) => {
+    const destruction = await import('../../engine/commands/destroy.ts');
+    const change = { command: request.command, request: stateRequest(request, scope, context) };
+    return destruction.previewDestruction(ports, change);
+  });
+}
+
+export function saveSnapshot(
+  request: ChangeRequest & SnapshotName & { readonly diskOnly?: boolean | undefined },
+  context: OperationContext,
+): Promise<Result<Change>> {
+  const { name, diskOnly = false, parallel } = request;
+  return changeNodes(request, context, async (ports, scope) => {
+    const snapshots = await import('../../engine/commands/snapshot-save.ts');
+    const change = { name, scope, diskOnly, parallel, signal: context.signal };
+    return snapshots.saveSnapshot(ports, change);
+  });
+}
+
+export function restoreSnapshot(
+  request: WakeRequest & SnapshotName & ApprovalRequest,
+  context: OperationContext,
+): Promise<Result<Change>> {
+  const { name, yes = false, keepClock = false, parallel } = request;
+  const wait = request.wait === false ? 'running' : 'ready';
+  return changeNodes(request, context, async (ports, scope) => {
+    const snapshots = await import('../../engine/commands/snapshot-restore.ts');
+    return snapshots.restoreSnapshot(ports, { name, scope, yes, keepClock, wait, parallel, signal: context.signal });
+  });
+}
+
+export function deleteSnapshot(
+  { name, yes = false, parallel }: Pick<ChangeRequest, 'parallel'> & SnapshotName & ApprovalRequest,
+  context: OperationContext,
+): Promise<Result<Change>> {
+  return changeNodes({}, context, async (ports) => {
+    const snapshots = await import('../../engine/commands/snapshot.ts');
+    return snapshots.deleteSnapshot(ports, { name, yes, parallel, signal: context.signal });
+  });
+}
+
+export function diskOperation(command: string, action: 'restoreDisk' | 'deleteDiskSnapshot' | 'deleteRetainedDisk') {
+  return async (request: DiskRequest, context: OperationContext): Promise<Result<Change>> => {
+    const { path, snapshot, yes = false } = request;
+    const node = await selectNode({ name: request.node, command, ownsDisk: true }, context);
+    if (!node.ok) return node;
+    const disks = await import('../../engine/commands/disk.ts');
+    const change = { node: node.value, path, snapshot, yes, signal: context.signal };
+    const report = await withPorts(context, (ports) => disks[action](ports, change));
+    return report.ok ? ok({ report: report.value, scope: [node.value] }) : report;
+  };
+}
+
+export async function partition(
+  request: { readonly nodes: readonly string[] },
+  context: OperationContext,
+): Promise<Result<Faults>> {
+  const scope = await selectNodes(request, context);
+  return scope.ok ? changeFaults({ kind: 'partition', nodes: scope.value ?? request.nodes }, context) : scope;
+}
+
+export async function delay(
+  request: { readonly node: string; readonly delayMs: number; readonly lossPercent?: number | undefined },
+  context: OperationContext,
+): Promise<Result<Faults>> {
+  const { node, delayMs, lossPercent = 0 } = request;
+  const members = await groupMembers({ name: node }, context);
+  if (!members.ok) return members;
+  return changeFaults({ kind: 'delay', nodes: members.value ?? [node], delayMs, lossPercent }, context);
+}
+
+export async function heal(request: NodesRequest, context: OperationContext): Promise<Result<Faults>> {
+  const scope = await selectNodes(request, context);
+  return scope.ok ? changeFaults({ kind: 'heal', nodes: scope.value }, context) : scope;
+}
+
+export function recover(
+  request: NodesRequest & ApprovalRequest & { readonly dryRun: boolean; readonly accept: boolean },
+  context: OperationContext,
+): Promise<Result<RecoverReport>> {
+  const { dryRun, accept, yes = false } = request;
+  return withScope(request, context, async (ports, nodes) => {
+    const recovery = await import('../../engine/commands/recover.ts');
+    return recovery.recover(ports, { dryRun, accept: accept ? { nodes } : null, yes, signal: context.signal });
+  });
+}
+
+/** `failures` describes the VMs and disks that are still missing from the state. */
+export function adopt(
+  { dryRun, yes = false }: ApprovalRequest & { readonly dryRun: boolean },
+  context: OperationContext,
+): Promise<Result<{ readonly report: AdoptReport; readonly failures: readonly Failure[] }>> {
+  return withPorts(context, async (ports) => {
+    const adoption = await import('../../engine/commands/adopt.ts');
+    const report = await adoption.adopt(ports, { yes, dryRun, signal: context.signal });
+    if (!report.ok) return report;
+    const verified = dryRun ? ok(undefined) : await adoption.requireAdopted(ports);
+    return ok({ report: report.value, failures: verified.ok ? [] : verified.failures });
+  });
+}
+
+async function changeFaults(change: FaultChange, context: OperationContext): Promise<Result<Faults>> {
+  const network = await import('../../engine/commands/network.ts');
+  return withPorts(context, (ports) => network.changeFaults(ports, change, context.signal));
+}
+
+async function withScope<T>(
+  request: NodesRequest,
+  context: OperationContext,
+  run: (ports: LabPorts, scope: Scope) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  const scope = await selectNodes(request, context);
+  return scope.ok ? withPorts(context, (ports) => run(ports, scope.value)) : scope;
+}
+
+function changeNodes(
+  request: NodesRequest,
+  context: OperationContext,
+  run: (ports: LabPorts, scope: Scope) => Promise<Result<OperationReport>>,
+): Promise<Result<Change>> {
+  return withScope(request, context, async (ports, scope) => {
+    const report = await run(ports, scope);
+    return report.ok ? ok({ report: report.value, scope }) : report;
+  });
+}
+
+function stateRequest(
+  request: PowerRequest & DestroyRequest,
+  scope: Scope,
+  { signal }: OperationContext,
+): StateRequest {
+  const { force = false, yes = false, deletePersistent = false, expectPlan = null, parallel } = request;
+  return { scope, force, yes, deletePersistent, expectPlan, parallel, signal };
+}

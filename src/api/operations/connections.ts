@@ -1,0 +1,154 @@
+// Operations that let other tools reach the nodes: the SSH configuration, the Ansible inventory and host names.
+import { homedir, userInfo } from 'node:os';
+import { join } from 'node:path';
+import { ok, type Result } from '../../core/errors/result.ts';
+import type { AnsibleHost } from '../../core/guest/ansible.ts';
+import { checkSshPath } from '../../core/guest/ssh.ts';
+import type { LabState } from '../../core/state/model.ts';
+import { labPaths } from '../../core/state/paths.ts';
+import type { LabHost, SshConfigPorts } from '../../engine/commands/access.ts';
+import type { SshNameConflict } from '../../ports/host.ts';
+import type { Layout } from '../../ports/state.ts';
+import type { OperationContext } from '../context.ts';
+import { lastManifestPath, loadManifest, readExtraHosts } from '../manifest.ts';
+import type { ManifestRequest } from './apply.ts';
+import type { EmptyRequest } from './nodes.ts';
+
+interface LabSshConfig {
+  readonly text: string;
+  readonly hosts: readonly { readonly names: readonly string[]; readonly port: number; readonly user: string }[];
+}
+
+interface ConfigRequest {
+  /** The absolute path of the file to edit. */
+  readonly config: string;
+}
+
+interface Installation extends Pick<LabSshConfig, 'hosts'> {
+  readonly lab: string | null;
+  readonly fragment: string;
+  /** If this failed, the fragment exists and the user can include it manually. */
+  readonly included: Awaited<ReturnType<SshConfigPorts['sshConfig']['include']>>;
+  readonly conflicts: readonly SshNameConflict[];
+}
+
+interface Inventory {
+  readonly hosts: readonly AnsibleHost[];
+  readonly loginKey: string;
+  readonly knownHosts: string;
+}
+
+interface UserSshConfig {
+  readonly path: string;
+  /** The file that ssh reads, if it differs. ssh uses the account's home directory and ignores HOME. */
+  readonly accountConfig: string | null;
+}
+
+export async function readSshConfig(_request: EmptyRequest, context: OperationContext): Promise<Result<LabSshConfig>> {
+  const lab = await readLab(context, 'ssh-config');
+  if (!lab.ok) return lab;
+  const { layout, state } = lab.value;
+  const { sshConfigHosts, renderLabSshConfig } = await import('../../engine/commands/access.ts');
+  const text = renderLabSshConfig(layout, state);
+  return text.ok ? ok({ text: text.value, hosts: sshConfigHosts(state, layout.name) }) : text;
+}
+
+export async function installSshConfig(
+  { config }: ConfigRequest,
+  context: OperationContext,
+): Promise<Result<Installation>> {
+  const ports = context.sshConfigPorts();
+  if (!ports.ok) return ports;
+  const lab = await readSshConfig({}, context);
+  if (!lab.ok) return lab;
+  const { sshConfig, layout } = ports.value;
+  await sshConfig.updateIncludeAfterMove(config);
+  const written = await sshConfig.write(lab.value.text);
+  if (!written.ok) return written;
+  const included = await sshConfig.include(config);
+  const conflicts = included.ok ? await sshConfig.conflicts(config) : [];
+  return ok({ lab: layout.name ?? null, hosts: lab.value.hosts, fragment: sshConfig.fragment, included, conflicts });
+}
+
+export async function removeSshConfig(
+  { config }: ConfigRequest,
+  context: OperationContext,
+): Promise<Result<{ readonly fragment: string; readonly outcome: string }>> {
+  const ports = context.sshConfigPorts();
+  if (!ports.ok) return ports;
+  const { sshConfig } = ports.value;
+  const excluded = await sshConfig.exclude(config);
+  return excluded.ok ? ok({ fragment: sshConfig.fragment, outcome: excluded.value }) : excluded;
+}
+
+export async function listHosts(
+  { file = null }: ManifestRequest,
+  context: OperationContext,
+): Promise<Result<readonly LabHost[]>> {
+  const lab = await readLab(context, 'hosts');
+  if (!lab.ok) return lab;
+  const ports = context.readOnlyPorts();
+  if (!ports.ok) return ports;
+  const extra = await readExtraHosts(ports.value, { file, cwd: context.cwd });
+  if (!extra.ok) return extra;
+  const { labHosts } = await import('../../engine/commands/access.ts');
+  return ok([...labHosts(lab.value.state), ...extra.value]);
+}
+
+export async function readInventory({ file }: ManifestRequest, context: OperationContext): Promise<Result<Inventory>> {
+  const lab = await readLab(context, 'inventory');
+  if (!lab.ok) return lab;
+  const { layout, state } = lab.value;
+  const usable = checkSshPath(layout.home);
+  if (!usable.ok) return usable;
+  const ports = context.readOnlyPorts();
+  if (!ports.ok) return ports;
+  const { cwd } = context;
+  const manifest = await loadManifest(ports.value, { file: file ?? (await lastManifestPath(ports.value, cwd)), cwd });
+  if (!manifest.ok) return manifest;
+
+  const { sshConfigHosts } = await import('../../engine/commands/access.ts');
+  const connections = sshConfigHosts(state);
+  const hosts = manifest.value.desired.nodes.map(({ hostKey, spec }) => ({
+    hostKey,
+    address: spec.address,
+    connection: connections.find(({ names }) => names[0] === spec.name) ?? null,
+  }));
+  return ok({ hosts, loginKey: layout.absolute(labPaths.loginKey), knownHosts: layout.absolute(labPaths.knownHosts) });
+}
+
+/** Locates the user's SSH configuration file. */
+export function userSshConfig(env: OperationContext['env']): UserSshConfig {
+  const account = accountHome();
+  const home = env['HOME'] ?? '';
+  const path = join(home === '' ? (account ?? homedir()) : home, '.ssh', 'config');
+  const accountPath = account === null ? path : join(account, '.ssh', 'config');
+  return { path, accountConfig: accountPath === path ? null : accountPath };
+}
+
+/** Returns null if the user has no passwd entry, as in some containers. */
+function accountHome(): string | null {
+  try {
+    return userInfo().homedir;
+  } catch {
+    return null;
+  }
+}
+
+/** Reads the state of an existing lab. The full set of ports is built only to diagnose a missing lab. */
+async function readLab(
+  context: OperationContext,
+  command: string,
+): Promise<Result<{ layout: Layout; state: LabState }>> {
+  const ports = context.sshConfigPorts();
+  if (!ports.ok) return ports;
+  const { readStateOrLastValid } = await import('../../engine/inspect/orphans.ts');
+  const read = await readStateOrLastValid(ports.value);
+  if (!read.ok) return read;
+  const state = read.value.state;
+  if (state?.lab) return ok({ layout: ports.value.layout, state });
+  const allPorts = await context.ports();
+  if (!allPorts.ok) return allPorts;
+  const { failWithoutLab } = await import('../../engine/runtime/mutation.ts');
+  return failWithoutLab(allPorts.value, command);
+}

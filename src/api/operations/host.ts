@@ -1,0 +1,44 @@
+// Operations that check and prepare the host.
+import { ok, type Result } from '../../core/errors/result.ts';
+import type { DoctorReport, SetUpHostReport } from '../../core/report/reports.ts';
+import { type OperationContext, withPorts } from '../context.ts';
+import type { LabPorts } from '../environment.ts';
+import { loadManifest } from '../manifest.ts';
+import type { EmptyRequest } from './nodes.ts';
+
+interface SetupRequest {
+  /** Null uses the architecture of the manifest. */
+  readonly arch: 'amd64' | 'arm64' | null;
+  /** Also installs the tools that build images. */
+  readonly all: boolean;
+  readonly dryRun: boolean;
+  readonly yes: boolean;
+}
+
+export function doctor(_request: EmptyRequest, context: OperationContext): Promise<Result<DoctorReport>> {
+  return withPorts(context, async (ports) => {
+    const engine = await import('../../engine/commands/doctor.ts');
+    const arch = await manifestArch(ports, context.cwd);
+    return ok(await engine.doctor(ports, arch === 'native' ? ports.resources.arch() : arch));
+  });
+}
+
+export function setUp(request: SetupRequest, context: OperationContext): Promise<Result<SetUpHostReport>> {
+  return withPorts(context, async (ports) => {
+    const arch = request.arch ?? (await manifestArch(ports, context.cwd));
+    const { setUpHost } = await import('../../engine/commands/doctor.ts');
+    return setUpHost(ports, {
+      everything: request.all,
+      ...(arch !== 'native' && { arch }),
+      dryRun: request.dryRun,
+      confirmed: request.yes,
+      signal: context.signal,
+    });
+  });
+}
+
+/** The `vm_arch` of the project's manifest, or `native` if there is no valid manifest. */
+async function manifestArch(ports: LabPorts, cwd: string | null): Promise<'native' | 'amd64' | 'arm64'> {
+  const manifest = await loadManifest(ports, { file: null, cwd });
+  return manifest.ok ? manifest.value.desired.envelope.arch : 'native';
+}

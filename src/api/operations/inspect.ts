@@ -1,0 +1,148 @@
+// Operations that read a lab: its status, history, logs, snapshots and disks.
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { StatusReport } from '../../core/report/reports.ts';
+import type { SnapshotListReport } from '../../core/report/snapshots.ts';
+import type { RecordedEvent } from '../../core/state/model.ts';
+import { labPaths } from '../../core/state/paths.ts';
+import type * as Disks from '../../engine/commands/disk-read.ts';
+import type * as History from '../../engine/commands/history.ts';
+import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
+import {
+  type EmptyRequest,
+  groupMembers,
+  type NodesRequest,
+  selectNode,
+  selectNodes,
+  selectOptionalNode,
+} from './nodes.ts';
+
+interface EventLog {
+  /** The nodes whose events were selected, or null for all nodes. */
+  readonly nodes: readonly string[] | null;
+  readonly recent: readonly RecordedEvent[];
+  /** Every event of the lab, so that a follower can tell which are new. */
+  readonly seen: readonly RecordedEvent[];
+}
+
+interface LogRequest {
+  readonly node: string | null;
+  readonly lines: number;
+}
+
+interface NodeLog {
+  readonly node: string;
+  readonly path: string;
+  readonly text: string;
+}
+
+export async function status(
+  request: NodesRequest & { readonly check?: boolean },
+  caller: OperationContext,
+): Promise<Result<StatusReport>> {
+  const context = readingStateOnce(caller);
+  const scope = await selectNodes(request, context);
+  if (!scope.ok) return scope;
+  const engine = await import('../../engine/commands/status.ts');
+  const query = { scope: scope.value, ...(request.check === true && { guestProbe: { signal: context.signal } }) };
+  return withPorts(context, (ports) => engine.status(ports, query));
+}
+
+export async function history(_request: EmptyRequest, context: OperationContext): ReturnType<typeof History.history> {
+  const ports = context.readOnlyPorts();
+  const engine = await import('../../engine/commands/history.ts');
+  return ports.ok ? engine.history(ports.value) : ports;
+}
+
+export async function showOperation(
+  { id }: { readonly id: string },
+  context: OperationContext,
+): ReturnType<typeof History.operationDetails> {
+  const ports = context.readOnlyPorts();
+  const { operationDetails } = await import('../../engine/commands/history.ts');
+  return ports.ok ? operationDetails(ports.value, id) : ports;
+}
+
+export async function listSnapshots(
+  _request: EmptyRequest,
+  context: OperationContext,
+): Promise<Result<SnapshotListReport>> {
+  return withPorts(context, (await import('../../engine/commands/snapshot.ts')).listSnapshots);
+}
+
+export async function listDisks(_request: EmptyRequest, context: OperationContext): ReturnType<typeof Disks.listDisks> {
+  return withPorts(context, (await import('../../engine/commands/disk-read.ts')).listDisks);
+}
+
+export async function exportDisk(
+  request: Omit<Disks.DiskExportRequest, 'signal'>,
+  context: OperationContext,
+): ReturnType<typeof Disks.exportDisk> {
+  const node = await selectNode({ name: request.node, command: 'disk export', ownsDisk: true }, context);
+  if (!node.ok) return node;
+  const disks = await import('../../engine/commands/disk-read.ts');
+  return withPorts(context, (ports) =>
+    disks.exportDisk(ports, { ...request, node: node.value, signal: context.signal }),
+  );
+}
+
+export async function readEventLog({ node, lines }: LogRequest, caller: OperationContext): Promise<Result<EventLog>> {
+  const context = readingStateOnce(caller);
+  const members = node === null ? ok(null) : await groupMembers({ name: node }, context);
+  if (!members.ok) return members;
+  const nodes = members.value ?? (node === null ? null : [node]);
+  const ports = await context.ports();
+  if (!ports.ok) return ports;
+  const { readStateOrLastValid, requireRegistered } = await import('../../engine/inspect/orphans.ts');
+  const { matchesEventQuery } = await import('../../engine/commands/history.ts');
+  const read = await readStateOrLastValid(ports.value);
+  if (!read.ok) return read;
+  const { state, note } = read.value;
+  if (note !== null) ports.value.events.emit({ kind: 'note', text: note });
+  if (state === null) {
+    const registered = await requireRegistered(ports.value, null, 'all');
+    if (!registered.ok) return registered;
+  }
+  const seen = state?.events ?? [];
+  const matching = seen.filter((event) => matchesEventQuery(event, { nodes }));
+  return ok({ nodes, seen, recent: lines === 0 ? [] : matching.slice(-lines) });
+}
+
+/** Yields the events that are recorded after `log` was read, until the signal aborts. */
+export async function followEventLog(
+  { nodes, seen }: EventLog,
+  context: OperationContext,
+): Promise<Result<AsyncIterable<readonly RecordedEvent[]>>> {
+  const ports = await context.ports();
+  const { followEvents } = await import('../../engine/commands/history.ts');
+  return ports.ok ? ok(followEvents(ports.value, { nodes, seen, signal: context.signal })) : ports;
+}
+
+export async function readNodeLog(
+  { node, source, lines }: LogRequest & { readonly source: 'serial' | 'qemu' },
+  caller: OperationContext,
+): Promise<Result<NodeLog>> {
+  const context = readingStateOnce(caller);
+  const selected = await selectOptionalNode(node, 'logs', context);
+  if (!selected.ok) return selected;
+  const ports = await context.ports();
+  if (!ports.ok) return ports;
+  const { findNode } = await import('../../engine/commands/access.ts');
+  const found = await findNode(ports.value, { node: selected.value, command: 'logs' });
+  if (!found.ok) return found;
+  const { name, folder } = found.value.record;
+  const path = ports.value.layout.absolute(source === 'serial' ? labPaths.serialLog(folder) : labPaths.qemuLog(folder));
+  const tail = await ports.value.logs.tail(path, lines);
+  if (!tail.ok) return tail;
+  if (tail.value === null) return fail(failure('log_absent', { node: name, source }));
+  return ok({ node: name, path, text: tail.value });
+}
+
+/** Yields the last lines of the log and then its new text, until the signal aborts. */
+export async function followNodeLog(
+  { path }: NodeLog,
+  lines: number,
+  context: OperationContext,
+): Promise<Result<AsyncIterable<string>>> {
+  const ports = await context.ports();
+  return ports.ok ? ok(ports.value.logs.follow(path, { lines, signal: context.signal })) : ports;
+}

@@ -1,0 +1,203 @@
+// The outcome of a call in the forms that the CLI and the library present, with the commands to suggest next.
+import { describeFailure } from '../core/errors/catalog.ts';
+import type { NextCommand } from '../core/errors/classes.ts';
+import { failure, type Failure, type Reason } from '../core/errors/result.ts';
+import type { OperationReport } from '../core/report/reports.ts';
+import {
+  commandFailureJson,
+  type CommandFailureJson,
+  formatCommand,
+  type InvocationOptions,
+  takesManifest,
+} from './errors.ts';
+import { operationJson, operationText } from './status.ts';
+import { suggestedByWarnings } from './warnings.ts';
+
+export interface Output {
+  /** Printed for `--json` and `--yaml`. */
+  readonly json: unknown;
+  /** The human-readable form, without a trailing newline. */
+  readonly text: string;
+  /** The text is the contents of a file or a log, and is never wrapped. */
+  readonly verbatim?: true;
+}
+
+export interface FailedReport extends Output {
+  readonly status: 'error' | 'partial' | 'cancelled';
+  /** The command line that resumes the unfinished work. */
+  readonly retry?: string | null;
+  /** The node on which each of the outcome's failures occurred, in the same order. */
+  readonly failureNodes?: readonly (string | null)[];
+}
+
+export type Outcome = ({ readonly kind: 'result'; readonly exit: number } & Output) | FailedOutcome;
+
+export interface FailedOutcome {
+  readonly kind: 'failed';
+  readonly failures: readonly Failure[];
+  /** Describes the work that was done. Null if the operation never started. */
+  readonly report: FailedReport | null;
+  /** The exit status of another program, which overrides the status of the error class. */
+  readonly exit?: number;
+  /** A command line to suggest before those of the failures. */
+  readonly firstSuggestion?: string;
+}
+
+export interface SuggestionContext {
+  readonly commandOptions: InvocationOptions;
+  /** Finds the lab's manifest. Called only if a suggested command reads a manifest. */
+  readonly findManifest: () => Promise<string | null>;
+}
+
+/** The parts of a request that a retry repeats. */
+interface Repeated {
+  readonly arguments: readonly string[];
+  readonly options: RetryOptions;
+}
+
+export type RetryOptions = { readonly [Name in keyof typeof retryFlags | 'wait' | 'parallel']?: unknown };
+
+interface ReportContext extends SuggestionContext, Repeated {
+  /** The path of the operation's saved manifest. Present only for commands that read a manifest. */
+  readonly savedManifest?: string | null;
+}
+
+/** The flags that a retry repeats. `--yes` and `--expect-plan` are omitted, because they approve only one run. */
+const retryFlags = {
+  force: '--force',
+  restart: '--restart',
+  rollback: '--rollback',
+  shares: '--shares',
+  deletePersistent: '--delete-persistent',
+  diskOnly: '--disk-only',
+} as const;
+
+const manualRepairReasons: ReadonlySet<Reason> = new Set<Reason>([
+  'data_disk_broken',
+  'image_chain_broken',
+  'guest_identity',
+  'disk_deleted',
+  'guest_unwritten',
+]);
+
+export function success(output: Output): Outcome {
+  return { kind: 'result', exit: 0, ...output };
+}
+
+/** Describes a failed command for the CLI and the library, including the failed nodes and the command to retry. */
+export function failedOutcomeJson(outcome: FailedOutcome, options: InvocationOptions): CommandFailureJson {
+  const { report, firstSuggestion = null } = outcome;
+  const failed = commandFailureJson(outcome.failures, options);
+  const failures = failed.failures.map((each, index) => {
+    const node = report?.failureNodes?.[index] ?? null;
+    return node === null || each.nodes.length > 0 ? each : { ...each, nodes: [node] };
+  });
+  const next = [...new Set([firstSuggestion, ...failed.next, report?.retry ?? null])].filter((line) => line !== null);
+  return { ...failed, failures, next };
+}
+
+/** Converts the report of a change to an outcome, with a retry command if it is incomplete. */
+export async function operationOutcome(
+  command: string,
+  report: OperationReport,
+  context: ReportContext,
+): Promise<Outcome> {
+  const failures = report.failures.map((entry) => entry.failure);
+  const suggestions = [
+    ...suggestedByFailures(failures),
+    ...suggestedByWarnings(report.nodes.flatMap(({ warnings }) => warnings)),
+  ];
+  const commandOptions =
+    context.savedManifest === undefined ? await suggestionOptions(suggestions, context) : context.commandOptions;
+  const output = {
+    json: operationJson(report, commandOptions),
+    text: operationText(command, report, commandOptions),
+  };
+  const { status } = report;
+  if (status === 'complete' && report.nodes.length === 0 && (command === 'start' || command === 'restart')) {
+    const up = formatCommand(['up'], await suggestionOptions([['up']], context));
+    return success({
+      json: { ...output.json, next: [up] },
+      text: `${output.text}; the lab has no nodes\nnext: ${up}`,
+    });
+  }
+  if (status === 'complete') return success(output);
+  // Unfinished nodes are pending rather than failed, so an interrupted command may have no other failure.
+  const all =
+    status === 'cancelled' ? [...failures, failure('interrupted', { command, leaves: 'machines' })] : failures;
+  // A retry would fail in the same way until the user has repaired the node.
+  const retryArgs =
+    failures.length > 0 && failures.every(needsManualRepair) ? null : retryCommand(command, report, context);
+  const retry =
+    retryArgs === null ? null : formatCommand(retryArgs, { ...context.commandOptions, file: retryManifest(context) });
+  const failureNodes = report.failures.map(({ node }) => node);
+  return { kind: 'failed', failures: all, report: { ...output, status, retry, failureNodes } };
+}
+
+export function repeatedFlags(options: RetryOptions): readonly string[] {
+  const names = Object.keys(retryFlags) as (keyof typeof retryFlags)[];
+  const flags: string[] = names.filter((name) => options[name] === true).map((name) => retryFlags[name]);
+  if (options.wait === false) flags.push('--no-wait');
+  if (typeof options.parallel === 'number') flags.push('--parallel', String(options.parallel));
+  return flags;
+}
+
+/** Returns the command that resumes only the unfinished work, or null if the operation is complete. */
+export function retryCommand(
+  command: string,
+  report: OperationReport,
+  { arguments: names, options }: Repeated,
+): NextCommand | null {
+  if (report.status === 'complete') return null;
+  const args = [...command.split(' '), ...repeatedFlags(options)];
+  // These cannot be combined with node names.
+  if (command === 'purge' || options.deletePersistent === true) return args;
+  // The nodes of a snapshot succeed or fail together.
+  if (command.startsWith('snapshot ')) return [...args, ...names];
+  const unfinished = unfinishedNodes(report);
+  const originalScope = command === 'resize' && names.length === 0 ? ['--all'] : names;
+  return [
+    ...args,
+    ...(unfinished.length === 0 || unfinished.length === report.nodes.length ? originalScope : unfinished),
+  ];
+}
+
+/** Returns the options for suggested commands. If a suggestion reads a manifest, `-f` names the lab's manifest. */
+export async function suggestionOptions(
+  suggestions: readonly (NextCommand | null)[],
+  { commandOptions, findManifest }: SuggestionContext,
+): Promise<InvocationOptions> {
+  // The manifest of this lab is wrong for a command that creates another.
+  if (!suggestions.some((next) => next !== null && takesManifest(next) && !next.includes('--lab')))
+    return commandOptions;
+  return { ...commandOptions, file: await findManifest() };
+}
+
+/** Returns the options for the commands that failures suggest. */
+export async function failureOptions(
+  failures: readonly Failure[],
+  context: SuggestionContext & { readonly readsManifest: boolean },
+): Promise<InvocationOptions> {
+  if (context.readsManifest || context.commandOptions.file !== null) return context.commandOptions;
+  return suggestionOptions(suggestedByFailures(failures), context);
+}
+
+function suggestedByFailures(failures: readonly Failure[]): readonly NextCommand[] {
+  return failures.flatMap((each) => describeFailure(each).next);
+}
+
+function needsManualRepair(failure: Failure): boolean {
+  return manualRepairReasons.has(failure.reason) || ('remedy' in failure && failure.remedy === null);
+}
+
+function unfinishedNodes({ nodes, failures }: OperationReport): readonly string[] {
+  const failed = new Set<string | null>(failures.map(({ node }) => node));
+  return nodes
+    .filter(({ name, state }) => state === 'error' || state === 'pending' || failed.has(name))
+    .map(({ name }) => name);
+}
+
+/** A retry cannot read stdin again, so it uses the saved manifest. */
+function retryManifest({ commandOptions: { file }, savedManifest }: ReportContext): string | null {
+  return file === '-' ? (savedManifest ?? file) : file;
+}

@@ -1,0 +1,97 @@
+// Renders the results of the operations that both the CLI and the library offer, so that the two agree.
+import type { LabChoice } from '../api/lab-choice.ts';
+import type { Applied, Planned } from '../api/operations/apply.ts';
+import type { Change } from '../api/operations/changes.ts';
+import { formatNotice, type Notice } from '../core/manifest/diagnostics.ts';
+import type { StatusReport } from '../core/report/reports.ts';
+import { formatCommand } from './errors.ts';
+import {
+  operationOutcome,
+  type Outcome,
+  type Output,
+  type RetryOptions,
+  success,
+  type SuggestionContext,
+  suggestionOptions,
+} from './outcomes.ts';
+import { planJson, planText } from './plan.ts';
+import { statusJson, statusText } from './status.ts';
+import { suggestedByWarnings } from './warnings.ts';
+
+/** The project that owns the lab, if that is not the caller's. */
+export interface OtherProject {
+  readonly owner: string;
+  /** The command line that creates a separate lab. */
+  readonly remedy: string;
+}
+
+interface PlanContext extends Pick<SuggestionContext, 'commandOptions'> {
+  readonly color: boolean;
+  readonly otherProject?: OtherProject | undefined;
+}
+
+export function otherProjectOf({ conflict }: LabChoice, file: string | null): OtherProject | undefined {
+  if (conflict === null) return undefined;
+  return { ...conflict, remedy: formatCommand(['up', '--lab', conflict.suggestedName], { file, home: null }) };
+}
+
+export function planOutcome(planned: Planned, { commandOptions, color, otherProject }: PlanContext): Outcome {
+  const { plan, missingImages, note, notices, probed } = planned;
+  const view = { probed, commandOptions, note, missingImages, otherProject };
+  return withNotices(success({ json: planJson(plan, view), text: planText(plan, { ...view, color }) }), notices);
+}
+
+export async function statusOutcome(report: StatusReport, context: SuggestionContext): Promise<Outcome> {
+  const suggestions = report.nodes.flatMap(({ resize, warnings, guest }) => [
+    resize?.next ?? null,
+    ...suggestedByWarnings([...warnings, ...(guest?.undone ?? [])]),
+  ]);
+  const options = await suggestionOptions(suggestions, context);
+  return success({ json: statusJson(report, options), text: statusText(report, options) });
+}
+
+/** `request.name` is the name of a snapshot, which precedes the nodes in a retry command. */
+export async function changeOutcome(
+  command: string,
+  request: RetryOptions & { readonly name?: string },
+  change: Change | Applied,
+  context: SuggestionContext,
+): Promise<Outcome> {
+  const args = [...(request.name === undefined ? [] : [request.name]), ...(change.scope ?? [])];
+  const repeated = { ...context, arguments: args, options: request };
+  if (!('notices' in change)) return operationOutcome(command, change.report, repeated);
+  const outcome = await operationOutcome(command, change.report, { ...repeated, savedManifest: change.savedManifest });
+  // The notices were also events, so only the JSON needs them.
+  return withNotices(outcome, change.notices, []);
+}
+
+/** Adds the manifest's notices to the JSON, and puts `lines` above the text. */
+export function withNotices(outcome: Outcome, notices: readonly Notice[], lines = notices.map(formatNotice)): Outcome {
+  if (notices.length === 0) return outcome;
+  const amended = <D extends Output>(output: D): D => ({
+    ...output,
+    json: Object.assign({}, output.json, { notices }),
+    text: [...lines, output.text].join('\n'),
+  });
+  if (outcome.kind === 'result') return amended(outcome);
+  return outcome.report === null ? outcome : { ...outcome, report: amended(outcome.report) };
+}
+
+/** Names the lab in the JSON of `status` and `plan`, and the lab's project in `nodes_removed`. */
+export function withLabDetails(
+  outcome: Outcome,
+  {
+    command,
+    lab,
+    otherProject,
+  }: { readonly command: string; readonly lab: string | null; readonly otherProject: OtherProject | undefined },
+): Outcome {
+  if (outcome.kind === 'failed') {
+    if (otherProject === undefined) return outcome;
+    const { owner, remedy } = otherProject;
+    const failures = outcome.failures.map((each) => (each.reason === 'nodes_removed' ? { ...each, owner } : each));
+    return { ...outcome, failures, ...(outcome.report === null && { firstSuggestion: remedy }) };
+  }
+  if (lab === null || (command !== 'status' && command !== 'plan')) return outcome;
+  return { ...outcome, json: Object.assign({ lab }, outcome.json) };
+}

@@ -1,0 +1,60 @@
+// Calls an operation for the library, and converts its result to the JSON that the CLI would print.
+import type { OperationContext } from '../api/context.ts';
+import { operations, type RequestOf, type ResultOf } from '../api/operations.ts';
+import type { OperationCall, WorkerOperation } from '../api/worker-protocol.ts';
+import { type Outcome, success, type SuggestionContext } from '../ui/outcomes.ts';
+import { changeOutcome, type OtherProject, planOutcome, statusOutcome } from '../ui/results.ts';
+
+interface View extends SuggestionContext {
+  readonly otherProject: OtherProject | undefined;
+}
+
+type Renderer<Name extends WorkerOperation> = (
+  operation: Name,
+  request: RequestOf<Name>,
+  result: ResultOf<Name>,
+  view: View,
+) => Outcome | Promise<Outcome>;
+
+const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
+  plan: (_operation, _request, planned, view) => planOutcome(planned, { ...view, color: false }),
+  status: (_operation, _request, report, view) => statusOutcome(report, view),
+  up: changeOutcome,
+  resize: changeOutcome,
+  reload: changeOutcome,
+  recreate: changeOutcome,
+  start: changeOutcome,
+  stop: changeOutcome,
+  restart: changeOutcome,
+  suspend: changeOutcome,
+  resume: changeOutcome,
+  destroy: changeOutcome,
+  purge: changeOutcome,
+  'snapshot save': changeOutcome,
+  'snapshot restore': changeOutcome,
+  'snapshot delete': changeOutcome,
+  'snapshot list': unchanged,
+  exec: unchanged,
+  cp: unchanged,
+  'network partition': unchanged,
+  'network delay': unchanged,
+  'network heal': unchanged,
+};
+
+export function readsManifest(operation: WorkerOperation): boolean {
+  return ['plan', 'up', 'resize', 'reload', 'recreate'].includes(operation);
+}
+
+export async function callOperation<Name extends WorkerOperation>(
+  { operation, request }: OperationCall<Name>,
+  context: OperationContext,
+  view: View,
+): Promise<Outcome> {
+  const result = await operations[operation](request, context);
+  if (!result.ok) return { kind: 'failed', failures: result.failures, report: null };
+  return renderers[operation](operation, request, result.value, view);
+}
+
+function unchanged(_operation: string, _request: unknown, json: unknown): Outcome {
+  return success({ json, text: '' });
+}

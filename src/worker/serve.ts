@@ -1,0 +1,122 @@
+// Runs one library call, with an IPC channel in place of the terminal.
+import { suggestedManifest } from '../api/context.ts';
+import type { Environment } from '../api/environment.ts';
+import { chooseLab } from '../api/lab-choice.ts';
+import { describeException, finishCall, openContext } from '../api/open-context.ts';
+import { findProjectConflict } from '../api/projects.ts';
+import { selectLab } from '../api/select-lab.ts';
+import type {
+  CallerMessage,
+  OperationCall,
+  WorkerMessage,
+  WorkerReply,
+  WorkerRequest,
+} from '../api/worker-protocol.ts';
+import { failure, type Failure } from '../core/errors/result.ts';
+import type { Event } from '../core/events.ts';
+import type { Answer, Confirmation } from '../ports/host.ts';
+import { commandFailureJson, type InvocationOptions } from '../ui/errors.ts';
+import { failedOutcomeJson, failureOptions } from '../ui/outcomes.ts';
+import { otherProjectOf, withLabDetails } from '../ui/results.ts';
+import { toDisplayEvent } from '../ui/warnings.ts';
+import { callOperation, readsManifest } from './calls.ts';
+
+/** Resolves once the reply is sent. If the caller exits, the command stops as it does after Ctrl-C. */
+export async function serveCall(stop: AbortController): Promise<void> {
+  const abort = (): void => {
+    stop.abort();
+  };
+  process.on('disconnect', abort);
+  void receive('abort', stop.signal).then(abort);
+  const message = await receive('request', stop.signal);
+  if (message === null) return;
+  const { request } = message;
+  try {
+    await send(await (request.call === null ? select(request) : run(request.call, request, stop.signal)));
+  } catch (error) {
+    await send(failed([failure('internal_error', { problem: describeException(error).problem })]));
+  }
+}
+
+/**
+ * Selects the lab. Fails if PADDOCK_HOME overrides the requested lab, or if the lab belongs to another project. The CLI
+ * only warns in these cases, but a program would not notice a warning.
+ */
+async function select({ cwd, home, lab, file }: WorkerRequest): Promise<WorkerReply> {
+  const query = { env: process.env, cwd, home, lab, file: file ?? null, allowNew: true };
+  const selected = await selectLab(query);
+  if (!selected.ok) return failed(selected.failures);
+  if (lab !== null && selected.value.name !== lab) {
+    const problem = `PADDOCK_HOME selects ${selected.value.home} instead of lab ${lab}; unset it or omit the lab option`;
+    return failed([failure('usage_error', { problem })]);
+  }
+  const conflict = selected.value.selectedBy === 'directory' ? await findProjectConflict(selected.value, query) : null;
+  if (conflict === null) return { kind: 'result', json: selected.value };
+  const problem = `lab ${conflict.name} belongs to ${conflict.owner}; pass lab: '${conflict.suggestedName}' or temporary: true`;
+  return failed([failure('usage_error', { problem })]);
+}
+
+async function run(call: OperationCall, request: WorkerRequest, signal: AbortSignal): Promise<WorkerReply> {
+  const { home, lab, cwd, file = null } = request;
+  const command = call.operation;
+  const needsManifest = readsManifest(command);
+  const location = { env: process.env, cwd, home, signal, streams: process };
+  const notify = (event: Event): Promise<void> => sendEvent(event, { file, home });
+  const choice = await chooseLab({ ...location, command, lab, file, needsManifest, interactive: false, notify });
+  if (!choice.ok) return { kind: 'failed', error: commandFailureJson(choice.failures, { file, home }) };
+
+  const commandOptions = { file, home, lab: choice.value.labOption };
+  const selected = choice.value.lab;
+  const environment: Environment = {
+    ...location,
+    selected: request.labInferred === true ? { ...selected, selectedBy: 'directory' } : selected,
+    openEvents: () => Promise.resolve({ emit: (event) => void sendEvent(event, commandOptions) }),
+    ...(request.canApprove && { approver: { confirm: (question) => confirm(question, signal) } }),
+  };
+  const context = openContext(choice, environment);
+  const otherProject = otherProjectOf(choice.value, file);
+  const view = { commandOptions, otherProject, findManifest: () => suggestedManifest(context) };
+  const outcome = withLabDetails(await callOperation(call, context, view), {
+    command,
+    lab: selected.name,
+    otherProject,
+  });
+  for (const event of await finishCall(command, context)) await notify(event);
+  if (outcome.kind === 'result') return { kind: 'result', json: outcome.json };
+  const options = await failureOptions(outcome.failures, { ...view, readsManifest: needsManifest });
+  return { kind: 'failed', error: failedOutcomeJson(outcome, options) };
+}
+
+async function sendEvent(event: Event, options: InvocationOptions): Promise<void> {
+  await send({ kind: 'event', event: toDisplayEvent(event, options) });
+}
+
+async function confirm({ command, lines }: Confirmation, signal: AbortSignal): Promise<Answer> {
+  const [answer] = await Promise.all([receive('answer', signal), send({ kind: 'confirm', command, lines })]);
+  return answer?.approved === true ? { kind: 'approved' } : { kind: 'declined', typed: null };
+}
+
+function failed(failures: readonly Failure[]): WorkerReply {
+  return { kind: 'failed', error: commandFailureJson(failures, { file: null, home: null }) };
+}
+
+/** Waits for the next message of a kind. Returns null on abort. */
+function receive<Kind extends CallerMessage['kind']>(
+  kind: Kind,
+  signal: AbortSignal,
+): Promise<Extract<CallerMessage, { kind: Kind }> | null> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve(null);
+    signal.addEventListener('abort', () => {
+      resolve(null);
+    });
+    process.on('message', (message: CallerMessage) => {
+      if (message.kind === kind) resolve(message as Extract<CallerMessage, { kind: Kind }>);
+    });
+  });
+}
+
+/** Drops the message if the caller has exited. */
+function send(message: WorkerMessage): Promise<unknown> {
+  return new Promise((resolve) => process.send?.(message, undefined, undefined, resolve));
+}
