@@ -11,18 +11,13 @@ export interface BaselineRun {
   readonly state: object;
 }
 
-/** Runs the chain once in a new lab. `afterEach` can inspect the lab after each command. */
-export async function runBaseline(
-  lab: ChainLab,
-  chain: readonly ChainedCommand[],
-  afterEach: (runner: ChainRunner) => void = () => undefined,
-): Promise<readonly BaselineRun[]> {
+/** Runs the chain once in a new lab. */
+export async function runBaseline(lab: ChainLab, chain: readonly ChainedCommand[]): Promise<readonly BaselineRun[]> {
   const runner = new ChainRunner(lab);
   const ran: BaselineRun[] = [];
   for (const command of chain) {
     const ended = await runner.run(command);
     expect(ended.exit, ended.stderr).toBe(0);
-    afterEach(runner);
     ran.push({ command, points: ended.points.length, state: await labState(lab) });
   }
   return ran;

@@ -1,6 +1,5 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { archivedOperations } from '../lab/archived-operations.ts';
 import type { Finished } from '../lab/run-command.ts';
 import type { ChainedCommand } from './command-chain.ts';
 import type { FakeLab } from './fake-lab.ts';
@@ -39,15 +38,6 @@ export class ChainRunner {
     };
     const finished = await this.#lab.lab.run(words, { env });
     return { ...finished, points: pointsOf(this.#log) };
-  }
-
-  /** The step kinds of all archived operations. */
-  stepKinds(): readonly string[] {
-    try {
-      return archivedOperations(this.#lab.lab.home).flatMap(({ steps }) => steps.map((step) => step.action.kind));
-    } catch {
-      return [];
-    }
   }
 }
 

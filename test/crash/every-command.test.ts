@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { stepKinds } from '../../src/core/plan/step-kinds.ts';
 import { buildCrashCli } from './crash-build.ts';
 import { commandChain, firstManifest } from './command-chain.ts';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
@@ -17,24 +16,8 @@ const parallelLabs = 2;
 const shares = isFull ? [1, 2, 3, 4, 5, 6, 7, 8] : [1];
 const stride = isFull ? shares.length : 12;
 
-/** Step kinds that the chain does not reach on the fake QEMU. */
-const uncoveredSteps = [
-  // The chain has one node. Peer introduction has its own crash test.
-  'introduce_peers',
-  // The fake VM boots with a BIOS and has no port forwards or shares.
-  ...['create_firmware_vars', 'remove_firmware_vars', 'forward_ports', 'start_shares'],
-  // Changing shares has its own crash test.
-  'set_shares',
-  // So does suspending.
-  ...['suspend_vm', 'discard_memory'],
-  // Only the model host simulates snapshots and damaged disks.
-  ...['reset_data_disk', 'restore_data_disk', 'delete_snapshot'],
-  ...['pause_vm', 'save_vm', 'save_disks', 'continue_vm', 'revert_disks', 'delete_saved_vm'],
-] as const;
-
 let labs: readonly FakeLab[] = [];
 let undisturbed: readonly BaselineRun[] = [];
-const kinds = new Set<string>();
 const kills = { first: 0, second: 0 };
 
 beforeAll(async () => {
@@ -42,21 +25,13 @@ beforeAll(async () => {
   labs = await Promise.all(Array.from({ length: parallelLabs }, () => openFakeLab(firstManifest, built.path)));
   const [lab] = labs;
   if (lab === undefined) throw new Error('no lab');
-  undisturbed = await runBaseline(lab, commandChain, (runner) => {
-    for (const kind of runner.stepKinds()) kinds.add(kind);
-  });
+  undisturbed = await runBaseline(lab, commandChain);
 }, 180_000);
 
 afterAll(async () => {
   const words = `the command was killed at ${kills.first} points, and ${kills.second} times again in the run after that (seed ${seed})\n`;
   process.stderr.write(words);
   await Promise.all(labs.map((lab) => lab.close()));
-});
-
-test('the command chain covers every step kind', () => {
-  // Purge deletes the archive that would list its steps.
-  const reached = [...kinds, 'remove_retained_disk', 'erase_home', ...uncoveredSteps];
-  expect(Object.keys(stepKinds).filter((kind) => !reached.includes(kind))).toEqual([]);
 });
 
 test.each(shares)(

@@ -1,5 +1,6 @@
 import { afterAll, expect, test } from 'vitest';
 import type { Result } from '../../src/core/errors/result.ts';
+import { stepKinds } from '../../src/core/plan/step-kinds.ts';
 import { lab, type Lab, reasonsOf, valueOf } from '../unit/engine/lab.ts';
 import { modelPorts } from '../fakes/model-ports.ts';
 import { type ModelCase, modelCases } from './model/model-cases.ts';
@@ -13,6 +14,8 @@ import { isFull, seed } from '../setup/sampling.ts';
 const secondStride = isFull ? 1 : 3;
 
 let kills = 0;
+/** The kinds of the steps that the state showed as running after a kill. */
+const interruptedKinds = new Set<string>();
 
 afterAll(() => {
   process.stderr.write(`commands on the model host were killed ${kills} times\n`);
@@ -27,11 +30,18 @@ test.each(modelCases)('$name recovers from a kill at every point', async (comman
   expect(trigger.passed).toBeGreaterThan(10);
   for (let point = 1; point <= trigger.passed; point += 1) {
     const { it, where } = await killedAt(command, { begun, point });
+    for (const { action, state } of it.store.history.at(-1)?.operation?.steps ?? [])
+      if (state === 'running') interruptedKinds.add(action.kind);
     const again = await command.run(modelPorts(it.host, { store: it.store, pid: 3 }));
     const name = `${command.name} killed ${where} (point ${point})`;
     expect(acceptable(command, again), name).toEqual([]);
     expect(endState(it.host, it.store.history.at(-1)), name).toEqual(right);
   }
+});
+
+// Depends on the runs above. To reach a new kind, add a command to model/model-cases.ts.
+test('those kills interrupted every step kind', () => {
+  expect([...interruptedKinds].sort()).toEqual(Object.keys(stepKinds).sort());
 });
 
 test.each(modelCases)('$name recovers from a second kill during recovery', async (command) => {
@@ -75,7 +85,7 @@ async function killedAt(
   return { it, where };
 }
 
-/** Returns an independent copy of the lab. */
+/** Returns the unexpected status or reason codes of a rerun. */
 function acceptable(command: ModelCase, again: Result<{ readonly status: string }>): readonly string[] {
   if (again.ok) return again.value.status === 'complete' ? [] : [again.value.status];
   return reasonsOf(again).filter((reason) => command.finished?.includes(reason) !== true);

@@ -1,13 +1,14 @@
-import type { Result } from '../../../src/core/errors/result.ts';
+import { ok, type Result } from '../../../src/core/errors/result.ts';
 import { destroy, purge } from '../../../src/engine/commands/destroy.ts';
 import { deleteDiskSnapshot, deleteRetainedDisk, restoreDisk } from '../../../src/engine/commands/disk.ts';
 import type { EnginePorts } from '../../../src/engine/runtime/ports.ts';
-import { restart, start, stop } from '../../../src/engine/commands/lifecycle.ts';
+import { restart, resume, start, stop, suspend } from '../../../src/engine/commands/lifecycle.ts';
 import { converge } from '../../../src/engine/commands/apply.ts';
 import { deleteSnapshot } from '../../../src/engine/commands/snapshot.ts';
 import { restoreSnapshot } from '../../../src/engine/commands/snapshot-restore.ts';
 import { saveSnapshot } from '../../../src/engine/commands/snapshot-save.ts';
-import { bringUp, type Lab, oneNode, stateRequest, twoNodes, upRequest } from '../../unit/engine/lab.ts';
+import { modelFeatures } from '../../fakes/model-hypervisor.ts';
+import { bringUp, type Lab, oneNode, stateRequest, twoNodes, upRequest, valueOf } from '../../unit/engine/lab.ts';
 
 /** A command to kill on the model host. Each mutating command needs one entry. */
 export interface ModelCase {
@@ -23,6 +24,10 @@ export interface ModelCase {
 const roomy = twoNodes.replace('256MiB', '512MiB');
 const larger = twoNodes.replace('vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB', 'vm_cpu: 3, vm_mem: 1GiB, vm_disk: 2GiB');
 const fewerCpus = larger.replace('vm_cpu: 3', 'vm_cpu: 2').replace('size: 1GiB', 'size: 4GiB');
+
+const withVariable = (line: string) => `${oneNode}      ${line}\n`;
+const forwarding = withVariable('vm_ports: ["8080:80"]');
+const sharing = withVariable('vm_shares: [{ host: /srv/a, guest: /mnt/a }]');
 
 const nothing = () => Promise.resolve();
 
@@ -113,6 +118,37 @@ export const modelCases: readonly ModelCase[] = [
     run: (ports) => deleteSnapshot(ports, labSnapshot),
     finished: ['snapshot_not_found'],
   },
+  { name: 'suspend', before: (it) => bringUp(it, twoNodes), run: (ports) => suspend(ports, stateRequest()) },
+  { name: 'resume', before: suspended, run: (ports) => resume(ports, stateRequest()) },
+  {
+    name: 'forced stop of suspended nodes',
+    before: suspended,
+    run: (ports) => stop(ports, stateRequest({ force: true })),
+  },
+  {
+    name: 'up with a new peer',
+    before: (it) => bringUp(it, oneNode),
+    run: (ports) => converge(ports, upRequest(twoNodes, { scope: ['node-1'] })),
+  },
+  {
+    name: 'up that removes a port forward',
+    before: (it) => bringUp(it, forwarding),
+    run: (ports) => converge(ports, upRequest(oneNode)),
+  },
+  {
+    name: 'reload with a new share',
+    before: (it) => {
+      it.host.files.set('/srv/a', 'folder');
+      return bringUp(it, oneNode);
+    },
+    run: (ports) => converge(ports, upRequest(sharing, { command: 'reload', shares: true })),
+  },
+  { name: 'up with UEFI', before: nothing, run: (ports) => converge(withUefi(ports), upRequest(oneNode)) },
+  {
+    name: 'destroy with UEFI',
+    before: (it) => bringUp({ ...it, ports: withUefi(it.ports) }, oneNode),
+    run: (ports) => destroy(ports, stateRequest()),
+  },
   {
     name: 'purge',
     before: (it) => bringUp(it, twoNodes),
@@ -121,6 +157,23 @@ export const modelCases: readonly ModelCase[] = [
     finished: ['no_deployment'],
   },
 ];
+
+/** The same host, with UEFI firmware and images that need it. */
+function withUefi<Ports extends EnginePorts>(ports: Ports): Ports {
+  const { hypervisor, images } = ports;
+  const firmwares = [{ code: '/code', codeFormat: 'raw', varsTemplate: '/vars', varsBytes: 2 ** 17 }];
+  const resolve = async (selector, arch) => ok({ ...valueOf(await images.resolve(selector, arch)), boot: 'uefi' });
+  return {
+    ...ports,
+    hypervisor: { ...hypervisor, features: () => Promise.resolve(ok({ ...modelFeatures, firmwares })) },
+    images: { ...images, resolve },
+  };
+}
+
+async function suspended(it: Lab): Promise<void> {
+  await bringUp(it, twoNodes);
+  valueOf(await suspend(it.ports, stateRequest()));
+}
 
 async function resizedSinceSnapshot(it: Lab): Promise<void> {
   await bringUp(it, roomy);
