@@ -74,6 +74,7 @@ test('on the fake QEMU, up completes a peer introduction killed at any point, an
   const control = { ...documentNow().nodes['meta'] };
   // Only the peer introduction and the end of the operation follow the last removal.
   const from = 1 + whole.points.findLastIndex((point) => point.includes('remove_other_life'));
+  expect(from).toBeGreaterThan(0);
   const step = whole.points.slice(from);
   expect(step.filter((point) => point.includes('guest.runScript'))).toHaveLength(2);
   process.stderr.write(`killed at one of every ${stride} of ${step.length} points (seed ${seed})\n`);
@@ -106,6 +107,7 @@ test('on the model host, a rerun or up completes a peer introduction killed at a
   valueOf(await again.recreate(withCrashPoints(whole.ports, counted)));
   const right = endState(whole.host, whole.store.history.at(-1));
   const from = 1 + points.findLastIndex((point) => point.includes('remove_other_life'));
+  expect(from).toBeGreaterThan(0);
   expect(points.slice(from).filter((point) => point.includes('guest.runScript'))).toHaveLength(2);
   for (const next of ['recreate', 'up'] as const) {
     for (let at = from + 1; at <= points.length; at += 1) {

@@ -3,6 +3,7 @@ import { machineProfiles } from '../../../../src/backends/qemu/features.ts';
 import { vmArgv } from '../../../../src/backends/qemu/args.ts';
 import { shareSocket, shareTag } from '../../../../src/core/spec/shares.ts';
 import { sampleVm } from './sample-vm.ts';
+import { positionOf } from '../../../fakes/position.ts';
 
 const shares = [{ transport: 'virtiofs', tag: shareTag(0), socket: '/run/p/a,b.fs0' }] as const;
 
@@ -17,7 +18,7 @@ it('adds a device per share and shares all guest memory with virtiofsd, includin
     { 'qom-type': 'memory-backend-memfd', id: 'ram', size: 2 ** 30, share: true },
     { 'qom-type': 'memory-backend-memfd', id: 'growth', size: 2 ** 30, share: true, reserve: false },
   ]);
-  expect(words[words.indexOf('-machine') + 1]).toMatch(/,memory-backend=ram$/u);
+  expect(words[positionOf(words, '-machine') + 1]).toMatch(/,memory-backend=ram$/u);
 });
 
 it('serves 9p shares from QEMU without shared memory', () => {

@@ -6,6 +6,7 @@ import { allResources } from '../../../../src/core/state/resources.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
 import { stop } from '../../../../src/engine/commands/lifecycle.ts';
 import { bringUp, type Lab, lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { positionOf } from '../../../fakes/position.ts';
 
 const node1 = (words: string): string => `
 all:
@@ -72,7 +73,7 @@ describe('recreating one node', () => {
     const fixture = await runningLab();
     fixture.host.effects.length = 0;
     valueOf(await recreate(fixture, after));
-    const at = (pattern: RegExp): number => fixture.host.effects.findIndex((effect) => pattern.test(effect));
+    const at = (pattern: RegExp): number => positionOf(fixture.host.effects, pattern);
     expect(at(/write .*seed/u)).toBeLessThan(at(/^stop node-1/u));
     expect(at(/^stop node-1/u)).toBeLessThan(at(/^launch node-1/u));
     expect(at(/^ready node-1/u)).toBeLessThan(at(/^remove .*root/u));

@@ -5,6 +5,7 @@ import type { Result } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
 import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, upRequest, valueOf } from '../lab.ts';
+import { positionOf } from '../../../fakes/position.ts';
 
 const mib = 2 ** 20;
 const base = oneNode.replace('256MiB', '512MiB');
@@ -72,7 +73,7 @@ test('resize waits for a rebooting guest, both before and after changing the VM'
   for (const script of scripts) fixture.host.failing.set(script, [booting]);
   fixture.host.effects.length = 0;
   valueOf(await resize(sized('vm_cpu: 4, vm_mem: 512MiB, vm_disk: 2GiB')));
-  const waited = (script: string) => fixture.host.effects[fixture.host.effects.indexOf(script) + 1];
+  const waited = (script: string) => fixture.host.effects[positionOf(fixture.host.effects, script) + 1];
   expect(scripts.map(waited)).toEqual(scripts.map(() => 'ready meta'));
   expect(memoryOfVm()).toBe(512 * mib);
 });

@@ -4,6 +4,7 @@ import { converge } from '../../../../src/engine/commands/apply.ts';
 import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
 import { restart, start, stop } from '../../../../src/engine/commands/lifecycle.ts';
 import { bringUp, type Lab, lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
+import { positionOf } from '../../../fakes/position.ts';
 
 const withDisks = (disks: string, more = ''): string => `
 all:
@@ -56,8 +57,8 @@ describe('recreate preflight', () => {
     const grown = withDisks('{ path: /a/data, size: 3GiB, fs: auto, persistent: true }');
     expect(valueOf(await recreate(fixture.ports, grown)).status).toBe('complete');
     const effects = fixture.host.effects.map((effect) => effect.split(' ')[0]);
-    expect(effects.indexOf('stop')).toBeLessThan(effects.indexOf('grow'));
-    expect(effects.indexOf('grow')).toBeLessThan(effects.indexOf('launch'));
+    expect(positionOf(effects, 'stop')).toBeLessThan(positionOf(effects, 'grow'));
+    expect(positionOf(effects, 'grow')).toBeLessThan(positionOf(effects, 'launch'));
     const disk = fixture.store.history.at(-1)?.nodes['meta']?.disks.find((resource) => resource.disk === 'a-data');
     expect(disk?.outputs).toMatchObject({ virtualSizeBytes: 3 * 2 ** 30 });
   });
