@@ -11,8 +11,6 @@ export interface FailingQemu {
   readonly path: string;
   /** The latest state at the time of the node's last launch. */
   readonly documentAtLaunch: (node: string) => LabState;
-  /** The exit time of the node's QEMU, in milliseconds since the epoch. */
-  readonly diedAtMs: (node: string) => number;
 }
 
 /** The lines that the wrapper writes to stderr before it exits. */
@@ -26,7 +24,6 @@ export function installFailingQemu(lab: Lab): FailingQemu {
   return {
     path,
     documentAtLaunch: (node) => parseState(readFileSync(join(bin, `${node}.json`), 'utf8')),
-    diedAtMs: (node) => Number(readFileSync(join(bin, `${node}.died`), 'utf8')),
   };
 }
 
@@ -36,7 +33,6 @@ case " $* " in *' -uuid '*) ;; *) exec '${real}' "$@" ;; esac
 name=$2
 cp "$(ls '${state}'/0*.json | tail -n 1)" '${bin}'/"$name".json
 ${failureLines.map((line) => `echo '${line}' >&2`).join('\n')}
-date +%s%3N > '${bin}'/"$name".died
 exit 3
 `;
 }

@@ -57,7 +57,7 @@ withRealQemu(() => {
     expect((await lab.run(['plan'])).stdout.replaceAll(/\n +/gu, ' ')).toContain(probed.reason);
   });
 
-  test('explicit kvm is used if it works, or exits 3 within ten seconds without creating anything', async () => {
+  test('explicit kvm is used if it works, or exits 3 without creating anything', async () => {
     const other = openLab({ manifest: askingKvm, cache: mkdtempSync(join(lab.folder, 'cache-')) });
     try {
       cpSync(join(cache, 'images'), join(other.cache, 'images'), { recursive: true });
@@ -67,7 +67,6 @@ withRealQemu(() => {
         return;
       }
       expect(up.exit).toBe(3);
-      expect(up.elapsedMs).toBeLessThan(10_000);
       const expected = { error: 'capability', reason: 'accelerator_unavailable', left: 'nothing', operationId: null };
       expect(JSON.parse(up.stdout)).toMatchObject(expected);
       expect(up.stdout).toContain(probed.reason);

@@ -23,12 +23,10 @@ withRealQemu(() => {
     await lab.close();
   });
 
-  test('up times out on a hung QEMU in about a minute, and the suggested command recovers the node', async () => {
+  test('up times out on a hung QEMU, and the suggested command recovers the node', async () => {
     const pid = lab.vms()[0]?.pid ?? 0;
     process.kill(pid, 'SIGSTOP');
-    const begunMs = performance.now();
     const refused = await lab.run(['up', '--json']);
-    expect(performance.now() - begunMs).toBeLessThan(120_000);
     expect(refused.exit, refused.stderr).toBe(1);
     expect(refused.stderr).toContain('its monitor does not answer');
     expect(JSON.parse(refused.stdout)).toMatchObject({

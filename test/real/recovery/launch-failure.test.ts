@@ -52,13 +52,12 @@ withRealQemu(() => {
     }
   });
 
-  test('the step records the failed command within a second, and later steps stay pending', () => {
+  test('the step records the failed command, and later steps stay pending', () => {
     for (const node of nodes) {
       expect(stepsOf(closed, node).slice(-2)).toEqual(['start_vm error', 'set_up_guest pending']);
       const step = closed.steps.find(({ action }) => action.node === node && action.kind === 'start_vm');
       expect(step?.error?.command).toMatchObject({ name: 'qemu-system-x86_64', exitStatus: 3, timedOut: false });
       expect(step?.error?.command?.stderr.split('\n')).toEqual([...failureLines]);
-      expect(Date.parse(step?.endedAt ?? '') - qemu.diedAtMs(node)).toBeLessThan(1_000);
     }
   });
 

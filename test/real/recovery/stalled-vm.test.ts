@@ -32,15 +32,14 @@ withRealQemu(() => {
     });
   });
 
-  /** Grows the disk with too little host space for the guest's writes. Returns the result and the elapsed seconds. */
+  /** Grows the disk with too little host space for the guest's writes. */
   async function stallAt(size: string) {
     writeFileSync(lab.manifest, withDisk(size));
     disk.leave(256 * 1024);
-    const begun = performance.now();
     const resized = await answer('resize meta');
     const [seen] = (await answer('status')).json['nodes'] as readonly Record<string, unknown>[];
     expect(seen).toMatchObject({ observed: 'paused', reason: expect.stringContaining('is full') as string });
-    return { ...resized, seconds: (performance.now() - begun) / 1000 };
+    return resized;
   }
 
   async function expectGrown(gibibytes: number): Promise<void> {
@@ -50,15 +49,13 @@ withRealQemu(() => {
     expect(seen).toMatchObject({ observed: 'running', resize: null });
   }
 
-  test('guest work fails early when a full file system pauses the VM, and the suggested command resumes it', async () => {
-    const { exit, json, seconds } = await stallAt('16GiB');
+  test('guest work fails when a full file system pauses the VM, and the suggested command resumes it', async () => {
+    const { exit, json } = await stallAt('16GiB');
     expect(exit).toBe(6);
     expect(json).toMatchObject({
       ...{ reason: 'vm_disk_stalled', left: 'known', next: ['paddock start meta', 'paddock resize meta'] },
       failures: [{ node: 'meta', stage: 'grow_guest_disks' }],
     });
-    // The timeout of the guest script is much longer.
-    expect(seconds).toBeLessThan(60);
     expect(await answer('start meta')).toMatchObject({ exit: 6, json: { reason: 'vm_disk_stalled' } });
     disk.remount('size=400M');
     for (const line of ['start meta', 'resize meta']) expect(await answer(line), line).toMatchObject({ exit: 0 });

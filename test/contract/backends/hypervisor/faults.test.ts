@@ -75,11 +75,10 @@ test('stops waiting for a guest that pauses during shutdown', async () => {
     asked.push(timeoutMs);
     void stand();
   };
-  const patient = qemuHypervisor({ ...bench.host, powerdownTimeoutMs: 20_000 });
-  const begun = performance.now();
+  // The test would time out before this wait ends.
+  const patient = qemuHypervisor({ ...bench.host, powerdownTimeoutMs: 3_600_000 });
   const stopped = await patient.stop(runningStep({ kind: 'stop_vm', force: false }), target, { onWait });
-  expect([must(stopped), asked]).toEqual([{ how: 'quit' }, [20_000]]);
-  expect(performance.now() - begun).toBeLessThan(15_000);
+  expect([must(stopped), asked]).toEqual([{ how: 'quit' }, [3_600_000]]);
 });
 
 test('stops a VM in another pid namespace through its monitor and waits for the exit', async () => {

@@ -50,10 +50,8 @@ test('guests of another architecture are emulated, without a probe', async () =>
 
 test('kills a probe guest at the timeout', async () => {
   const { features } = await prepare();
-  const before = performance.now();
   const ending = await runAcceleratorProbe(features.emulator, ['-accel', 'kvm', '-bios', 'x'], 500);
-  expect(ending).toMatchObject({ timedOut: true, exitStatus: null });
-  expect(performance.now() - before).toBeLessThan(3_000);
+  expect(ending).toMatchObject({ timedOut: true, exitStatus: null, signal: 'SIGKILL' });
 });
 
 test('invalidates the cache after a reboot or a QEMU change', async () => {

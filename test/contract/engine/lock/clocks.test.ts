@@ -78,9 +78,8 @@ describe.skipIf(!canShiftClocks)('with libfaketime', () => {
     const holding = await holder(clocks.holder.env);
     clocks.holder.move(seconds.holder);
     const waiting = await waiter(holding, clocks.waiter.env);
-    const began = performance.now();
     const [start, stop] = await Promise.all([holding.finished, waiting.finished]);
-    expect(performance.now() - began).toBeLessThan(10_000);
+    expect([start.exit, stop.exit], start.stderr + stop.stderr).toEqual([0, 0]);
     expectClockOffsets(it.lab.state(), seconds);
     const history = await it.lab.run(['history', '--json'], it);
     return {

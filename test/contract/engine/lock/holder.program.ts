@@ -13,26 +13,40 @@ if (!created.ok) throw new Error(JSON.stringify(created.failures));
 const layout = created.value;
 const identifiers = createIdentifiers();
 const processes = createProcesses();
+const clock = createClock();
+let isHeld = false;
+let backoffMs = 0;
 const ports: LockPorts = {
   version: 'test',
   store: createStateStore({ layout, version: 'test', identifiers, processes }),
   home: createLabDirectory(layout),
-  clock: createClock(),
+  clock: {
+    ...clock,
+    sleep: (ms, signal) => {
+      if (!isHeld) backoffMs += ms;
+      return clock.sleep(ms, signal);
+    },
+  },
   events: {
     emit: (event) => {
       if (event.kind === 'waiting') process.stdout.write(`waiting for ${event.what}\n`);
     },
   },
-  processes,
+  processes: {
+    ...processes,
+    checkLiveness: (identity) => {
+      const liveness = processes.checkLiveness(identity);
+      isHeld = liveness === 'alive';
+      return liveness;
+    },
+  },
   identifiers,
   lockQueue: createWaitQueue(layout),
 };
 
-const began = performance.now();
 const session = await acquireLock(ports, { command: behaviour, signal: new AbortController().signal });
 if (!session.ok) throw new Error(JSON.stringify(session.failures));
-const waitedMs = Math.round(performance.now() - began);
-process.stdout.write(`owner ${session.value.state.fence.epoch} after ${waitedMs} ms\n`);
+process.stdout.write(`owner ${session.value.state.fence.epoch} backoff ${backoffMs}\n`);
 if (behaviour === 'keep') setInterval(() => undefined, 1000);
 for (let count = 0; count < 3 && behaviour === 'release'; count += 1) {
   const key = `${process.pid}/${count}`;

@@ -6,8 +6,13 @@ import { type BundledScript, bundleScript } from '../../../fakes/bundle-script.t
 export interface LockHolder {
   readonly child: ChildProcess;
   readonly exited: Promise<number | null>;
-  /** The output so far: the holder being waited for, and `owner EPOCH after MS ms`. */
+  /** The output so far: the holder being waited for, and `owner EPOCH backoff MS`. */
   readonly output: () => string;
+}
+
+/** The sum of the sleeps that a holder requested while the lock had no living owner. Host load does not increase it. */
+export function backoffMs(holder: LockHolder): number {
+  return Number(/owner \d+ backoff (\d+)/u.exec(holder.output())?.[1]);
 }
 
 export type StartHolder = (home: string, behavior: 'release' | 'keep') => LockHolder;

@@ -5,7 +5,7 @@ import { afterAll, expect, test } from 'vitest';
 import { type FakeLab, openFakeLab } from '../../../crash/fake-lab.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 import { until } from '../../../lab/until.ts';
-import { useLockHolders } from './holders.ts';
+import { backoffMs, useLockHolders } from './holders.ts';
 
 /** The epochs that a test reaches. */
 const epochs = [0, 1, 2, 3, 4, 5, 6, 7, 8];
@@ -86,52 +86,34 @@ const obstructions: { readonly [name: string]: Litter } = {
   },
 };
 
-/** Measures the lock wait of consecutive commands. */
-async function waits(home: string, commands: number): Promise<readonly number[]> {
-  const waited: number[] = [];
-  for (let count = 0; count < commands; count += 1) {
-    const command = start(home, 'release');
-    expect(await command.exited).toBe(0);
-    waited.push(Number(/owner \d+ after (\d+) ms/u.exec(command.output())?.[1]));
-  }
-  return waited;
+/** Runs a command to its end and returns its backoff. */
+async function backoffIn(home: string): Promise<number> {
+  const command = start(home, 'release');
+  expect(await command.exited).toBe(0);
+  await until('the output of the command', () => command.output().includes('owner'));
+  return backoffMs(command);
 }
 
-/** Takes the best of three attempts to allow for host load. A blocked command is slow every time. */
-async function shortestWait(home: string): Promise<number> {
-  let shortest = Infinity;
-  for (let tries = 0; tries < 3 && shortest > 900; tries += 1) {
-    shortest = Math.min(shortest, ...(await waits(home, 1)));
-  }
-  return shortest;
-}
-
-const median = (values: readonly number[]): number => [...values].sort((a, b) => a - b)[values.length >> 1] ?? NaN;
-
-test('foreign files in the wait queue delay no command by a second and are preserved', async () => {
-  const unblocked = median(await waits(temporaryHome(), 3));
+test('foreign files in the wait queue cause only a short backoff and are preserved', async () => {
   for (const [name, litter] of Object.entries(obstructions)) {
     const home = temporaryHome();
     litter(join(home, 'waiting'));
     const before = namesIn(join(home, 'waiting'));
-    expect((await shortestWait(home)) - unblocked, name).toBeLessThan(1000);
+    expect(await backoffIn(home), name).toBeLessThan(1000);
     // Crashed commands leave empty directories for past epochs.
     if (!name.startsWith('folders that others')) expect(namesIn(join(home, 'waiting')), name).toEqual(before);
   }
 });
 
-test('a command that died holding the lock delays others by less than a second', async () => {
+test('a command that died holding the lock causes only a short backoff', async () => {
   const home = temporaryHome();
-  const unblocked = median(await waits(home, 3));
-  const waited: number[] = [];
   for (let count = 0; count < 3; count += 1) {
     const dead = start(home, 'keep');
     await until('the holder to lock the lab', () => dead.output().includes('owner'));
     dead.child.kill('SIGKILL');
     await dead.exited;
-    waited.push(...(await waits(home, 1)));
+    expect(await backoffIn(home)).toBeLessThan(1000);
   }
-  expect(median(waited) - unblocked).toBeLessThan(1000);
 });
 
 /** Lists all entries and file contents, sorted by name. */

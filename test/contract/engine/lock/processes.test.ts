@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { LabState } from '../../../../src/core/state/model.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
-import { useLockHolders } from './holders.ts';
+import { backoffMs, useLockHolders } from './holders.ts';
 import { parseState } from '../../../lab/parse-state.ts';
 
 const start = useLockHolders();
@@ -32,7 +32,7 @@ describe('the lab lock across processes', () => {
     expect(readdirSync(join(home, 'waiting'))).toEqual([]);
   });
 
-  it('is free within a second of its holder being killed, despite the stale queue slot', async () => {
+  it('passes to a waiter when its holder is killed, without waiting for the stale queue slot to expire', async () => {
     const home = temporaryHome();
     const owner = start(home, 'keep');
     await until(() => owner.output().includes('owner 1'));
@@ -40,9 +40,8 @@ describe('the lab lock across processes', () => {
     await until(() => waiter.output().includes(`waiting for keep (pid ${owner.child.pid})`));
     expect(waiter.output()).not.toContain('owner');
     owner.child.kill('SIGKILL');
-    const killed = performance.now();
     await until(() => waiter.output().includes('owner 2'));
-    expect(performance.now() - killed).toBeLessThan(1000);
+    expect(backoffMs(waiter)).toBeLessThan(1000);
     expect(await waiter.exited).toBe(0);
   });
 

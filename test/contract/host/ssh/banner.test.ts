@@ -4,6 +4,8 @@ import { waitForBanner } from '../../../../src/host/ssh/banner.ts';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
 
 const clock = createClock();
+/** A test that waits for this timeout fails, because its own timeout is shorter. */
+const neverMs = 3_600_000;
 const open: { server: Server; sockets: Set<Socket> }[] = [];
 
 /** A server on a free loopback port. `onConnection` simulates the guest. */
@@ -37,15 +39,18 @@ describe('awaitBanner', () => {
   });
 
   it('finds a guest without waiting for earlier connections that hang', async () => {
+    let closed = 0;
+    let closedBeforeBanner = null;
     let connections = 0;
     const port = await listen((socket) => {
       connections += 1;
-      if (connections > 2) socket.write('SSH-2.0-OpenSSH_9\r\n');
+      socket.on('close', () => (closed += 1));
+      if (connections <= 2) return;
+      closedBeforeBanner = closed;
+      socket.write('SSH-2.0-OpenSSH_9\r\n');
     });
-    const start = clock.monotonicMs();
-    expect(await waitForBanner(port, { clock, timeoutMs: 10_000, signal, until: 'greeting' })).toBe('greeted');
-    expect(connections).toBe(3);
-    expect(clock.monotonicMs() - start).toBeLessThan(5000);
+    expect(await waitForBanner(port, { clock, timeoutMs: neverMs, signal, until: 'greeting' })).toBe('greeted');
+    expect({ connections, closedBeforeBanner }).toEqual({ connections: 3, closedBeforeBanner: 0 });
   });
 
   it('finds a guest that serves every connection more slowly than the probe interval', async () => {
@@ -89,9 +94,12 @@ describe('awaitBanner', () => {
   it('returns on a closed connection if any response is sufficient', async () => {
     const port = await listen((socket) => socket.destroy());
     expect(await waitForBanner(port, { clock, timeoutMs: 5000, signal, until: 'answer' })).toBe('closed');
-    const start = clock.monotonicMs();
-    expect(await waitForBanner(port, { clock, timeoutMs: 600, signal, until: 'greeting' })).toBe('closed');
-    expect(clock.monotonicMs() - start).toBeGreaterThan(500);
+    // Only the sleeps between probes advance this clock.
+    let nowMs = 0;
+    const sleep = (ms, stop) => clock.sleep(ms, stop).then(() => void (nowMs += 1000));
+    const stepped = { ...clock, sleep, monotonicMs: () => nowMs };
+    expect(await waitForBanner(port, { clock: stepped, timeoutMs: 5000, signal, until: 'greeting' })).toBe('closed');
+    expect(nowMs).toBeGreaterThanOrEqual(5000);
   });
 
   it('probes faster after the guest closes a connection, which shows that its network is up', async () => {
@@ -101,9 +109,14 @@ describe('awaitBanner', () => {
       if (connections <= 6) socket.destroy();
       else socket.write('SSH-2.0-dropbear\r\n');
     });
-    const start = clock.monotonicMs();
-    expect(await waitForBanner(port, { clock, timeoutMs: 20_000, signal, until: 'greeting' })).toBe('greeted');
-    expect(clock.monotonicMs() - start).toBeLessThan(4000);
+    const delays = [];
+    const sleep = (ms, stop) => {
+      if (connections > 1) delays.push(ms);
+      return clock.sleep(ms, stop);
+    };
+    const options = { clock: { ...clock, sleep }, timeoutMs: 20_000, signal, until: 'greeting' } as const;
+    expect(await waitForBanner(port, options)).toBe('greeted');
+    expect(new Set(delays)).toEqual(new Set([100]));
   });
 
   it('keeps only one probe open to a slow guest that has closed a connection before', async () => {
@@ -128,9 +141,7 @@ describe('awaitBanner', () => {
   it('gives up well before the timeout if connections are always refused', async () => {
     const port = await listen(() => undefined);
     await new Promise((resolve) => open.splice(0)[0]?.server.close(resolve));
-    const start = clock.monotonicMs();
-    expect(await waitForBanner(port, { clock, timeoutMs: 60_000, signal, until: 'greeting' })).toBe('refused');
-    expect(clock.monotonicMs() - start).toBeLessThan(10_000);
+    expect(await waitForBanner(port, { clock, timeoutMs: neverMs, signal, until: 'greeting' })).toBe('refused');
   });
 
   it('returns immediately when aborted', async () => {
@@ -139,10 +150,8 @@ describe('awaitBanner', () => {
     setTimeout(() => {
       stop.abort();
     }, 100);
-    const start = clock.monotonicMs();
-    expect(await waitForBanner(port, { clock, timeoutMs: 60_000, signal: stop.signal, until: 'greeting' })).toBe(
+    expect(await waitForBanner(port, { clock, timeoutMs: neverMs, signal: stop.signal, until: 'greeting' })).toBe(
       'silent',
     );
-    expect(clock.monotonicMs() - start).toBeLessThan(5000);
   });
 });

@@ -1,7 +1,12 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createClock, createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 
 const clock = createClock();
+
+function useFakeTimers(): void {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+}
 
 describe('the clock', () => {
   it('provides UTC wall-clock time and monotonic time', () => {
@@ -11,19 +16,23 @@ describe('the clock', () => {
   });
 
   it('sleeps for the requested duration', async () => {
-    const before = clock.monotonicMs();
-    await clock.sleep(30);
-    expect(clock.monotonicMs() - before).toBeGreaterThanOrEqual(29);
+    useFakeTimers();
+    const woke = vi.fn();
+    void clock.sleep(30).then(woke);
+    await vi.advanceTimersByTimeAsync(29);
+    expect(woke).not.toHaveBeenCalled();
+    await vi.advanceTimersByTimeAsync(1);
+    expect(woke).toHaveBeenCalledOnce();
   });
 
   it('wakes immediately when aborted before or during a sleep', async () => {
     const controller = new AbortController();
-    const before = clock.monotonicMs();
+    useFakeTimers();
     const sleeping = clock.sleep(60_000, controller.signal);
     controller.abort();
     await sleeping;
     await clock.sleep(60_000, controller.signal);
-    expect(clock.monotonicMs() - before).toBeLessThan(5000);
+    expect(vi.getTimerCount()).toBe(0);
   });
 });
 

@@ -73,9 +73,9 @@ describe('run', () => {
   });
 
   it('does not wait for a child that keeps the output open beyond the time limit', async () => {
-    const started = performance.now();
-    await sh('sleep 30 & exit 0', { timeoutMs: 300 });
-    expect(performance.now() - started).toBeLessThan(5000);
+    // The child ends only when its output is closed.
+    const result = await sh('while echo open; do sleep 0.1; done & exit 0', { timeoutMs: 300 });
+    expect(result).toMatchObject({ failures: [{ reason: 'command_failed', command: { timedOut: true } }] });
   });
 
   it('stops on an abort, before and during the run', async () => {
@@ -173,13 +173,11 @@ describe('attach', () => {
     ['SIGHUP', 129],
   ])('forwards %s when only the parent receives it', async (name, status) => {
     const controller = new AbortController();
-    const begun = performance.now();
     const attached = programs.attach({ executable: 'sleep', arguments: ['20'], signal: controller.signal });
     setTimeout(() => {
       controller.abort(name);
     }, 200);
     expect(await attached).toEqual({ ok: true, value: status });
-    expect(performance.now() - begun).toBeLessThan(10_000);
     expect(await programs.attach({ executable: 'true', arguments: [], signal: controller.signal })).toMatchObject({
       ok: false,
       failures: [{ reason: 'interrupted' }],

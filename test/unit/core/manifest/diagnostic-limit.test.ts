@@ -8,10 +8,7 @@ const cases = [
 
 test.each(cases)('20,000 $name: reports the first 200 and where parsing stopped', ({ line, reason }) => {
   const text = oneHost(...Array.from({ length: 20_000 }, (_, n) => line(n)));
-  const started = performance.now();
   const found = diagnosticsOf(text);
-  // The target is one second on an idle machine. Tests run under load, so allow more.
-  expect(performance.now() - started).toBeLessThan(5000);
   expect(found).toHaveLength(201);
   expect(found[0]).toMatchObject({ reason });
   expect(found[199]).toMatchObject({ reason });

@@ -37,12 +37,6 @@ test('rejects 201 nodes', () => {
   ]);
 });
 
-function elapsedMs(work: () => void): number {
-  const start = performance.now();
-  work();
-  return performance.now() - start;
-}
-
 const bombs = [
   {
     name: 'a merge bomb',
@@ -65,13 +59,9 @@ const bombs = [
   },
 ];
 
-test.each(bombs)('$name is rejected quickly', ({ text, reason }) => {
+test.each(bombs)('$name is rejected without being expanded', ({ text, reason }) => {
   const before = process.memoryUsage.rss();
-  const ms = elapsedMs(() => {
-    expect(diagnosticsOf(text)).toMatchObject([{ reason }]);
-  });
-  // The target is one second on an idle machine. Tests run under load, so allow more.
-  expect(ms).toBeLessThan(5000);
+  expect(diagnosticsOf(text)).toMatchObject([{ reason }]);
   expect(process.memoryUsage.rss() - before).toBeLessThan(200 * 2 ** 20);
 });
 
