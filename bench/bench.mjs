@@ -22,6 +22,7 @@ const suites = [
   { groups: ['version', 'plan'], measure: startupRows },
   { groups: ['commit'], measure: commitRows },
   { groups: ['memory'], measure: memoryRows },
+  { groups: ['simulation'], measure: simulationRows },
   { groups: ['up', 'noop-up'], measure: upRows, bootsGuests: true },
   { groups: ['exec', 'restore', 'resume', 'vagrant'], measure: debianRows, bootsGuests: true },
   { groups: ['restore-scale'], measure: restoreScaleRows, bootsGuests: true },
@@ -131,8 +132,41 @@ function vagrantRows(paddock, vagrant) {
 }
 
 async function restoreScaleRows() {
-  const [baseline, samples] = await runProgram('restore-scale', guestRounds, 2, 20);
-  return [ratioRow('restore, 20 nodes against 2', { samples, baseline, target: targets.restoreScale })];
+  const [small, large] = await runProgram('restore-scale', guestRounds, 2, 20);
+  const spreadRow = (name, samples) => ({
+    ...timeRow(name, samples),
+    value: Math.max(...samples),
+    target: targets.spread,
+  });
+  return [
+    ratioRow('restore, 20 nodes against 2', {
+      samples: large.restore,
+      baseline: small.restore,
+      target: targets.restoreScale,
+    }),
+    spreadRow('first to last of 20 guests to pause', large.pause),
+    spreadRow('first to last of 20 guests to continue', large.wake),
+  ];
+}
+
+/** Reports how the engine's own cost grows from 20 to 200 simulated nodes. */
+async function simulationRows() {
+  const rows = [];
+  for (const cpus of [2, 64]) {
+    const small = await runProgram('scale', join(work, `scale-20-${cpus}`), 20, cpus);
+    const large = await runProgram('scale', join(work, `scale-200-${cpus}`), 200, cpus);
+    const describe = ({ durationMs, writtenBytes }) =>
+      `${(durationMs / 1000).toFixed(2)} s and ${(writtenBytes / 2 ** 20).toFixed(1)} MiB`;
+    for (const [command, cost] of Object.entries(large)) {
+      const detail = `20 nodes: ${describe(small[command])}, 200 nodes: ${describe(cost)}`;
+      rows.push({
+        name: `simulated ${command}, ${cpus} CPUs`,
+        value: cost.durationMs / small[command].durationMs,
+        detail,
+      });
+    }
+  }
+  return rows;
 }
 
 /** Compares the throughput of the switch with that of a kernel bridge. */

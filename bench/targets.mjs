@@ -15,6 +15,7 @@ export const targets = {
   restoreAgainstVagrant: { goal: 0.6, limit: 1 },
   noWaitAgainstVagrant: { goal: 0.35, limit: 1 },
   restoreScale: { goal: 8, limit: 12 },
+  spread: { goal: 100, limit: 200, unit: 'ms' },
   network: { goal: 0.65, limit: 0.4, higherIsBetter: true },
 };
 

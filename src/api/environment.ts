@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { oneLine } from '../core/base/text.ts';
 import type { TextDestination } from '../core/base/wrap.ts';
-import type { FileCheckPorts } from '../engine/commands/apply-assess.ts';
+import type { FileCheckPorts } from '../engine/preflight/plan-blockers.ts';
 import type { OrphanScanPorts } from '../engine/inspect/orphans.ts';
 import type { ImageLookup } from '../engine/preflight/images.ts';
 import type { TransportPorts } from '../engine/preflight/share-transport.ts';

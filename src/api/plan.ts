@@ -10,7 +10,7 @@ import { operationNote } from '../core/report/history.ts';
 import { cacheNotices, lockNotices, type SharingNode } from '../core/spec/share-semantics.ts';
 import type { LabState } from '../core/state/model.ts';
 import { describeWarning } from '../core/warnings/catalog.ts';
-import { addFileBlockers } from '../engine/commands/apply-assess.ts';
+import { addFileBlockers } from '../engine/preflight/plan-blockers.ts';
 import { computePlan } from '../engine/commands/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
 import { selectShareTransport } from '../engine/inspect/shares.ts';

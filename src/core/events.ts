@@ -3,7 +3,7 @@ import type { NodeName, Uuid } from './base/primitives.ts';
 import type { Failure } from './errors/result.ts';
 import type { DownloadProgress } from './image/records.ts';
 import type { ActionKind } from './plan/actions.ts';
-import type { StepState } from './state/model.ts';
+import type { StepState } from './state/step-status.ts';
 import type { Warning } from './warnings/catalog.ts';
 
 /** Events are for display only and never affect what a command does. */

@@ -98,7 +98,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   /** Returns the sockets that have a running server. */
   servedShares(sockets: readonly string[]): readonly string[];
   /** Resumes a VM. Idempotent. Fails with `vm_disk_stalled` if a disk error pauses it again immediately. */
-  cont(running: Running<Action>, target: VmTarget): Promise<Result<void>>;
+  cont(running: Running<Action>, target: VmTarget, together?: Together): Promise<Result<void>>;
   /**
    * Adds CPUs one at a time until the VM has the step's `cpus`, and returns the final count. Idempotent, and never
    * removes a CPU. After a failure, `inspectVm` shows how many the VM has.
@@ -369,7 +369,7 @@ export interface SavedVms<Target> {
   /** Lists the reasons why the memory of a running VM cannot be saved. Empty if it can. */
   memoryBlockers(target: Target): Promise<Result<readonly string[]>>;
   /** Pauses a running VM and flushes its disks. `cont` resumes it. */
-  pause(running: Running<Action>, target: Target): Promise<Result<void>>;
+  pause(running: Running<Action>, target: Target, together?: Together): Promise<Result<void>>;
   /**
    * Durably saves a VM, replacing any data with the same tag. A running VM is left paused. A stopped VM has
    * no memory to save. A failure leaves no memory file; `deleteSavedVm` deletes the rest.
@@ -400,6 +400,12 @@ export interface SavedFiles {
   /** Null for a VM that boots with BIOS. */
   readonly firmwareVars: string | null;
 }
+
+/**
+ * Delays an action until several VMs are ready for theirs, and then starts them all at once. A backend passes only the
+ * final command, after it has connected to its VM.
+ */
+export type Together = <T>(action: () => Promise<T>) => Promise<T>;
 
 export interface SaveRequest extends SavedFiles {
   readonly contents: 'memory' | 'disks';

@@ -12,8 +12,9 @@ export interface StateStore {
   /**
    * Returns the latest state, or null if there is none. An older schema is migrated in memory only. Fails with
    * `state_damaged`, which reports the last good version, or `state_newer_schema`.
+   * If `known` is still the latest version, it may be returned without reading its file again.
    */
-  read(): Promise<Result<LabState | null>>;
+  read(known?: LabState): Promise<Result<LabState | null>>;
   /** Returns the latest readable state, or null. For commands that only display information. */
   readLastGood(): Promise<Result<LabState | null>>;
   /**

@@ -4,7 +4,7 @@ import { type DescribedFailure, describeFailure } from '../core/errors/catalog.t
 import type { FailureClass, NextCommand } from '../core/errors/classes.ts';
 import { orderSuggestions } from '../core/errors/hints.ts';
 import type { Failure } from '../core/errors/result.ts';
-import type { FailedCommand } from '../core/state/model.ts';
+import type { FailedCommand } from '../core/state/step-status.ts';
 
 /** One failure in JSON output. */
 interface FailureJson {

@@ -19,12 +19,14 @@ export function modelSavedVms(host: ModelHost): SavedVms<VmTarget> {
   };
   return {
     memoryBlockers: async () => ok([]),
-    pause: (_running, { name, uuid }) =>
-      effect(`pause ${name}`, () => {
-        if (!host.vms.has(uuid)) return fail(failure('vm_unreachable', { node: name, detail: 'no listener' }));
-        host.vms.get(uuid).state = 'paused';
-        return ok(undefined);
-      }),
+    pause: (_running, { name, uuid }, together = (action) => action()) =>
+      together(() =>
+        effect(`pause ${name}`, () => {
+          if (!host.vms.has(uuid)) return fail(failure('vm_unreachable', { node: name, detail: 'no listener' }));
+          host.vms.get(uuid).state = 'paused';
+          return ok(undefined);
+        }),
+      ),
     terminate: (_running, { name, uuid }) => effect(`terminate ${name}`, () => ok(host.vms.delete(uuid))),
     saveVm: (_running, { name, uuid }, request) =>
       effect(`save ${name}`, () => {

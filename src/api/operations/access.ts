@@ -64,7 +64,9 @@ export async function checkAccess(
   if (!selected.ok) return selected;
   const access = await import('../../engine/commands/access.ts');
   const find = command === 'ssh' ? access.findGuest : access.findVm;
-  const found = await withPorts<unknown>(context, (ports) => find(ports, { node: selected.value, command }));
+  const found = await withPorts<unknown>(context, (ports) =>
+    find(ports, { node: selected.value, command, signal: context.signal }),
+  );
   return found.ok ? ok(null) : found;
 }
 
@@ -160,7 +162,7 @@ export async function copy(request: CopyFilesRequest, caller: OperationContext):
     const allowed = await checkDestination(ports, files.value, { recursive });
     if (!allowed.ok) return allowed;
     const access = await import('../../engine/commands/access.ts');
-    const guest = await access.findGuest(ports, { node: files.value.node, command: 'cp' });
+    const guest = await access.findGuest(ports, { node: files.value.node, command: 'cp', signal: context.signal });
     if (!guest.ok) return guest;
     const options = { recursive, preserve, progress: progress ? 'auto' : 'never', signal: context.signal } as const;
     const copied = await ports.guest.copy(guest.value, { ...files.value, ...options });
@@ -192,7 +194,7 @@ async function withGuest<T>(
   if (!selected.ok) return selected;
   return withPorts(context, async (ports) => {
     const access = await import('../../engine/commands/access.ts');
-    const guest = await access.findGuest(ports, { node: selected.value, command });
+    const guest = await access.findGuest(ports, { node: selected.value, command, signal: context.signal });
     return guest.ok ? run(ports, guest.value) : guest;
   });
 }

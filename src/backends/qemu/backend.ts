@@ -52,7 +52,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     launchShare: (running, share) => runIfLockHeld(running, () => launchShareServer(share, host)),
     stopShares: (running, sockets) => runIfLockHeld(running, () => stopShareServers(sockets, host.processes)),
     servedShares: (sockets) => sockets.filter((socket) => findShareProcesses(socket, host.processes).length > 0),
-    cont: (running, target) => runIfLockHeld(running, () => resumeVm(target)),
+    cont: (running, target, together) => runIfLockHeld(running, () => resumeVm(target, together)),
     plugCpus: (running, target) => runIfLockHeld(running, () => plugCpus(target, running.cpus)),
     setMemory: (running, target) => runIfLockHeld(running, () => setMemory(target, running.memoryBytes, host)),
     growDisk: (running, disk) =>

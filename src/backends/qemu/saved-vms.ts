@@ -22,6 +22,7 @@ import type {
   SavedVms,
   SaveRequest,
   VmTarget,
+  Together,
 } from '../../ports/backend.ts';
 import { plugCpus, queryMemory, resumeVm } from './control.ts';
 import { errorCode, type QemuHost, readLogTail, syncPath } from './files.ts';
@@ -41,7 +42,7 @@ const qmpTimeoutMs = 120_000;
 export function savedVmMethods(host: QemuHost): SavedVms<VmTarget> {
   return {
     memoryBlockers: (target) => withMonitor(target, qmpTimeoutMs, queryBlockers),
-    pause: (running, target) => runIfLockHeld(running, () => pauseVm(target)),
+    pause: (running, target, together) => runIfLockHeld(running, () => pauseVm(target, together)),
     saveVm: (running, target, request) => runIfLockHeld(running, () => saveVm(target, request, host)),
     terminate: ({ stillOwned }, target) => stopWithRelay(target, { stillOwned, force: true }, host),
     inspectSavedVm,
@@ -51,10 +52,10 @@ export function savedVmMethods(host: QemuHost): SavedVms<VmTarget> {
   };
 }
 
-async function pauseVm(target: VmTarget): Promise<Result<void>> {
+async function pauseVm(target: VmTarget, together: Together = (action) => action()): Promise<Result<void>> {
   const reclaimed = await reclaimDisks(target);
   if (!reclaimed.ok) return reclaimed;
-  const paused = await withMonitor(target, qmpTimeoutMs, (monitor) => monitor.run('stop'));
+  const paused = await withMonitor(target, qmpTimeoutMs, (monitor) => together(() => monitor.run('stop')));
   return paused.ok ? ok(undefined) : paused;
 }
 

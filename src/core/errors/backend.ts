@@ -1,7 +1,8 @@
 // Errors from QEMU and qemu-img: the fields and the message of each reason code.
 import { stallCause, describeStall, describeHalt, type Halt } from '../spec/vm.ts';
 import type { UnfinishedChange } from '../plan/model.ts';
-import type { FailedCommand, RegistrationStatus } from '../state/model.ts';
+import type { RegistrationStatus } from '../state/model.ts';
+import type { FailedCommand } from '../state/step-status.ts';
 import type { FailureTexts } from './classes.ts';
 import {
   applicableSuggestions,

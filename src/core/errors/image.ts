@@ -1,5 +1,5 @@
 // Errors from finding, downloading, importing and building base images.
-import type { FailedCommand } from '../state/model.ts';
+import type { FailedCommand } from '../state/step-status.ts';
 import type { FailureTexts } from './classes.ts';
 import { didYouMean } from './hints.ts';
 

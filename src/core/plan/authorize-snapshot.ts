@@ -171,10 +171,12 @@ export function snapshotActions(
 }
 
 /**
- * Returns the phases of a restore: stop, revert, start and guest setup. `starting` holds the nodes to start, as they
- * will be after the revert.
+ * Returns the phases of a restore. `starting` holds the nodes to start, as they will be after the revert.
  */
-export function restoreActions(grants: readonly RestoreGrant[], starting: readonly NodeRecord[]): readonly Actions[] {
+export function restoreActions(
+  grants: readonly RestoreGrant[],
+  starting: readonly NodeRecord[],
+): Record<'stop' | 'revert' | 'start' | 'setUp', Actions> {
   // A new QEMU process also drops the network frames that were queued for or by the old process.
   const stop = grants.map(({ record: { name: node, uuid } }): Action => ({ kind: 'stop_vm', node, uuid, force: true }));
   const revert = grants.flatMap((grant): readonly Action[] => {
@@ -188,7 +190,12 @@ export function restoreActions(grants: readonly RestoreGrant[], starting: readon
   });
   const start = starting.flatMap((record) => startActions(record)).filter(({ kind }) => kind !== 'discard_memory');
   const isLaunch = ({ kind }: Action): boolean => kind === 'start_shares' || kind === 'start_vm';
-  return [stop, revert, start.filter(isLaunch), start.filter((action) => !isLaunch(action))].map(authorized);
+  return {
+    stop: authorized(stop),
+    revert: authorized(revert),
+    start: authorized(start.filter(isLaunch)),
+    setUp: authorized(start.filter((action) => !isLaunch(action))),
+  };
 }
 
 /** Memory is saved only from a VM without shares, and loads only into the same hardware. */

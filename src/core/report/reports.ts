@@ -9,10 +9,11 @@ import type { Verdict } from '../recovery/verdicts.ts';
 import type { NeededTool } from '../spec/host-tools.ts';
 import type { ShareSpec } from '../spec/spec.ts';
 import type { VmExitKind } from '../spec/vm.ts';
-import type { FailedCommand, OperationStatus, RetainedDisk, StepState } from '../state/model.ts';
+import type { OperationStatus, RetainedDisk } from '../state/model.ts';
 import type { NetworkFault } from '../state/network-faults.ts';
 import type { OrphanedNode, OrphanedDisk } from '../state/orphans.ts';
 import type { SizeProgress } from '../state/resize.ts';
+import type { FailedCommand, StepState } from '../state/step-status.ts';
 import type { Warning } from '../warnings/catalog.ts';
 
 /** A report as it appears in JSON, where the warnings of each node are messages. */

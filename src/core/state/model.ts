@@ -30,6 +30,7 @@ import { networkFaultSchema } from './network-faults.ts';
 import { type DiskMarks, diskMarksSchema, type DiskOutputs } from './outputs.ts';
 import type { NodeResources } from './resources.ts';
 import { labSnapshotSchema, snapshotNameSchema, type suspensionSchema } from './saved-vm.ts';
+import { stepErrorSchema, stepStateSchema } from './step-status.ts';
 
 /** Version of the state format. Newer state is read-only, and older state is upgraded by serialize.ts. */
 export const stateSchemaVersion = 2;
@@ -66,29 +67,6 @@ export const processIdentitySchema = z.strictObject({
   /** SHA-256 of the arguments joined by NUL. Null unless the process is a Paddock VM. */
   argvSha256: text.nullable(),
 });
-
-export type FailedCommand = Infer<typeof failedCommandSchema>;
-const failedCommandSchema = z.lazy(() =>
-  z.strictObject({
-    name: text,
-    argv: z.array(text),
-    exitStatus: nonNegativeInt.nullable(),
-    signal: text.nullable(),
-    timedOut: flag,
-    /** The end of stderr: at most 20 lines and 4 KiB. */
-    stderr: text,
-  }),
-);
-
-export type StepError = Infer<typeof stepErrorSchema>;
-export const stepErrorSchema = z.strictObject({ reason: text, message: text, command: failedCommandSchema.nullable() });
-
-/**
- * A `claimed` step is selected to run, but its effect has not started. A step is committed as `running` before its
- * effect starts. A `lost` step was interrupted.
- */
-export type StepState = Infer<typeof stepStateSchema>;
-export const stepStateSchema = z.enum(['pending', 'claimed', 'running', 'complete', 'error', 'lost']);
 
 export type StepRecord = Infer<typeof stepRecordSchema>;
 const stepRecordSchema = z.lazy(() =>

@@ -55,16 +55,17 @@ export function createSteps(
   actions: readonly Authorized<Action>[],
   { part }: { readonly part: 'undo' | 'reset' | null } = { part: null },
 ): readonly Step<Authorized<Action>>[] {
+  const instances = new Map<NodeName, Set<Uuid>>();
+  for (const { node, uuid } of actions) instances.set(node, (instances.get(node) ?? new Set<Uuid>()).add(uuid));
   return actions.map((action) => {
-    const uuids = new Set(actions.filter((each) => each.node === action.node).map((each) => each.uuid));
-    const instance = uuids.size > 1 ? `${action.node}-${action.uuid.slice(0, 8)}` : action.node;
+    const hasSeveral = (instances.get(action.node)?.size ?? 0) > 1;
+    const instance = hasSeveral ? `${action.node}-${action.uuid.slice(0, 8)}` : action.node;
     const disk = 'disk' in action ? [action.disk] : [];
     return { id: [instance, ...(part === null ? [] : [part]), action.kind, ...disk].join('/'), action };
   });
 }
 
-interface OperationStart {
-  readonly operation: Operation;
+export interface Additions {
   /** Used only if the state has no lab yet. */
   readonly lab: LabRecord | null;
   /** New nodes. Each overwrites the entry of a destroyed node with the same name. */
@@ -77,7 +78,7 @@ interface OperationStart {
  * Records an operation together with its new instances and the disks that they reattach, so that one commit precedes
  * the first mutation. No other operation may be open.
  */
-export function openOperation(state: LabState, start: OperationStart): LabState {
+export function openOperation(state: LabState, start: Additions & { readonly operation: Operation }): LabState {
   const replacementInstances = start.replacements ?? [];
   const instances = [...start.created, ...replacementInstances.map(({ record }) => record)];
   const attachedDisks = new Set(instances.flatMap((node) => node.disks.map((resource) => resource.diskUuid)));

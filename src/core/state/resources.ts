@@ -1,7 +1,7 @@
 // The components of a node instance, such as its disks and its VM. Each follows the last step that acted on it.
 import type { Uuid } from '../base/primitives.ts';
-import type { StepError, StepState } from './model.ts';
 import type { DiskOutputs, FileOutputs, GuestOutputs, ResourceOutputs, ShareOutputs, VmOutputs } from './outputs.ts';
+import type { StepError, StepState } from './step-status.ts';
 
 export interface NodeResources {
   /** node.json, from which a lost state can be rebuilt. */

@@ -6,16 +6,10 @@ import { describeFailure } from '../errors/catalog.ts';
 import type { Failure } from '../errors/result.ts';
 import type { Action, ActionKind } from '../plan/actions.ts';
 import { type StepKind, stepKinds } from '../plan/step-kinds.ts';
-import {
-  type FailedCommand,
-  recordEvent,
-  type LabState,
-  type StepError,
-  type StepRecord,
-  type StepState,
-} from './model.ts';
+import { recordEvent, type LabState, type StepRecord } from './model.ts';
 import { updateInstance } from './nodes.ts';
 import { type Resource, type ResourceState, mapResources } from './resources.ts';
+import type { FailedCommand, StepError, StepState } from './step-status.ts';
 
 interface StepAt {
   /** StepRecord.id */

@@ -29,8 +29,6 @@ import {
   type Recreation,
   retainedDiskSchema,
   stateSchemaVersion,
-  stepErrorSchema,
-  stepStateSchema,
 } from './model.ts';
 import { outputsSchema, type ResourceOutputs } from './outputs.ts';
 import {
@@ -42,6 +40,7 @@ import {
   resourceKinds,
 } from './resources.ts';
 import { snapshotNameSchema, suspensionSchema } from './saved-vm.ts';
+import { stepErrorSchema, stepStateSchema } from './step-status.ts';
 
 /** The outputs whose stored name differs from their name in the model. */
 const storedOutputNames = new Map<string, string>([

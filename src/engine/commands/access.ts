@@ -1,15 +1,16 @@
 // Access to existing guests: finds nodes, runs built-in scripts in them and maintains the SSH configuration.
-// Nothing here takes the lock.
+// Only the first login after `--no-wait` takes the lock.
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { all, fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { renderSshConfig, type SshConfigHost } from '../../core/guest/ssh.ts';
+import { isReseedDue } from '../../core/guest/wake.ts';
 import { findUnfinishedChange, notRunning } from '../../core/plan/blockers.ts';
 import { selectNodes, sortedNodeRecords } from '../../core/plan/desired.ts';
 import { type Evidence, unknownVmFailure, haltFailures } from '../../core/recovery/evidence.ts';
 import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { VmTarget } from '../../ports/backend.ts';
-import type { GuestTarget, ScriptRequest, ScriptResult } from '../../ports/guest.ts';
+import type { GuestTarget } from '../../ports/guest.ts';
 import type { SshConfigFiles } from '../../ports/host.ts';
 import type { Layout, StateStore } from '../../ports/state.ts';
 import { type BestEffortState, readBestEffortState, registrationStatus } from '../inspect/state.ts';
@@ -17,9 +18,6 @@ import { observeNodes, warnIfMonitorUnavailable } from '../inspect/vms.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import { failWithoutLab } from '../runtime/mutation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-
-/** Long enough for a guest to reboot, which can take two minutes under TCG. */
-const rebootTimeoutMs = 180_000;
 
 interface NodeQuery {
   /** Null selects the control node, or the only node. */
@@ -42,11 +40,16 @@ interface FoundVm extends FoundNode {
 }
 
 /** Returns the SSH target of a node. Fails like `findVm`, and also if the VM is paused. */
-export async function findGuest(ports: EnginePorts, query: NodeQuery): Promise<Result<GuestTarget>> {
+export async function findGuest(
+  ports: EnginePorts,
+  query: NodeQuery & { readonly signal: AbortSignal },
+): Promise<Result<GuestTarget>> {
   const found = await findVm(ports, query);
   if (!found.ok) return found;
   const failures = connectionFailures(found.value, found.value.evidence);
-  return failures.length > 0 ? fail(...failures) : guestTarget(found.value.record);
+  if (failures.length > 0) return fail(...failures);
+  await finishSkippedWork(ports, [found.value.record], query.signal);
+  return guestTarget(found.value.record);
 }
 
 /**
@@ -85,7 +88,7 @@ export async function findNode(ports: EnginePorts, query: NodeQuery): Promise<Re
 /** Returns the SSH targets of the selected nodes, or a failure for each node that is not running. */
 export async function findGuests(
   ports: EnginePorts,
-  query: { readonly scope: readonly string[] | null; readonly command: string },
+  query: { readonly scope: readonly string[] | null; readonly command: string; readonly signal: AbortSignal },
 ): Promise<Result<readonly GuestTarget[]>> {
   const lab = await readLab(ports, query.command);
   if (!lab.ok) return lab;
@@ -101,7 +104,20 @@ export async function findGuests(
       evidence.get(record.uuid),
     ),
   );
-  return failures.length > 0 ? fail(...failures) : all(records.map(guestTarget));
+  if (failures.length > 0) return fail(...failures);
+  await finishSkippedWork(ports, records, query.signal);
+  return all(records.map(guestTarget));
+}
+
+async function finishSkippedWork(
+  ports: EnginePorts,
+  records: readonly NodeRecord[],
+  signal: AbortSignal,
+): Promise<void> {
+  const due = records.filter(isReseedDue).map(({ name }) => name);
+  if (due.length === 0) return;
+  const { finishWaking } = await import('./finish-waking.ts');
+  await finishWaking(ports, due, signal);
 }
 
 async function readLab(
@@ -126,20 +142,6 @@ function connectionFailures({ state, record, registration }: FoundNode, vm: Evid
   if (vm?.kind === 'unknown' && vm.why === 'other_home') return [unknownVmFailure(record.name, vm)];
   if (vm?.kind !== 'running' || !vm.paused || vm.halt !== undefined) return haltFailures(record.name, vm);
   return [failure('vm_paused', { node: record.name, unfinished: findUnfinishedChange(state, record), registration })];
-}
-
-/** Runs a built-in guest script. If the guest is not ready, waits for it and retries once. */
-export async function runWhenReady(
-  { guest, events }: Pick<EnginePorts, 'guest' | 'events'>,
-  target: GuestTarget,
-  run: ScriptRequest,
-): Promise<Result<ScriptResult>> {
-  const result = await guest.runScript(target, run);
-  // After any other failure the script may have run, so a retry is not safe.
-  if (result.ok || !result.failures.some(({ reason }) => reason === 'guest_not_ready')) return result;
-  events.emit({ kind: 'waiting', node: target.name, what: 'ssh in the guest', timeoutMs: rebootTimeoutMs });
-  const ready = await guest.awaitReady(target, { timeoutMs: rebootTimeoutMs, signal: run.signal });
-  return ready.ok ? guest.runScript(target, run) : ready;
 }
 
 export interface SshConfigPorts {

@@ -1,47 +1,44 @@
 // The commands that apply a manifest: `up`, `reload`, `resize` and `recreate`.
 import type { NodeName } from '../../core/base/primitives.ts';
-import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { authorize } from '../../core/plan/authorize.ts';
-import { findCreatingOperation } from '../../core/plan/blockers.ts';
 import { replacementLines } from '../../core/plan/describe.ts';
-import { appliedDiffers } from '../../core/plan/desired.ts';
+import { appliedDiffers, effectiveControlNode, commitApplied } from '../../core/plan/desired.ts';
 import { discardedByGrants } from '../../core/plan/discarded-data.ts';
 import type { CurrentPlan } from '../../core/plan/hash.ts';
 import type { Plan, PlannedCommand } from '../../core/plan/model.ts';
 import { makePlan, type PlanRequest } from '../../core/plan/planner.ts';
-import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
+import type { OperationReport } from '../../core/report/reports.ts';
 import { type LabState } from '../../core/state/model.ts';
-import { markExitedVms } from '../../core/state/nodes.ts';
+import { markExitedVms, assignControlRole, updateNode } from '../../core/state/nodes.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allInstances } from '../../core/state/queries.ts';
+import { commitResize } from '../../core/state/resize.ts';
 import { allDisks } from '../../core/state/resources.ts';
-import { warning } from '../../core/warnings/catalog.ts';
 import type { Confirmation, Identifiers, Processes } from '../../ports/host.ts';
+import { reportIfNoop, type AssessmentRequest, assess, executeAssessment } from '../assess/assessment.ts';
+import type { Assessment } from '../assess/host.ts';
+import { type Review, type Probing, type NodeNeed, recordWithPendingResize, defersResize } from '../assess/needs.ts';
+import { assessedReport } from '../assess/outcome.ts';
 import { readModificationTimes, findUnresumableReplacements } from '../inspect/disks.ts';
 import { prefetchGuestProbes, type GuestProbes } from '../inspect/guests.ts';
 import { requireDisksRegistered, requireRegistered } from '../inspect/orphans.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
-import { findPortConflicts } from '../preflight/forwards.ts';
-import { preflight } from '../preflight/preflight.ts';
 import { expectedAnswer, requireUnchanged } from '../runtime/confirmation.ts';
-import type { NodeRun } from '../runtime/executor.ts';
+import { requestedOptions } from '../runtime/context.ts';
+import type { NodeRun } from '../runtime/effects.ts';
+import type { StateSession } from '../runtime/lock.ts';
 import { isIdle, type Mutation, runMutation, verifyState } from '../runtime/mutation.ts';
 import type { EnginePorts, PlannedRequest } from '../runtime/ports.ts';
-import { nodeReport, operationReport, stopWarnings, warnAboutAffectedNodes } from '../runtime/report.ts';
-import { storeBaseImages, storeMissingBaseImages } from '../steps/base-images.ts';
-import {
-  assessPlan,
-  defersResize,
-  newForwards,
-  type NodeNeed,
-  buildPreflightRequest,
-  type PreparedPlan,
-  type ReviewedPlan,
-  type AssessContext,
-} from './apply-assess.ts';
-import { runPlan } from './apply-steps.ts';
+import { warnAboutAffectedNodes } from '../runtime/report.ts';
 import { withSwitchRepair } from './network.ts';
+
+interface ReviewedPlan extends Review {
+  readonly plan: Plan;
+  readonly userData: PlannedRequest['userData'];
+}
+
+type PreparedPlan = ReviewedPlan & Assessment;
 
 /** Plans the change, checks it against the VMs and the host, fetches missing images, and applies it under the lock. */
 export async function converge(
@@ -60,13 +57,11 @@ export async function converge(
       reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, labState),
     discards: ({ state: labState, grants }) => discardedByGrants(labState, grants),
     prepare: (reviewed, lock) =>
-      lock === 'held'
-        ? prepareWithImages(ports, reviewed, signal)
-        : prepare(ports, reviewed, { state: reviewed.state, probes, signal }),
-    finishIfNoop: async (prepared, labState) => {
-      if (!isNoop(request, prepared, labState)) return null;
-      await storeMissingBaseImages(ports, labState);
-      return operationReport(labState, null, nodeReports(prepared, labState, new Map()));
+      lock === 'held' ? prepareWithImages(ports, reviewed, signal) : prepare(ports, reviewed, { probes, signal }),
+    finishIfNoop: async (prepared, current) => {
+      // `resize` applies only sizes, so it ignores other differences from the manifest.
+      const isApplied = command === 'resize' || !appliedDiffers(current, prepared.plan);
+      return isApplied ? reportIfNoop(ports, prepared, current) : null;
     },
     prompt:
       command === 'recreate' && !request.yes
@@ -80,18 +75,7 @@ export async function converge(
       const fetched = await fetchImages(ports, missing, signal);
       return fetched.ok ? ok(missing.length === 0 ? prepared : null) : fetched;
     },
-    execute: async (prepared, session) => {
-      const pinned = await storeBaseImages(ports, prepared.findings);
-      if (!pinned.ok) return markNothingChanged(pinned);
-      const before = session.state;
-      await storeMissingBaseImages(ports, before);
-      const result = await runPlan(ports, session, { request, prepared });
-      const after = session.state;
-      warnAboutAffectedNodes(ports, { before, after, scope: prepared.needs.map(({ name }) => name) });
-      return result.ok
-        ? ok(operationReport(after, result.value, nodeReports(prepared, after, result.value.runs)))
-        : result;
-    },
+    execute: (prepared, session) => execute(ports, session, request, prepared),
   };
   return withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
 }
@@ -188,26 +172,12 @@ function planFingerprint({ planHash, nodes, drift, scope }: Plan): CurrentPlan {
 }
 
 /** Runs all read-only checks of the VMs, the lab directory and the host. */
-async function prepare(
-  ports: EnginePorts,
-  reviewed: ReviewedPlan,
-  context: AssessContext,
-): Promise<Result<PreparedPlan>> {
-  const { state } = context;
-  const needs = await assessPlan(ports, reviewed, context);
-  if (!needs.ok) return needs;
-  const registered = await requireNoOrphans(ports, state, needs.value);
-  if (!registered.ok) return registered;
-  const { fatal, byNode: portConflicts } = await findPortConflicts(ports, newForwards(needs.value));
-  const hostNeeds = buildPreflightRequest(ports, { reviewed, needs: needs.value, state });
-  if (hostNeeds === null) {
-    // No VM starts, so only the SSH tools and the new port forwards need checking.
-    const tools = needs.value.some((node) => node.need === 'set_up') ? ports.guest.requireTools() : ok(undefined);
-    if (!tools.ok || fatal.length > 0) return fail(...(tools.ok ? [] : tools.failures), ...fatal);
-    return ok({ ...reviewed, needs: needs.value, findings: null, portConflicts });
-  }
-  const findings = await preflight(ports, { ...hostNeeds, portConflicts: fatal });
-  return findings.ok ? ok({ ...reviewed, needs: needs.value, findings: findings.value, portConflicts }) : findings;
+function prepare(ports: EnginePorts, reviewed: ReviewedPlan, probing: Probing): Promise<Result<PreparedPlan>> {
+  const adjust: AssessmentRequest['adjust'] = async (needs) => {
+    const registered = await requireNoOrphans(ports, reviewed.state, needs);
+    return registered.ok ? ok(needs) : registered;
+  };
+  return assess(ports, reviewed, { ...probing, userData: reviewed.userData, adjust });
 }
 
 /** A new node could duplicate any orphan. An existing node can only be confused with an orphan of the same name. */
@@ -223,10 +193,30 @@ async function requireNoOrphans(
   return registered.ok ? requireDisksRegistered(ports, state, created) : registered;
 }
 
-/** `resize` applies only sizes, so it ignores other differences from the manifest. */
-function isNoop({ command }: PlannedRequest, prepared: PreparedPlan, state: LabState): boolean {
-  const isApplied = command === 'resize' || !appliedDiffers(state, prepared.plan);
-  return isApplied && prepared.needs.every((node) => node.need === 'nothing');
+async function execute(
+  ports: EnginePorts,
+  session: StateSession,
+  request: PlannedRequest,
+  prepared: PreparedPlan,
+): Promise<Result<OperationReport>> {
+  const before = session.state;
+  const { source, planHash } = prepared.plan;
+  const result = await executeAssessment(ports, session, prepared, {
+    ...request,
+    header: {
+      command: request.command,
+      asked: requestedOptions(request),
+      manifest:
+        source.kind === 'applied' ? null : { path: source.kind === 'file' ? source.path : '-', sha256: source.sha256 },
+      planHash: request.expectPlan ?? planHash,
+      ...(request.workingDirectory !== undefined && { workingDirectory: request.workingDirectory }),
+    },
+    onOpen: initialUpdate(ports, prepared),
+    onClose: (state, runs) => finalUpdate(ports, state, { request, prepared }, runs),
+  });
+  const after = session.state;
+  warnAboutAffectedNodes(ports, { before, after, scope: prepared.needs.map(({ name }) => name) });
+  return result.ok ? ok(assessedReport(prepared, after, result.value)) : result;
 }
 
 /** Like `prepare`, but also fetches missing images. */
@@ -235,12 +225,11 @@ async function prepareWithImages(
   reviewed: ReviewedPlan,
   signal: AbortSignal,
 ): Promise<Result<PreparedPlan>> {
-  const context: AssessContext = { state: reviewed.state, probes: new Map(), signal };
-  const prepared = await prepare(ports, reviewed, context);
+  const prepared = await prepare(ports, reviewed, { signal });
   if (missingImagesOf(prepared).length === 0) return prepared;
-  const fetched = await fetchImages(ports, missingImagesOf(prepared), context.signal);
+  const fetched = await fetchImages(ports, missingImagesOf(prepared), signal);
   if (!fetched.ok) return fetched;
-  const rechecked = await prepare(ports, reviewed, context);
+  const rechecked = await prepare(ports, reviewed, { signal });
   // Another command can remove an image right after it was fetched.
   const removed = missingImagesOf(rechecked).map(({ selector }) => failure('image_absent', { selector, recipe: null }));
   return removed.length === 0 ? rechecked : fail(...removed);
@@ -303,65 +292,49 @@ function diskFiles(state: LabState): readonly string[] {
   return [...disks, ...state.retained].flatMap(({ file }) => file ?? []);
 }
 
-function nodeReports(
-  { needs, plan }: PreparedPlan,
+/** Records the control node, the name of its key, and pending resizes before any guest is changed. */
+function initialUpdate(ports: EnginePorts, { plan, needs }: PreparedPlan): (state: LabState) => LabState {
+  const controlKey = ports.identifiers.uuid();
+  return (state) => {
+    const withControl = assignControlRole(state, {
+      control: effectiveControlNode(plan, state.lab),
+      controlKey,
+    });
+    const resizing = needs.flatMap((node) => recordWithPendingResize(node) ?? []);
+    return resizing.reduce((state, record) => updateNode(record.name, () => record)(state), withControl);
+  };
+}
+
+/** Records which specs or sizes the operation applied. */
+function finalUpdate(
+  ports: EnginePorts,
   state: LabState,
+  { request, prepared }: { readonly request: PlannedRequest; readonly prepared: PreparedPlan },
   runs: ReadonlyMap<NodeName, NodeRun>,
-): readonly NodeReport[] {
-  return needs.flatMap((node) => {
-    const record = state.nodes[node.name];
-    if (record === undefined) return [];
-    const planned = plan.nodes.find(({ name }) => name === node.name);
-    const outcome = planned?.outcome ?? null;
-    const run = runs.get(node.name) ?? null;
-    const report = nodeReport(record, { outcome, action: intendedAction(node), before: node.record, state, run });
-    const warnings = [...report.warnings];
-    // A new QEMU process reopens its disks and shares, so warnings about the old process no longer apply.
-    const hasNewProcess = mayReplaceProcess.has(node.need) && node.record?.process?.pid !== record.process?.pid;
-    if (!hasNewProcess) warnings.push(...node.warnings);
-    if (node.need === 'restart' && run !== null && run.stage !== 'stop_vm') warnings.push(...stopWarnings(record));
-    const unapplied = planned?.leaves ?? [];
-    if (unapplied.length > 0) {
-      warnings.push(warning('variables_not_applied', { node: node.name, variables: unapplied }));
-    }
-    if (defersResize(node, plan)) warnings.push(warning('size_not_applied', { node: node.name }));
-    // A guest that needed setup is ready only if the command waited for that step.
-    const ready = report.ready && (node.need !== 'set_up' || run?.done.includes('set_up_guest') === true);
-    const cleanup = run?.stage === null ? describeRecreateCleanup(node, state) : [];
-    return [{ ...report, ready, warnings, repairs: [...cleanup, ...report.repairs] }];
-  });
+): LabState {
+  if (request.command !== 'resize') return commitApplied(state, prepared.plan, appliedNodeNames(state, prepared));
+  const resized = prepared.needs.map((node) => node.name).filter((name) => runs.get(name)?.stage === null);
+  return commitResize(state, resized, ports.identifiers.sha256);
 }
 
-const mayReplaceProcess: ReadonlySet<NodeNeed['need']> = new Set(['restart', 'resize', 'replace']);
-
-const reportedActions = {
-  create: 'created',
-  start: 'started',
-  restart: 'restarted',
-  resize: 'resized',
-  replace: 'recreated',
-  finish: 'none',
-  set_up: 'none',
-  forward: 'updated',
-  nothing: 'none',
-} as const satisfies { readonly [N in NodeNeed['need']]: NodeReport['action'] };
-
-function intendedAction(node: NodeNeed): NodeReport['action'] {
-  if (node.forwards === 'differ') return 'updated';
-  // A resumed recreate reports `recreated` even if it only had to remove the superseded instance.
-  return node.grant.kind === 'recreate' && node.need !== 'create' ? 'recreated' : reportedActions[node.need];
+/**
+ * A spec counts as applied once the VM has run with it, even if the guest is not ready. A recreate that was rolled back
+ * or has not switched instances applies nothing.
+ */
+function appliedNodeNames(state: LabState, { needs, plan, inputs }: PreparedPlan): readonly NodeName[] {
+  return needs
+    .filter((node) => inputs.portConflicts?.has(node.name) !== true && !defersResize(node, plan))
+    .filter(({ name, need, desired }) => {
+      if (state.nodes[name]?.phase !== 'committed' || hasUnappliedChange(state, name)) return false;
+      return need !== 'replace' || state.lab?.applied[name]?.specHash === desired?.specHash;
+    })
+    .map(({ name }) => name);
 }
 
-/** Describes how the command rolled back or completed an interrupted recreate. */
-function describeRecreateCleanup({ name, need, others, grant }: NodeNeed, state: LabState): readonly string[] {
-  if (need === 'replace') return [];
-  const operation = findCreatingOperation(state, name);
-  const recreate = operation === null ? 'an earlier recreate' : `recreate (operation ${operation})`;
-  if (others.replacement !== null && grant.kind === 'converge') {
-    return [`${recreate} was rolled back: the replacement was removed, and ${name} keeps its original instance`];
-  }
-  const isPending = state.replacements[name] !== undefined;
-  return others.superseded.length === 0 || isPending
-    ? []
-    : [`${recreate} was finished: the superseded instance was removed`];
+/** True if the step that changes the node's port forwards or shares did not complete. */
+function hasUnappliedChange({ operation }: LabState, name: NodeName): boolean {
+  const step = operation?.steps.find(
+    ({ action }) => (action.kind === 'forward_ports' || action.kind === 'set_shares') && action.node === name,
+  );
+  return step !== undefined && step.state !== 'complete';
 }

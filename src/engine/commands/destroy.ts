@@ -5,11 +5,13 @@ import { type Destruction, planDestruction } from '../../core/plan/destroy.ts';
 import { destructionHash } from '../../core/plan/hash.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import type { Confirmation } from '../../ports/host.ts';
+import { decideNeeds } from '../assess/needs.ts';
 import { readModificationTimes } from '../inspect/disks.ts';
+import { checkLabContents } from '../inspect/lab-contents.ts';
 import { preferOrphanFailure, requireCurrentState } from '../inspect/orphans.ts';
 import { expectedAnswer } from '../runtime/confirmation.ts';
 import type { EnginePorts, StateRequest } from '../runtime/ports.ts';
-import { assessLifecycleNeeds, checkLabContents } from './lifecycle-assess.ts';
+
 import { runLifecycleCommand, type ReviewedLifecycleChange, reviewLifecycleCommand } from './lifecycle.ts';
 
 type DestroyCommand = 'destroy' | 'purge';
@@ -45,7 +47,7 @@ export async function previewDestruction(
   if (!grants.ok) return preferOrphanFailure(ports, labState, grants);
   const checked = await checkLabContents(ports, change, { state: labState, grants: grants.value });
   if (!checked.ok) return checked;
-  const assessed = labState === null ? ok([]) : await assessLifecycleNeeds(ports, grants.value, labState);
+  const assessed = await decideNeeds(ports, { state: labState, grants: grants.value, plan: null }, change.request);
   if (!assessed.ok) return assessed;
   const destruction = planDestruction(labState, grants.value);
   const planHash = destructionHash(destruction, ports.identifiers.sha256);

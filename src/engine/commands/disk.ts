@@ -23,17 +23,18 @@ import type { DiskCommandName } from '../../core/report/history.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
 import { countDiskSnapshots, snapshotName, maxSnapshots } from '../../core/spec/disks.ts';
 import type { Operation, RetainedDisk, LabState } from '../../core/state/model.ts';
-import { newOperation, createSteps } from '../../core/state/operations.ts';
+import { createSteps } from '../../core/state/operations.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { inspectDataDisk, isDiskTruncated, readModificationTimes } from '../inspect/disks.ts';
 import { observeNodes } from '../inspect/vms.ts';
 import { fingerprintChange } from '../runtime/confirmation.ts';
-import { executeOperation, type OperationOutcome } from '../runtime/executor.ts';
+import type { NodeRun } from '../runtime/effects.ts';
 import { type LockRequest, type StateSession, withLock } from '../runtime/lock.ts';
 import { failWithoutLab, runMutation, recoverInterrupted, verifyState } from '../runtime/mutation.ts';
+import { executeOperation, type OperationOutcome } from '../runtime/operation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { nodeReport, operationReport } from '../runtime/report.ts';
+import { nodeReport, operationReport, announceFailures } from '../runtime/report.ts';
 
 export interface DiskRequest {
   readonly node: string;
@@ -187,38 +188,11 @@ async function execute(
 ): Promise<Result<OperationReport>> {
   const { command, signal, node: name, actions } = change;
   const steps = createSteps(actions);
-  const result = await executeOperation(ports, session, {
-    operation: newOperation({
-      id: ports.identifiers.uuid(),
-      command,
-      startedAt: ports.clock.now(),
-      scope: [name],
-      steps,
-      manifest: null,
-      planHash: null,
-    }),
-    lab: null,
-    created: [],
-    savedManifest: null,
-    nodes: [
-      {
-        context: {
-          ports,
-          session,
-          name,
-          instanceUuid: null,
-          host: null,
-          lab: null,
-          forwards: [],
-          userData: new Map(),
-          signal,
-        },
-        steps,
-      },
-    ],
-    onClose: (state) => state,
-    signal,
-  });
+  const onEnd = (run: NodeRun): void => {
+    announceFailures(ports, name, run.failures);
+  };
+  const phases = [{ tasks: [{ node: name, steps, onEnd }] }];
+  const result = await executeOperation(ports, session, { header: { command, scope: [name] }, phases }, { signal });
   return result.ok ? ok(diskReport(session.state, change, result.value)) : result;
 }
 

@@ -8,41 +8,33 @@ import { authorizeState, type StateCommand } from '../../core/plan/authorize-sta
 import { type Destruction, planDestruction } from '../../core/plan/destroy.ts';
 import { discardedByGrants } from '../../core/plan/discarded-data.ts';
 import { destructionHash, type CurrentPlan } from '../../core/plan/hash.ts';
-import { stepActions, labCleanupActions } from '../../core/plan/steps.ts';
-import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
+import { haltFailures } from '../../core/recovery/evidence.ts';
+import type { OperationReport } from '../../core/report/reports.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { updateNode, markDestroying } from '../../core/state/nodes.ts';
-import { newOperation, createSteps } from '../../core/state/operations.ts';
-import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { Confirmation } from '../../ports/host.ts';
+import { reportIfNoop, assess, executeAssessment } from '../assess/assessment.ts';
+import type { Assessment } from '../assess/host.ts';
+import type { Review, NodeNeed, Need } from '../assess/needs.ts';
+import { assessedReport } from '../assess/outcome.ts';
+import { checkLabContents } from '../inspect/lab-contents.ts';
 import { preferOrphanFailure } from '../inspect/orphans.ts';
-import type { PreflightResult } from '../preflight/findings.ts';
-import { findPortConflicts, type PortConflicts } from '../preflight/forwards.ts';
+import { checkMemorySavable } from '../preflight/saved-vm.ts';
 import { requireUnchanged } from '../runtime/confirmation.ts';
 import { requestedOptions } from '../runtime/context.ts';
-import { type NodeRun, type NodeWork, executeOperation, type OperationOutcome } from '../runtime/executor.ts';
+import type { NodeRun } from '../runtime/effects.ts';
 import type { StateSession } from '../runtime/lock.ts';
 import { type Mutation, runMutation, verifyState } from '../runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../runtime/ports.ts';
-import { nodeReport, operationReport, stopWarnings } from '../runtime/report.ts';
-import { storeBaseImages, storeMissingBaseImages } from '../steps/base-images.ts';
 import { tryEmergencyStop } from './emergency-stop.ts';
-import {
-  appliedForwards,
-  assessLifecycleNeeds,
-  checkLabContents,
-  preflightStarts,
-  preflightSuspends,
-  type LifecycleNeed,
-  withForcedSetup,
-  withoutColdBoot,
-} from './lifecycle-assess.ts';
 import { withSwitchRepair } from './network.ts';
 
 interface LifecycleChange {
   readonly command: StateCommand;
   readonly request: StateRequest;
   readonly clock?: ClockChoice | undefined;
+  /** `resume` only: finishes the setup of running guests, and leaves every other node as it is. */
+  readonly onlySetup?: boolean;
   /** Builds the confirmation prompt. Null if the command never prompts. */
   readonly confirm: ((reviewed: ReviewedLifecycleChange) => Promise<Confirmation | null>) | null;
 }
@@ -50,18 +42,13 @@ interface LifecycleChange {
 /** `keep` leaves the clocks of the resumed guests alone from now on. `set` ends that, also for running guests. */
 type ClockChoice = 'keep' | 'set';
 
-export interface ReviewedLifecycleChange {
+export interface ReviewedLifecycleChange extends Review {
   readonly state: LabState;
-  readonly grants: readonly Authorized<Grant>[];
   /** The hash that the user approved, at the prompt or with `--expect-plan`. */
   readonly planHash: string | null;
 }
 
-interface PreparedLifecycleChange extends ReviewedLifecycleChange {
-  readonly needs: readonly LifecycleNeed[];
-  readonly findings: PreflightResult | null;
-  readonly portConflicts: PortConflicts['byNode'];
-}
+type PreparedLifecycleChange = ReviewedLifecycleChange & Assessment;
 
 /** Authorizes and checks a command, prompts if necessary, and runs it under the lock. */
 export async function runLifecycleCommand(
@@ -82,16 +69,12 @@ export async function runLifecycleCommand(
     review: (labState, confirmedHash) => {
       const grants = reviewLifecycleCommand(ports, change, labState);
       return grants.ok
-        ? ok({ state: labState, grants: grants.value, planHash: confirmedHash ?? request.expectPlan })
+        ? ok({ state: labState, grants: grants.value, plan: null, planHash: confirmedHash ?? request.expectPlan })
         : grants;
     },
     discards: ({ state: labState, grants }) => discardedByGrants(labState, grants),
     prepare: (reviewed) => prepare(ports, change, reviewed),
-    finishIfNoop: async (prepared, labState) => {
-      if (!isNoop(prepared)) return null;
-      if (keepsNodes(change)) await storeMissingBaseImages(ports, labState);
-      return lifecycleReport(prepared, labState, null);
-    },
+    finishIfNoop: (prepared, current) => reportIfNoop(ports, prepared, current),
     prompt:
       confirm === null || request.yes
         ? null
@@ -149,19 +132,14 @@ const worksOnFullDisk = {
   readonly [C in StateCommand]: boolean;
 };
 
-function keepsNodes({ command }: LifecycleChange): boolean {
-  return command !== 'destroy' && command !== 'purge';
-}
-
 /** Destroying a lab that does not exist succeeds, which suits cleanup scripts. The other commands fail. */
 async function runWithoutState(ports: EnginePorts, change: LifecycleChange): Promise<Result<OperationReport>> {
   const grants = reviewLifecycleCommand(ports, change, null);
   if (!grants.ok) return preferOrphanFailure(ports, null, grants);
   const checked = await checkLabContents(ports, change, { state: null, grants: grants.value });
   if (!checked.ok) return markNothingChanged(checked);
-  if (keepsNodes(change)) {
-    return fail(failure('no_deployment', { command: change.command }));
-  }
+  const { command } = change;
+  if (command !== 'destroy' && command !== 'purge') return fail(failure('no_deployment', { command }));
   return ok({ operationId: null, status: 'complete', nodes: [], steps: [], failures: [], retained: [] });
 }
 
@@ -205,119 +183,76 @@ async function prepare(
   change: LifecycleChange,
   reviewed: ReviewedLifecycleChange,
 ): Promise<Result<PreparedLifecycleChange>> {
-  const { state, grants } = reviewed;
   const checked = await checkLabContents(ports, change, reviewed);
   if (!checked.ok) return checked;
-  const assessed = await assessLifecycleNeeds(ports, grants, state);
-  if (!assessed.ok) return assessed;
-  const selected = change.command === 'resume' ? assessed.value.map(withoutColdBoot) : assessed.value;
-  const needs = change.clock === 'set' ? selected.map(withForcedSetup) : selected;
-  const keepsMemory = change.command === 'suspend' || change.command === 'resume';
-  const halted = keepsMemory ? needs.flatMap(({ haltFailures }) => haltFailures) : [];
-  if (halted.length > 0) return fail(...halted);
-  const savable = await preflightSuspends(ports, needs);
-  if (!savable.ok) return savable;
-  const tools = needs.some((node) => node.need === 'set_up') ? ports.guest.requireTools() : ok(undefined);
-  if (!tools.ok) return tools;
-  const { fatal, byNode: portConflicts } = await findPortConflicts(ports, appliedForwards(state, needs));
-  const findings = await preflightStarts(ports, state, needs, fatal);
-  return findings.ok ? ok({ ...reviewed, needs, findings: findings.value, portConflicts }) : findings;
+  return assess(ports, reviewed, {
+    signal: change.request.signal,
+    adjust: (needs) => adjustNeeds(ports, change, needs),
+  });
 }
 
-/** A grant without a node, such as purging the lab directory, always has work to do. */
-function isNoop({ grants, needs }: PreparedLifecycleChange): boolean {
-  return grants.every((grant) => grant.node !== null) && needs.every((node) => node.need === 'nothing');
+async function adjustNeeds(
+  ports: EnginePorts,
+  change: LifecycleChange,
+  needs: readonly NodeNeed[],
+): Promise<Result<readonly NodeNeed[]>> {
+  const { command } = change;
+  if (command !== 'suspend' && command !== 'resume') return ok(needs);
+  const halted = needs.flatMap(({ name, evidence }) => haltFailures(name, evidence));
+  if (halted.length > 0) return fail(...halted);
+  if (command === 'resume') return ok(needs.map((node) => ({ ...node, need: needToResume(node, change) })));
+  const saving = needs.flatMap(({ need, record }) =>
+    need === 'suspend' && record?.suspended === undefined ? (record ?? []) : [],
+  );
+  const savable = await checkMemorySavable(ports, saving, 'suspend');
+  return savable.ok ? ok(needs) : savable;
+}
+
+function needToResume({ need, vm, launched, record }: NodeNeed, { clock, onlySetup }: LifecycleChange): Need {
+  if (onlySetup === true) return need === 'set_up' ? need : 'nothing';
+  // Unlike `start`, `resume` boots no guest.
+  if (launched !== 'own' && record?.suspended === undefined) return 'nothing';
+  // Setup corrects the clock, even of a guest that is ready.
+  return clock === 'set' && vm === 'running' ? 'set_up' : need;
 }
 
 async function execute(
   ports: EnginePorts,
   session: StateSession,
-  change: LifecycleChange,
+  { command, request, clock }: LifecycleChange,
   prepared: PreparedLifecycleChange,
 ): Promise<Result<OperationReport>> {
-  for (const { need, record, monitorWarnings } of prepared.needs) {
-    if (need === 'nothing') continue;
-    for (const each of monitorWarnings) ports.events.emit({ kind: 'warning', node: record.name, warning: each });
-  }
-  const pinned = await storeBaseImages(ports, prepared.findings);
-  if (!pinned.ok) return markNothingChanged(pinned);
-  if (keepsNodes(change)) await storeMissingBaseImages(ports, session.state);
-  const result = await runOperation(ports, session, change, prepared);
+  const { needs, planHash } = prepared;
+  const toDestroy = needs.flatMap(({ need, record }) => (need === 'destroy' ? (record ?? []) : []));
+  const asked = requestedOptions(request);
+  const result = await executeAssessment(ports, session, prepared, {
+    ...request,
+    header: {
+      command,
+      planHash,
+      asked: clock === undefined ? asked : { ...asked, options: [...asked.options, `--${clock}-clock`] },
+    },
+    // Mark nodes before the first step, so that a partly destroyed node cannot be started.
+    onOpen: (state) =>
+      toDestroy.reduce((next, { name }) => markDestroying(next, name), recordClockChoice(state, needs, clock)),
+    onClose: (state, runs) => unmarkIntactNodes(state, toDestroy, runs),
+  });
   if (!result.ok) return result;
-  if (change.command === 'purge' && result.value.operation.status === 'complete') {
+  if (command === 'purge' && result.value.operation.status === 'complete') {
     const discarded = await ports.store.discard(session.state);
     if (!discarded.ok) return discarded;
     await reportUnrelatedFiles(ports);
   }
-  return ok(lifecycleReport(prepared, session.state, result.value));
-}
-
-/** Records and runs the steps of each node, followed by the lab-wide steps. The caller must hold the lock. */
-function runOperation(
-  ports: EnginePorts,
-  session: StateSession,
-  { command, request, clock }: LifecycleChange,
-  { needs, grants, findings, planHash, portConflicts }: PreparedLifecycleChange,
-): Promise<Result<OperationOutcome>> {
-  const { lab, retained } = session.state;
-  const { signal } = request;
-  const uuid = lab?.id ?? ports.identifiers.uuid();
-  const shared = { ports, session, instanceUuid: null, host: findings?.host ?? null, lab: null, signal };
-  const nodeWork = (name: NodeName, steps: NodeWork['steps']): NodeWork => ({
-    context: {
-      ...shared,
-      name,
-      forwards: lab?.applied[name]?.ports ?? [],
-      portConflicts: portConflicts.get(name),
-      userData: new Map(),
-    },
-    steps,
-  });
-  const nodes = needs.map(({ need, grant, record, vm, guest, others }) =>
-    nodeWork(record.name, createSteps(need === 'nothing' ? [] : stepActions(grant, { record, vm, guest, others }))),
-  );
-  const labActions = grants.filter(isLabGrant).flatMap((grant) => labCleanupActions(grant, { retained, uuid }));
-  // Step IDs are assigned in one call so that they stay unique when two retained disks have the same path.
-  const labWide = createSteps(labActions).map((step) => nodeWork(step.action.node, [step]));
-  const toDestroy = needs.filter(({ need }) => need === 'destroy').map(({ record }) => record);
-  const asked = requestedOptions(request);
-  return executeOperation(ports, session, {
-    operation: newOperation({
-      id: ports.identifiers.uuid(),
-      command,
-      startedAt: ports.clock.now(),
-      manifest: null,
-      planHash,
-      scope: needs.map(({ record }) => record.name),
-      asked: clock === undefined ? asked : { ...asked, options: [...asked.options, `--${clock}-clock`] },
-      steps: [...nodes, ...labWide].flatMap((node) => node.steps),
-    }),
-    lab: null,
-    created: [],
-    // Mark nodes before the first step, so that a partly destroyed node cannot be started.
-    onOpen: (state) =>
-      toDestroy.reduce((state, { name }) => markDestroying(state, name), recordClockChoice(state, needs, clock)),
-    savedManifest: null,
-    nodes,
-    labWide,
-    onClose: (state, runs) => unmarkIntactNodes(state, toDestroy, runs),
-    signal,
-  });
+  return ok(assessedReport(prepared, session.state, result.value));
 }
 
 /** The choice is committed before any memory is loaded, so that it binds whichever command finishes the resume. */
-function recordClockChoice(state: LabState, needs: readonly LifecycleNeed[], clock: ClockChoice | undefined): LabState {
+function recordClockChoice(state: LabState, needs: readonly NodeNeed[], clock: ClockChoice | undefined): LabState {
   if (clock === undefined) return state;
   const choose = (record: NodeRecord): NodeRecord => withKeptClock(record, { isKept: clock === 'keep' });
   return needs
     .filter(({ need }) => need !== 'nothing')
-    .reduce((state, { record }) => updateNode(record.name, choose)(state), state);
-}
-
-function isLabGrant(
-  grant: Authorized<Grant>,
-): grant is Authorized<Extract<Grant, { kind: 'purge' | 'delete_retained' }>> {
-  return grant.kind === 'purge' || grant.kind === 'delete_retained';
+    .reduce((state, { name }) => updateNode(name, choose)(state), state);
 }
 
 /**
@@ -347,64 +282,4 @@ async function reportUnrelatedFiles({ home, layout, events }: EnginePorts): Prom
   const more = names.length > maxListedFiles ? ` and ${names.length - maxListedFiles} more` : '';
   const text = `kept files in ${layout.home} that do not belong to the lab: ${names.slice(0, maxListedFiles).join(', ')}${more}`;
   events.emit({ kind: 'note', text });
-}
-
-const intendedActions = {
-  start: 'started',
-  set_up: 'none',
-  stop: 'stopped',
-  restart: 'restarted',
-  suspend: 'suspended',
-  destroy: 'destroyed',
-  nothing: 'none',
-} as const satisfies {
-  readonly [N in LifecycleNeed['need']]: NodeReport['action'];
-};
-
-function lifecycleReport(
-  prepared: PreparedLifecycleChange,
-  state: LabState,
-  result: OperationOutcome | null,
-): OperationReport {
-  const nodes = prepared.needs.flatMap((node) => {
-    const record = state.nodes[node.record.name];
-    if (record === undefined) return [];
-    const run = result?.runs.get(record.name) ?? null;
-    const report = nodeReport(record, {
-      outcome: null,
-      action: intendedActions[node.need],
-      before: node.record,
-      state,
-      run,
-    });
-    const shutdownWarnings = attemptedShutdown(node, run) ? stopWarnings(record) : [];
-    // For nodes with work to do, `execute` has already emitted this warning.
-    const monitorWarnings = node.need === 'nothing' ? node.monitorWarnings : [];
-    return [
-      {
-        ...report,
-        warnings: [...report.warnings, ...shutdownWarnings, ...skipWarnings(node, report), ...monitorWarnings],
-      },
-    ];
-  });
-  return operationReport(state, result, nodes);
-}
-
-/** Explains why `stop` or `resume` left a node as it was. */
-function skipWarnings({ grant, need }: LifecycleNeed, { name: node, state }: NodeReport): readonly Warning[] {
-  if (grant.kind === 'stop' && state === 'suspended') return [warning('still_suspended', { node })];
-  return grant.kind === 'start' && need === 'nothing' && state === 'stopped'
-    ? [warning('not_suspended', { node })]
-    : [];
-}
-
-/** True if the command stopped the VM without `--force`. Only then does an unclean shutdown deserve a warning. */
-function attemptedShutdown({ grant, need, launched }: LifecycleNeed, run: NodeRun | null): boolean {
-  return (
-    need !== 'nothing' &&
-    launched !== 'other' &&
-    (grant.kind === 'restart' || ((grant.kind === 'stop' || grant.kind === 'destroy') && !grant.force)) &&
-    run !== null &&
-    run.stage !== 'stop_vm'
-  );
 }

@@ -72,7 +72,7 @@ async function serveThroughAnyNode(
   const { port, signal } = request;
   const failures: Failure[] = [];
   for (const node of request.node === null ? candidateNodes(state) : [request.node]) {
-    const target = await findGuest(ports, { node, command: 'proxy' });
+    const target = await findGuest(ports, { node, command: 'proxy', signal });
     const served = target.ok
       ? await ports.guest.proxy(target.value, {
           port,

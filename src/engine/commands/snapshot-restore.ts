@@ -11,24 +11,23 @@ import {
 import { allDataOf } from '../../core/plan/discarded-data.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { restoreLines } from '../../core/report/snapshots.ts';
-import type { NodeRecord, LabState } from '../../core/state/model.ts';
+import type { NodeRecord, LabState, CommandOption } from '../../core/state/model.ts';
 import { withShares } from '../../core/state/nodes.ts';
 import { mapResources, withOutputs } from '../../core/state/resources.ts';
 import { snapshotTag } from '../../core/state/saved-vm.ts';
 import { revertNode } from '../../core/state/snapshots.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import type { PreflightResult } from '../preflight/findings.ts';
-import { findPortConflicts } from '../preflight/forwards.ts';
+import { type HostAssessment, type HostNeed, assessHost } from '../assess/host.ts';
 import { checkNodeFiles } from '../preflight/storage.ts';
+import type { StateSession } from '../runtime/lock.ts';
 import type { Mutation } from '../runtime/mutation.ts';
-import { executePhases } from '../runtime/phases.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { storeBaseImages } from '../steps/base-images.ts';
 import { inspectDisks } from '../steps/disks.ts';
 import { savedFiles } from '../steps/saved-vm.ts';
-import { appliedForwards, preflightStarts } from './lifecycle-assess.ts';
 import { withSwitchRepair } from './network.ts';
+import { executeSnapshotWork } from './snapshot-operation.ts';
 import { observeVms, type RestoreSnapshotRequest, runSnapshotCommand, snapshotPrompt } from './snapshot.ts';
 
 const command = 'snapshot restore';
@@ -37,15 +36,14 @@ interface ReviewedRestore extends AuthorizedSnapshot<RestoreGrant> {
   readonly state: LabState;
 }
 
-interface PreparedRestore {
+interface PreparedRestore extends HostAssessment {
   readonly grants: readonly RestoreGrant[];
   readonly starting: readonly NodeRecord[];
-  readonly findings: PreflightResult | null;
 }
 
 /** Prompts, then returns the selected nodes to their saved state. Other nodes are not affected. */
 export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequest): Promise<Result<OperationReport>> {
-  const { name, scope = null, keepClock = false, signal } = request;
+  const { name, scope = null, signal } = request;
   const mutation: Mutation<ReviewedRestore, PreparedRestore> = {
     command,
     lock: { command, signal, whenFull: 'fail' },
@@ -56,26 +54,33 @@ export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequ
     discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
     prepare: (reviewed) => prepare(ports, reviewed),
     prompt: snapshotPrompt(ports, command, request, (reviewed) => restoreLines(reviewed.state, reviewed)),
-    execute: async ({ grants, starting, findings }, session) => {
-      const stored = await storeBaseImages(ports, findings);
-      if (!stored.ok) return markNothingChanged(stored);
-      for (const {
-        record: { name: node },
-      } of grants.filter(detachesShares)) {
-        ports.events.emit({ kind: 'warning', node, warning: warning('shares_detached', { node }) });
-      }
-      return executePhases(ports, session, {
-        command,
-        asked: { whole: scope === null, options: keepClock ? ['--keep-clock'] : [], snapshot: name },
-        scope: grants.map(({ record }) => record.name),
-        phases: restoreActions(grants, starting),
-        host: findings?.host,
-        reportedAction: 'restored',
-        signal,
-      });
-    },
+    execute: (prepared, session) => execute(ports, session, request, prepared),
   };
   return withSwitchRepair(ports, mutation.lock, () => runSnapshotCommand(ports, mutation));
+}
+
+async function execute(
+  ports: EnginePorts,
+  session: StateSession,
+  request: RestoreSnapshotRequest,
+  { grants, starting, findings, inputs }: PreparedRestore,
+): Promise<Result<OperationReport>> {
+  const stored = await storeBaseImages(ports, findings);
+  if (!stored.ok) return markNothingChanged(stored);
+  for (const { record } of grants.filter(detachesShares))
+    ports.events.emit({
+      kind: 'warning',
+      node: record.name,
+      warning: warning('shares_detached', { node: record.name }),
+    });
+  const { stop, revert, start, setUp } = restoreActions(grants, starting);
+  const phases = [{ actions: stop }, { actions: revert }, { actions: start, together: true }];
+  const options: CommandOption[] = request.keepClock === true ? ['--keep-clock'] : [];
+  if (request.wait === 'running') options.push('--no-wait');
+  else phases.push({ actions: setUp });
+  const asked = { whole: (request.scope ?? null) === null, options, snapshot: request.name };
+  const header = { command, asked, scope: grants.map(({ record }) => record.name) } as const;
+  return executeSnapshotWork(ports, session, { header, phases, inputs, reportedAction: 'restored' }, request);
 }
 
 /** Checks the saved data and the requirements for starting, before any VM is terminated. */
@@ -88,14 +93,17 @@ async function prepare(ports: EnginePorts, { state, grants }: ReviewedRestore): 
   if (!evidence.ok) return evidence;
   if (problems.flat().length > 0) return fail(...problems.flat());
   const starting = nodes.filter(({ grant }) => grant.saved.wasRunning).map(({ record }) => record);
-  const needs = starting.map((record) => {
-    const launched = evidence.value.get(record.uuid)?.kind === 'running' ? 'own' : 'none';
-    return { need: 'restart', launched, record } as const;
-  });
-  const forwards = appliedForwards(state, needs).map((each) => ({ ...each, isDisruptive: true }));
-  const { fatal } = await findPortConflicts(ports, forwards);
-  const findings = await preflightStarts(ports, state, needs, fatal);
-  return findings.ok ? ok({ grants, starting, findings: findings.value }) : findings;
+  const needs = starting.map(
+    (record): HostNeed => ({
+      name: record.name,
+      need: 'restart',
+      record,
+      launched: evidence.value.get(record.uuid)?.kind === 'running' ? 'own' : 'none',
+      forwards: state.lab?.applied[record.name]?.ports ?? [],
+    }),
+  );
+  const host = await assessHost(ports, { state, plan: null, needs, isAllOrNothing: true });
+  return host.ok ? ok({ grants, starting, ...host.value }) : host;
 }
 
 /** Predicts a node's record after the revert. It omits the saved memory, which does not match the disks yet. */

@@ -9,6 +9,7 @@ import {
 import { haltFailures } from '../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { diskPath } from '../../core/spec/disks.ts';
+import type { CommandArguments } from '../../core/state/model.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allDisks } from '../../core/state/resources.ts';
 import { type LabSnapshot, type SavedNode, snapshotTag } from '../../core/state/saved-vm.ts';
@@ -17,22 +18,21 @@ import { requireNoDiskLoss } from '../inspect/disks.ts';
 import { checkMemorySavable } from '../preflight/saved-vm.ts';
 import { checkNodeFiles } from '../preflight/storage.ts';
 import type { StateSession } from '../runtime/lock.ts';
-import { executePhases } from '../runtime/phases.ts';
-import type { EnginePorts } from '../runtime/ports.ts';
+import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { inspectDisks } from '../steps/disks.ts';
 import { flushGuest } from '../steps/saved-vm.ts';
+import { executeSnapshotWork } from './snapshot-operation.ts';
 import { findPaused, observeVms, runSnapshotCommand } from './snapshot.ts';
 
 const command = 'snapshot save';
 /** Covers the snapshot's tables, and the clusters that the guest copies as soon as it writes again. */
 const bytesPerDisk = 16 * 2 ** 20;
 
-export interface SaveSnapshotRequest {
+export interface SaveSnapshotRequest extends RunOptions {
   readonly name: string;
   /** Null selects every node. */
   readonly scope: readonly string[] | null;
   readonly diskOnly: boolean;
-  readonly signal: AbortSignal;
 }
 
 interface PreparedSave extends Omit<AuthorizedSave, 'replaced'> {
@@ -128,7 +128,7 @@ async function checkDiskSpace({ resources, layout }: EnginePorts, nodes: readonl
 async function execute(
   ports: EnginePorts,
   session: StateSession,
-  { name, scope: requested, diskOnly, signal }: SaveSnapshotRequest,
+  { name, scope: requested, diskOnly, signal, parallel }: SaveSnapshotRequest,
   { grants, leftovers, nodes, running, paused }: PreparedSave,
 ): Promise<Result<OperationReport>> {
   // `disk restore` and `disk export` read the saved disks without the memory that caches recent writes.
@@ -143,27 +143,37 @@ async function execute(
     complete: true,
     nodes: snapshot.nodes.filter((node) => scope.includes(node.name)),
   });
-  const continueAll = snapshotActions('continue_vm', [...new Set([...running, ...paused])]);
-  return executePhases(ports, session, {
-    command,
-    asked: { whole: requested === null, options: diskOnly ? ['--disk-only'] : [], snapshot: name },
-    scope,
-    phases: [
-      snapshotActions('delete_saved_vm', leftovers),
-      snapshotActions('pause_vm', running),
-      grants.flatMap((grant) =>
-        snapshotActions(!diskOnly && running.includes(grant) ? 'save_vm' : 'save_disks', [grant]),
-      ),
-    ],
-    always: continueAll,
-    // On a full disk, a guest can stall again until the partial data is deleted.
-    rollback: [snapshotActions('delete_saved_vm', [...grants, ...leftovers]), continueAll],
-    onOpen: (state) => setSnapshot(state, name, incompleteSnapshot),
-    onClose: (state, outcome) => {
-      if (outcome === 'unfinished') return state;
-      return outcome === 'complete' ? updateSnapshot(state, name, markComplete) : setSnapshot(state, name, null);
+  const continueAll = {
+    actions: snapshotActions('continue_vm', [...new Set([...running, ...paused])]),
+    together: true,
+  };
+  const save = (grant: SnapshotGrant) =>
+    snapshotActions(!diskOnly && running.includes(grant) ? 'save_vm' : 'save_disks', [grant]);
+  const asked: CommandArguments = {
+    whole: requested === null,
+    options: diskOnly ? ['--disk-only'] : [],
+    snapshot: name,
+  };
+  return executeSnapshotWork(
+    ports,
+    session,
+    {
+      header: { command, asked, scope },
+      phases: [
+        { actions: snapshotActions('delete_saved_vm', leftovers) },
+        { actions: snapshotActions('pause_vm', running), together: true },
+        { actions: grants.flatMap(save) },
+      ],
+      always: continueAll,
+      // On a full disk, a guest can stall again until the partial data is deleted.
+      rollback: [{ actions: snapshotActions('delete_saved_vm', [...grants, ...leftovers]) }, continueAll],
+      onOpen: (state) => setSnapshot(state, name, incompleteSnapshot),
+      onClose: (state, outcome) => {
+        if (outcome === 'unfinished') return state;
+        return outcome === 'complete' ? updateSnapshot(state, name, markComplete) : setSnapshot(state, name, null);
+      },
+      reportedAction: 'saved',
     },
-    reportedAction: 'saved',
-    signal,
-  });
+    { signal, parallel },
+  );
 }

@@ -19,8 +19,8 @@ import { observeNodes } from '../inspect/vms.ts';
 import { checkNodeFiles } from '../preflight/storage.ts';
 import { fingerprintChange } from '../runtime/confirmation.ts';
 import { failWithoutLab, type Mutation, runMutation, verifyState } from '../runtime/mutation.ts';
-import { executePhases } from '../runtime/phases.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
+import { executeSnapshotWork } from './snapshot-operation.ts';
 
 export interface SnapshotRequest extends RunOptions {
   readonly name: string;
@@ -67,17 +67,23 @@ export function deleteSnapshot(ports: EnginePorts, request: SnapshotRequest): Pr
     },
     prompt: snapshotPrompt(ports, command, request, ({ snapshot }) => deletionLines(snapshot)),
     execute: ({ snapshot, grants, paused }, session) =>
-      executePhases(ports, session, {
-        command,
-        asked: { whole: true, options: [], snapshot: name },
-        scope: grants.map(({ record }) => record.name),
-        phases: [snapshotActions('delete_saved_vm', grants)],
-        always: snapshotActions('continue_vm', paused),
-        onOpen: (state) => setSnapshot(state, name, { ...snapshot, complete: false }),
-        onClose: (state, outcome) => (outcome === 'complete' ? setSnapshot(state, name, null) : state),
-        reportedAction: 'snapshot_deleted',
-        signal,
-      }),
+      executeSnapshotWork(
+        ports,
+        session,
+        {
+          header: {
+            command,
+            asked: { whole: true, options: [], snapshot: name },
+            scope: grants.map(({ record }) => record.name),
+          },
+          phases: [{ actions: snapshotActions('delete_saved_vm', grants) }],
+          always: { actions: snapshotActions('continue_vm', paused), together: true },
+          onOpen: (state) => setSnapshot(state, name, { ...snapshot, complete: false }),
+          onClose: (state, outcome) => (outcome === 'complete' ? setSnapshot(state, name, null) : state),
+          reportedAction: 'snapshot_deleted',
+        },
+        request,
+      ),
   });
 }
 

@@ -7,20 +7,19 @@ import type { EnginePorts } from '../runtime/ports.ts';
 
 type ForwardPorts = Pick<EnginePorts, 'hypervisor' | 'layout'>;
 
-/** Empty if the VM cannot be asked, because its forwards could not be repaired either. */
-export async function closedForwards(
+/** The forwards that work. A VM that cannot be asked is assumed to have the recorded ones, as it cannot be repaired. */
+export async function workingForwards(
   { hypervisor, layout }: ForwardPorts,
   record: NodeRecord,
 ): Promise<readonly string[]> {
-  const recorded = activeForwards(record);
-  if (recorded.length === 0 || record.sshPort === null) return [];
-  const listed = await hypervisor.listForwards(vmTarget(layout, record), record.sshPort);
-  if (!listed.ok) return [];
-  const working = new Set(formatForwards(listed.value));
-  return recorded.filter((forward) => !working.has(forward));
+  const listed =
+    record.sshPort === null ? null : await hypervisor.listForwards(vmTarget(layout, record), record.sshPort);
+  return listed?.ok === true ? formatForwards(listed.value) : activeForwards(record);
 }
 
 export async function forwardWarnings(ports: ForwardPorts, record: NodeRecord): Promise<readonly Warning[]> {
-  const forwards = await closedForwards(ports, record);
+  const recorded = activeForwards(record);
+  const working = new Set(recorded.length === 0 ? [] : await workingForwards(ports, record));
+  const forwards = recorded.filter((forward) => !working.has(forward));
   return forwards.length === 0 ? [] : [warning('forwards_closed', { node: record.name, forwards })];
 }

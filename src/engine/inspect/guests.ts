@@ -19,7 +19,7 @@ import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { allInstances, recordedState } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
-import type { GuestInfo, HostKeyEntry } from '../../ports/guest.ts';
+import type { GuestInfo, HostKeyEntry, GuestTarget, ScriptRequest, ScriptResult } from '../../ports/guest.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -178,4 +178,21 @@ export function readyTimeoutMs(accelerator: Accelerator): number {
 export function setupTimeoutMs(accelerator: Accelerator, spec: Pick<NodeSpec, 'disks' | 'userDataSha256'>): number {
   const baseMs = (accelerator === 'tcg' ? 3 : 1) * minuteMs;
   return baseMs + spec.disks.length * perDiskTimeoutMs + (spec.userDataSha256 === null ? 0 : userDataTimeoutMs);
+}
+
+/** Long enough for a guest to reboot, which can take two minutes under TCG. */
+const rebootTimeoutMs = 180_000;
+
+/** Runs a built-in guest script. If the guest is not ready, waits for it and retries once. */
+export async function runWhenReady(
+  { guest, events }: Pick<EnginePorts, 'guest' | 'events'>,
+  target: GuestTarget,
+  run: ScriptRequest,
+): Promise<Result<ScriptResult>> {
+  const result = await guest.runScript(target, run);
+  // After any other failure the script may have run, so a retry is not safe.
+  if (result.ok || !result.failures.some(({ reason }) => reason === 'guest_not_ready')) return result;
+  events.emit({ kind: 'waiting', node: target.name, what: 'ssh in the guest', timeoutMs: rebootTimeoutMs });
+  const ready = await guest.awaitReady(target, { timeoutMs: rebootTimeoutMs, signal: run.signal });
+  return ready.ok ? guest.runScript(target, run) : ready;
 }

@@ -1,11 +1,12 @@
 // Preflight checks of free space, node files and retained disks.
 import { failure, type Failure } from '../../core/errors/result.ts';
 import type { ImageInfo } from '../../core/image/facts.ts';
+import { matchRetainedDisks, whenDeletable } from '../../core/plan/disks.ts';
 import type { RetainedDiskProblem } from '../../core/plan/model.ts';
 import { describeShrinkage } from '../../core/spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../../core/spec/spec.ts';
-import { newPathHint, retainedDiskProblem, unfinishedRestores } from '../../core/state/disks.ts';
-import { type NodeRecord, type RetainedDisk } from '../../core/state/model.ts';
+import { newPathHint, retainedDiskProblem, unfinishedRestores, reattachableDisks } from '../../core/state/disks.ts';
+import type { NodeRecord, RetainedDisk, LabState } from '../../core/state/model.ts';
 import { requestedSpec, observedSpec } from '../../core/state/resize.ts';
 import { allDisks } from '../../core/state/resources.ts';
 import { warning } from '../../core/warnings/catalog.ts';
@@ -165,4 +166,14 @@ async function detectFileSystem(
   if (fs !== 'auto') return fs;
   const found = await hypervisor.fileSystem(layout.absolute(file));
   return found.ok ? (found.value ?? 'auto') : 'auto';
+}
+
+/** Returns the retained disks that a node created from this spec would attach. */
+export function disksToReattach(spec: NodeSpec, state: LabState | null): readonly DiskToReattach[] {
+  if (state === null) return [];
+  return matchRetainedDisks(spec.disks, reattachableDisks(state, spec)).map(({ disk, wanted }) => ({
+    disk,
+    wanted,
+    deletable: whenDeletable(state, disk),
+  }));
 }

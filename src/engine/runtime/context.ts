@@ -12,7 +12,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import { type LockCheck, type Running, runIfLockHeld } from '../../core/state/permits.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { findInstance } from '../../core/state/queries.ts';
-import type { HostFeatures, PrivateTransport, VmTarget } from '../../ports/backend.ts';
+import type { HostFeatures, PrivateTransport, VmTarget, Together } from '../../ports/backend.ts';
 import type { Guest, GuestTarget, OnReadyScript } from '../../ports/guest.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { StateSession } from './lock.ts';
@@ -34,7 +34,18 @@ export interface NodeContext {
   readonly portConflicts?: readonly Failure[] | undefined;
   /** The contents of user-data files, by SHA-256. */
   readonly userData: ReadonlyMap<string, Uint8Array>;
+  /** Acts at the same instant as the other nodes, if the phase asks for that. Otherwise acts at once. */
+  readonly together: Together;
   readonly signal: AbortSignal;
+}
+
+/** What the steps of an operation need beyond the state. `NodeContext` describes the fields. */
+export interface StepInputs {
+  readonly host?: HostPreflight | null;
+  readonly lab?: LabView | null;
+  readonly userData?: NodeContext['userData'];
+  readonly forwards?: ReadonlyMap<NodeName, readonly PortForward[]>;
+  readonly portConflicts?: ReadonlyMap<NodeName, readonly Failure[]>;
 }
 
 export interface HostPreflight {
@@ -47,12 +58,12 @@ export interface HostPreflight {
 }
 
 /**
- * Implements one kind of step. `running` is the step's action with its requested values, not the running VM. Its type
- * proves that the start of the step has been committed. `record` commits intermediate results.
+ * Implements one kind of step. `permit` is the step's action. Its type proves that the start of the step has
+ * been committed. `record` commits intermediate results.
  */
 export type Effect<K extends ActionKind> = (
   context: NodeContext,
-  running: Running<ActionOf<K>>,
+  permit: Running<ActionOf<K>>,
   record: RecordUpdate,
 ) => Promise<Result<StepUpdate>>;
 
@@ -63,6 +74,14 @@ export function getNodeRecord(context: Pick<NodeContext, 'session' | 'name' | 'i
   const record = uuid === null ? state.nodes[node] : findInstance(state, { node, uuid });
   if (record === undefined) throw new Error(`node ${node} is not in the state`);
   return record;
+}
+
+/**
+ * Waits for the other nodes of a phase that acts together. Call this after slow work, so that no VM's monitor stays
+ * occupied during the wait and the lock is checked after it.
+ */
+export function awaitOtherNodes({ together }: NodeContext): Promise<void> {
+  return together(() => Promise.resolve());
 }
 
 /** Returns the lab-wide state, which exists whenever a node does. */
@@ -109,6 +128,7 @@ export function requestedOptions(request: PlannedRequest | StateRequest): Comman
       ? [
           ['--force', request.force],
           ['--delete-persistent', request.deletePersistent],
+          ['--no-wait', request.wait === 'running'],
         ]
       : [
           ['--restart', request.restart === true],

@@ -320,7 +320,7 @@ class FencedCommitter {
   /** Safe during a commit, because it does not replace the cached state. */
   async stillOwned(): Promise<Result<void>> {
     if (this.#lost === null) {
-      const read = await this.#options.store.read();
+      const read = await this.#options.store.read(this.state);
       if (!read.ok) return read;
       if (read.value === null || !holdsFence(read.value, this.#options.token)) this.#markLost(read.value);
     }

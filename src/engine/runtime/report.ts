@@ -1,5 +1,6 @@
 // Builds the final report and warnings of a command that changed the lab.
 import type { NodeName } from '../../core/base/primitives.ts';
+import type { Failure } from '../../core/errors/result.ts';
 import { pendingGuestUpdates } from '../../core/guest/pending.ts';
 import { staleHostsWarnings } from '../../core/guest/setup.ts';
 import { guestWarnings } from '../../core/guest/warnings.ts';
@@ -11,7 +12,8 @@ import type { NodeRecord, Operation, LabState } from '../../core/state/model.ts'
 import { recordedPower } from '../../core/state/power.ts';
 import { activeForwards } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
-import type { NodeRun, OperationOutcome } from './executor.ts';
+import type { NodeRun } from './effects.ts';
+import type { OperationOutcome } from './operation.ts';
 import type { EnginePorts } from './ports.ts';
 
 /** Builds a command's report. `outcome` is null if no operation was needed. */
@@ -161,6 +163,14 @@ export function warnAboutAffectedNodes(
       if (!alreadyPending.includes(each.reason)) events.emit({ kind: 'warning', node: name, warning: each });
     }
   }
+}
+
+export function announceFailures(
+  { events }: Pick<EnginePorts, 'events'>,
+  node: NodeName,
+  failures: readonly Failure[],
+): void {
+  for (const failure of failures) events.emit({ kind: 'node_failed', node, failure });
 }
 
 /** Returns a warning if the VM was stopped without a clean shutdown. */

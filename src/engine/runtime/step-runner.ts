@@ -1,9 +1,9 @@
 // Runs a single step between two commits, so that the state always shows which steps may have had an effect.
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Action, Authorized } from '../../core/plan/actions.ts';
-import type { StepError, StepState } from '../../core/state/model.ts';
 import type { Running, Step } from '../../core/state/permits.ts';
 import type { Resource } from '../../core/state/resources.ts';
+import type { StepError, StepState } from '../../core/state/step-status.ts';
 import { completeStep, failStep, deferStep, recordOutputs, startStep, toStepError } from '../../core/state/steps.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { StateSession, Transition } from './lock.ts';

@@ -6,8 +6,7 @@ import type { Evidence } from '../../core/recovery/evidence.ts';
 import type { Halt } from '../../core/spec/vm.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
-import { runWhenReady } from '../commands/access.ts';
-import { hostKeyEntries } from '../inspect/guests.ts';
+import { hostKeyEntries, runWhenReady } from '../inspect/guests.ts';
 import { guestTarget, type NodeContext, getNodeRecord, vmTarget } from '../runtime/context.ts';
 
 /** Also the delay before the first probe, so a guest that responds promptly is never probed. */

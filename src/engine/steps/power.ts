@@ -1,6 +1,5 @@
 // Steps that start and stop a VM, and that update its port forwards.
-// Stored outputs: `leaving` marks a guest that was asked to shut down but has not exited, and `startDue` marks a
-// restart that a resize left pending.
+
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
@@ -27,6 +26,7 @@ import {
   getNodeRecord,
   shareSockets,
   vmTarget,
+  awaitOtherNodes,
 } from '../runtime/context.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
 import { attachBaseImage } from './base-images.ts';
@@ -72,14 +72,17 @@ const startVm: Effect<'start_vm'> = async (context, running, record) => {
     if (from === 'launched' && lostLock) await discardLaunched(context, running, identity);
     return recorded;
   }
+  const hasMemory = getNodeRecord(context).suspended !== undefined;
   const loaded = await endSuspension(context, running, record, from);
   if (!loaded.ok) return loaded;
-  const target = vmTarget(context.ports.layout, getNodeRecord(context));
-  const resumed = await resumeVm(context, running, target);
+  // A failure must not fail this step and cause a rollback. `withSwitchRepair` retries and reports it.
+  const connect = () => context.ports.labSwitch.connect(running, switchMembers(context.ports, context.session.state));
+  // A guest that continues from memory needs its peers at once. Otherwise the switch starts while the guest boots.
+  if (hasMemory) await connect();
+  await awaitOtherNodes(context);
+  const resumed = await resumeVm(context, running, vmTarget(context.ports.layout, getNodeRecord(context)));
   if (!resumed.ok) return resumed;
-  // The switch starts while the guest boots. The guest has run, so a failure must not fail this step and cause a
-  // rollback. `withSwitchRepair` retries and reports it at the end of the command.
-  await context.ports.labSwitch.connect(running, switchMembers(context.ports, context.session.state));
+  if (!hasMemory) await connect();
   const at = context.ports.clock.now();
   return ok({
     outputs: { power: 'running', isShuttingDown: null },
@@ -184,7 +187,7 @@ async function resumeVm(
   target: VmTarget,
 ): Promise<Result<void>> {
   const { clock, hypervisor } = context.ports;
-  const first = await hypervisor.cont(running, target);
+  const first = await hypervisor.cont(running, target, context.together);
   if (!isUnreachable(first)) return first;
   return withVmWatchdog(context, async ({ signal }) => {
     for (let attempt = 2; ; attempt += 1) {
@@ -239,7 +242,7 @@ const stopVm: Effect<'stop_vm'> = async (context, running, record) => {
     const isShuttingDown = stopped.failures.some(
       (each) => each.reason === 'guest_still_up' || (each.reason === 'guest_unwritten' && each.shutdownRequested),
     );
-    // `leaving` makes the next start wait for the shutdown to finish.
+    // This makes the next start wait for the shutdown to finish.
     const recorded = isShuttingDown ? await record({ outputs: { isShuttingDown: true } }) : ok(undefined);
     return recorded.ok ? stopped : fail(...stopped.failures, ...recorded.failures);
   }

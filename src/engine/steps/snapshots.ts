@@ -19,13 +19,13 @@ import { savedFiles, saveNode } from './saved-vm.ts';
 
 const pauseVm: Effect<'pause_vm'> = async (context, running) => {
   const { hypervisor, layout } = context.ports;
-  const paused = await hypervisor.pause(running, vmTarget(layout, getNodeRecord(context)));
+  const paused = await hypervisor.pause(running, vmTarget(layout, getNodeRecord(context)), context.together);
   return paused.ok ? ok({}) : paused;
 };
 
 const continueVm: Effect<'continue_vm'> = async (context, running) => {
   const { hypervisor, layout } = context.ports;
-  const resumed = await hypervisor.cont(running, vmTarget(layout, getNodeRecord(context)));
+  const resumed = await hypervisor.cont(running, vmTarget(layout, getNodeRecord(context)), context.together);
   return resumed.ok ? ok({}) : resumed;
 };
 

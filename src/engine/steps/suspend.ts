@@ -8,7 +8,7 @@ import { suspendTag } from '../../core/state/saved-vm.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { requireNoDiskLoss } from '../inspect/disks.ts';
-import { type Effect, getNodeRecord, type NodeContext, vmTarget } from '../runtime/context.ts';
+import { type Effect, getNodeRecord, type NodeContext, vmTarget, awaitOtherNodes } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
 import { releaseHostResources } from './power.ts';
 import { flushGuest, isMemoryCurrent, savedFiles, saveNode } from './saved-vm.ts';
@@ -44,7 +44,12 @@ async function saveAndCommit(
   if (vm.kind === 'running' && !vm.paused) await flushGuest(context.ports, instance, context.signal);
   // Closed while the guest runs, so that it does not keep a dead session.
   await guest.disconnect(instance.uuid);
-  const saved = await saveNode(context, running, { tag: suspendTag, contents: 'memory' });
+  await awaitOtherNodes(context);
+  const paused =
+    vm.kind === 'running'
+      ? await hypervisor.pause(running, vmTarget(layout, instance), context.together)
+      : ok(undefined);
+  const saved = paused.ok ? await saveNode(context, running, { tag: suspendTag, contents: 'memory' }) : paused;
   if (saved.ok && saved.value.memory !== null)
     return record({ change: updateInstance(running, (each) => withSuspension(each, saved.value)) });
   const continued = await hypervisor.cont(running, vmTarget(layout, instance));

@@ -173,9 +173,22 @@ async function linkVersion(temporary: string, request: CommitRequest): Promise<R
  * Compares content because version numbers restart after a purge. A process that was suspended during the purge must
  * not commit the old lab's state on top of the new lab's.
  */
-function isBaseUnchanged({ directory, base }: CommitRequest): boolean {
+function isBaseUnchanged({ directory, base }: Pick<CommitRequest, 'directory' | 'base'>): boolean {
   if (base.version === 0) return true;
   return readFileFingerprint(join(directory, versionFileName(base.version)), base.head.length) === base.head;
+}
+
+/** Compares only the version number and the checksum, so the cost does not grow with the lab. */
+export function isNewest(directory: string, state: LabState): boolean {
+  const head = cachedFileInfo(state)?.head;
+  const listing = listState(directory);
+  if (head === undefined || !listing.ok || listing.value.versions.at(-1) !== state.version) return false;
+  try {
+    return isBaseUnchanged({ directory, base: { version: state.version, head } });
+  } catch {
+    // The full read reports the error.
+    return false;
+  }
 }
 
 /** Syncs the directory and does housekeeping in the meantime. Housekeeping errors do not fail the commit. */

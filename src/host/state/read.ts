@@ -151,7 +151,7 @@ interface StateFileInfo {
 }
 
 const fileInfoByState = new WeakMap<LabState, StateFileInfo>();
-/** The head of the last file that was read or committed. Every lock check reads that file again. */
+/** The head of the last file that was read or committed. Reading that file again needs no validation. */
 let validHead = '';
 
 /** Saves the next commit from encoding its base again, which would be impossible for an older schema. */

@@ -21,6 +21,7 @@ import {
   removeVersion,
   readFileFingerprint,
   retryOnDiskFull,
+  isNewest,
 } from './commit.ts';
 import { addIgnoreFile, removeIgnoreFile } from './git-ignore.ts';
 import {
@@ -59,7 +60,8 @@ export function createStateStore(options: StateStoreOptions): StateStore {
   });
   let ignoreFileAdded: Promise<void> | undefined;
   return {
-    read: () => readNewest(directory, sha256),
+    read: (known) =>
+      known !== undefined && isNewest(directory, known) ? Promise.resolve(ok(known)) : readNewest(directory, sha256),
     readLastGood: () => readLastGood(directory, sha256),
     async commit(base, next, { whenFull = 'fail' } = {}) {
       const committed = await retryOnDiskFull(

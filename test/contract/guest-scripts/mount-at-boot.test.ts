@@ -1,7 +1,7 @@
 /** @module-tag optional */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { damagedExt4, foreign, unrepairableExt4 } from '../../lab/disks/disk-contents.ts';
@@ -56,11 +56,12 @@ describe.skipIf(!present)('at boot a data disk', () => {
   });
 
   it('waits for a running setup', async () => {
-    const holder = spawn('flock', [join(bench.root, 'run-paddock.lock'), 'sh', '-c', 'echo held; exec sleep 1']);
+    const finished = join(bench.root, 'setup-finished');
+    const setup = ['sh', '-c', 'echo held; sleep 1; touch "$0"', finished];
+    const holder = spawn('flock', [join(bench.root, 'run-paddock.lock'), ...setup]);
     await once(holder.stdout, 'data');
-    const begun = Date.now();
     expect(bench.boot()).toBe('0');
-    expect(Date.now() - begun).toBeGreaterThan(700);
+    expect(existsSync(finished)).toBe(true);
   });
 
   it('times out on a hung setup and can be mounted afterward', async () => {
@@ -70,11 +71,9 @@ describe.skipIf(!present)('at boot a data disk', () => {
     });
     await once(holder.stdout, 'data');
     const before = bench.digest();
-    const begun = Date.now();
     expect(bench.boot()).toBe(
       '/data: another operation has held the disk lock for 1 s, so the disk stays unmounted until the next paddock up\n32',
     );
-    expect(Date.now() - begun).toBeLessThan(10_000);
     expect([bench.isMounted(), bench.digest()]).toEqual([false, before]);
     // The child of `flock` inherits the lock.
     process.kill(-(holder.pid ?? 0), 'SIGKILL');

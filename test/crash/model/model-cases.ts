@@ -131,6 +131,11 @@ export const modelCases: readonly ModelCase[] = [
     run: (ports) => converge(ports, upRequest(twoNodes, { scope: ['node-1'] })),
   },
   {
+    name: 'up with a new port forward',
+    before: (it) => bringUp(it, oneNode),
+    run: (ports) => converge(ports, upRequest(forwarding)),
+  },
+  {
     name: 'up that removes a port forward',
     before: (it) => bringUp(it, forwarding),
     run: (ports) => converge(ports, upRequest(oneNode)),

@@ -35,6 +35,7 @@ describe('openEventView', () => {
   it('renders on a terminal and restores the cursor', async () => {
     const output = await shown({ stderr: terminal(), events: [opened, finished] });
     expect(output).toContain('✓');
+    expect(output).toContain('\u001b[?25h');
     expect(output.lastIndexOf('\u001b[?25h')).toBeGreaterThanOrEqual(output.lastIndexOf('\u001b[?25l'));
   });
 

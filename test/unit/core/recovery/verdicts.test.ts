@@ -9,7 +9,7 @@ import {
   type StepEvidence,
 } from '../../../../src/core/recovery/evidence.ts';
 import { type Intent, classifyStep, type Verdict } from '../../../../src/core/recovery/verdicts.ts';
-import type { StepState } from '../../../../src/core/state/model.ts';
+import type { StepState } from '../../../../src/core/state/step-status.ts';
 
 // Each list is typed to cover its union, so a new member causes a type error here.
 const states: Record<StepState, true> = {

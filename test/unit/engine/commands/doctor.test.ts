@@ -8,7 +8,7 @@ import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
 import { bringUp, lab, twoNodes } from '../lab.ts';
 import { onTerminal } from '../../ui/terminal.ts';
 
-const drawn = { commandOptions: { file: null, home: null }, color: 'plain' } as const;
+const drawn = { commandOptions: { file: null, home: null }, color: false } as const;
 
 function look(lacks: readonly string[] = [], change: (ports: EnginePorts) => Partial<EnginePorts> = () => ({})) {
   const { ports } = lab();

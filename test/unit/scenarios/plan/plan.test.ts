@@ -55,7 +55,7 @@ describe('plan scenarios', () => {
     const view = { probed: null, commandOptions: { file: null, home: null }, note: null };
     const document = planJson(plan, view);
     expect(planDocumentSchema.parse(document)).toEqual(document);
-    const told = { text: `${onTerminal(planText(plan, { ...view, color: 'plain' }))}\n`, document: JSON.stringify(document, null, 2) };
+    const told = { text: `${onTerminal(planText(plan, { ...view, color: false }))}\n`, document: JSON.stringify(document, null, 2) };
     expect(told.text).toBe(readFileSync(new URL('plan.txt', folder), 'utf8'));
     expect(`${told.document}\n`).toBe(readFileSync(new URL('plan.json', folder), 'utf8'));
   });

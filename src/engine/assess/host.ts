@@ -1,0 +1,151 @@
+// Checks that the host can provide what the nodes need: free ports, tools, images, memory and disk space. Read-only.
+import { type Result, ok, fail } from '../../core/errors/result.ts';
+import type { Plan } from '../../core/plan/model.ts';
+import type { NodeSpec } from '../../core/spec/spec.ts';
+import type { LabState, NodeRecord } from '../../core/state/model.ts';
+import { withShares } from '../../core/state/nodes.ts';
+import { hostPortKey, formatForward, activeForwards } from '../../core/state/queries.ts';
+import { isStartDue } from '../../core/state/resize.ts';
+import type { PreflightRequest, PreflightResult, PlannedReplacement, DiskToReattach } from '../preflight/findings.ts';
+import { findPortConflicts, type ForwardRequest } from '../preflight/forwards.ts';
+import { preflight } from '../preflight/preflight.ts';
+import { disksToReattach } from '../preflight/storage.ts';
+import type { StepInputs } from '../runtime/context.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+import { type NodeNeed, type Review, recordWithPendingResize } from './needs.ts';
+
+/** The fields of a need that matter to the host. */
+export type HostNeed = Pick<NodeNeed, 'name' | 'need' | 'record' | 'launched' | 'forwards'> & Partial<NodeNeed>;
+
+export interface HostRequest {
+  readonly state: LabState | null;
+  readonly plan: Plan | null;
+  readonly needs: readonly HostNeed[];
+  /** The contents of the manifest's user-data files, by SHA-256. */
+  readonly userData?: PreflightRequest['userData'];
+  /** A busy port refuses the whole command, instead of failing only its node. */
+  readonly isAllOrNothing?: boolean;
+}
+
+export interface HostAssessment {
+  /** Null if no VM is started or resized. */
+  readonly findings: PreflightResult | null;
+  readonly inputs: StepInputs;
+}
+
+/** A command that has passed every check. */
+export interface Assessment extends Review, HostAssessment {
+  readonly needs: readonly NodeNeed[];
+}
+
+export async function assessHost(ports: EnginePorts, request: HostRequest): Promise<Result<HostAssessment>> {
+  const { needs, userData = new Map() } = request;
+  const { fatal, byNode: portConflicts } = await findPortConflicts(ports, forwardRequests(request));
+  const forwards = new Map(needs.map((node) => [node.name, node.forwards]));
+  const inputs = { forwards, portConflicts, userData };
+  const required = preflightRequest(ports, request);
+  if (required === null) {
+    const tools = needs.some(({ need }) => need === 'set_up') ? ports.guest.requireTools() : ok(undefined);
+    const failures = [...(tools.ok ? [] : tools.failures), ...fatal];
+    return failures.length > 0 ? fail(...failures) : ok({ findings: null, inputs });
+  }
+  const findings = await preflight(ports, { ...required, userData, portConflicts: fatal });
+  return findings.ok ? ok({ findings: findings.value, inputs: { ...inputs, host: findings.value.host } }) : findings;
+}
+
+/** Lists the forwards whose host ports must be free. In a plan, a port that one of the VMs holds can pass to another. */
+function forwardRequests({ plan, needs, isAllOrNothing = false }: HostRequest): readonly ForwardRequest[] {
+  const heldInPlan = new Set(plan === null ? [] : needs.flatMap(heldPorts));
+  const requests: ForwardRequest[] = [];
+  for (const node of needs) {
+    const { name, need, launched } = node;
+    if (need === 'nothing') continue;
+    const held = plan === null ? new Set(heldPorts(node)) : heldInPlan;
+    const forwards = opensPorts(node)
+      ? node.forwards.filter((each) => !held.has(hostPortKey(formatForward(each))))
+      : [];
+    const isDisruptive = need === 'replace' || need === 'resize' || (need === 'restart' && launched === 'own');
+    requests.push({ node: name, forwards, isDisruptive: isDisruptive || isAllOrNothing });
+  }
+  return requests;
+}
+
+/** Ignores the bind address, because a VM releases a port on one address before it binds it on another. */
+function heldPorts({ launched, record, workingForwards = [] }: HostNeed): readonly string[] {
+  return launched === 'own' && record !== null ? [...activeForwards(record), ...workingForwards].map(hostPortKey) : [];
+}
+
+function opensPorts(node: HostNeed): boolean {
+  const { need, launched } = node;
+  // An instance left by a recreate holds the node's ports. It is stopped or resumed before they are needed.
+  if (launched === 'other') return false;
+  if (need === 'create' || need === 'start') return launched === 'none';
+  return need === 'restart' || need === 'replace' || mayRestart(node) || node.changesForwards === true;
+}
+
+function mayRestart({ need, grant }: HostNeed): boolean {
+  return need === 'resize' && grant?.kind === 'resize' && grant.allowRestart;
+}
+
+/** Returns null if no VM is started or resized. */
+function preflightRequest(
+  ports: EnginePorts,
+  { state, plan, needs }: HostRequest,
+): Omit<PreflightRequest, 'portConflicts' | 'userData'> | null {
+  const settings = plan ?? state?.lab ?? null;
+  const launching = needs.filter(({ need }) => ['create', 'start', 'restart', 'replace', 'resize'].includes(need));
+  if (settings === null || launching.length === 0) return null;
+  const { envelope, runtime } = settings;
+  const work: Work = { creates: [], replaces: [], disksToReattach: [], starts: [], restarts: [], resizes: [] };
+  for (const node of launching) addWork(work, node, state);
+  const specs = plan?.nodes.flatMap(({ desired }) => desired?.spec ?? []) ?? existingSpecs(state);
+  return {
+    ...work,
+    arch: envelope.arch === 'native' ? ports.resources.arch() : envelope.arch,
+    labId: state?.lab?.id ?? null,
+    runtime,
+    loginUid: plan?.envelope.uid,
+    sharesByNode: specs.map(({ name, shares }) => ({ node: name, shares })),
+  };
+}
+
+function existingSpecs(state: LabState | null): readonly NodeSpec[] {
+  return Object.values(state?.nodes ?? {})
+    .filter(({ phase }) => phase !== 'destroyed')
+    .map(({ spec }) => spec);
+}
+
+/** `PreflightRequest` describes the lists. */
+interface Work {
+  readonly creates: NodeSpec[];
+  readonly replaces: PlannedReplacement[];
+  readonly disksToReattach: DiskToReattach[];
+  readonly starts: NodeRecord[];
+  readonly restarts: NodeRecord[];
+  readonly resizes: NodeRecord[];
+}
+
+function addWork(work: Work, node: HostNeed, state: LabState | null): void {
+  const { need, record, desired = null, grant, launched } = node;
+  const addLaunch = (instance: NodeRecord, { startsIfStopped = true, stopsFirst = true }): void => {
+    if (launched === 'none' && startsIfStopped) work.starts.push(instance);
+    if (launched !== 'none' && stopsFirst) work.restarts.push(instance);
+  };
+  if (desired !== null && (record === null || need === 'replace')) {
+    const replacement = record === null ? null : (node.others?.replacement ?? null);
+    work.disksToReattach.push(...disksToReattach(desired.spec, state));
+    if (record !== null) work.replaces.push({ current: record, spec: desired.spec, launched: launched !== 'none' });
+    // An unfinished replacement is checked like a partly created node.
+    if (replacement === null) work.creates.push(desired.spec);
+    else addLaunch(replacement, {});
+    return;
+  }
+  const resized = recordWithPendingResize({ need, record, desired, launched });
+  if (resized !== null) {
+    work.resizes.push(resized);
+    addLaunch(resized, { startsIfStopped: isStartDue(resized), stopsFirst: mayRestart(node) });
+  } else if (record !== null) {
+    const instance = grant !== undefined && 'shares' in grant ? withShares(record, grant.shares) : record;
+    addLaunch(instance, { stopsFirst: need === 'restart' || launched === 'other' });
+  }
+}
