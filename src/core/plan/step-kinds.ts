@@ -6,9 +6,9 @@ import type { ActionKind } from './actions.ts';
 export interface StepKind {
   /** The node resource whose state follows the step, if any. */
   readonly resource: ResourceKind | null;
-  /** What the step does to `part`. A `change` leaves the resource usable even if the step fails or is interrupted. */
+  /** What the step does to `resource`. A `change` leaves the resource usable even if the step fails or is interrupted. */
   readonly effect: 'make' | 'use' | 'change' | 'remove' | 'retain';
-  /** Resources that are destroyed together with `part`. */
+  /** Resources that are destroyed together with `resource`. */
   readonly children?: readonly ResourceKind[];
   readonly recovery: RecoveryRule;
   /** Text for the event log when the step completes. Failures are logged regardless. */
@@ -80,7 +80,7 @@ const table = {
     label: 'copying the firmware variables',
     milestone: false,
   },
-  // Has no part, because it adds or removes the `shares` resource.
+  // Has no resource, because it adds or removes the `shares` resource.
   set_shares: {
     resource: null,
     effect: 'change',
@@ -124,7 +124,7 @@ const table = {
     label: 'updating known SSH hosts',
     milestone: false,
   },
-  // Has no part: the VM keeps running if a port cannot be forwarded.
+  // Has no resource: the VM keeps running if a port cannot be forwarded.
   forward_ports: {
     resource: null,
     effect: 'use',
@@ -229,7 +229,7 @@ const table = {
     label: 'deleting a data disk snapshot',
     milestone: true,
   },
-  // The steps of a lab snapshot have no part, because they span the VM and all of its disks.
+  // The steps of a lab snapshot have no resource, because they span the VM and all of its disks.
   pause_vm: { resource: null, effect: 'change', recovery: 'repeatable', label: 'pausing the VM', milestone: false },
   save_vm: {
     resource: null,

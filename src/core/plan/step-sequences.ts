@@ -210,7 +210,7 @@ export function replacementActions({ current, replacement, superseded, vm }: Rep
   ];
 }
 
-/** The replacement (`coming`) and superseded (`going`) instances of a node. */
+/** The replacement and the superseded instances of a node. */
 export interface OtherInstances {
   /** Only a recreate resumes the replacement. Other commands ignore or remove it. */
   readonly replacement: NodeRecord | null;
