@@ -49,20 +49,20 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   /** Detects a data disk's file system by its signature. Null if it has none, or one that Paddock does not create. */
   fileSystem(file: string): Promise<Result<'ext4' | 'xfs' | null>>;
   /** Creates a qcow2 overlay on a read-only base. Accepts a matching existing overlay and never overwrites a file. */
-  createOverlay(running: Running<ActionOf<'create_root_disk'>>, overlay: OverlayRequest): Promise<Result<CreatedDisk>>;
+  createOverlay(permit: Running<ActionOf<'create_root_disk'>>, overlay: OverlayRequest): Promise<Result<CreatedDisk>>;
   /** Changes the backing file name of an overlay that no VM has open. `base` must have the same content as before. */
   setBackingFile(
-    running: Running<ActionOf<'start_vm' | 'grow_root_disk'>>,
+    permit: Running<ActionOf<'start_vm' | 'grow_root_disk'>>,
     overlay: Pick<OverlayRequest, 'file' | 'base'>,
   ): Promise<Result<void>>;
   /** Creates a UEFI variable store from the firmware's template, as qcow2 so that it can hold snapshots. */
   createFirmwareVars(
-    running: Running<ActionOf<'create_firmware_vars'>>,
+    permit: Running<ActionOf<'create_firmware_vars'>>,
     file: string,
     template: string,
   ): Promise<Result<void>>;
   createDisk(
-    running: Running<ActionOf<'create_data_disk'>>,
+    permit: Running<ActionOf<'create_data_disk'>>,
     disk: { readonly file: string; readonly sizeBytes: number },
   ): Promise<Result<CreatedDisk>>;
   /**
@@ -71,7 +71,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    * `mayKill` allows it.
    */
   launch(
-    running: Running<ActionOf<'start_vm'>>,
+    permit: Running<ActionOf<'start_vm'>>,
     config: VmConfig,
     mayKill: (launched: ProcessIdentity) => Promise<boolean>,
   ): Promise<Result<ProcessIdentity>>;
@@ -79,7 +79,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    * Terminates a VM that this command launched but never resumed or recorded. Works after the lock is lost. Waits a few
    * seconds for a child that has not executed QEMU yet. Returns false if the process remains.
    */
-  discard(running: Running<ActionOf<'start_vm'>>, target: VmTarget): Promise<boolean>;
+  discard(permit: Running<ActionOf<'start_vm'>>, target: VmTarget): Promise<boolean>;
   /** Finds a virtiofsd that this user can run. Fails with `tool_missing` or `share_needs_root`. */
   shareServer(): Promise<Result<ShareServer>>;
   /**
@@ -87,49 +87,49 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    * must not have a server already.
    */
   launchShare(
-    running: Running<ActionOf<'start_shares' | 'start_vm'>>,
+    permit: Running<ActionOf<'start_shares' | 'start_vm'>>,
     share: ShareProcess,
   ): Promise<Result<ProcessIdentity>>;
   /** Terminates all servers of these sockets. Fails if any remains. */
   stopShares(
-    running: Running<ActionOf<'start_shares' | 'start_vm' | 'stop_vm' | 'suspend_vm' | 'remove_runtime'>>,
+    permit: Running<ActionOf<'start_shares' | 'start_vm' | 'stop_vm' | 'suspend_vm' | 'remove_runtime'>>,
     sockets: readonly string[],
   ): Promise<Result<void>>;
   /** Returns the sockets that have a running server. */
   servedShares(sockets: readonly string[]): readonly string[];
   /** Resumes a VM. Idempotent. Fails with `vm_disk_stalled` if a disk error pauses it again immediately. */
-  cont(running: Running<Action>, target: VmTarget, together?: Together): Promise<Result<void>>;
+  cont(permit: Running<Action>, target: VmTarget, together?: Together): Promise<Result<void>>;
   /**
    * Adds CPUs one at a time until the VM has the step's `cpus`, and returns the final count. Idempotent, and never
    * removes a CPU. After a failure, `inspectVm` shows how many the VM has.
    */
-  plugCpus(running: Running<ActionOf<'plug_cpus'>>, target: VmTarget): Promise<Result<{ readonly cpus: number }>>;
+  plugCpus(permit: Running<ActionOf<'plug_cpus'>>, target: VmTarget): Promise<Result<{ readonly cpus: number }>>;
   /**
    * Resizes memory to the step's `memoryBytes` and waits while the guest makes progress. Returns the size reached. If
    * the guest cannot release enough memory, the rest of the request is withdrawn.
    */
   setMemory(
-    running: Running<ActionOf<'set_memory'>>,
+    permit: Running<ActionOf<'set_memory'>>,
     target: VmTarget,
   ): Promise<Result<{ readonly memoryBytes: number }>>;
   /** Grows an image to the step's `sizeBytes`, online or offline, and returns its actual size. Never shrinks it. */
   growDisk(
-    running: Running<ActionOf<'grow_root_disk' | 'grow_data_disk'>>,
+    permit: Running<ActionOf<'grow_root_disk' | 'grow_data_disk'>>,
     disk: { readonly file: string; readonly target: VmTarget },
   ): Promise<Result<{ readonly virtualSizeBytes: number }>>;
   /** Takes a durable internal snapshot, online or offline. Fails with `snapshot_exists` if the name is in use. */
   takeSnapshot(
-    running: Running<ActionOf<'reset_data_disk' | 'restore_data_disk'>>,
+    permit: Running<ActionOf<'reset_data_disk' | 'restore_data_disk'>>,
     disk: SnapshotRequest,
   ): Promise<Result<void>>;
   /**
    * Reverts an image that no VM has open. Reverting also restores the old size, so the image is then grown to
    * the step's `sizeBytes`. Idempotent.
    */
-  restoreSnapshot(running: Running<ActionOf<'restore_data_disk'>>, file: string): Promise<Result<RestoredDisk>>;
+  restoreSnapshot(permit: Running<ActionOf<'restore_data_disk'>>, file: string): Promise<Result<RestoredDisk>>;
   /** Deletes a snapshot, online or offline. Idempotent. A reformat may delete only the snapshot that it took. */
   deleteSnapshot(
-    running: Running<ActionOf<'delete_snapshot' | 'reset_data_disk'>>,
+    permit: Running<ActionOf<'delete_snapshot' | 'reset_data_disk'>>,
     disk: Omit<SnapshotRequest, 'snapshot'>,
   ): Promise<Result<void>>;
   /**
@@ -144,7 +144,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    * start, and checks the lock before each action.
    */
   stop(
-    running: Running<ActionOf<'stop_vm'>>,
+    permit: Running<ActionOf<'stop_vm'>>,
     target: VmTarget,
     options?: ShutdownOptions,
   ): Promise<Result<{ readonly how: 'already_gone' | 'powerdown' | 'quit' | 'signal' }>>;
@@ -153,7 +153,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    * port stays busy for several seconds; other forwards may have changed by then.
    */
   forwardPorts(
-    running: Running<ActionOf<'forward_ports' | 'start_vm'>>,
+    permit: Running<ActionOf<'forward_ports' | 'start_vm'>>,
     target: VmTarget,
     forwards: { readonly sshPort: number; readonly ports: readonly PortForward[] },
   ): Promise<Result<void>>;
@@ -369,25 +369,25 @@ export interface SavedVms<Target> {
   /** Lists the reasons why the memory of a running VM cannot be saved. Empty if it can. */
   memoryBlockers(target: Target): Promise<Result<readonly string[]>>;
   /** Pauses a running VM and flushes its disks. `cont` resumes it. */
-  pause(running: Running<Action>, target: Target, together?: Together): Promise<Result<void>>;
+  pause(permit: Running<Action>, target: Target, together?: Together): Promise<Result<void>>;
   /**
    * Durably saves a VM, replacing any data with the same tag. A running VM is left paused. A stopped VM has
    * no memory to save. A failure leaves no memory file; `deleteSavedVm` deletes the rest.
    */
-  saveVm(running: Running<Action>, target: Target, request: SaveRequest): Promise<Result<SavedVm>>;
+  saveVm(permit: Running<Action>, target: Target, request: SaveRequest): Promise<Result<SavedVm>>;
   /** Ends QEMU without running the guest, which must be saved or halted. Succeeds once the process is proven gone. */
-  terminate(running: Running<Action>, target: Target): Promise<Result<unknown>>;
+  terminate(permit: Running<Action>, target: Target): Promise<Result<unknown>>;
   /** Checks that the saved data is complete, and whether the disks have changed since. Starts no process. */
   inspectSavedVm(files: SavedFiles, memory: SavedMemory | null): Promise<Result<SavedVmCondition>>;
   /** Reverts the disks and UEFI variables of a stopped VM. Disks also return to their saved size. */
-  revertDisks(running: Running<Action>, files: SavedFiles): Promise<Result<void>>;
+  revertDisks(permit: Running<Action>, files: SavedFiles): Promise<Result<void>>;
   /**
    * Loads memory into a VM that was launched with `awaitsMemory`, and leaves it paused. Fails with
    * `saved_memory_unusable` if QEMU rejects the memory.
    */
-  loadMemory(running: Running<Action>, target: Target, request: LoadRequest): Promise<Result<void>>;
+  loadMemory(permit: Running<Action>, target: Target, request: LoadRequest): Promise<Result<void>>;
   /** Deletes all data with this tag, online or offline. Resumes a VM that is still paused after a save or load. */
-  deleteSavedVm(running: Running<Action>, target: Target, files: SavedFiles): Promise<Result<void>>;
+  deleteSavedVm(permit: Running<Action>, target: Target, files: SavedFiles): Promise<Result<void>>;
 }
 
 /** Locates a saved VM. Paths are absolute. */

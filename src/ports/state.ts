@@ -91,18 +91,18 @@ export interface ArchivedOperations {
 export interface NodeFiles {
   /** Durably creates the node directory and its node.json. Accepts an identical existing file. */
   writeNodeRecord(
-    running: Running<ActionOf<'write_node_record'>>,
+    permit: Running<ActionOf<'write_node_record'>>,
     directory: string,
     json: string,
   ): Promise<Result<void>>;
   /** Atomically replaces the node.json of an existing instance. */
   replaceNodeRecord(
-    running: Running<ActionOf<'start_vm' | 'set_shares'>>,
+    permit: Running<ActionOf<'start_vm' | 'set_shares'>>,
     directory: string,
     json: string,
   ): Promise<Result<void>>;
   /** Generates the guest's ed25519 host key and returns the public key without a comment. */
-  createHostKey(running: Running<ActionOf<'create_host_key'>>, file: string): Promise<Result<string>>;
+  createHostKey(permit: Running<ActionOf<'create_host_key'>>, file: string): Promise<Result<string>>;
   /** Reads an existing host key pair. The private key is the unmodified OpenSSH file. */
   readHostKey(file: string): Promise<Result<{ readonly privateKey: string; readonly publicKey: string }>>;
   /** Describes a path without following symlinks. Errors are returned as `unreadable`. */
@@ -112,19 +112,19 @@ export interface NodeFiles {
   /** Returns modification times without following symlinks. Omits absent and unreadable files. */
   lastWritten(files: readonly string[]): Promise<ReadonlyMap<string, Instant>>;
   /** Writes the cloud-init seed volume. Replaces an existing seed only if the same node creation wrote it. */
-  writeSeed(running: Running<ActionOf<'write_seed'>>, file: string, bytes: Uint8Array): Promise<Result<void>>;
+  writeSeed(permit: Running<ActionOf<'write_seed'>>, file: string, bytes: Uint8Array): Promise<Result<void>>;
   /** Checks that a directory can be shared and returns its identity. */
   probeShare(source: string): Promise<ShareProbe>;
   /** Rechecks the file's identity and deletes it. Idempotent. A symlink or directory fails with `foreign_file`. */
-  removeFile(running: Running<RemoveFileAction>, file: string): Promise<Result<void>>;
+  removeFile(permit: Running<RemoveFileAction>, file: string): Promise<Result<void>>;
   /** Deletes the sockets and pid file of an exited VM. Idempotent. Other file types fail with `foreign_file`. */
   removeSockets(
-    running: Running<ActionOf<'remove_runtime'>>,
+    permit: Running<ActionOf<'remove_runtime'>>,
     files: { readonly sockets: readonly string[]; readonly lock: string },
   ): Promise<Result<void>>;
   /** Deletes known files and then the directory. Any other file is kept and reported as `unknown_file`. */
   removeNodeDirectory(
-    running: Running<ActionOf<'remove_node_record' | 'remove_other_life'>>,
+    permit: Running<ActionOf<'remove_node_record' | 'remove_other_life'>>,
     directory: string,
   ): Promise<Result<void>>;
 }
@@ -173,7 +173,7 @@ export interface LabDirectory {
   storeBase(digest: string, source: string): Promise<Result<void>>;
   /** Deletes the lab's base images except those with these digests. */
   pruneBases(
-    running: Running<ActionOf<'remove_node_record' | 'remove_other_life'>>,
+    permit: Running<ActionOf<'remove_node_record' | 'remove_other_life'>>,
     usedDigests: readonly string[],
   ): Promise<Result<void>>;
   /** Fails with `foreign_file` if any component of these paths below the lab directory is a symlink. Read-only. */
@@ -184,7 +184,7 @@ export interface LabDirectory {
    * Deletes keys, archived operations and empty directories, but not the state or the image cache. Unrecognized files
    * are kept and reported as `unknown_file`.
    */
-  erase(running: Running<ActionOf<'erase_home'>>): Promise<Result<void>>;
+  erase(permit: Running<ActionOf<'erase_home'>>): Promise<Result<void>>;
   /** Lists the relative paths of unrecognized files that a purge leaves. Omits those that `checkErasable` reports. */
   listUnknownFiles(): Promise<readonly string[]>;
   /**

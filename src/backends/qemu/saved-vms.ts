@@ -42,13 +42,13 @@ const qmpTimeoutMs = 120_000;
 export function savedVmMethods(host: QemuHost): SavedVms<VmTarget> {
   return {
     memoryBlockers: (target) => withMonitor(target, qmpTimeoutMs, queryBlockers),
-    pause: (running, target, together) => runIfLockHeld(running, () => pauseVm(target, together)),
-    saveVm: (running, target, request) => runIfLockHeld(running, () => saveVm(target, request, host)),
+    pause: (permit, target, together) => runIfLockHeld(permit, () => pauseVm(target, together)),
+    saveVm: (permit, target, request) => runIfLockHeld(permit, () => saveVm(target, request, host)),
     terminate: ({ stillOwned }, target) => stopWithRelay(target, { stillOwned, force: true }, host),
     inspectSavedVm,
-    revertDisks: (running, files) => runIfLockHeld(running, () => revertDisks(files, host)),
-    loadMemory: (running, target, request) => runIfLockHeld(running, () => loadMemory(target, request)),
-    deleteSavedVm: (running, target, files) => runIfLockHeld(running, () => deleteSavedVm(target, files, host)),
+    revertDisks: (permit, files) => runIfLockHeld(permit, () => revertDisks(files, host)),
+    loadMemory: (permit, target, request) => runIfLockHeld(permit, () => loadMemory(target, request)),
+    deleteSavedVm: (permit, target, files) => runIfLockHeld(permit, () => deleteSavedVm(target, files, host)),
   };
 }
 

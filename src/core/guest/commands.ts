@@ -141,8 +141,8 @@ export function splitSessionOutput(stdout: string): SessionOutput | null {
 }
 
 /**
- * The POSIX shell scripts, with `local`, that Paddock runs as root in a guest. Each is the concatenation of these files from
- * `qemu/guest`. All files but the last only define functions.
+ * The scripts that Paddock runs as root in a guest. They need a POSIX shell with `local`. Each is the concatenation of
+ * these files from `qemu/guest`. All files but the last only define functions.
  */
 export const guestScripts = {
   report: ['report'],

@@ -243,7 +243,7 @@ export interface DiskObservations {
 }
 
 /**
- * Stores findings in the outputs `damage` (the fingerprint) and `notReset` (why the disk was not reformatted). Clears
+ * Stores findings in the outputs `damage` (the fingerprint) and `reformatBlocker` (why the disk was not reformatted). Clears
  * both on healthy disks.
  */
 export function recordDiskObservations(record: NodeRecord, { findings, mounted }: DiskObservations): NodeRecord {

@@ -46,7 +46,6 @@ function diskWarnings(record: NodeRecord): readonly Warning[] {
   return warnings;
 }
 
-/** Stored outputs: `growthDue` means that the file system has yet to grow, and `notGrown` says why it did not. */
 function growthWarnings(variable: string, { outputs: { growthDue, growthBlocker } }: Resource): readonly Warning[] {
   if (growthDue !== true || typeof growthBlocker !== 'string') return [];
   return [warning('file_system_not_grown', { variable, problem: growthBlocker })];

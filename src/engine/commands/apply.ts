@@ -57,7 +57,7 @@ export async function converge(
       reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, labState),
     discards: ({ state: labState, grants }) => discardedByGrants(labState, grants),
     prepare: (reviewed, lock) =>
-      lock === 'held' ? prepareWithImages(ports, reviewed, signal) : prepare(ports, reviewed, { probes, signal }),
+      lock.isHeld ? prepareWithImages(ports, reviewed, signal) : prepare(ports, reviewed, { probes, signal }),
     finishIfNoop: async (prepared, current) => {
       // `resize` applies only sizes, so it ignores other differences from the manifest.
       const isApplied = command === 'resize' || !appliedDiffers(current, prepared.plan);

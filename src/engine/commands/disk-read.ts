@@ -9,7 +9,7 @@ import type { DiskExportReport, DiskListReport } from '../../core/report/schemas
 import { retainedDisksOf } from '../../core/state/disks.ts';
 import type { NodeRecord, RetainedDisk, LabState } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
-import { type Resource, allDisks } from '../../core/state/resources.ts';
+import { allDisks } from '../../core/state/resources.ts';
 import { readBestEffortState } from '../inspect/state.ts';
 import { failWithoutLab } from '../runtime/mutation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -36,30 +36,27 @@ export async function listDisks(ports: EnginePorts): Promise<Result<DiskListRepo
 }
 
 function attachedDisks(record: NodeRecord): readonly RecordedDisk[] {
-  const { name, spec } = record;
-  return allDisks(record).flatMap((resource): readonly RecordedDisk[] => {
-    const { kind, file, state } = resource;
-    if (file === null || state === 'pending' || state === 'claimed' || state === 'destroyed' || state === 'retained') {
-      return [];
-    }
-    const disk = spec.disks.find(({ id }) => id === resource.disk);
-    if (kind === 'root_disk') {
-      const sizeBytes = virtualSize(resource, spec.rootDiskBytes);
-      const root = { path: null, fs: null, persistent: false, restoring: null } as const;
-      return [{ node: name, state: 'attached', ...root, sizeBytes, file }];
-    }
-    if (kind !== 'data_disk' || disk === undefined) return [];
+  const { name: node, spec } = record;
+  const disks: RecordedDisk[] = [];
+  for (const { disk: id, file, state, outputs } of allDisks(record)) {
+    if (file === null || ['pending', 'claimed', 'destroyed', 'retained'].includes(state)) continue;
+    const root = { path: null, fs: null, persistent: false, sizeBytes: spec.rootDiskBytes };
+    const disk = id === null ? root : spec.disks.find((each) => each.id === id);
+    if (disk === undefined) continue;
     const { path, fs, persistent } = disk;
-    const { restoring } = resource.outputs;
-    const snapshot = typeof restoring === 'string' ? restoring : null;
-    const sizeBytes = virtualSize(resource, disk.sizeBytes);
-    return [{ node: name, state: 'attached', path, fs, persistent, sizeBytes, file, restoring: snapshot }];
-  });
-}
-
-function virtualSize({ outputs }: Resource, specBytes: number): number {
-  const size = outputs.virtualSizeBytes;
-  return typeof size === 'number' ? size : specBytes;
+    const sizeBytes = outputs.virtualSizeBytes ?? disk.sizeBytes;
+    disks.push({
+      node,
+      state: 'attached',
+      path,
+      fs,
+      persistent,
+      sizeBytes,
+      file,
+      restoring: outputs.restoring ?? null,
+    });
+  }
+  return disks;
 }
 
 function retainedDisk({ node, path, fs, virtualSizeBytes, file }: RetainedDisk): RecordedDisk {

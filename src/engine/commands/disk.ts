@@ -31,7 +31,7 @@ import { observeNodes } from '../inspect/vms.ts';
 import { fingerprintChange } from '../runtime/confirmation.ts';
 import type { NodeRun } from '../runtime/effects.ts';
 import { type LockRequest, type StateSession, withLock } from '../runtime/lock.ts';
-import { failWithoutLab, runMutation, recoverInterrupted, verifyState } from '../runtime/mutation.ts';
+import { runMutation, recoverInterrupted, requireState } from '../runtime/mutation.ts';
 import { executeOperation, type OperationOutcome } from '../runtime/operation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { nodeReport, operationReport, announceFailures } from '../runtime/report.ts';
@@ -68,7 +68,7 @@ export function deleteRetainedDisk(ports: EnginePorts, request: DeleteRequest): 
     reportedAction: 'disk_deleted',
     review: (state) => reviewDeletion(ports, state, request),
     // Match by path: the disk may already be gone from the state, and the next disk with that path must survive.
-    isSameChange: (_document, action) => action.node === node && 'disk' in action && action.disk === diskId(path),
+    isSameChange: (_state, action) => action.node === node && 'disk' in action && action.disk === diskId(path),
     alreadyDoneReason: null,
   });
 }
@@ -100,10 +100,10 @@ interface ReviewedChange {
 }
 
 async function runDiskChange(ports: EnginePorts, change: DiskChange): Promise<Result<OperationReport>> {
-  const state = await verifyState(ports, await ports.store.read());
+  const state = await requireState(ports, change.command);
   if (!state.ok) return state;
   const labState = state.value;
-  if (labState === null) return failWithoutLab(ports, change.command);
+
   // An interrupted operation may already have made this change, so recover it before the review.
   const { operation } = labState;
   if (operation !== null && isOwnerGone(ports, labState)) return recoverAndRun(ports, change, operation);
@@ -338,7 +338,7 @@ function describeSnapshotChange(
   const size = resource.outputs.virtualSizeBytes;
   const label = `${snapshot.name}, taken ${formatTime(snapshot.takenAt)}`;
   return [
-    `disk ${spec.path} of ${record.name}, ${displaySize(typeof size === 'number' ? size : spec.sizeBytes)}`,
+    `disk ${spec.path} of ${record.name}, ${displaySize(size ?? spec.sizeBytes)}`,
     ...(command === 'disk restore'
       ? [
           `  replaces its contents with the snapshot ${label}`,

@@ -18,7 +18,7 @@ import { requireRegistered } from '../inspect/orphans.ts';
 import { observeNodes } from '../inspect/vms.ts';
 import { checkNodeFiles } from '../preflight/storage.ts';
 import { fingerprintChange } from '../runtime/confirmation.ts';
-import { failWithoutLab, type Mutation, runMutation, verifyState } from '../runtime/mutation.ts';
+import { type Mutation, runMutation, verifyState, requireState } from '../runtime/mutation.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { executeSnapshotWork } from './snapshot-operation.ts';
 
@@ -91,10 +91,8 @@ export async function runSnapshotCommand<Reviewed, Prepared>(
   ports: EnginePorts,
   mutation: Mutation<Reviewed, Prepared>,
 ): Promise<Result<OperationReport>> {
-  const state = await verifyState(ports, await ports.store.read());
-  if (!state.ok) return state;
-  if (state.value === null) return failWithoutLab(ports, mutation.command);
-  return runMutation<Reviewed, Prepared, LabState>(ports, state.value, mutation);
+  const state = await requireState(ports, mutation.command);
+  return state.ok ? runMutation<Reviewed, Prepared, LabState>(ports, state.value, mutation) : state;
 }
 
 /** The confirmation holds only while the snapshot and its description are unchanged. */

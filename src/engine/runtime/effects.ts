@@ -58,17 +58,17 @@ async function executeStep(context: NodeContext, step: NodeStep): Promise<readon
   const claimed = await context.session.commit((state) => claimStep(state, step.id));
   if (!claimed.ok) return claimed.failures;
   const { ports } = context;
-  const result = await runStep(context.session, step, (running, record) => {
+  const result = await runStep(context.session, step, (permit, record) => {
     const stepContext = {
       ...context,
       instanceUuid: step.action.uuid,
-      ports: { ...ports, guest: guardGuestWithLock(ports.guest, running) },
+      ports: { ...ports, guest: guardGuestWithLock(ports.guest, permit) },
     };
     // The table has the matching effect for every kind, but TypeScript cannot correlate the key with the argument.
-    const effect = effects[running.kind] as AnyEffect;
-    return effect(stepContext, running, record);
+    const effect = effects[permit.kind] as AnyEffect;
+    return effect(stepContext, permit, record);
   });
   return result.ok ? [] : result.failures;
 }
 
-type AnyEffect = (context: NodeContext, running: Running<Action>, record: RecordUpdate) => Promise<Result<StepUpdate>>;
+type AnyEffect = (context: NodeContext, permit: Running<Action>, record: RecordUpdate) => Promise<Result<StepUpdate>>;

@@ -33,7 +33,7 @@ export interface Mutation<Reviewed, Prepared, State = LabState> {
   /** The instances and disks whose data the change discards. */
   readonly discards: (reviewed: Reviewed) => readonly Uuid[];
   /** Checks the VMs and the host. Does not change the lab. */
-  readonly prepare: (reviewed: Reviewed, lock: 'held' | 'not_held') => Promise<Result<Prepared>>;
+  readonly prepare: (reviewed: Reviewed, lock: { readonly isHeld: boolean }) => Promise<Result<Prepared>>;
   /** Returns the final report if no operation is needed, otherwise null. */
   readonly finishIfNoop?: (prepared: Prepared, state: LabState) => Promise<OperationReport | null>;
   /** Null if the command never prompts or was given `--yes`. */
@@ -76,7 +76,7 @@ export async function runMutation<Reviewed, Prepared, State extends LabState | n
       ? lockAndRun(null, null)
       : markNothingChanged(refused);
   }
-  const prepared = isIdle(state) ? await mutation.prepare(reviewed.value, 'not_held') : ok(null);
+  const prepared = isIdle(state) ? await mutation.prepare(reviewed.value, { isHeld: false }) : ok(null);
   if (!prepared.ok) {
     return prompt === null && (await hasStateChanged(ports, state))
       ? lockAndRun(null, null)
@@ -121,7 +121,7 @@ async function recheckAndExecute<Reviewed, Prepared, State extends LabState | nu
     const unchanged = requireUnchanged(confirmedHash, mutation.prompt.fingerprint(reviewed.value));
     if (!unchanged.ok) return unchanged;
   }
-  const prepared = await mutation.prepare(reviewed.value, 'held');
+  const prepared = await mutation.prepare(reviewed.value, { isHeld: true });
   if (!prepared.ok) return markNothingChanged(prepared);
   const report = await mutation.finishIfNoop?.(prepared.value, session.state);
   return report ? ok(report) : mutation.execute(prepared.value, session);
@@ -200,6 +200,13 @@ export async function verifyState(
 ): Promise<Result<LabState | null>> {
   const verified = read.ok ? await requireCurrentState(ports, read.value) : read;
   return verified.ok ? read : markNothingChanged(verified);
+}
+
+/** Reads and verifies the state for a command that cannot create the lab. */
+export async function requireState(ports: EnginePorts, command: string): Promise<Result<LabState>> {
+  const state = await verifyState(ports, await ports.store.read());
+  if (!state.ok) return state;
+  return state.value === null ? failWithoutLab(ports, command) : ok(state.value);
 }
 
 /**

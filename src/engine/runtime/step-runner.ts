@@ -27,14 +27,14 @@ export type RecordUpdate = (update: StepUpdate) => Promise<Result<void>>;
 export async function runStep<A extends Action, T extends StepUpdate>(
   session: StateSession,
   step: Step<Authorized<A>>,
-  effect: (running: Running<A>, record: RecordUpdate) => Promise<Result<T>>,
+  effect: (permit: Running<A>, record: RecordUpdate) => Promise<Result<T>>,
 ): Promise<Result<T>> {
   const recorder = new StepRecorder(session, step);
   const started = await recorder.start();
   if (!started.ok) return started;
   try {
-    const running = { ...step.action, stillOwned: () => session.stillOwned() } as unknown as Running<A>;
-    const result = await effect(running, (update) => recorder.record(update));
+    const permit = { ...step.action, stillOwned: () => session.stillOwned() } as unknown as Running<A>;
+    const result = await effect(permit, (update) => recorder.record(update));
     return result.ok ? await recorder.complete(result.value) : await recorder.fail(result);
   } catch (bug) {
     await recorder.recordBug(bug);

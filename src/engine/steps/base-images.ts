@@ -66,7 +66,7 @@ export async function findBaseImage(ports: EnginePorts, image: ImageRecord): Pro
 /** Points the root disk of a stopped node at the lab's base image. Precondition: the root disk passed inspection. */
 export async function attachBaseImage(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm' | 'grow_root_disk'>>,
+  permit: Running<ActionOf<'start_vm' | 'grow_root_disk'>>,
 ): Promise<Result<void>> {
   const { ports } = context;
   const { folder, image } = getNodeRecord(context);
@@ -75,22 +75,22 @@ export async function attachBaseImage(
   const base = baseImagePath(ports, image.digest);
   const info = await ports.hypervisor.inspectImage(file);
   if (!info.ok) return info;
-  return info.value.backingFile === base ? ok(undefined) : ports.hypervisor.setBackingFile(running, { file, base });
+  return info.value.backingFile === base ? ok(undefined) : ports.hypervisor.setBackingFile(permit, { file, base });
 }
 
 /** Deletes the base images that no other node instance uses. */
 export async function releaseBaseImages(
   { ports, session }: NodeContext,
-  running: Running<ActionOf<'remove_node_record' | 'remove_other_life'>>,
+  permit: Running<ActionOf<'remove_node_record' | 'remove_other_life'>>,
 ): Promise<Result<void>> {
   const recorded = new Set(allInstances(session.state).map(({ folder }) => folder));
   const directories = await ports.home.listNodeDirectories();
   // A node that is missing from the state can still be adopted, and may need any of the images.
   if (!directories.ok || directories.value.some(({ name }) => !recorded.has(`${labDirectories.nodes}/${name}`)))
     return ok(undefined);
-  const others = allInstances(session.state).filter(({ uuid }) => uuid !== running.uuid);
+  const others = allInstances(session.state).filter(({ uuid }) => uuid !== permit.uuid);
   return ports.home.pruneBases(
-    running,
+    permit,
     usedImages(others).map(({ digest }) => digest),
   );
 }

@@ -13,23 +13,23 @@ import { baseImagePath } from './base-images.ts';
 import { orDiskFull } from './disks.ts';
 
 /** Writes node.json first, so that the node directory can be identified even if the state is lost. */
-const writeNodeRecord: Effect<'write_node_record'> = async (context, running) => {
+const writeNodeRecord: Effect<'write_node_record'> = async (context, permit) => {
   const record = getNodeRecord(context);
   const text = encodeNodeFile(record, getLab(context).id);
   const { layout, nodeFiles } = context.ports;
-  const written = await nodeFiles.writeNodeRecord(running, layout.absolute(record.folder), text);
+  const written = await nodeFiles.writeNodeRecord(permit, layout.absolute(record.folder), text);
   return written.ok ? ok({}) : written;
 };
 
 /** Generates the guest's SSH host key on the host, so that it can be pinned before the first boot. */
-const createHostKey: Effect<'create_host_key'> = async (context, running) => {
+const createHostKey: Effect<'create_host_key'> = async (context, permit) => {
   const { layout, nodeFiles } = context.ports;
-  const created = await nodeFiles.createHostKey(running, layout.absolute(labPaths.hostKey(running.uuid)));
+  const created = await nodeFiles.createHostKey(permit, layout.absolute(labPaths.hostKey(permit.uuid)));
   return created.ok ? ok({ outputs: { publicKey: created.value } }) : created;
 };
 
 /** Creates the root disk as an overlay on the verified, read-only base image. */
-const createRootDisk: Effect<'create_root_disk'> = async (context, running) => {
+const createRootDisk: Effect<'create_root_disk'> = async (context, permit) => {
   const record = getNodeRecord(context);
   if (record.image === null) {
     return fail(
@@ -39,21 +39,21 @@ const createRootDisk: Effect<'create_root_disk'> = async (context, running) => {
   const file = context.ports.layout.absolute(labPaths.rootDisk(record.folder));
   const base = baseImagePath(context.ports, record.image.digest);
   const overlay = { file, base, sizeBytes: record.spec.rootDiskBytes };
-  const created = await orDiskFull(context, file, await context.ports.hypervisor.createOverlay(running, overlay));
+  const created = await orDiskFull(context, file, await context.ports.hypervisor.createOverlay(permit, overlay));
   return created.ok ? ok({ outputs: { virtualSizeBytes: created.value.virtualSizeBytes } }) : created;
 };
 
-const createDataDisk: Effect<'create_data_disk'> = async (context, running) => {
-  const spec = getNodeRecord(context).spec.disks.find((disk) => disk.id === running.disk);
-  if (spec === undefined) throw new Error(`no disk ${running.disk} in the spec of ${context.name}`);
-  const file = context.ports.layout.absolute(labPaths.dataDisk(running.diskUuid));
+const createDataDisk: Effect<'create_data_disk'> = async (context, permit) => {
+  const spec = getNodeRecord(context).spec.disks.find((disk) => disk.id === permit.disk);
+  if (spec === undefined) throw new Error(`no disk ${permit.disk} in the spec of ${context.name}`);
+  const file = context.ports.layout.absolute(labPaths.dataDisk(permit.diskUuid));
   const disk = { file, sizeBytes: spec.sizeBytes };
-  const created = await orDiskFull(context, file, await context.ports.hypervisor.createDisk(running, disk));
+  const created = await orDiskFull(context, file, await context.ports.hypervisor.createDisk(permit, disk));
   return created.ok ? ok({ outputs: { virtualSizeBytes: created.value.virtualSizeBytes } }) : created;
 };
 
 /** Writes the cloud-init NoCloud volume. Pins the host key now, because another command may be the first to connect. */
-const writeSeed: Effect<'write_seed'> = async (context, running) => {
+const writeSeed: Effect<'write_seed'> = async (context, permit) => {
   const pinned = await context.ports.guest.pinHostKeys(hostKeyEntries(context.session.state));
   if (!pinned.ok) return pinned;
   const seed = await buildSeed(context);
@@ -61,7 +61,7 @@ const writeSeed: Effect<'write_seed'> = async (context, running) => {
   const { layout, nodeFiles } = context.ports;
   const bytes = buildFat12Volume(seedLabel, cloudInitFiles(seed.value));
   const written = await nodeFiles.writeSeed(
-    running,
+    permit,
     layout.absolute(labPaths.seed(getNodeRecord(context).folder)),
     bytes,
   );
@@ -98,7 +98,7 @@ function requireUserData({ userData, name }: NodeContext, sha256: string | null)
 }
 
 /** Gives the node its own UEFI variable store, in which the guest saves its boot entries. */
-const createFirmwareVars: Effect<'create_firmware_vars'> = async (context, running) => {
+const createFirmwareVars: Effect<'create_firmware_vars'> = async (context, permit) => {
   if (context.host === null) throw new Error('a node is created only after preflight');
   const template = context.host.features.firmwares[0]?.varsTemplate;
   if (template === undefined) return fail(firmwareMissing(context.host.features));
@@ -107,7 +107,7 @@ const createFirmwareVars: Effect<'create_firmware_vars'> = async (context, runni
   // The store gets its name only when it is complete, so a retry can use it.
   if (existing.kind === 'file') return ok({});
   if (existing.kind === 'other') return fail(failure('foreign_file', { path: file, kind: existing.what }));
-  const result = await context.ports.hypervisor.createFirmwareVars(running, file, template);
+  const result = await context.ports.hypervisor.createFirmwareVars(permit, file, template);
   const created = await orDiskFull(context, file, result);
   return created.ok ? ok({}) : created;
 };

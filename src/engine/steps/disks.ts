@@ -1,7 +1,5 @@
 // Steps that reformat and restore data disks and delete their snapshots, and the disk checks that other steps share.
-// Stored keys and step kinds call a reformat a `reset`. In a disk's outputs, `damage` is the guest's evidence of
-// corruption, `reset` is the status of an unfinished reformat, `resetWhy` is the reason that it failed, and `notReset`
-// is the reason that a reformat was skipped.
+// Stored keys and step kinds call a reformat a `reset`.
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import {
@@ -44,32 +42,32 @@ const minFreeBytesForImage = 2 ** 20;
  * Snapshots a corrupt disk, then has the guest confirm the corruption and create a new file system. Most failures
  * become warnings, because the guest is usable without the disk.
  */
-const reformatDataDisk: Effect<'reset_data_disk'> = async (context, running, record) => {
+const reformatDataDisk: Effect<'reset_data_disk'> = async (context, permit, record) => {
   const { hypervisor, layout } = context.ports;
   const node = getNodeRecord(context);
-  const disk = node.spec.disks.find(({ id }) => id === running.disk);
-  if (disk === undefined) throw new Error(`no disk ${running.disk} in the spec of ${context.name}`);
-  const file = layout.absolute(labPaths.dataDisk(running.diskUuid));
+  const disk = node.spec.disks.find(({ id }) => id === permit.disk);
+  if (disk === undefined) throw new Error(`no disk ${permit.disk} in the spec of ${context.name}`);
+  const file = layout.absolute(labPaths.dataDisk(permit.diskUuid));
   const image = { file, target: vmTarget(layout, node) };
-  const outputs: Resource['outputs'] = node.disks.find(({ diskUuid }) => diskUuid === running.diskUuid)?.outputs ?? {};
-  const saved = await hypervisor.takeSnapshot(running, { ...image, snapshot: running.snapshot });
+  const outputs: Resource['outputs'] = node.disks.find(({ diskUuid }) => diskUuid === permit.diskUuid)?.outputs ?? {};
+  const saved = await hypervisor.takeSnapshot(permit, { ...image, snapshot: permit.snapshot });
   if (!saved.ok) return skipReformat(toWarning(saved.failures));
   // Commit the snapshot name before formatting, because the snapshot may become the only copy of the data.
   const snapshots = reformatSnapshots(outputs);
-  const attempt = { ...markAttempt(outputs), resetProof: running.proof, reformatBlocker: null };
+  const attempt = { ...markAttempt(outputs), resetProof: permit.proof, reformatBlocker: null };
   const recorded = await record({
-    outputs: { ...attempt, ...reformatSnapshotOutput([...snapshots, running.snapshot]) },
+    outputs: { ...attempt, ...reformatSnapshotOutput([...snapshots, permit.snapshot]) },
   });
   if (!recorded.ok) return recorded;
-  const ran = await reformatInGuest(context, running, disk);
+  const ran = await reformatInGuest(context, permit, disk);
   if (!ran.ok) return ran;
   const result = ran.value;
   if (result.kind === 'reset')
-    return ok({ outputs: { damage: null, ...clearedReformatOutputs }, change: reformatEvent(context, running) });
+    return ok({ outputs: { damage: null, ...clearedReformatOutputs }, change: reformatEvent(context, permit) });
   if (result.kind === 'begun') return ok({ outputs: { reset: 'failed', resetWhy: result.why } });
   if (result.kind === 'unknown') return skipReformat(ok(result.why));
   // The guest wrote nothing, so the snapshot is not needed and should not count toward the disk's limit.
-  await hypervisor.deleteSnapshot(running, image);
+  await hypervisor.deleteSnapshot(permit, image);
   const { reset = null, resetProof = null, resetWhy = null } = outputs;
   return ok({
     outputs: { reformatBlocker: result.why, reset, resetProof, resetWhy, ...reformatSnapshotOutput(snapshots) },
@@ -133,14 +131,14 @@ function reformatEvent(
  * Snapshots the disk's current contents, then restores the requested snapshot. The `restoring` output is set
  * throughout. It prevents the node from starting, and prevents a retry from saving a half-restored disk.
  */
-const restoreDataDisk: Effect<'restore_data_disk'> = async (context, running, record) => {
+const restoreDataDisk: Effect<'restore_data_disk'> = async (context, permit, record) => {
   const { hypervisor, layout } = context.ports;
-  const file = layout.absolute(labPaths.dataDisk(running.diskUuid));
-  const recorded = await record({ outputs: { restoring: running.snapshot, restoringBefore: running.before } });
+  const file = layout.absolute(labPaths.dataDisk(permit.diskUuid));
+  const recorded = await record({ outputs: { restoring: permit.snapshot, restoringBefore: permit.before } });
   if (!recorded.ok) return recorded;
-  const saved = await snapshotCurrentContents(context, running, file);
+  const saved = await snapshotCurrentContents(context, permit, file);
   if (!saved.ok) return saved;
-  const restored = await hypervisor.restoreSnapshot(running, file);
+  const restored = await hypervisor.restoreSnapshot(permit, file);
   if (!restored.ok) return restored;
   const { virtualSizeBytes, snapshotBytes } = restored.value;
   const cleared = {
@@ -156,24 +154,24 @@ const restoreDataDisk: Effect<'restore_data_disk'> = async (context, running, re
   // `restored` is permanent: restored data is never reformatted automatically, even after its snapshots are deleted.
   return ok({
     outputs: { ...cleared, restored: true, virtualSizeBytes, ...growth },
-    change: updateNode(context.name, clearDiskWarnings(diskPath(getNodeRecord(context).spec, running.disk))),
+    change: updateNode(context.name, clearDiskWarnings(diskPath(getNodeRecord(context).spec, permit.disk))),
   });
 };
 
 async function snapshotCurrentContents(
   context: NodeContext,
-  running: Running<ActionOf<'restore_data_disk'>>,
+  permit: Running<ActionOf<'restore_data_disk'>>,
   file: string,
 ): Promise<Result<void>> {
   const { hypervisor, layout } = context.ports;
-  const path = diskPath(getNodeRecord(context).spec, running.disk);
-  const disk = { node: context.name, path, file: labPaths.dataDisk(running.diskUuid) };
+  const path = diskPath(getNodeRecord(context).spec, permit.disk);
+  const disk = { node: context.name, path, file: labPaths.dataDisk(permit.diskUuid) };
   const image = await inspectDataDisk(context.ports, disk);
   if (!image.ok) return image;
   // An earlier attempt may have taken the snapshot. The node cannot have run since then.
-  if (image.value.snapshots.some(({ name }) => name === running.before)) return ok(undefined);
+  if (image.value.snapshots.some(({ name }) => name === permit.before)) return ok(undefined);
   const target = vmTarget(layout, getNodeRecord(context));
-  return hypervisor.takeSnapshot(running, { file, target, snapshot: running.before });
+  return hypervisor.takeSnapshot(permit, { file, target, snapshot: permit.before });
 }
 
 /** The guest's warnings about the disk do not apply to the restored contents. */
@@ -184,17 +182,17 @@ function clearDiskWarnings(path: string): (record: NodeRecord) => NodeRecord {
   });
 }
 
-const deleteSnapshot: Effect<'delete_snapshot'> = async (context, running) => {
+const deleteSnapshot: Effect<'delete_snapshot'> = async (context, permit) => {
   const { hypervisor, layout } = context.ports;
-  const file = layout.absolute(labPaths.dataDisk(running.diskUuid));
-  const deleted = await hypervisor.deleteSnapshot(running, { file, target: vmTarget(layout, getNodeRecord(context)) });
+  const file = layout.absolute(labPaths.dataDisk(permit.diskUuid));
+  const deleted = await hypervisor.deleteSnapshot(permit, { file, target: vmTarget(layout, getNodeRecord(context)) });
   if (!deleted.ok) return deleted;
   // Stop suggesting the deleted snapshot for a restore.
   const forget = (node: NodeRecord): NodeRecord => ({
     ...node,
     disks: node.disks.map((resource) =>
-      resource.diskUuid === running.diskUuid
-        ? { ...resource, outputs: withoutSnapshot(resource.outputs, running.snapshot) }
+      resource.diskUuid === permit.diskUuid
+        ? { ...resource, outputs: withoutSnapshot(resource.outputs, permit.snapshot) }
         : resource,
     ),
   });

@@ -21,13 +21,13 @@ interface LaunchedVm {
  */
 export async function launchVm(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm'>>,
+  permit: Running<ActionOf<'start_vm'>>,
   config: VmConfig,
 ): Promise<Result<LaunchedVm>> {
   const { hypervisor, store, events } = context.ports;
   const launch = async (attempt: VmConfig): Promise<Result<LaunchedVm>> => {
-    const mayTerminate = async (child: ProcessIdentity) => !(await isRecordedProcess(store, running, child));
-    const launched = await hypervisor.launch(running, attempt, mayTerminate);
+    const mayTerminate = async (child: ProcessIdentity) => !(await isRecordedProcess(store, permit, child));
+    const launched = await hypervisor.launch(permit, attempt, mayTerminate);
     return launched.ok ? ok({ identity: launched.value, config: attempt }) : launched;
   };
   const first = await launch(config);
@@ -35,7 +35,7 @@ export async function launchVm(
   const exited = first.failures.find((each) => each.reason === 'qemu_exited');
   if (exited === undefined || exited.command.timedOut || context.signal.aborted) return first;
   const hasServers = config.shares.some(({ transport }) => transport === 'virtiofs');
-  const served = hasServers ? await restartShareServers(context, running) : ok(undefined);
+  const served = hasServers ? await restartShareServers(context, permit) : ok(undefined);
   const second = served.ok ? await launch({ ...config, hotplugMemoryBytes: 0 }) : first;
   if (second.ok) {
     const output = exited.command.stderr.trim().split('\n').at(-1) ?? '';

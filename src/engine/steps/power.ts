@@ -51,11 +51,11 @@ const clearedGuestOutputs = { guestCpus: null, guestReservedBytes: null };
  * never run, which the next command finds by UUID and adopts. In a recreate, the final commit also makes the
  * replacement the node's current instance.
  */
-const startVm: Effect<'start_vm'> = async (context, running, record) => {
+const startVm: Effect<'start_vm'> = async (context, permit, record) => {
   if (context.portConflicts !== undefined) return fail(...context.portConflicts);
   // Selected now, because loading the memory ends the suspension on which the choice depends.
   const accelerator = selectAccelerator(context, getNodeRecord(context));
-  const started = await findOrLaunch(context, running, record);
+  const started = await findOrLaunch(context, permit, record);
   if (!started.ok) return started;
   const { identity, launchOutputs, from } = started.value;
   const recorded = await record({
@@ -65,28 +65,28 @@ const startVm: Effect<'start_vm'> = async (context, running, record) => {
       power: 'launched',
       pid: identity.pid,
     },
-    change: updateInstance(running, (instance) => ({ ...instance, process: identity })),
+    change: updateInstance(permit, (instance) => ({ ...instance, process: identity })),
   });
   if (!recorded.ok) {
     const lostLock = recorded.failures.some(({ reason }) => reason === 'fenced');
-    if (from === 'launched' && lostLock) await discardLaunched(context, running, identity);
+    if (from === 'launched' && lostLock) await discardLaunched(context, permit, identity);
     return recorded;
   }
   const hasMemory = getNodeRecord(context).suspended !== undefined;
-  const loaded = await endSuspension(context, running, record, from);
+  const loaded = await endSuspension(context, permit, record, from);
   if (!loaded.ok) return loaded;
   // A failure must not fail this step and cause a rollback. `withSwitchRepair` retries and reports it.
-  const connect = () => context.ports.labSwitch.connect(running, switchMembers(context.ports, context.session.state));
+  const connect = () => context.ports.labSwitch.connect(permit, switchMembers(context.ports, context.session.state));
   // A guest that continues from memory needs its peers at once. Otherwise the switch starts while the guest boots.
   if (hasMemory) await connect();
   await awaitOtherNodes(context);
-  const resumed = await resumeVm(context, running, vmTarget(context.ports.layout, getNodeRecord(context)));
+  const resumed = await resumeVm(context, permit, vmTarget(context.ports.layout, getNodeRecord(context)));
   if (!resumed.ok) return resumed;
   if (!hasMemory) await connect();
   const at = context.ports.clock.now();
   return ok({
     outputs: { power: 'running', isShuttingDown: null },
-    change: (state) => promoteReplacement(updateInstance(running, markCommitted(accelerator))(state), running, at),
+    change: (state) => promoteReplacement(updateInstance(permit, markCommitted(accelerator))(state), permit, at),
   });
 };
 
@@ -102,28 +102,28 @@ interface StartedVm {
 
 async function findOrLaunch(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm'>>,
+  permit: Running<ActionOf<'start_vm'>>,
   recordUpdate: RecordUpdate,
 ): Promise<Result<StartedVm>> {
   const record = getNodeRecord(context);
   // Check the disks in parallel. Disk problems matter only if QEMU must be launched.
-  const [observed, disks] = await Promise.all([observeBeforeStart(context, running), inspectDisks(context, record)]);
-  const remaining = observed.ok ? await discardUnloadedVm(context, running, observed.value) : observed;
+  const [observed, disks] = await Promise.all([observeBeforeStart(context, permit), inspectDisks(context, record)]);
+  const remaining = observed.ok ? await discardUnloadedVm(context, permit, observed.value) : observed;
   if (!remaining.ok) return remaining;
   const evidence = remaining.value;
   if (evidence.kind === 'unknown') return fail(unknownVmFailure(context.name, evidence));
-  if (evidence.kind === 'running') return adopt(context, running, evidence);
+  if (evidence.kind === 'running') return adopt(context, permit, evidence);
   const usable = disks.ok ? await requireLoadableMemory(context) : disks;
   if (!usable.ok) return usable;
-  const attached = await attachBaseImage(context, running);
+  const attached = await attachBaseImage(context, permit);
   if (!attached.ok) return attached;
-  const pinned = await replaceRemovedMachineType(context, running, recordUpdate);
+  const pinned = await replaceRemovedMachineType(context, permit, recordUpdate);
   if (!pinned.ok) return pinned;
-  const moved = await moveBusySshPort(context, running, recordUpdate);
+  const moved = await moveBusySshPort(context, permit, recordUpdate);
   if (!moved.ok) return moved;
   const config = await buildVmConfig(context, getNodeRecord(context));
   if (!config.ok) return config;
-  const launched = await launchVm(context, running, config.value);
+  const launched = await launchVm(context, permit, config.value);
   if (!launched.ok) return launched;
   const forwards = formatForwards(context.forwards).join(' ');
   const { cpus, memoryBytes, maxCpus, hotplugMemoryBytes } = launched.value.config;
@@ -134,12 +134,12 @@ async function findOrLaunch(
 /** Takes over a running QEMU process. Any launch outputs that are already in the state remain valid. */
 async function adopt(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm'>>,
+  permit: Running<ActionOf<'start_vm'>>,
   { pid, paused }: Extract<Evidence, { kind: 'running' }>,
 ): Promise<Result<StartedVm>> {
   const process = pid === null ? null : context.ports.processes.inspect(pid);
   if (process?.kind === 'present') {
-    const finished = paused ? await finishForwards(context, running) : ok({});
+    const finished = paused ? await finishForwards(context, permit) : ok({});
     return finished.ok ? ok({ from: 'adopted', identity: process.identity, launchOutputs: finished.value }) : finished;
   }
   return fail(
@@ -155,14 +155,14 @@ async function adopt(
 /** A launch opens the forwards after QEMU has started, so an interrupted launch may have left them closed. */
 async function finishForwards(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm'>>,
+  permit: Running<ActionOf<'start_vm'>>,
 ): Promise<Result<StartedVm['launchOutputs']>> {
   const { hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
   const { sshPort } = record;
   const hasRun = recordedPower(record) === 'running';
   if (hasRun || sshPort === null || context.forwards.length === 0) return ok({});
-  const opened = await hypervisor.forwardPorts(running, vmTarget(layout, record), { sshPort, ports: context.forwards });
+  const opened = await hypervisor.forwardPorts(permit, vmTarget(layout, record), { sshPort, ports: context.forwards });
   return opened.ok ? ok({ forwards: formatForwards(context.forwards).join(' ') }) : opened;
 }
 
@@ -172,28 +172,28 @@ async function finishForwards(
  */
 async function discardLaunched(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm'>>,
+  permit: Running<ActionOf<'start_vm'>>,
   process: ProcessIdentity,
 ): Promise<void> {
   const { hypervisor, layout, store } = context.ports;
-  if (await isRecordedProcess(store, running, process)) return;
-  await hypervisor.discard(running, { ...vmTarget(layout, getNodeRecord(context)), process });
+  if (await isRecordedProcess(store, permit, process)) return;
+  await hypervisor.discard(permit, { ...vmTarget(layout, getNodeRecord(context)), process });
 }
 
 /** Sends `cont`. An unresponsive QEMU may only be busy, so this retries until it responds or the watchdog fires. */
 async function resumeVm(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm'>>,
+  permit: Running<ActionOf<'start_vm'>>,
   target: VmTarget,
 ): Promise<Result<void>> {
   const { clock, hypervisor } = context.ports;
-  const first = await hypervisor.cont(running, target, context.together);
+  const first = await hypervisor.cont(permit, target, context.together);
   if (!isUnreachable(first)) return first;
   return withVmWatchdog(context, async ({ signal }) => {
     for (let attempt = 2; ; attempt += 1) {
       await clock.sleep(resumeRetryMs, signal);
       if (signal.aborted) return first;
-      const result = await hypervisor.cont(running, target);
+      const result = await hypervisor.cont(permit, target);
       if (!isUnreachable(result) || attempt === maxResumeAttempts) return result;
     }
   });
@@ -216,16 +216,16 @@ function markCommitted(accelerator: AcceleratorReport | undefined): (record: Nod
 }
 
 /** Stops the VM, and completes only once its process is proven gone. The process identity stays in the state. */
-const stopVm: Effect<'stop_vm'> = async (context, running, record) => {
+const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
   const instance = getNodeRecord(context);
   const { state } = context.session;
   const safeToStop = requireNoDiskLoss(
     context.ports,
     instance,
-    running.force ? 'none' : disksPreservedBy(state.operation),
+    permit.force ? 'none' : disksPreservedBy(state.operation),
   );
   if (!safeToStop.ok) return safeToStop;
-  const ended = await terminateSuspendedVm(context, running);
+  const ended = await terminateSuspendedVm(context, permit);
   if (!ended.ok) return ended;
   const target = vmTarget(context.ports.layout, instance);
   const shutDown = () => shutDownGuest(context.ports.guest, { state, record: instance, signal: context.signal });
@@ -237,7 +237,7 @@ const stopVm: Effect<'stop_vm'> = async (context, running, record) => {
     state.operation === null || shareServerWarnings(context.ports, instance).length > 0
       ? 'ended'
       : shutdownTimeoutPolicy(state.operation, instance);
-  const stopped = await context.ports.hypervisor.stop(running, target, { shutDown, onWait, onTimeout });
+  const stopped = await context.ports.hypervisor.stop(permit, target, { shutDown, onWait, onTimeout });
   if (!stopped.ok) {
     const isShuttingDown = stopped.failures.some(
       (each) => each.reason === 'guest_still_up' || (each.reason === 'guest_unwritten' && each.shutdownRequested),
@@ -246,7 +246,7 @@ const stopVm: Effect<'stop_vm'> = async (context, running, record) => {
     const recorded = isShuttingDown ? await record({ outputs: { isShuttingDown: true } }) : ok(undefined);
     return recorded.ok ? stopped : fail(...stopped.failures, ...recorded.failures);
   }
-  const released = await releaseHostResources(context, running);
+  const released = await releaseHostResources(context, permit);
   if (!released.ok) return released;
   // An explicit stop cancels the restart that an unfinished resize left pending.
   const { operation } = context.session.state;
@@ -257,14 +257,14 @@ const stopVm: Effect<'stop_vm'> = async (context, running, record) => {
 /** Ends the SSH connection, the share servers and, after the last VM, the switch. The VM must be proven gone. */
 export async function releaseHostResources(
   context: NodeContext,
-  running: Running<ActionOf<'stop_vm' | 'suspend_vm'>>,
+  permit: Running<ActionOf<'stop_vm' | 'suspend_vm' | 'remove_runtime'>>,
 ): Promise<Result<void>> {
   const { guest, hypervisor, labSwitch, layout } = context.ports;
-  await guest.disconnect(running.uuid);
+  await guest.disconnect(permit.uuid);
   // Servers normally exit with their VM. A leftover server would keep its directory busy.
-  const serversStopped = await hypervisor.stopShares(running, shareSockets(layout, getNodeRecord(context)));
+  const serversStopped = await hypervisor.stopShares(permit, shareSockets(layout, getNodeRecord(context)));
   if (!serversStopped.ok) return serversStopped;
-  return labSwitch.stopIfUnused(running, switchMembers(context.ports, context.session.state));
+  return labSwitch.stopIfUnused(permit, switchMembers(context.ports, context.session.state));
 }
 
 interface ShutdownRequest {
@@ -289,14 +289,14 @@ export async function shutDownGuest(guest: Guest, { state, record, signal }: Shu
 }
 
 /** Updates the port forwards of a running VM to match the manifest. */
-const forwardPorts: Effect<'forward_ports'> = async (context, running) => {
+const forwardPorts: Effect<'forward_ports'> = async (context, permit) => {
   if (context.portConflicts !== undefined) return fail(...context.portConflicts);
   const record = getNodeRecord(context);
   if (record.sshPort === null) return fail(notRunning(context.session.state, record, 'recorded'));
-  const wanted = { sshPort: record.sshPort, ports: running.ports };
-  const changed = await context.ports.hypervisor.forwardPorts(running, vmTarget(context.ports.layout, record), wanted);
+  const wanted = { sshPort: record.sshPort, ports: permit.ports };
+  const changed = await context.ports.hypervisor.forwardPorts(permit, vmTarget(context.ports.layout, record), wanted);
   if (!changed.ok) return changed;
-  const forwards = formatForwards(running.ports).join(' ');
+  const forwards = formatForwards(permit.ports).join(' ');
   return ok({ change: updateNode(context.name, withForwards(forwards)) });
 };
 

@@ -14,10 +14,10 @@ import type { StateSession } from '../runtime/lock.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
 
 /** Replaces the shares. The preceding step has stopped the VM and the servers of its old shares. */
-export const setShares: Effect<'set_shares'> = async (context, running) => {
-  const written = await rewriteNodeFile(context, running, withShares(getNodeRecord(context), running.shares));
+export const setShares: Effect<'set_shares'> = async (context, permit) => {
+  const written = await rewriteNodeFile(context, permit, withShares(getNodeRecord(context), permit.shares));
   if (!written.ok) return written;
-  return ok({ change: (state) => commitShares(state, running, context.ports.identifiers.sha256) });
+  return ok({ change: (state) => commitShares(state, permit, context.ports.identifiers.sha256) });
 };
 
 /** Nodes start in parallel, so they choose ports one at a time to avoid choosing the same port. */
@@ -26,7 +26,7 @@ const portQueues = new WeakMap<StateSession, LimitFunction>();
 /** Moves a busy SSH port. The new port is committed before QEMU launches, so an adopted VM always matches the state. */
 export async function moveBusySshPort(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm'>>,
+  permit: Running<ActionOf<'start_vm'>>,
   record: RecordUpdate,
 ): Promise<Result<void>> {
   const { ports, session, name } = context;
@@ -34,15 +34,15 @@ export async function moveBusySshPort(
   if (sshPort === null || (await ports.resources.checkPort('127.0.0.1', sshPort)) === null) return ok(undefined);
   const holder = ports.processes.findPortHolder('127.0.0.1', sshPort, 'tcp');
   // A previous lock owner may have just launched this VM, which must keep its port.
-  if (listLabVms(ports).some(({ pid, uuid }) => pid === holder?.pid && uuid === running.uuid)) return ok(undefined);
+  if (listLabVms(ports).some(({ pid, uuid }) => pid === holder?.pid && uuid === permit.uuid)) return ok(undefined);
   const enqueue = portQueues.get(session) ?? pLimit(1);
   portQueues.set(session, enqueue);
   return enqueue(async () => {
     const free = await ports.resources.freeLoopbackPort(reservedPorts(session.state, context.forwards));
     if (!free.ok) return free;
     const move = (instance: NodeRecord): NodeRecord => ({ ...instance, sshPort: free.value });
-    const written = await rewriteNodeFile(context, running, move(getNodeRecord(context)));
-    const recorded = written.ok ? await record({ change: updateInstance(running, move) }) : written;
+    const written = await rewriteNodeFile(context, permit, move(getNodeRecord(context)));
+    const recorded = written.ok ? await record({ change: updateInstance(permit, move) }) : written;
     if (!recorded.ok) return recorded;
     ports.events.emit({
       kind: 'warning',
@@ -56,18 +56,18 @@ export async function moveBusySshPort(
 /** Call this before the commit, so that repeating an interrupted step also repeats the write. */
 function rewriteNodeFile(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm' | 'set_shares'>>,
+  permit: Running<ActionOf<'start_vm' | 'set_shares'>>,
   record: NodeRecord,
 ): Promise<Result<void>> {
   const { layout, nodeFiles } = context.ports;
   const text = encodeNodeFile(record, getLab(context).id);
-  return nodeFiles.replaceNodeRecord(running, layout.absolute(record.folder), text);
+  return nodeFiles.replaceNodeRecord(permit, layout.absolute(record.folder), text);
 }
 
 /** Pins QEMU's default machine type if the node's type is no longer available. The VM must be stopped. */
 export async function replaceRemovedMachineType(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm'>>,
+  permit: Running<ActionOf<'start_vm'>>,
   recordUpdate: RecordUpdate,
 ): Promise<Result<unknown>> {
   const { machine } = getNodeRecord(context);
@@ -79,5 +79,5 @@ export async function replaceRemovedMachineType(
     node: context.name,
     warning: warning('machine_type_replaced', { from: machine.type, to: type }),
   });
-  return recordUpdate({ change: updateInstance(running, (record) => ({ ...record, machine: { ...machine, type } })) });
+  return recordUpdate({ change: updateInstance(permit, (record) => ({ ...record, machine: { ...machine, type } })) });
 }

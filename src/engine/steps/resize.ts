@@ -1,5 +1,4 @@
 // Steps that change a node's CPUs, memory and disk sizes. Each change is made in QEMU and then confirmed in the guest.
-// Stored outputs: `growthDue` marks a disk whose file system must still grow, and `notGrown` says why it has not.
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, type Failed, failure, type Failure, ok, type Reason, type Result } from '../../core/errors/result.ts';
 import { type DiskGrowth, parseNamedNumber, parseDiskGrowth } from '../../core/guest/results.ts';
@@ -37,11 +36,11 @@ const unmountedWarning = `${notMounted}. Mount it, and the next up will grow it`
 const unmanagedWarning = `${notMounted}. Grow the contents manually in the guest`;
 
 /** Hot-plugs CPUs and brings them online. Records the counts that QEMU and the guest report. */
-const plugCpus: Effect<'plug_cpus'> = async (context, running, record) => {
+const plugCpus: Effect<'plug_cpus'> = async (context, permit, record) => {
   const { hypervisor, layout } = context.ports;
   const target = vmTarget(layout, getNodeRecord(context));
-  const requested = running.cpus;
-  const plugged = await hypervisor.plugCpus(running, target);
+  const requested = permit.cpus;
+  const plugged = await hypervisor.plugCpus(permit, target);
   const cpus = plugged.ok ? plugged.value.cpus : await readVmSize(context, target, 'cpus');
   if (cpus !== null) {
     const recorded = await record({ outputs: { cpus } });
@@ -68,10 +67,10 @@ const plugCpus: Effect<'plug_cpus'> = async (context, running, record) => {
 };
 
 /** Resizes the memory of a running VM. Records the sizes that QEMU and the guest report. */
-const setMemory: Effect<'set_memory'> = async (context, running, record) => {
+const setMemory: Effect<'set_memory'> = async (context, permit, record) => {
   const { hypervisor, layout } = context.ports;
   const target = vmTarget(layout, getNodeRecord(context));
-  const requested = running.memoryBytes;
+  const requested = permit.memoryBytes;
   const attempt: ResizeAttempt = {
     variable: 'vm_mem',
     asked: formatSize(requested),
@@ -80,7 +79,7 @@ const setMemory: Effect<'set_memory'> = async (context, running, record) => {
   };
   const reserved = await prepareMemoryHotplug(context, target, record);
   if (!reserved.ok) return failResize(context, attempt, reserved.failures);
-  const changed = await hypervisor.setMemory(running, target);
+  const changed = await hypervisor.setMemory(permit, target);
   const memoryBytes = changed.ok ? changed.value.memoryBytes : await readVmSize(context, target, 'memoryBytes');
   if (memoryBytes !== null) {
     const recorded = await record({ outputs: { memoryBytes } });
@@ -150,36 +149,36 @@ async function readVmSize(context: NodeContext, target: VmTarget, key: 'cpus' | 
   return info.ok ? info.value[key] : null;
 }
 
-const growRootDisk: Effect<'grow_root_disk'> = (context, running) =>
-  growImage(context, running, {
+const growRootDisk: Effect<'grow_root_disk'> = (context, permit) =>
+  growImage(context, permit, {
     variable: 'vm_disk',
     file: labPaths.rootDisk(getNodeRecord(context).folder),
-    inspect: () => prepareRootDisk(context, running),
+    inspect: () => prepareRootDisk(context, permit),
   });
 
 /** Growing the disk of a stopped node opens its backing file, which may have moved. */
 async function prepareRootDisk(
   context: NodeContext,
-  running: Running<ActionOf<'grow_root_disk'>>,
+  permit: Running<ActionOf<'grow_root_disk'>>,
 ): Promise<Result<void>> {
   const record = getNodeRecord(context);
   const inspected = await inspectRootDisk(context, record);
   if (!inspected.ok) return inspected;
   const vm = await context.ports.hypervisor.observe(vmTarget(context.ports.layout, record));
-  return vm.kind === 'not_running' ? attachBaseImage(context, running) : inspected;
+  return vm.kind === 'not_running' ? attachBaseImage(context, permit) : inspected;
 }
 
-const growDataDisk: Effect<'grow_data_disk'> = (context, running) => {
-  const path = diskPath(getNodeRecord(context).spec, running.disk);
-  const file = labPaths.dataDisk(running.diskUuid);
+const growDataDisk: Effect<'grow_data_disk'> = (context, permit) => {
+  const path = diskPath(getNodeRecord(context).spec, permit.disk);
+  const file = labPaths.dataDisk(permit.diskUuid);
   const inspect = () => inspectDataDisk(context.ports, { node: context.name, path, file });
-  return growImage(context, running, { variable: `vm_disks[${path}].size`, file, inspect });
+  return growImage(context, permit, { variable: `vm_disks[${path}].size`, file, inspect });
 };
 
 /** Grows an image in place and records its new size. The `grow_guest_disks` step then grows the file system. */
 async function growImage(
   context: NodeContext,
-  running: Running<ActionOf<'grow_root_disk' | 'grow_data_disk'>>,
+  permit: Running<ActionOf<'grow_root_disk' | 'grow_data_disk'>>,
   disk: { readonly variable: string; readonly file: string; readonly inspect: () => Promise<Result<unknown>> },
 ): Promise<Result<StepUpdate>> {
   const { hypervisor, layout } = context.ports;
@@ -187,14 +186,14 @@ async function growImage(
   if (!inspected.ok) return inspected;
   const file = layout.absolute(disk.file);
   const target = vmTarget(layout, getNodeRecord(context));
-  const grown = await orDiskFull(context, file, await hypervisor.growDisk(running, { file, target }));
-  const requested = formatSize(running.sizeBytes);
+  const grown = await orDiskFull(context, file, await hypervisor.growDisk(permit, { file, target }));
+  const requested = formatSize(permit.sizeBytes);
   const attempt = { variable: disk.variable, asked: requested, seen: 'unknown', restart: 'does_not_help' } as const;
   if (!grown.ok) return failResize(context, attempt, grown.failures);
   const { virtualSizeBytes } = grown.value;
-  if (virtualSizeBytes === running.sizeBytes) return ok({ outputs: { virtualSizeBytes, growthDue: true } });
+  if (virtualSizeBytes === permit.sizeBytes) return ok({ outputs: { virtualSizeBytes, growthDue: true } });
   const actual = formatSize(virtualSizeBytes);
-  if (virtualSizeBytes < running.sizeBytes)
+  if (virtualSizeBytes < permit.sizeBytes)
     return failResize(context, { ...attempt, seen: actual }, 'the disk did not grow');
   const detail = `the disk is already larger and cannot shrink. Set its size to ${actual} in the manifest and resize again`;
   return failResize(context, { ...attempt, seen: actual, restart: 'needs_larger_size' }, detail);
@@ -205,7 +204,7 @@ async function growImage(
  * commands. Failed and unmounted disks stay pending, so the next command retries them. A layout that the user created
  * (`foreign`) is left alone and warns once.
  */
-const growGuestDisks: Effect<'grow_guest_disks'> = async (context, _running, record) => {
+const growGuestDisks: Effect<'grow_guest_disks'> = async (context, _permit, record) => {
   const pending = findPendingDisks(context);
   const [first] = pending;
   if (first === undefined) return ok({});

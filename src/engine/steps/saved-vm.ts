@@ -25,7 +25,7 @@ type StartPermit = Running<ActionOf<'start_vm'>>;
 /** Saves the context's node and reports progress. A running VM is left paused. */
 export async function saveNode(
   context: NodeContext,
-  running: Running<Action>,
+  permit: Running<Action>,
   { tag, contents }: Pick<SaveRequest, 'tag' | 'contents'>,
 ): Promise<Result<SavedVm>> {
   const { clock, events, hypervisor, layout } = context.ports;
@@ -38,7 +38,7 @@ export async function saveNode(
     events.emit({ kind: 'note', text });
   };
   const request = { ...savedFiles(layout, record, tag), contents, onProgress, signal: context.signal };
-  const saved = await hypervisor.saveVm(running, vmTarget(layout, record), request);
+  const saved = await hypervisor.saveVm(permit, vmTarget(layout, record), request);
   if (saved.ok || !saved.failures.some(isOutOfSpace)) return saved;
   const space = await context.ports.resources.diskSpace(request.directory);
   return space.ok ? fail(failure('disk_full', { path: request.directory, mountPoint: space.value.mountPoint })) : saved;
@@ -79,10 +79,10 @@ export function savedFiles(layout: Layout, { folder, machine, disks }: NodeRecor
 }
 
 /** Terminates the paused QEMU of a suspended node. A shutdown would run the guest and outdate its saved memory. */
-export async function terminateSuspendedVm(context: NodeContext, running: Running<Action>): Promise<Result<unknown>> {
+export async function terminateSuspendedVm(context: NodeContext, permit: Running<Action>): Promise<Result<unknown>> {
   const { hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
-  return (await isMemoryCurrent(context)) ? hypervisor.terminate(running, vmTarget(layout, record)) : ok(undefined);
+  return (await isMemoryCurrent(context)) ? hypervisor.terminate(permit, vmTarget(layout, record)) : ok(undefined);
 }
 
 /** True if the node is suspended, and its guest is known not to be executing. */
@@ -96,7 +96,7 @@ export async function isMemoryCurrent(context: NodeContext): Promise<boolean> {
 /** Terminates a QEMU that an interrupted start left waiting for its memory. Returns the VM's status afterwards. */
 export async function discardUnloadedVm(
   context: NodeContext,
-  running: StartPermit,
+  permit: StartPermit,
   evidence: Evidence,
 ): Promise<Result<Evidence>> {
   const { hypervisor, layout } = context.ports;
@@ -106,7 +106,7 @@ export async function discardUnloadedVm(
   const vm = await hypervisor.inspectVm(target);
   if (!vm.ok) return vm;
   if (vm.value.status !== awaitingMemory) return ok(evidence);
-  const stopped = await hypervisor.terminate(running, target);
+  const stopped = await hypervisor.terminate(permit, target);
   return stopped.ok ? ok(await hypervisor.observe(target)) : stopped;
 }
 
@@ -135,7 +135,7 @@ export async function requireLoadableMemory(context: NodeContext): Promise<Resul
  */
 export async function endSuspension(
   context: NodeContext,
-  running: StartPermit,
+  permit: StartPermit,
   recordUpdate: RecordUpdate,
   origin: 'launched' | 'adopted',
 ): Promise<Result<unknown>> {
@@ -143,19 +143,19 @@ export async function endSuspension(
   const record = getNodeRecord(context);
   if (record.suspended === undefined) {
     const hasStaleMarks = origin === 'launched' && withColdBoot(record) !== record;
-    return hasStaleMarks ? recordUpdate({ change: updateInstance(running, withColdBoot) }) : ok(undefined);
+    return hasStaleMarks ? recordUpdate({ change: updateInstance(permit, withColdBoot) }) : ok(undefined);
   }
   const { tag, memory } = record.suspended;
   const target = vmTarget(layout, record);
   const logFile = layout.absolute(labPaths.qemuLog(record.folder));
   const request = { ...savedFiles(layout, record, tag), memory, logFile };
-  const loaded = origin === 'launched' ? await hypervisor.loadMemory(running, target, request) : ok(undefined);
+  const loaded = origin === 'launched' ? await hypervisor.loadMemory(permit, target, request) : ok(undefined);
   if (!loaded.ok) {
-    if ((await hypervisor.terminate(running, target)).ok) await recordUpdate({ outputs: { power: 'stopped' } });
+    if ((await hypervisor.terminate(permit, target)).ok) await recordUpdate({ outputs: { power: 'stopped' } });
     return loaded;
   }
   return recordUpdate({
     outputs: { cpus: memory.hardware.cpus, memoryBytes: memory.hardware.memoryBytes },
-    change: updateInstance(running, (instance) => withReseedDue(withSuspension(instance, null))),
+    change: updateInstance(permit, (instance) => withReseedDue(withSuspension(instance, null))),
   });
 }

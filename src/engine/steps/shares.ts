@@ -1,4 +1,4 @@
-// The step that prepares the shares of a VM before it starts. The stored output `way` is the share transport.
+// The step that prepares the shares of a VM before it starts.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { unknownVmFailure } from '../../core/recovery/evidence.ts';
@@ -18,17 +18,17 @@ import { observeBeforeStart } from './unfinished-shutdown.ts';
  * Prepares the shares of a stopped VM: starts one virtiofsd per share, or selects 9p. If a server fails to start, the
  * others are stopped. The servers of a running VM are left alone.
  */
-const startShares: Effect<'start_shares'> = async (context, running, record) => {
+const startShares: Effect<'start_shares'> = async (context, permit, record) => {
   if (context.portConflicts !== undefined) return fail(...context.portConflicts);
   const { hypervisor, layout } = context.ports;
-  const observed = await observeBeforeStart(context, running);
+  const observed = await observeBeforeStart(context, permit);
   if (!observed.ok) return observed;
   const evidence = observed.value;
   if (evidence.kind === 'unknown') return fail(unknownVmFailure(context.name, evidence));
   if (evidence.kind === 'running') return ok({});
   const sockets = shareSockets(layout, getNodeRecord(context));
   // Servers may be left over from an interrupted start or from a VM that has just exited.
-  const serversStopped = await hypervisor.stopShares(running, sockets);
+  const serversStopped = await hypervisor.stopShares(permit, sockets);
   if (!serversStopped.ok) return serversStopped;
   const transport = selectShareTransport(
     await hypervisor.shareServer(),
@@ -37,21 +37,21 @@ const startShares: Effect<'start_shares'> = async (context, running, record) => 
   );
   if (!transport.ok) return transport;
   if (transport.value.kind === '9p') return check9pSources(context, transport.value.kind);
-  const started = await startShareServers(context, running, record, transport.value.server);
-  if (!started.ok) await hypervisor.stopShares(running, sockets);
+  const started = await startShareServers(context, permit, record, transport.value.server);
+  if (!started.ok) await hypervisor.stopShares(permit, sockets);
   return started.ok ? ok({ outputs: { transport: transport.value.kind } }) : started;
 };
 
 /** A server exits with the QEMU that connected to it, so a second launch needs new servers with the same settings. */
 export async function restartShareServers(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm'>>,
+  permit: Running<ActionOf<'start_vm'>>,
 ): Promise<Result<void>> {
   const { hypervisor, layout } = context.ports;
-  const stopped = await hypervisor.stopShares(running, shareSockets(layout, getNodeRecord(context)));
+  const stopped = await hypervisor.stopShares(permit, shareSockets(layout, getNodeRecord(context)));
   const server = stopped.ok ? await hypervisor.shareServer() : stopped;
   // This step cannot write the outputs of the shares. The new servers are found by their sockets.
-  return server.ok ? startShareServers(context, running, () => Promise.resolve(ok(undefined)), server.value) : server;
+  return server.ok ? startShareServers(context, permit, () => Promise.resolve(ok(undefined)), server.value) : server;
 }
 
 /** QEMU serves 9p shares itself, so their sources are only checked and recorded. */
@@ -67,7 +67,7 @@ async function check9pSources(context: NodeContext, transport: ShareTransport): 
 
 async function startShareServers(
   context: NodeContext,
-  running: Running<ActionOf<'start_shares' | 'start_vm'>>,
+  permit: Running<ActionOf<'start_shares' | 'start_vm'>>,
   record: RecordUpdate,
   server: ShareServer,
 ): Promise<Result<void>> {
@@ -82,7 +82,7 @@ async function startShareServers(
   for (const [index, share] of spec.shares.entries()) {
     const source = await requireSameSource(context, share, context.host?.shareSources.get(share.host));
     if (!source.ok) return source;
-    const launched = await hypervisor.launchShare(running, {
+    const launched = await hypervisor.launchShare(permit, {
       server,
       login,
       source: share.host,

@@ -17,51 +17,51 @@ import { type Effect, getNodeRecord, type NodeContext, vmTarget } from '../runti
 import type { StepUpdate } from '../runtime/step-runner.ts';
 import { savedFiles, saveNode } from './saved-vm.ts';
 
-const pauseVm: Effect<'pause_vm'> = async (context, running) => {
+const pauseVm: Effect<'pause_vm'> = async (context, permit) => {
   const { hypervisor, layout } = context.ports;
-  const paused = await hypervisor.pause(running, vmTarget(layout, getNodeRecord(context)), context.together);
+  const paused = await hypervisor.pause(permit, vmTarget(layout, getNodeRecord(context)), context.together);
   return paused.ok ? ok({}) : paused;
 };
 
-const continueVm: Effect<'continue_vm'> = async (context, running) => {
+const continueVm: Effect<'continue_vm'> = async (context, permit) => {
   const { hypervisor, layout } = context.ports;
-  const resumed = await hypervisor.cont(running, vmTarget(layout, getNodeRecord(context)), context.together);
+  const resumed = await hypervisor.cont(permit, vmTarget(layout, getNodeRecord(context)), context.together);
   return resumed.ok ? ok({}) : resumed;
 };
 
 async function saveVm(
   context: NodeContext,
-  running: Running<ActionOf<'save_vm' | 'save_disks'>>,
+  permit: Running<ActionOf<'save_vm' | 'save_disks'>>,
 ): Promise<Result<StepUpdate>> {
-  const contents = running.kind === 'save_vm' ? 'memory' : 'disks';
-  const saved = await saveNode(context, running, { tag: snapshotTag(running.snapshot), contents });
+  const contents = permit.kind === 'save_vm' ? 'memory' : 'disks';
+  const saved = await saveNode(context, permit, { tag: snapshotTag(permit.snapshot), contents });
   if (!saved.ok) return saved;
   const { memory } = saved.value;
   const addMemory = (snapshot: LabSnapshot): LabSnapshot => ({
     ...snapshot,
-    nodes: snapshot.nodes.map((node) => (node.uuid === running.uuid ? { ...node, memory } : node)),
+    nodes: snapshot.nodes.map((node) => (node.uuid === permit.uuid ? { ...node, memory } : node)),
   });
-  return ok({ change: (state) => updateSnapshot(state, running.snapshot, addMemory) });
+  return ok({ change: (state) => updateSnapshot(state, permit.snapshot, addMemory) });
 }
 
 /**
  * Reverts the disks of a stopped node. All nodes of the restore are marked before the first disk changes, and the commit
  * that completes the last revert releases them together.
  */
-const revertDisks: Effect<'revert_disks'> = async (context, running, record) => {
+const revertDisks: Effect<'revert_disks'> = async (context, permit, record) => {
   const { hypervisor, identifiers, layout } = context.ports;
   const { operation } = context.session.state;
-  const snapshot = findLabSnapshot(context.session.state, running.snapshot);
-  const saved = snapshot?.nodes.find(({ uuid }) => uuid === running.uuid);
+  const snapshot = findLabSnapshot(context.session.state, permit.snapshot);
+  const saved = snapshot?.nodes.find(({ uuid }) => uuid === permit.uuid);
   if (snapshot === undefined || saved === undefined || operation === null)
-    throw new Error(`${context.name} is not in snapshot ${running.snapshot}`);
+    throw new Error(`${context.name} is not in snapshot ${permit.snapshot}`);
   const marked = await record({ change: (state) => beginRestore(state, snapshot.name, operation.scope) });
   if (!marked.ok) return marked;
   const files = savedFiles(layout, getNodeRecord(context), snapshotTag(snapshot.name));
-  const reverted = await hypervisor.revertDisks(running, files);
+  const reverted = await hypervisor.revertDisks(permit, files);
   if (!reverted.ok) return reverted;
   const isKept = saved.memory !== null && operation.asked?.options.includes('--keep-clock') === true;
-  const recordClock = updateInstance(running, (instance) => withKeptClock(instance, { isKept }));
+  const recordClock = updateInstance(permit, (instance) => withKeptClock(instance, { isKept }));
   return ok({
     change: (state) => {
       const next = revertNode(recordClock(state), saved, identifiers.sha256);
@@ -75,11 +75,11 @@ function countUnfinishedReverts({ operation }: LabState): number {
     .length;
 }
 
-const deleteSavedVm: Effect<'delete_saved_vm'> = async (context, running) => {
+const deleteSavedVm: Effect<'delete_saved_vm'> = async (context, permit) => {
   const { hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
-  const files = savedFiles(layout, record, snapshotTag(running.snapshot));
-  const deleted = await hypervisor.deleteSavedVm(running, vmTarget(layout, record), files);
+  const files = savedFiles(layout, record, snapshotTag(permit.snapshot));
+  const deleted = await hypervisor.deleteSavedVm(permit, vmTarget(layout, record), files);
   return deleted.ok ? ok({}) : deleted;
 };
 

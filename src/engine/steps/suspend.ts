@@ -14,19 +14,19 @@ import { releaseHostResources } from './power.ts';
 import { flushGuest, isMemoryCurrent, savedFiles, saveNode } from './saved-vm.ts';
 
 /** QEMU ends only after the saved memory is committed. Until then, a start simply continues the paused VM. */
-const suspendVm: Effect<'suspend_vm'> = async (context, running, record) => {
+const suspendVm: Effect<'suspend_vm'> = async (context, permit, record) => {
   const { hypervisor, layout } = context.ports;
-  const saved = (await isMemoryCurrent(context)) ? ok(undefined) : await saveAndCommit(context, running, record);
+  const saved = (await isMemoryCurrent(context)) ? ok(undefined) : await saveAndCommit(context, permit, record);
   if (!saved.ok) return saved;
-  const ended = await hypervisor.terminate(running, vmTarget(layout, getNodeRecord(context)));
-  const released = ended.ok ? await releaseHostResources(context, running) : ended;
+  const ended = await hypervisor.terminate(permit, vmTarget(layout, getNodeRecord(context)));
+  const released = ended.ok ? await releaseHostResources(context, permit) : ended;
   return released.ok ? ok({ outputs: { power: 'stopped', stoppedBy: null, isShuttingDown: null } }) : released;
 };
 
 /** If the save fails, the guest runs again. */
 async function saveAndCommit(
   context: NodeContext,
-  running: Running<Action>,
+  permit: Running<Action>,
   record: RecordUpdate,
 ): Promise<Result<void>> {
   const { guest, hypervisor, layout } = context.ports;
@@ -35,7 +35,7 @@ async function saveAndCommit(
   const begun = intact.ok
     ? await record({
         outputs: { suspendData: true },
-        change: updateInstance(running, (each) => withSuspension(each, null)),
+        change: updateInstance(permit, (each) => withSuspension(each, null)),
       })
     : intact;
   if (!begun.ok) return begun;
@@ -47,32 +47,32 @@ async function saveAndCommit(
   await awaitOtherNodes(context);
   const paused =
     vm.kind === 'running'
-      ? await hypervisor.pause(running, vmTarget(layout, instance), context.together)
+      ? await hypervisor.pause(permit, vmTarget(layout, instance), context.together)
       : ok(undefined);
-  const saved = paused.ok ? await saveNode(context, running, { tag: suspendTag, contents: 'memory' }) : paused;
+  const saved = paused.ok ? await saveNode(context, permit, { tag: suspendTag, contents: 'memory' }) : paused;
   if (saved.ok && saved.value.memory !== null)
-    return record({ change: updateInstance(running, (each) => withSuspension(each, saved.value)) });
-  const continued = await hypervisor.cont(running, vmTarget(layout, instance));
-  await record(await deleteSuspendData(context, running));
+    return record({ change: updateInstance(permit, (each) => withSuspension(each, saved.value)) });
+  const continued = await hypervisor.cont(permit, vmTarget(layout, instance));
+  await record(await deleteSuspendData(context, permit));
   if (saved.ok) return fail(notRunning(context.session.state, instance, 'recorded'));
   return continued.ok ? saved : fail(...saved.failures, ...continued.failures);
 }
 
 /** Ends the suspension first, so that the state never refers to deleted memory. A snapshot keeps its own memory. */
-const discardMemory: Effect<'discard_memory'> = async (context, running, record) => {
+const discardMemory: Effect<'discard_memory'> = async (context, permit, record) => {
   if (getNodeRecord(context).suspended !== undefined) {
-    const ended = await record({ change: updateInstance(running, (each) => withSuspension(each, null)) });
+    const ended = await record({ change: updateInstance(permit, (each) => withSuspension(each, null)) });
     if (!ended.ok) return ended;
   }
-  return ok(await deleteSuspendData(context, running));
+  return ok(await deleteSuspendData(context, permit));
 };
 
 /** Leftover data only takes space, so a failure is a warning. The next start or stop tries again. */
-async function deleteSuspendData(context: NodeContext, running: Running<Action>): Promise<StepUpdate> {
+async function deleteSuspendData(context: NodeContext, permit: Running<Action>): Promise<StepUpdate> {
   const { events, hypervisor, layout } = context.ports;
   const instance = getNodeRecord(context);
   const files = savedFiles(layout, instance, suspendTag);
-  const deleted = await hypervisor.deleteSavedVm(running, vmTarget(layout, instance), files);
+  const deleted = await hypervisor.deleteSavedVm(permit, vmTarget(layout, instance), files);
   if (deleted.ok) return { outputs: { suspendData: null } };
   events.emit({
     kind: 'warning',

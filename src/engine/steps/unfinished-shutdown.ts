@@ -19,7 +19,7 @@ const shutdownPollMs = 1_000;
  */
 export async function observeBeforeStart(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm' | 'start_shares'>>,
+  permit: Running<ActionOf<'start_vm' | 'start_shares'>>,
 ): Promise<Result<Evidence>> {
   const { clock, events, hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
@@ -27,11 +27,11 @@ export async function observeBeforeStart(
   const deadlineMs = clock.monotonicMs() + shutdownTimeoutMs;
   for (let probes = 0; ; probes += 1) {
     const evidence = await hypervisor.observe(vmTarget(layout, record));
-    if (needsReboot(evidence)) return endHaltedVm(context, running, evidence.halt);
+    if (needsReboot(evidence)) return endHaltedVm(context, permit, evidence.halt);
     // A different PID belongs to a later launch, which received no shutdown request.
     if (!isShuttingDown || evidence.kind !== 'running' || evidence.pid !== record.process?.pid) return ok(evidence);
     if (clock.monotonicMs() >= deadlineMs || context.signal.aborted) return ok(evidence);
-    const resumed = evidence.paused ? await hypervisor.cont(running, vmTarget(layout, record)) : ok(undefined);
+    const resumed = evidence.paused ? await hypervisor.cont(permit, vmTarget(layout, record)) : ok(undefined);
     // Any other failure probably means that the VM has just exited, which the next probe shows.
     if (!resumed.ok && resumed.failures.some(({ reason }) => reason === 'vm_disk_stalled')) return resumed;
     const what = 'the guest to finish shutting down';
@@ -42,7 +42,7 @@ export async function observeBeforeStart(
 
 async function endHaltedVm(
   context: NodeContext,
-  running: Running<ActionOf<'start_vm' | 'start_shares'>>,
+  permit: Running<ActionOf<'start_vm' | 'start_shares'>>,
   halt: Halt,
 ): Promise<Result<Evidence>> {
   const { events, guest, hypervisor, layout } = context.ports;
@@ -51,8 +51,8 @@ async function endHaltedVm(
   if (!safeToEnd.ok) return safeToEnd;
   events.emit({ kind: 'warning', node: context.name, warning: warning('halted_vm_restarted', halt) });
   const target = vmTarget(layout, record);
-  const ended = await hypervisor.terminate(running, target);
+  const ended = await hypervisor.terminate(permit, target);
   if (!ended.ok) return ended;
-  await guest.disconnect(running.uuid);
+  await guest.disconnect(permit.uuid);
   return ok(await hypervisor.observe(target));
 }

@@ -42,10 +42,10 @@ export function createLabDirectory(layout: Pick<Layout, 'absolute' | 'cache' | '
     },
     isInside: (directory) => isInside(layout.absolute('.'), directory),
     storeBase: (digest, source) => storeBase(layout, digest, source),
-    pruneBases: (running, usedDigests) => runIfLockHeld(running, () => pruneBases(layout, usedDigests)),
+    pruneBases: (permit, usedDigests) => runIfLockHeld(permit, () => pruneBases(layout, usedDigests)),
     refuseSymlinks: (paths) => refuseSymlinks(layout.absolute('.'), paths),
     checkErasable: (recorded) => checkErasable(layout, recorded),
-    erase: (running) => runIfLockHeld(running, () => eraseLabDirectory(layout, socketDirectory(layout))),
+    erase: (permit) => runIfLockHeld(permit, () => eraseLabDirectory(layout, socketDirectory(layout))),
     listUnknownFiles: () => listUnknownFiles(layout.absolute('.')),
     truncateLogs: (directories) => truncateLogs(layout, directories),
   };

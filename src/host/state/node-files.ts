@@ -42,20 +42,20 @@ export function createNodeFiles({
   readonly programs: Programs;
 }): NodeFiles {
   return {
-    writeNodeRecord: (running, directory, json) => runIfLockHeld(running, () => writeNodeJson(layout, directory, json)),
-    replaceNodeRecord: (running, directory, json) =>
-      runIfLockHeld(running, () => replaceNodeJson(layout, directory, json)),
-    createHostKey: (running, file) => runIfLockHeld(running, () => createHostKey(layout, programs, file)),
+    writeNodeRecord: (permit, directory, json) => runIfLockHeld(permit, () => writeNodeJson(layout, directory, json)),
+    replaceNodeRecord: (permit, directory, json) =>
+      runIfLockHeld(permit, () => replaceNodeJson(layout, directory, json)),
+    createHostKey: (permit, file) => runIfLockHeld(permit, () => createHostKey(layout, programs, file)),
     readHostKey,
     probe: inspectFile,
     missing: findMissingFiles,
     probeShare: inspectShareAsCurrentUser,
     lastWritten,
-    writeSeed: (running, file, bytes) =>
-      runIfLockHeld(running, () => writeFileAtomic(file, bytes, { existing: 'replace' })),
-    removeFile: (running, file) => runIfLockHeld(running, () => removeWithCompanions(layout, file, running.kind)),
-    removeSockets: (running, files) => runIfLockHeld(running, () => removeSockets(files.sockets, files.lock)),
-    removeNodeDirectory: (running, directory) => runIfLockHeld(running, () => removeNodeDirectory(layout, directory)),
+    writeSeed: (permit, file, bytes) =>
+      runIfLockHeld(permit, () => writeFileAtomic(file, bytes, { existing: 'replace' })),
+    removeFile: (permit, file) => runIfLockHeld(permit, () => removeWithCompanions(layout, file, permit.kind)),
+    removeSockets: (permit, files) => runIfLockHeld(permit, () => removeSockets(files.sockets, files.lock)),
+    removeNodeDirectory: (permit, directory) => runIfLockHeld(permit, () => removeNodeDirectory(layout, directory)),
   };
 }
 
