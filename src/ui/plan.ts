@@ -340,7 +340,7 @@ export function destructionText({ command, planHash, destruction, lastWritten }:
 }
 
 export function destructionJson({ command, planHash, destruction, lastWritten }: DestructionView): DestructionDocument {
-  const withTime = (disk: AffectedDisk) => ({ ...disk, lastWritten: lastWritten.get(disk.file) ?? null });
+  const withTime = (disk: AffectedDisk) => ({ ...disk, lastWritten: lastWritten[disk.file] ?? null });
   const { nodes, retained, ...rest } = destruction;
   return {
     planHash,

@@ -155,9 +155,9 @@ function formatRetainedDisk({ node, path, sizeBytes }: AffectedDisk): string {
 }
 
 /** Modification times by path relative to the lab directory. Missing files have no entry. */
-export type LastWritten = ReadonlyMap<string, Instant>;
+export type LastWritten = { readonly [file: string]: Instant };
 
 export function formatLastWritten(file: string, written: LastWritten): string {
-  const at = written.get(file);
+  const at = written[file];
   return at === undefined ? 'not there' : `last written ${at.slice(0, 16).replace('T', ' ')} UTC`;
 }

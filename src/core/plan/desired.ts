@@ -132,7 +132,7 @@ export function commitApplied(state: LabState, plan: Plan, names: readonly NodeN
 }
 
 function withPlannedGroups(lab: LabRecord, state: LabState, { groups }: Plan): LabRecord {
-  return groups === null ? lab : recordGroups(lab, state, groups);
+  return groups === null ? lab : recordGroups(lab, state, new Map(groups));
 }
 
 /**

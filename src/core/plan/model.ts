@@ -2,7 +2,6 @@
 import type { NodeName, SpecHash, Uuid } from '../base/primitives.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
-import type { GroupMembers } from '../state/groups.ts';
 import type { NodeRecord } from '../state/model.ts';
 
 /**
@@ -141,7 +140,7 @@ export interface LabPlan {
   readonly drift: readonly Change[];
   readonly control: NodeName | null;
   /** The manifest's groups, regardless of scope. Not hashed. Null without a manifest. */
-  readonly groups: GroupMembers | null;
+  readonly groups: readonly (readonly [name: string, nodes: readonly NodeName[]])[] | null;
   /** Names chosen on the command line, or null for all. */
   readonly scope: readonly NodeName[] | null;
   /** In manifest order, then the missing ones in the order of their addresses. */

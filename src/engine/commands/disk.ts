@@ -230,7 +230,7 @@ async function reviewDeletion(
 async function describeDeletion(ports: EnginePorts, disk: RetainedDisk): Promise<readonly string[]> {
   const { node, path, virtualSizeBytes, file, retainedAt } = disk;
   const modificationTimes = await readModificationTimes(ports, [file]);
-  const image = modificationTimes.has(file) ? await ports.hypervisor.inspectImage(ports.layout.absolute(file)) : null;
+  const image = file in modificationTimes ? await ports.hypervisor.inspectImage(ports.layout.absolute(file)) : null;
   const count = image?.ok === true ? image.value.snapshots.length : 0;
   const snapshots = count === 0 ? '' : `, and ${count === 1 ? 'the snapshot' : `${count} snapshots`} on it`;
   return [

@@ -243,7 +243,7 @@ export async function readModificationTimes(
   files: readonly string[],
 ): Promise<LastWritten> {
   const times = await nodeFiles.lastWritten(files.map((file) => layout.absolute(file)));
-  return new Map(
+  return Object.fromEntries(
     files.flatMap((file) => {
       const at = times.get(layout.absolute(file));
       return at === undefined ? [] : [[file, at] as const];

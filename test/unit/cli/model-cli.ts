@@ -131,28 +131,30 @@ interface Running {
   readonly world: World;
 }
 
-function invocationOf(command: Command, { input, commandOptions, world }: Running): Invocation {
-  const unused = (): never => {
-    throw new Error(`${command.name} wants a port that the model does not have`);
-  };
+/** The context in which an operation runs on the model. */
+export function contextOf(world: World) {
   const files = manifestsIn(world.manifests);
   const ports = { ...world.ports, manifests: files, logs: null, console: null } as unknown as LabPorts;
   const { identifiers, store, processes, hypervisor } = ports;
   const inspection = () => Promise.resolve(ports);
   const cachedAccelerator = () => hypervisor.cachedAccelerator('amd64');
   return {
-    ...input,
-    commandOptions,
-    global: { format: 'json', verbose: false, home: null },
     env: {},
     cwd: '/work',
     signal: new AbortController().signal,
-    color: false,
-    newFiles: unused,
+
     sshConfigPorts: () => ok(ports as unknown as SshConfigPorts),
     readOnlyPorts: () => ok({ identifiers, store, processes, manifests: files, inspection, cachedAccelerator }),
     ports: () => Promise.resolve(ok(ports)),
   };
+}
+
+function invocationOf(command: Command, { input, commandOptions, world }: Running): Invocation {
+  const newFiles = (): never => {
+    throw new Error(`${command.name} wants a port that the model does not have`);
+  };
+  const global = { format: 'json', verbose: false, home: null } as const;
+  return { ...input, ...contextOf(world), commandOptions, global, color: false, newFiles };
 }
 
 function manifestsIn(texts: ReadonlyMap<string, string>): ManifestFiles {

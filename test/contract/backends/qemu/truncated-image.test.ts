@@ -104,6 +104,8 @@ describe.skipIf(!present)('an image', () => {
       });
       writer.stdin?.write(commands.join(''));
       const ended = once(writer, 'exit');
+      // On a busy host, the writer takes longer to start than a round lasts.
+      while (statSync(file).size <= 2 ** 20) expect(await isTruncatedImage(file)).toBe(false);
       const until = performance.now() + 20 + round * 40;
       while (performance.now() < until) expect(await isTruncatedImage(file)).toBe(false);
       writer.kill('SIGKILL');

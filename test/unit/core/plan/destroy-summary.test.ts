@@ -34,7 +34,7 @@ function destruction(command: 'destroy' | 'purge', from: LabState, asked: Asked 
 function lines(command: 'destroy' | 'purge', from: LabState, asked: Asked = {}): readonly string[] {
   const what = destruction(command, from, asked);
   const files = [...what.nodes.flatMap((ended) => ended.disks), ...what.retained].map(({ file }) => file);
-  return destructionLines(what, new Map(files.map((file) => [file, '2026-02-03T04:05:06.789Z' as Instant])));
+  return destructionLines(what, Object.fromEntries(files.map((file) => [file, '2026-02-03T04:05:06.789Z' as Instant])));
 }
 
 const written = 'last written 2026-02-03 04:05 UTC';
@@ -89,7 +89,7 @@ test('lists persistent disks to delete, including those of destroyed nodes', () 
 test('omits deleted resources and shows no time for a missing file', () => {
   const rootDisk = { ...state.nodes['node-1'].rootDisk, state: 'destroyed' as const };
   const half = withRecord(state, 'node-1', { phase: 'destroying', rootDisk });
-  expect(destructionLines(destruction('destroy', half), new Map())).toEqual([
+  expect(destructionLines(destruction('destroy', half), {})).toEqual([
     'node node-1 (10.10.10.11)',
     '  deletes disk /data, 128GiB, not there',
     '  keeps   disk /pg, 128GiB, not there',
