@@ -70,6 +70,8 @@ const retryFlags = {
   shares: '--shares',
   deletePersistent: '--delete-persistent',
   diskOnly: '--disk-only',
+  keepClock: '--keep-clock',
+  setClock: '--set-clock',
 } as const;
 
 const manualRepairReasons: ReadonlySet<Reason> = new Set<Reason>([

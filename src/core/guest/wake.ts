@@ -16,6 +16,17 @@ export function isReseedDue(record: NodeRecord): boolean {
   return record.guestSetup.outputs.reseedDue === true && recordedPower(record) !== 'stopped';
 }
 
+/** Marks a guest that a restore booted without waiting for it. Only setup clears the mark. */
+export function withSetupDue(record: NodeRecord): NodeRecord {
+  return withGuestOutputs(record, { setupDue: true });
+}
+
+/** True if a restore or resume left work that must precede a login. */
+export function hasSkippedWork(record: NodeRecord): boolean {
+  const { state, outputs } = record.guestSetup;
+  return isReseedDue(record) || (outputs.setupDue === true && state === 'pending');
+}
+
 /** Starts or stops keeping the guest's clock. The next setup ties a kept clock to the guest's current boot. */
 export function withKeptClock(record: NodeRecord, { isKept }: { readonly isKept: boolean }): NodeRecord {
   if (!isKept && record.guestSetup.outputs.keepClock !== true) return record;

@@ -121,6 +121,8 @@ const guestOutputs = {
   peers: text,
   /** Saved memory was loaded, and the kernel's random number generator has not been reseeded since. */
   reseedDue: flag,
+  /** A restore booted the guest and did not wait for it, so the next login must. */
+  setupDue: flag,
   /** The user asked Paddock not to set the guest's clock. */
   keepClock: flag,
   /** The boot of the guest to which `keepClock` applies. Unknown until setup has seen the guest. */

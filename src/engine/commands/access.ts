@@ -3,7 +3,7 @@
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { all, fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { renderSshConfig, type SshConfigHost } from '../../core/guest/ssh.ts';
-import { isReseedDue } from '../../core/guest/wake.ts';
+import { hasSkippedWork } from '../../core/guest/wake.ts';
 import { findUnfinishedChange, notRunning } from '../../core/plan/blockers.ts';
 import { selectNodes, sortedNodeRecords } from '../../core/plan/desired.ts';
 import { type Evidence, unknownVmFailure, haltFailures } from '../../core/recovery/evidence.ts';
@@ -48,7 +48,7 @@ export async function findGuest(
   if (!found.ok) return found;
   const failures = connectionFailures(found.value, found.value.evidence);
   if (failures.length > 0) return fail(...failures);
-  await finishSkippedWork(ports, [found.value.record], query.signal);
+  await finishSkippedWork(ports, found.value.state, [found.value.record], query.signal);
   return guestTarget(found.value.record);
 }
 
@@ -105,19 +105,20 @@ export async function findGuests(
     ),
   );
   if (failures.length > 0) return fail(...failures);
-  await finishSkippedWork(ports, records, query.signal);
+  await finishSkippedWork(ports, lab.value.state, records, query.signal);
   return all(records.map(guestTarget));
 }
 
 async function finishSkippedWork(
   ports: EnginePorts,
+  state: LabState,
   records: readonly NodeRecord[],
   signal: AbortSignal,
 ): Promise<void> {
-  const due = records.filter(isReseedDue).map(({ name }) => name);
+  const due = records.filter(hasSkippedWork);
   if (due.length === 0) return;
   const { finishWaking } = await import('./finish-waking.ts');
-  await finishWaking(ports, due, signal);
+  await finishWaking(ports, state, due, signal);
 }
 
 async function readLab(

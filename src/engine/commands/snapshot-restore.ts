@@ -1,6 +1,7 @@
 // `snapshot restore`: terminates the saved nodes, reverts their disks, and starts the nodes that were running.
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { withSetupDue } from '../../core/guest/wake.ts';
 import {
   type AuthorizedSnapshot,
   authorizeRestore,
@@ -12,7 +13,7 @@ import { allDataOf } from '../../core/plan/discarded-data.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { restoreLines } from '../../core/report/snapshots.ts';
 import type { NodeRecord, LabState, CommandOption } from '../../core/state/model.ts';
-import { withShares } from '../../core/state/nodes.ts';
+import { withShares, updateNode } from '../../core/state/nodes.ts';
 import { mapResources, withOutputs } from '../../core/state/resources.ts';
 import { snapshotTag } from '../../core/state/saved-vm.ts';
 import { revertNode } from '../../core/state/snapshots.ts';
@@ -20,7 +21,7 @@ import { withSuspension } from '../../core/state/suspension.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { type HostAssessment, type HostNeed, assessHost } from '../assess/host.ts';
 import { checkNodeFiles } from '../preflight/storage.ts';
-import type { StateSession } from '../runtime/lock.ts';
+import type { StateSession, Transition } from '../runtime/lock.ts';
 import type { Mutation } from '../runtime/mutation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { storeBaseImages } from '../steps/base-images.ts';
@@ -80,7 +81,11 @@ async function execute(
   else phases.push({ actions: setUp });
   const asked = { whole: (request.scope ?? null) === null, options, snapshot: request.name };
   const header = { command, asked, scope: grants.map(({ record }) => record.name) } as const;
-  return executeSnapshotWork(ports, session, { header, phases, inputs, reportedAction: 'restored' }, request);
+  const booting =
+    request.wait === 'running' ? grants.filter(({ saved }) => saved.wasRunning && saved.memory === null) : [];
+  const onClose: Transition = (state) =>
+    booting.reduce((next, { record }) => updateNode(record.name, withSetupDue)(next), state);
+  return executeSnapshotWork(ports, session, { header, phases, inputs, onClose, reportedAction: 'restored' }, request);
 }
 
 /** Checks the saved data and the requirements for starting, before any VM is terminated. */

@@ -104,7 +104,7 @@ async function readDisplayState(ports: EnginePorts): Promise<Result<DisplayState
     return usable.ok ? ok({ ...usable.value, recorded }) : usable;
   }
   const registration = stored.value.note === null ? 'recorded' : 'lost';
-  const asStored = { ...stored.value, recorded, registration, isDeploymentKnown: true } as const;
+  const asStored = { ...stored.value, recorded, registration, hasStoredSettings: true } as const;
   const comparison = await scanNodeDirectories(ports, recorded);
   const { isForeign = false, isOutdated = false } = comparison.ok ? comparison.value : {};
   const usable = isForeign || isOutdated ? await readBestEffortState(ports) : null;
@@ -117,11 +117,11 @@ async function readDisplayState(ports: EnginePorts): Promise<Result<DisplayState
 
 function labStatus(
   lab: LabRecord | null,
-  { isDeploymentKnown }: Pick<DisplayState, 'isDeploymentKnown'>,
+  { hasStoredSettings }: Pick<DisplayState, 'hasStoredSettings'>,
 ): StatusReport['deployment'] {
   if (lab === null) return null;
   const { id, envelope, control } = lab;
-  const createdAt = isDeploymentKnown ? lab.createdAt : null;
+  const createdAt = hasStoredSettings ? lab.createdAt : null;
   return { id, createdAt, subnet: envelope.subnet, user: envelope.user, control };
 }
 

@@ -17,7 +17,7 @@ export interface BestEffortState extends StateWithNote {
   /** The registration status of the state as a whole. Nodes in `fromDirectories` are unregistered regardless. */
   readonly registration: RegistrationStatus;
   /** False if the lab-wide settings also come from node.json files. */
-  readonly isDeploymentKnown: boolean;
+  readonly hasStoredSettings: boolean;
 }
 
 /** Reads the latest valid state and adds the nodes that only a node.json describes. The result is never committed. */
@@ -27,7 +27,7 @@ export async function readBestEffortState(ports: BestEffortPorts): Promise<Resul
   if (!read.ok && stateFailure === null) return read;
   const registration = stateFailure?.reason === 'state_newer_schema' ? 'newer' : isDamaged(read) ? 'lost' : 'recorded';
   const unmodified: Result<BestEffortState> = read.ok
-    ? ok({ ...read.value, fromDirectories: [], registration, isDeploymentKnown: true })
+    ? ok({ ...read.value, fromDirectories: [], registration, hasStoredSettings: true })
     : read;
   const base = read.ok ? read.value.state : null;
   const scan = await scanNodeDirectories(ports, base);
@@ -52,7 +52,7 @@ export async function readBestEffortState(ports: BestEffortPorts): Promise<Resul
     state,
     fromDirectories,
     registration,
-    isDeploymentKnown: !isForeign && (base?.lab ?? null) !== null,
+    hasStoredSettings: !isForeign && (base?.lab ?? null) !== null,
     note: `${prefix}${cause}; using ${source} instead; ${recoveryHint(registration, rebuilt)}`,
   });
 }

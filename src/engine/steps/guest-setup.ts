@@ -103,6 +103,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context) => {
       ...setupOutputs(desired, outcome.stages),
       ...keptClockOutputs(record, ready.value.info),
       ...(isSeedDelivered && { reseedDue: null }),
+      ...(record.guestSetup.outputs.setupDue === true && { setupDue: null }),
     },
     change: updateNode(context.name, recordSetup(context, result.value)),
   });

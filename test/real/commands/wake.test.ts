@@ -47,6 +47,20 @@ withRealQemu(() => {
     expect((await paddock('resume')).nodes[0].warnings).toHaveLength(1);
   });
 
+  test('the first login after --no-wait reseeds the guest and sets its clock, once', { timeout }, async () => {
+    const reseeds = async () => Number(await guest('dmesg | grep "crng reseeded" | wc -l'));
+    const pending = [{ ready: false, warningDetails: [{ reason: 'reseed_pending' }] }];
+    expect((await paddock(...restore, '--no-wait')).nodes).toMatchObject(pending);
+    expect(await Promise.all([daysBehind(), daysBehind()])).toEqual([0, 0]);
+    expect(await reseeds()).toBe(1);
+    await paddock('suspend');
+    expect((await client.resume({ wait: false })).nodes).toMatchObject(pending);
+    expect([await reseeds(), await reseeds()]).toEqual([2, 2]);
+    await paddock('snapshot', 'save', 'disks', '--disk-only');
+    await paddock('snapshot', 'restore', 'disks', '--yes', '--no-wait');
+    expect(await guest('hostname')).toBe('meta\n');
+  });
+
   test('a kept clock stays until it is set, restored over or rebooted', { timeout }, async () => {
     await client.snapshots.restore('s', { yes: true, keepClock: true });
     for (const command of ['up', 'start']) expect(await paddock(command)).toMatchObject({ operationId: null });

@@ -1,74 +1,78 @@
-import { beforeEach, expect, test, vi } from 'vitest';
-import { modelCli } from './model-cli.ts';
+import { expect, test } from 'vitest';
+import { retryCommand } from '../../../src/ui/outcomes.ts';
+import { plainNodes } from '../engine/lab.ts';
+import { savedLab, succeed } from './snapshot-lab.ts';
 
-const { requests, record } = vi.hoisted(() => {
-  const requests = [];
-  const record = (_ports, request) => {
-    requests.push(request);
-    return Promise.resolve({ ok: false, failures: [{ reason: 'usage_error', problem: 'recorded' }] });
+const manifest = plainNodes(3);
+
+/** Each command, the command that gives it work, and a step kind that the limit applies to. */
+const commands = [
+  ['up', 'destroy --yes', 'set_up_guest'],
+  ['reload', null, 'stop_vm'],
+  ['recreate --yes', null, 'stop_vm'],
+  ['resize --all', null, 'plug_cpus'],
+  ['start', 'stop', 'start_vm'],
+  ['stop', null, 'stop_vm'],
+  ['restart', null, 'stop_vm'],
+  ['resume', 'suspend', 'set_up_guest'],
+  ['destroy --yes', null, 'stop_vm'],
+  ['purge --yes', null, 'stop_vm'],
+  ['snapshot save other', null, 'save_vm'],
+  ['snapshot restore base --yes', null, 'revert_disks'],
+  ['snapshot delete base --yes', null, 'delete_saved_vm'],
+];
+
+async function mostAtOnce(line: string, before: string | null, kind: string) {
+  const cli = await savedLab(manifest);
+  if (before !== null) await succeed(cli, before);
+  if (kind === 'plug_cpus') cli.manifests.set('paddock.yml', manifest.replace('vm_cpu: 1', 'vm_cpu: 2'));
+  let most = 0;
+  cli.store.beforeCommit = ({ operation }) => {
+    const running = operation?.steps.filter(({ action, state }) => action.kind === kind && state === 'running') ?? [];
+    most = Math.max(most, running.length);
   };
-  return { requests, record };
-});
-
-vi.mock('../../../src/engine/commands/apply.ts', async (original) => ({ ...(await original()), converge: record }));
-vi.mock('../../../src/engine/commands/lifecycle.ts', async (original) => ({
-  ...(await original()),
-  start: record,
-  stop: record,
-  restart: record,
-  suspend: record,
-  resume: record,
-}));
-vi.mock('../../../src/engine/commands/destroy.ts', async (original) => ({
-  ...(await original()),
-  destroy: record,
-  purge: record,
-}));
-vi.mock('../../../src/engine/commands/snapshot.ts', async (original) => ({
-  ...(await original()),
-  deleteSnapshot: record,
-}));
-vi.mock('../../../src/engine/commands/snapshot-save.ts', async (original) => ({
-  ...(await original()),
-  saveSnapshot: record,
-}));
-vi.mock('../../../src/engine/commands/snapshot-restore.ts', async (original) => ({
-  ...(await original()),
-  restoreSnapshot: record,
-}));
-
-beforeEach(() => {
-  requests.length = 0;
-});
-
-function run(line) {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', 'all: { hosts: { 10.10.10.10: { nodename: db } } }');
-  return cli.run(line);
+  await succeed(cli, line);
+  return most;
 }
 
-test.each([
-  ...'up reload recreate start stop restart suspend resume destroy purge'.split(' '),
-  'resize --all',
-  'snapshot save a',
-  'snapshot restore a',
-  'snapshot delete a',
-])('%s passes a valid --parallel to the engine', async (line) => {
-  for (const count of ['0', '1.5', 'many'])
-    expect((await run(`${line} --parallel ${count}`)).answer.reason).toBe('usage_error');
-  expect(requests).toEqual([]);
-  await run(`${line} --parallel 3`);
-  await run(line);
-  expect(requests.map(({ parallel }) => parallel)).toEqual([3, undefined]);
+test.each(commands)('%s obeys --parallel', async (line, before, kind) => {
+  expect(await mostAtOnce(line, before, kind)).toBe(3);
+  expect(await mostAtOnce(`${line} --parallel 2`, before, kind)).toBe(2);
 });
 
-test.each(['resume', 'snapshot restore a'])('%s passes --no-wait to the engine', async (line) => {
-  await run(`${line} --no-wait`);
-  await run(line);
-  expect(requests.map(({ wait }) => wait)).toEqual(['running', 'ready']);
+test.each([...commands.map(([line]) => line), 'suspend'])('%s rejects an invalid --parallel', async (line) => {
+  const cli = await savedLab(manifest);
+  for (const count of ['0', '1.5', 'many'])
+    expect((await cli.run(`${line} --parallel ${count}`)).answer.reason).toBe('usage_error');
+  expect(cli.host.effects).toEqual([]);
+});
+
+test('suspend obeys --parallel while it saves', async () => {
+  const cli = await savedLab(manifest);
+  await succeed(cli, 'suspend --parallel 1');
+  const kinds = cli.host.effects.map((effect) => effect.split(' ')[0]);
+  expect(kinds.filter((kind) => kind === 'save' || kind === 'terminate')).toEqual(
+    Array(3).fill(['save', 'terminate']).flat(),
+  );
+});
+
+test.each(['resume', 'snapshot restore base --yes'])('%s --no-wait logs in to no guest', async (line) => {
+  const cli = await savedLab(manifest);
+  await succeed(cli, 'suspend');
+  const { nodes } = await succeed(cli, `${line} --no-wait`);
+  expect(nodes).toMatchObject(Array(3).fill({ state: 'running', ready: false }));
+  expect(cli.host.effects.filter((effect) => effect.startsWith('ready '))).toEqual([]);
 });
 
 test('resume cannot set the clocks without waiting for the guests', async () => {
-  expect((await run('resume --no-wait --set-clock')).answer.reason).toBe('usage_error');
-  expect(requests).toEqual([]);
+  const cli = await savedLab(manifest);
+  expect((await cli.run('resume --no-wait --set-clock')).answer.reason).toBe('usage_error');
+});
+
+test.each([
+  [{ keepClock: true, wait: false, parallel: 2, yes: true }, ['--keep-clock', '--no-wait', '--parallel', '2']],
+  [{ setClock: true }, ['--set-clock']],
+])('a retry repeats %o', (options, flags) => {
+  const report = { status: 'cancelled', nodes: [], steps: [], failures: [] };
+  expect(retryCommand('resume', report, { arguments: [], options })).toEqual(['resume', ...flags]);
 });

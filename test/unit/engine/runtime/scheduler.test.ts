@@ -150,3 +150,35 @@ describe.each([
     expect(host.vms.size).toBe(0);
   });
 });
+
+test('a login waits for a guest that a restore booted without waiting, but not after a plain up --no-wait', async () => {
+  const fixture = await savedLab(1);
+  const { ports, host } = fixture;
+  const logIn = async () => {
+    host.effects.length = 0;
+    valueOf(await findGuest(ports, { ...stateRequest(), node: 'meta', command: 'exec' }));
+    return sequence(fixture, ['ready']);
+  };
+  valueOf(await saveSnapshot(ports, snapshot({ name: 'disks', diskOnly: true })));
+  valueOf(await restoreSnapshot(ports, snapshot({ name: 'disks', wait: 'running' })));
+  expect(await logIn()).toEqual(['ready 1']);
+  expect(await logIn()).toEqual([]);
+  valueOf(await stop(ports, stateRequest()));
+  valueOf(await converge(ports, upRequest(plainNodes(1), { wait: 'running' })));
+  expect(await logIn()).toEqual([]);
+});
+
+test('a login reseeds its guest without waiting for an operation on another node', async () => {
+  const fixture = await savedLab(2);
+  const { ports, host } = fixture;
+  valueOf(await restoreSnapshot(ports, snapshot({ wait: 'running' })));
+  const stopAfterLogin = async (...args) => {
+    valueOf(await findGuest(ports, { ...stateRequest(), node: 'meta', command: 'exec' }));
+    return ports.hypervisor.stop(...args);
+  };
+  const busy = { ...ports, hypervisor: { ...ports.hypervisor, stop: stopAfterLogin } };
+  expect(valueOf(await stop(busy, stateRequest({ scope: ['node-1'] }))).status).toBe('complete');
+  expect(host.effects).toContain('script reseed meta');
+  expect(ports.seen.filter(({ kind, node }) => kind === 'waiting' && node === null)).toEqual([]);
+  expect(dueNodes(fixture)).toEqual(['meta']);
+});
