@@ -1,4 +1,6 @@
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { paddock as library } from '../../contract/library/built-library.ts';
@@ -33,15 +35,19 @@ withRealQemu(() => {
   afterAll(() => lab.close());
 
   test('a guest without an interpreter is reseeded, or else gets a warning', { timeout }, async () => {
-    const reseeds = async () => Number(await guest('dmesg | grep "crng reseeded" | wc -l'));
+    // Plain ssh, because exec would finish a pending reseed itself.
+    const config = join(lab.folder, 'ssh-config');
+    writeFileSync(config, (await lab.run(['ssh-config'])).stdout);
+    const count = 'sudo dmesg | grep "crng reseeded" | wc -l';
+    const reseeds = () => Number(execFileSync('ssh', ['-F', config, 'meta', count], { encoding: 'utf8' }));
     expect((await paddock(...restore)).nodes).toMatchObject([{ warnings: [] }]);
-    expect(await reseeds()).toBe(1);
+    expect(reseeds()).toBe(1);
     await paddock('suspend');
     await paddock('up', '--no-wait');
     await paddock('status', '--check');
-    expect(await reseeds()).toBe(2);
+    expect(reseeds()).toBe(2);
     expect((await paddock('start')).nodes).toMatchObject([{ warnings: [] }]);
-    expect(await reseeds()).toBe(3);
+    expect(reseeds()).toBe(3);
     await guest('rm /dev/snapshot');
     await paddock('suspend');
     expect((await paddock('resume')).nodes[0].warnings).toHaveLength(1);
