@@ -123,7 +123,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
     runtime: desired.runtime,
     drift: changes,
     control: desired.control,
-    groups: request.desired === null ? null : [...request.desired.groups],
+    groups: request.desired?.groups === undefined ? null : [...request.desired.groups],
     scope,
     nodes: inScope.map((node): PlanNode => {
       return { ...node, next: adjustForNameConflicts({ ...node, next: nextCommand(node, context) }, names) };
