@@ -407,6 +407,9 @@ export interface SavedFiles {
  */
 export type Together = <T>(action: () => Promise<T>) => Promise<T>;
 
+/** Acts without waiting for other VMs. */
+export const immediately: Together = (action) => action();
+
 export interface SaveRequest extends SavedFiles {
   readonly contents: 'memory' | 'disks';
   /** Receives the number of bytes of memory written so far. */

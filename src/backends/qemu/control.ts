@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { ioError } from '../../core/spec/vm.ts';
-import type { VmTarget, Together } from '../../ports/backend.ts';
+import { type VmTarget, type Together, immediately } from '../../ports/backend.ts';
 import type { QemuHost } from './files.ts';
 import { type Monitor, queryRunState, refused, withMonitor } from './monitor.ts';
 import { queryDiskStall } from './observe.ts';
@@ -21,7 +21,7 @@ const memoryTimeoutMs = 300_000;
 const memoryIdleTimeoutMs = 20_000;
 
 /** Resumes a VM and confirms that it is running. Idempotent. */
-export function resumeVm(target: VmTarget, together: Together = (action) => action()): Promise<Result<void>> {
+export function resumeVm(target: VmTarget, together: Together = immediately): Promise<Result<void>> {
   return withMonitor(target, qmpTimeoutMs, async (monitor) => {
     const before = await queryRunState(monitor);
     if (!before.ok) return before;

@@ -15,14 +15,15 @@ import { awaitingMemory } from '../../core/spec/vm.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { runIfLockHeld } from '../../core/state/permits.ts';
 import type { SavedMemory, SavedVm, VmHardware } from '../../core/state/saved-vm.ts';
-import type {
-  LoadRequest,
-  SavedFiles,
-  SavedVmCondition,
-  SavedVms,
-  SaveRequest,
-  VmTarget,
-  Together,
+import {
+  type LoadRequest,
+  type SavedFiles,
+  type SavedVmCondition,
+  type SavedVms,
+  type SaveRequest,
+  type VmTarget,
+  type Together,
+  immediately,
 } from '../../ports/backend.ts';
 import { plugCpus, queryMemory, resumeVm } from './control.ts';
 import { errorCode, type QemuHost, readLogTail, syncPath } from './files.ts';
@@ -52,7 +53,7 @@ export function savedVmMethods(host: QemuHost): SavedVms<VmTarget> {
   };
 }
 
-async function pauseVm(target: VmTarget, together: Together = (action) => action()): Promise<Result<void>> {
+async function pauseVm(target: VmTarget, together: Together = immediately): Promise<Result<void>> {
   const reclaimed = await reclaimDisks(target);
   if (!reclaimed.ok) return reclaimed;
   const paused = await withMonitor(target, qmpTimeoutMs, (monitor) => together(() => monitor.run('stop')));

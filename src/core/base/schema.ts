@@ -75,6 +75,13 @@ export function isRecord(value: unknown): value is { readonly [key: string]: unk
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
+export function mapValues<From, To>(
+  table: { readonly [key: string]: From },
+  change: (value: From) => To,
+): Record<string, To> {
+  return Object.fromEntries(Object.entries(table).map(([key, value]) => [key, change(value)]));
+}
+
 /** Returns undefined for malformed JSON. */
 export function parseJson(json: string): unknown {
   try {

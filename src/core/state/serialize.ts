@@ -12,6 +12,7 @@ import {
   uuid,
   uuidPattern,
   validate,
+  mapValues,
 } from '../base/schema.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import {
@@ -235,8 +236,4 @@ function inferLabSettings({ address, spec }: Fields, deployment: Fields | null):
     envelope: { subnet, user: 'dba', arch: 'native', image },
     runtime: { accel: 'auto', network: 'user' },
   };
-}
-
-function mapValues(table: Fields, change: (value: unknown) => unknown): Fields {
-  return Object.fromEntries(Object.entries(table).map(([key, value]) => [key, change(value)]));
 }

@@ -11,6 +11,7 @@ import {
   recordOf,
   text,
   uuid,
+  mapValues,
 } from '../base/schema.ts';
 import { nodeSpecSchema, sharedPolicySchema } from '../spec/spec.ts';
 import {
@@ -237,8 +238,4 @@ function renameOutputs(resource: Resource, names: ReadonlyMap<string, string>): 
   if (!entries.some(([name]) => names.has(name))) return resource;
   const outputs = Object.fromEntries(entries.map(([name, value]) => [names.get(name) ?? name, value]));
   return { ...resource, outputs: outputs as ResourceOutputs };
-}
-
-function mapValues<From, To>(table: { readonly [key: string]: From }, change: (value: From) => To): Record<string, To> {
-  return Object.fromEntries(Object.entries(table).map(([key, value]) => [key, change(value)]));
 }

@@ -14,10 +14,10 @@ import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { createSteps } from '../../core/state/operations.ts';
 import { findInstance } from '../../core/state/queries.ts';
 import type { NodeStep, NodeRun } from '../runtime/effects.ts';
-import { type OperationPlan, plannedSteps } from '../runtime/operation.ts';
+import type { OperationPlan } from '../runtime/operation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { announceFailures } from '../runtime/report.ts';
-import { type Task, tasksOf, type Phase, hasNoneStopped } from '../runtime/scheduler.ts';
+import { type Task, tasksOf, type Phase, hasNoneStopped, stepsOf } from '../runtime/scheduler.ts';
 import type { Assessment } from './host.ts';
 import { type NodeNeed, recordWithPendingResize } from './needs.ts';
 import type { NewInstances } from './new-instances.ts';
@@ -77,7 +77,7 @@ export function planPhases(
       { tasks: nodes.map((node) => mainTask(ports, node, options)) },
       ...closing,
     ],
-    steps: [...nodes.flatMap(allSteps), ...plannedSteps(closing)],
+    steps: [...nodes.flatMap(allSteps), ...closing.flatMap(stepsOf)],
   };
 }
 

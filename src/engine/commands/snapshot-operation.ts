@@ -8,7 +8,7 @@ import type { StateSession } from '../runtime/lock.ts';
 import { executeOperation, type OperationPlan, type OperationOutcome } from '../runtime/operation.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { announceFailures, nodeReport, operationReport } from '../runtime/report.ts';
-import { type Phase, hasNoneStopped, type Progress, tasksOf } from '../runtime/scheduler.ts';
+import { type Phase, hasNoneStopped, type Progress, tasksOf, stepsOf } from '../runtime/scheduler.ts';
 
 type Outcome = 'complete' | 'rolled_back' | 'unfinished';
 
@@ -49,7 +49,7 @@ export async function executeSnapshotWork(
   const outcomeOf = (operation: Operation | null, runs: Progress['runs']): Outcome => {
     if (hasNoneStopped({ runs })) return 'complete';
     const completed = new Set(operation?.steps.filter(({ state }) => state === 'complete').map(({ id }) => id));
-    const undoSteps = rollbackPhases.flatMap(({ tasks }) => tasks.flatMap(({ steps }) => steps));
+    const undoSteps = rollbackPhases.flatMap(stepsOf);
     return rollback.length > 0 && undoSteps.every(({ id }) => completed.has(id)) ? 'rolled_back' : 'unfinished';
   };
   const plan: OperationPlan = {

@@ -263,7 +263,7 @@ const fileProbes: { readonly [K in ActionKind]?: FileProbe } = {
 async function probeNodeFile({ ports, state, record }: ProbeContext): Promise<FileEvidence> {
   if (record === null || state.lab === null) return foreignFile('its node is not in the state');
   const entry = await probePath(ports, labPaths.nodeRecord(record.folder));
-  if (entry.kind !== 'file') return nonFileEvidence(entry, record);
+  if (entry.kind !== 'file') return nonFileEvidence(entry);
   if (entry.text === encodeNodeFile(record, state.lab.id)) return { kind: 'right', outputs: {} };
   // Never roll this file back, because it establishes who owns the whole directory.
   return foreignFile('it does not match the state');
@@ -275,9 +275,7 @@ async function probeHostKey({ ports, step, record }: ProbeContext): Promise<File
   if (entries.every((entry) => entry.kind === 'absent')) return { kind: 'absent' };
   const nonFile = entries.find((entry) => entry.kind !== 'file');
   if (nonFile !== undefined)
-    return nonFile.kind === 'absent'
-      ? invalidFile('the key pair is incomplete', record)
-      : nonFileEvidence(nonFile, record);
+    return nonFile.kind === 'absent' ? invalidFile('the key pair is incomplete', record) : nonFileEvidence(nonFile);
   const pair = await ports.nodeFiles.readHostKey(ports.layout.absolute(key));
   if (!pair.ok) return { kind: 'unknown', why: 'probe_unavailable', detail: 'the key cannot be read' };
   return { kind: 'right', outputs: { publicKey: pair.value.publicKey } };
@@ -290,7 +288,7 @@ async function probeImage(
 ): Promise<FileEvidence> {
   if (record === null) return foreignFile('its node is not in the state');
   const entry = await probePath(ports, relative);
-  if (entry.kind !== 'file') return nonFileEvidence(entry, record);
+  if (entry.kind !== 'file') return nonFileEvidence(entry);
   const info = await ports.hypervisor.inspectImage(ports.layout.absolute(relative));
   if (!info.ok) return { kind: 'unknown', why: 'probe_unavailable', detail: `${relative} cannot be inspected` };
   const problem = imageProblem(info.value, expected(record));
@@ -315,7 +313,7 @@ function imageProblem(
  */
 async function probeAtomicFile({ ports, record }: ProbeContext, relative: string): Promise<FileEvidence> {
   const entry = await probePath(ports, relative);
-  if (entry.kind !== 'file') return nonFileEvidence(entry, record);
+  if (entry.kind !== 'file') return nonFileEvidence(entry);
   return record?.phase === 'creating' ? { kind: 'right', outputs: { sizeBytes: entry.sizeBytes } } : { kind: 'absent' };
 }
 
@@ -333,16 +331,16 @@ function probePath({ nodeFiles, layout }: FilePorts, relative: string): Promise<
   return nodeFiles.probe(layout.absolute(relative));
 }
 
-function nonFileEvidence(
-  entry: Exclude<FileProbeResult, { readonly kind: 'file' }>,
-  record: NodeRecord | null,
-): FileEvidence {
+function nonFileEvidence(entry: Exclude<FileProbeResult, { readonly kind: 'file' }>): FileEvidence {
   if (entry.kind === 'absent') return { kind: 'absent' };
   if (entry.kind === 'unreadable') return { kind: 'unknown', why: 'probe_unavailable', detail: entry.detail };
-  return { ...invalidFile(`it is a ${entry.what}`, record), madeBy: 'somebody' };
+  return foreignFile(`it is a ${entry.what}`);
 }
 
-/** An invalid file is attributed to the interrupted operation only while its node is being created. */
+/**
+ * An invalid file is attributed to the interrupted operation only while its node is being created. Otherwise its origin
+ * is unknown, which the released JSON of `recover` reports as `somebody`.
+ */
 function invalidFile(detail: string, record: NodeRecord | null): Extract<FileEvidence, { readonly kind: 'wrong' }> {
   return { kind: 'wrong', detail, madeBy: record?.phase === 'creating' ? 'this_creation' : 'somebody' };
 }

@@ -18,7 +18,7 @@ import type { NodeStep, NodeRun } from './effects.ts';
 import type { Transition, StateSession } from './lock.ts';
 import { defaultParallel } from './parallel.ts';
 import type { EnginePorts, RunOptions } from './ports.ts';
-import { runSchedule, type Phase } from './scheduler.ts';
+import { runSchedule, type Phase, stepsOf } from './scheduler.ts';
 
 export interface OperationPlan {
   /** What the state records about the command. */
@@ -64,7 +64,7 @@ export async function executeOperation(
     manifest: null,
     planHash: null,
     ...header,
-    steps: plan.steps ?? plannedSteps(phases),
+    steps: plan.steps ?? phases.filter(({ isAdded }) => isAdded !== true).flatMap(stepsOf),
   });
   const opened = await open(ports, session, plan, operation);
   if (!opened.ok) {
@@ -95,11 +95,6 @@ export async function executeOperation(
   const finished = await close(ports, session, plan, { operation, runs });
   warnAboutLostSnapshots(ports, before, session.state);
   return finished;
-}
-
-export function plannedSteps(phases: readonly Phase[]): readonly NodeStep[] {
-  const tasks = phases.filter(({ isAdded }) => isAdded !== true).flatMap((phase) => phase.tasks);
-  return tasks.flatMap(({ steps }) => steps);
 }
 
 async function open(

@@ -4,7 +4,7 @@ import type { Failure } from '../../core/errors/result.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { addSteps } from '../../core/state/operations.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import type { Together } from '../../ports/backend.ts';
+import { type Together, immediately } from '../../ports/backend.ts';
 import type { StepInputs, NodeContext } from './context.ts';
 import { executeSteps, type NodeStep, type NodeRun } from './effects.ts';
 import type { StateSession } from './lock.ts';
@@ -68,6 +68,10 @@ export function tasksOf(steps: readonly NodeStep[]): readonly Task[] {
   return [...byNode].map(([node, ownSteps]) => ({ node, steps: ownSteps }));
 }
 
+export function stepsOf({ tasks }: Phase): readonly NodeStep[] {
+  return tasks.flatMap(({ steps }) => steps);
+}
+
 export function hasNoneStopped({ runs }: Pick<Progress, 'runs'>): boolean {
   return [...runs.values()].every(({ stage }) => stage === null);
 }
@@ -93,18 +97,13 @@ class Scheduler {
     const { tasks, needs = [], despite } = phase;
     if (phase.when?.({ state: this.#session.state, runs: this.runs }) === false) return;
     if (phase.isAdded === true) {
-      const added = await this.#session.commit((state) =>
-        addSteps(
-          state,
-          tasks.flatMap(({ steps }) => steps),
-        ),
-      );
+      const added = await this.#session.commit((state) => addSteps(state, stepsOf(phase)));
       if (!added.ok) return;
     }
     const isBlocked = needs.some((node) => this.#hasStopped(node));
     const signal = despite === 'interrupt' ? neverAborted : this.#schedule.signal;
     await runInParallel(tasks, this.#schedule.parallel, async (task, together) => {
-      const context = this.#context(task.node, signal, phase.together === true ? together : alone);
+      const context = this.#context(task.node, signal, phase.together === true ? together : immediately);
       if (isBlocked) this.#record(task.node, { ...emptyRun, stage: task.steps[0]?.action.kind ?? null });
       else if (despite !== undefined || !this.#hasStopped(task.node))
         this.#record(task.node, await executeSteps(context, task.steps));
@@ -174,5 +173,3 @@ class Scheduler {
     return this.#runOf(node).stage !== null;
   }
 }
-
-const alone: Together = (action) => action();
