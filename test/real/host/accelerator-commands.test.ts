@@ -18,6 +18,7 @@ withRealQemu(() => {
   const cache = mkdtempSync('/tmp/paddock-cache-');
   let lab: Lab;
   let probed: Probed;
+  let firstUp: string;
 
   async function planned(): Promise<Probed | null> {
     const plan = await lab.run(['plan', '--json'], { timeoutMs: 10_000 });
@@ -32,7 +33,9 @@ withRealQemu(() => {
     expect(await planned()).toBeNull();
     const plan = await lab.run(['plan']);
     expect(plan.stdout).toContain('not probed yet');
-    expect(await lab.run(['up', '--json'])).toMatchObject({ exit: 0 });
+    const up = await lab.run(['up']);
+    expect(up).toMatchObject({ exit: 0 });
+    firstUp = up.stdout;
     const answer = await planned();
     if (answer === null) throw new Error('up did not probe the accelerator');
     probed = answer;
@@ -50,10 +53,10 @@ withRealQemu(() => {
     for (const words of [['up'], ['status']]) {
       const json = await lab.run([...words, '--json']);
       expect(JSON.parse(json.stdout)).toMatchObject({ nodes: [ours] });
-      expect((await lab.run(words)).stdout.replaceAll(/\n +/gu, ' ')).toContain(
-        `${probed.accelerator} (${probed.reason})`,
-      );
     }
+    // `up` prints the accelerator when it starts a VM.
+    for (const text of [firstUp, (await lab.run(['status'])).stdout])
+      expect(text.replaceAll(/\n +/gu, ' ')).toContain(`${probed.accelerator} (${probed.reason})`);
     expect((await lab.run(['plan'])).stdout.replaceAll(/\n +/gu, ' ')).toContain(probed.reason);
   });
 
