@@ -1,12 +1,12 @@
 import { type Lab, openLab } from '../test/lab/open-lab.ts';
 import { watchQemuEvents } from '../test/lab/qemu/watched-qemu.ts';
 import { timed } from './baseline.ts';
-import { miniManifest } from './labs.ts';
+import { miniManifest, run, type Runner } from './labs.ts';
 
 /**
  * Times `snapshot restore` of running mini labs of different sizes, in alternation. The arguments are the number of
- * rounds and the size of each lab. Prints each lab's samples as JSON, including how far apart its guests paused for
- * a save and continued after a restore.
+ * rounds and the size of each lab. Prints each lab's samples as JSON. Those of the last lab include how far apart its
+ * guests paused for a save and continued after a restore.
  */
 const rounds = Number(process.argv[2]);
 const sizes = process.argv.slice(3).map(Number);
@@ -16,38 +16,43 @@ function signalVms(lab: Lab, signal: 'SIGSTOP' | 'SIGCONT'): void {
   for (const { pid } of lab.vms()) process.kill(pid, signal);
 }
 
-async function watchedLab(size: number) {
-  const lab = openLab({ manifest: miniManifest(size) });
+/** The QEMU wrapper that reports the events slows every start, so these rounds are not timed. */
+async function measureSpreads({ lab, size, samples }: (typeof labs)[number]): Promise<void> {
   const { path, events } = await watchQemuEvents(lab);
-  const run = async (line: string): Promise<void> => {
+  const watched: Runner = { run: (args, options) => lab.run(args, { ...options, env: { PATH: path } }) };
+  const spreadMs = async (line: string, name: string): Promise<number> => {
     events.length = 0;
-    const { exit, stderr } = await lab.run(line.split(' '), { env: { PATH: path }, timeoutMs: 900_000 });
-    if (exit !== 0) throw new Error(`${line} exited with ${exit}: ${stderr}`);
-  };
-  const spreadMs = (name: string): number => {
+    await run(watched, line.split(' '));
     const times = events.filter((event) => event.name === name).map(({ atMs }) => atMs);
     if (times.length !== size) throw new Error(`${size} VMs sent ${times.length} ${name} events`);
     return Math.max(...times) - Math.min(...times);
   };
-  return { lab, run, spreadMs, samples: { restore: [] as number[], pause: [] as number[], wake: [] as number[] } };
+  signalVms(lab, 'SIGCONT');
+  for (let round = 0; round < rounds; round += 1) {
+    samples.wake.push(await spreadMs('snapshot restore base --yes --no-wait', 'RESUME'));
+    samples.pause.push(await spreadMs(`snapshot save s${round} --disk-only`, 'STOP'));
+  }
 }
 
-const labs = await Promise.all(sizes.map(watchedLab));
+const labs = sizes.map((size) => ({
+  size,
+  lab: openLab({ manifest: miniManifest(size) }),
+  samples: { restore: [] as number[], pause: [] as number[], wake: [] as number[] },
+}));
 try {
-  for (const { lab, run } of labs) {
-    await run('up');
+  for (const { lab } of labs) {
+    await run(lab, ['up']);
+    await run(lab, ['snapshot', 'save', 'base']);
     signalVms(lab, 'SIGSTOP');
   }
   for (let round = 0; round < rounds; round += 1) {
-    for (const { lab, run, spreadMs, samples } of labs) {
+    for (const { lab, samples } of labs) {
       signalVms(lab, 'SIGCONT');
-      await run(`snapshot save s${round}`);
-      samples.pause.push(spreadMs('STOP'));
-      samples.restore.push(await timed(() => run(`snapshot restore s${round} --yes`)));
-      samples.wake.push(spreadMs('RESUME'));
+      samples.restore.push(await timed(() => run(lab, ['snapshot', 'restore', 'base', '--yes'])));
       signalVms(lab, 'SIGSTOP');
     }
   }
+  for (const last of labs.slice(-1)) await measureSpreads(last);
 } finally {
   for (const { lab } of labs) await lab.close();
 }
