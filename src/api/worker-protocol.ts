@@ -19,6 +19,7 @@ export type WorkerOperation =
   | 'purge'
   | 'exec'
   | 'cp'
+  | 'inventory'
   | `snapshot ${'save' | 'list' | 'restore' | 'delete'}`
   | `network ${'partition' | 'delay' | 'heal'}`;
 

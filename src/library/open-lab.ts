@@ -1,6 +1,7 @@
 // The library's entry point. Each method checks its arguments and sends a request for an operation to a worker.
 import type { RequestOf, ResultOf } from '../api/operations.ts';
 import type { WorkerOperation } from '../api/worker-protocol.ts';
+import type { ConnectionInventory } from '../core/guest/ansible.ts';
 import type { OperationReport, StatusReport, WithWarningText } from '../core/report/reports.ts';
 import type { planJson } from '../ui/plan.ts';
 import { type ArgumentName, checked, checkOptions } from './arguments.ts';
@@ -25,6 +26,7 @@ const commands = {
   purge: { accepts: ['yes', 'approve', 'parallel'] },
   exec: { accepts: ['input'], concurrent: true },
   cp: { accepts: ['recursive', 'preserve'], concurrent: true },
+  inventory: { accepts: [], readsManifest: true, concurrent: true },
   'snapshot save': { accepts: ['nodes', 'diskOnly', 'parallel'] },
   'snapshot list': { accepts: [], concurrent: true },
   'snapshot restore': { accepts: ['yes', 'approve', 'keepClock', 'wait', 'parallel'] },
@@ -38,6 +40,7 @@ const commands = {
 interface Rendered {
   plan: ReturnType<typeof planJson>;
   status: WithWarningText<StatusReport>;
+  inventory: ConnectionInventory;
 }
 
 type JsonOf<Name extends WorkerOperation> = Name extends keyof Rendered
@@ -66,6 +69,7 @@ export async function openLab(openOptions: Public.OpenOptions = {}): ReturnType<
     resume: (options) => run(session, 'resume', options),
     destroy: (options) => run(session, 'destroy', options),
     purge: (options) => run(session, 'purge', options),
+    inventory: (options) => run(session, 'inventory', options),
     node: (name) => nodeMethods(session, checked('node', name)),
     snapshots: snapshotMethods(session),
     network: networkMethods(session),

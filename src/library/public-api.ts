@@ -104,6 +104,8 @@ export interface Lab extends AsyncDisposable {
   resume(options?: ResumeOptions): Promise<Operation>;
   destroy(options?: NodeOptions & ParallelOptions & ApprovalOptions): Promise<Operation>;
   purge(options?: ApprovalOptions & ParallelOptions): Promise<Operation>;
+  /** The Ansible connection variables of each host, as `paddock inventory --json` prints them. */
+  inventory(options?: CallOptions): Promise<Inventory>;
   node(name: string): LabNode;
   readonly snapshots: {
     save(name: string, options?: NodeOptions & ParallelOptions & { readonly diskOnly?: boolean }): Promise<Operation>;
@@ -185,6 +187,13 @@ export interface Operation {
     readonly state: 'running' | 'stopped' | 'suspended' | 'destroyed' | 'pending' | 'error' | 'unknown';
     readonly warnings: readonly string[];
   }[];
+}
+
+export interface Inventory {
+  readonly all: {
+    /** Variables by the host's name in the manifest. */
+    readonly hosts: { readonly [host: string]: { readonly [variable: string]: string | number | boolean } };
+  };
 }
 
 export interface Snapshot {

@@ -2,6 +2,7 @@
 import type { OperationContext } from '../api/context.ts';
 import { operations, type RequestOf, type ResultOf } from '../api/operations.ts';
 import type { OperationCall, WorkerOperation } from '../api/worker-protocol.ts';
+import { connectionInventory } from '../core/guest/ansible.ts';
 import { type Outcome, success, type SuggestionContext } from '../ui/outcomes.ts';
 import { changeOutcome, type OtherProject, planOutcome, statusOutcome } from '../ui/results.ts';
 
@@ -36,13 +37,15 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
   'snapshot list': unchanged,
   exec: unchanged,
   cp: unchanged,
+  inventory: (_operation, _request, { hosts, ...files }) =>
+    success({ json: connectionInventory(hosts, files), text: '' }),
   'network partition': unchanged,
   'network delay': unchanged,
   'network heal': unchanged,
 };
 
 export function readsManifest(operation: WorkerOperation): boolean {
-  return ['plan', 'up', 'resize', 'reload', 'recreate'].includes(operation);
+  return ['plan', 'up', 'resize', 'reload', 'recreate', 'inventory'].includes(operation);
 }
 
 export async function callOperation<Name extends WorkerOperation>(

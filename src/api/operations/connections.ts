@@ -113,6 +113,7 @@ export async function readInventory({ file }: ManifestRequest, context: Operatio
     hostKey,
     address: spec.address,
     connection: connections.find(({ names }) => names[0] === spec.name) ?? null,
+    privateInterface: state.nodes[spec.name]?.guestSetup.outputs.privateInterface ?? undefined,
   }));
   return ok({ hosts, loginKey: layout.absolute(labPaths.loginKey), knownHosts: layout.absolute(labPaths.knownHosts) });
 }

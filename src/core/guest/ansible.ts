@@ -9,6 +9,8 @@ export interface AnsibleHost {
   readonly address: string;
   /** Null when the node has not been created. */
   readonly connection: SshConnection | null;
+  /** The guest's name for its interface on the private network. Unknown until setup has seen the guest. */
+  readonly privateInterface?: string | undefined;
 }
 
 type Variables = Readonly<Record<string, string | number | boolean>>;
@@ -39,7 +41,7 @@ export function renderConnectionInventory(inventory: ConnectionInventory): strin
  * Ansible's SSH plugin prefers each `ansible_ssh_*` variable to its short form. Setting the long forms therefore also
  * overrides `host_vars/` files, which outrank every inventory file.
  */
-function hostVariables({ address, connection }: AnsibleHost, files: SshFiles): Variables {
+function hostVariables({ address, connection, privateInterface }: AnsibleHost, files: SshFiles): Variables {
   const route = {
     ansible_connection: 'ssh',
     // Playbooks use ansible_host as the address between nodes. SSH dials ansible_ssh_host.
@@ -61,6 +63,7 @@ function hostVariables({ address, connection }: AnsibleHost, files: SshFiles): V
     ansible_ssh_user: connection.user,
     ansible_ssh_private_key_file: files.loginKey,
     ansible_ssh_args: sshArguments(connection, files),
+    ...(privateInterface !== undefined && { paddock_private_interface: privateInterface }),
   };
 }
 

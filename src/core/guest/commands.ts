@@ -48,11 +48,15 @@ const printLoginIds =
 
 const printBootId = '{ read -r b </proc/sys/kernel/random/boot_id && echo "paddock-boot $b"; } 2>/dev/null';
 
+/** Skips virtual interfaces, because a bridge or a VLAN has the MAC address of the device below it. */
+const printInterfaces =
+  'for d in /sys/class/net/*; do [ -e "$d/device" ] && read -r m <"$d/address" && echo "paddock-interface $m ${d##*/}"; done 2>/dev/null';
+
 /** Without a marker every stage runs, so there is no checksum to compare. */
 const printChecksum = `if [ -e ${markerFile} ]; then printf %s '${checksumPrefix}'; ${filesChecksumCommand} || echo; fi`;
 
 /** Starts few programs, because every `up` runs this and they are slow in an emulated guest. */
-const printGuestInfo = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printBootId}; cat /proc/mounts ${markerFile} 2>/dev/null`;
+const printGuestInfo = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printBootId}; ${printInterfaces}; cat /proc/mounts ${markerFile} 2>/dev/null`;
 
 /** Prefers the shell's own clock, because starting `date` takes tens of milliseconds in an emulated guest. */
 const printTime = 'case $EPOCHREALTIME in [1-9]*) echo "${EPOCHREALTIME%[.,]*}" ;; *) date +%s ;; esac';
@@ -60,7 +64,7 @@ const printTime = 'case $EPOCHREALTIME in [1-9]*) echo "${EPOCHREALTIME%[.,]*}" 
 /** Writes its output at once, because the SSH server encrypts and sends each write separately. */
 export const guestCheckScript = `read -r id <${instanceIdFile} || [ -n "$id" ] || exit 1; report() { ${printGuestInfo}; ${printTime}; }; text=$(report) && printf '%s\\n' "$id" "$text"`;
 
-/** Prints the instance id, file checksum, mounts, CPU limit, boot ID, marker and time. Runs as the login user. */
+/** Prints the instance id, file checksum, mounts, CPU limit, boot ID, interfaces, marker and time. Needs no root. */
 export const guestCheckCommand: readonly string[] = ['sh', '-c', guestCheckScript];
 
 interface GuestCheck extends Omit<ObservedGuest, 'clockAheadSeconds'> {
@@ -81,6 +85,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
   const lastCpu = /^paddock-cpus (?:0-)?(\d+)$/mu.exec(stdout)?.[1];
   const memoryDriver = /^paddock-memory (yes|no)$/mu.exec(stdout)?.[1];
   const bootId = /^paddock-boot ([0-9a-f-]{36})$/mu.exec(stdout)?.[1];
+  const interfaces = parseInterfaces(stdout);
   return {
     instanceId: instanceId.trim(),
     files: files?.slice(checksumPrefix.length) ?? null,
@@ -92,7 +97,14 @@ export function parseGuestCheck(stdout: string): GuestCheck {
     ...(lastCpu === undefined ? {} : { possibleCpus: Number(lastCpu) + 1 }),
     ...(memoryDriver === undefined ? {} : { hasMemoryDriver: memoryDriver === 'yes' }),
     ...(bootId === undefined ? {} : { bootId }),
+    ...(interfaces.size > 0 && { interfaces: Object.fromEntries(interfaces) }),
   };
+}
+
+/** Accepts only plain names, because they become variables of scripts and playbooks. */
+function parseInterfaces(stdout: string): ReadonlyMap<string, string> {
+  const lines = stdout.matchAll(/^paddock-interface ([0-9a-f:]{17}) ([\w.-]{1,15})$/gmu);
+  return new Map(Array.from(lines, ([, mac = '', name = '']) => [mac, name]));
 }
 
 function parseMounts(lines: readonly (readonly string[])[]): GuestCheck['mounts'] {

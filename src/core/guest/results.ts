@@ -44,6 +44,8 @@ export interface ObservedGuest {
   readonly login?: { readonly loginUid: number; readonly loginGid: number };
   /** Changes whenever the guest's kernel boots. */
   readonly bootId?: string;
+  /** The primary name of each network device, by lower-case MAC address. */
+  readonly interfaces?: { readonly [mac: string]: string };
 }
 
 /** The file in which cloud-init, and the mini test guest, store the instance id. */

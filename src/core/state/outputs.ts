@@ -115,6 +115,8 @@ const guestOutputs = {
   hasMemoryDriver: flag,
   /** The version of the guest kernel, such as `6.12`. */
   kernel: text,
+  /** The guest's primary name for its interface on the private network, such as `enp0s4`. */
+  privateInterface: text,
   /** Digest of the host names that the guest was given. */
   names: text,
   /** Identifies the peer host keys that the control node was given. */

@@ -22,6 +22,7 @@ import {
 } from '../../core/guest/setup.ts';
 import { ignoreKeptClock, isReseedDue, keptClockOutputs } from '../../core/guest/wake.ts';
 import { isWarningOf, storedWarning } from '../../core/guest/warnings.ts';
+import { macAddress } from '../../core/spec/devices.ts';
 import {
   type GuestRecord,
   type GuestStage,
@@ -100,6 +101,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context) => {
       ...(kernel === undefined ? {} : { kernel }),
       ...(possibleCpus === undefined ? {} : { possibleCpus }),
       ...(hasMemoryDriver === undefined ? {} : { hasMemoryDriver }),
+      ...interfaceOutputs(context, ready.value.info),
       ...setupOutputs(desired, outcome.stages),
       ...keptClockOutputs(record, ready.value.info),
       ...(isSeedDelivered && { reseedDue: null }),
@@ -108,6 +110,12 @@ const setUpGuest: Effect<'set_up_guest'> = async (context) => {
     change: updateNode(context.name, recordSetup(context, result.value)),
   });
 };
+
+function interfaceOutputs(context: NodeContext, { interfaces }: GuestInfo): { readonly privateInterface?: string } {
+  const nic = { labId: getLab(context).id, address: getNodeRecord(context).address, nic: 'private' } as const;
+  const privateInterface = interfaces?.[macAddress(nic, context.ports.identifiers.sha256)];
+  return privateInterface === undefined ? {} : { privateInterface };
+}
 
 /** Retries once if the connection drops during setup, because user data can reboot the guest. */
 async function waitAndRunSetup(

@@ -33,6 +33,16 @@ describe('two labs in one process', () => {
     expect(names.map(({ stdout }) => stdout)).toEqual(['meta\n', 'db\n']);
   });
 
+  test('inventory gives the connection variables and the name of the private interface', async () => {
+    const inventory = await kept.inventory();
+    expect(inventory).toEqual(JSON.parse((await cli.run(['inventory', '--json'])).stdout));
+    expect(Object.values(inventory.all.hosts)).toMatchObject([
+      { ansible_port: cli.state().nodes.meta.sshPort, paddock_private_interface: 'private0' },
+    ]);
+    const [{ ssh }] = (await temporary.status()).nodes;
+    expect(Object.values((await temporary.inventory()).all.hosts)).toMatchObject([{ ansible_port: ssh.port }]);
+  });
+
   test('exec and copies keep arguments and data unchanged', async () => {
     const result = await meta.exec(['sh', '-c', 'cat; printf "[%s]" "$@" >&2; exit 3', 'sh', '--json', '', '$x'], {
       input: 'é',

@@ -155,6 +155,14 @@ describe('guest probe output', () => {
     });
   });
 
+  it('lists the interfaces that have plain names', () => {
+    const names = ['enp0s4', 'private0', '{{x}}'];
+    const report = names.map((name, index) => `paddock-interface 52:54:00:00:00:0${index} ${name}\n`).join('');
+    const { interfaces, mounts } = parseGuestCheck(`${testUuid(1)}\n${report}1700000000\n`);
+    expect(interfaces).toEqual({ '52:54:00:00:00:00': 'enp0s4', '52:54:00:00:00:01': 'private0' });
+    expect(mounts).toEqual({});
+  });
+
   it('may contain only the id', () => {
     expect(parseGuestCheck(`${testUuid(1)}\n`)).toEqual({
       instanceId: testUuid(1),
