@@ -169,16 +169,20 @@ async function simulationRows() {
   return rows;
 }
 
-/** Compares the throughput of the switch with that of a kernel bridge. */
+/** Compares the throughput of the switch with that of a kernel bridge at MTU 1500. */
 async function networkRows() {
   if (process.platform !== 'linux' || process.getuid() !== 0) {
     print('skipped node-to-node TCP: its kernel bridge baseline needs root on Linux');
     return [];
   }
   const count = Math.max(2, guests);
-  const { user, bridge } = await runProgram('network', count, guestRounds);
+  const { user, jumbo, bridge } = await runProgram('network', count, guestRounds);
   const name = `node-to-node TCP, ${count} nodes`;
-  return [ratioRow(name, { samples: user, baseline: bridge, target: targets.network, unit: 'MiB/s' })];
+  const common = { baseline: bridge, unit: 'MiB/s' };
+  return [
+    ratioRow(name, { ...common, samples: user, target: targets.network }),
+    ratioRow(`${name}, vm_mtu: 9000`, { ...common, samples: jumbo, target: targets.jumboNetwork }),
+  ];
 }
 
 function writeManifest(count) {

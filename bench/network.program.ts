@@ -2,8 +2,8 @@ import { type Lab, openLab } from '../test/lab/open-lab.ts';
 import { miniManifest, run } from './labs.ts';
 
 /**
- * Measures TCP throughput between two mini nodes, through the switch and through a kernel bridge. The labs alternate,
- * and only one runs at a time. Prints the MiB/s of each round as JSON.
+ * Measures TCP throughput between two mini nodes: through the switch, through the switch with jumbo frames, and through
+ * a kernel bridge. The labs alternate, and only one runs at a time. Prints the MiB/s of each round as JSON.
  */
 const count = Number(process.argv[2]);
 const rounds = Number(process.argv[3]);
@@ -20,11 +20,14 @@ async function transfer(lab: Lab): Promise<number> {
   return mebibytes / (ended - started);
 }
 
-async function measure(network: 'user' | 'bridge'): Promise<number> {
-  const lab = openLab({ manifest: miniManifest(count, network), isolateNetwork: true, isolateHostFiles: true });
+async function measure(network: 'user' | 'bridge', mtu?: number): Promise<number> {
+  const variables = mtu === undefined ? 'vars: {' : `vars: { vm_mtu: ${mtu},`;
+  const manifest = miniManifest(count, network).replace('vars: {', variables);
+  const lab = openLab({ manifest, isolateNetwork: true, isolateHostFiles: true });
   try {
     if (network === 'bridge') await run(lab, ['network', 'install', '--yes']);
     await run(lab, ['up']);
+    if (mtu !== undefined) await run(lab, ['exec', 'n1', '--', 'grep', '-qx', `${mtu}`, '/sys/class/net/private0/mtu']);
     await run(lab, ['exec', 'n0', '--', 'sh', '-c', serve]);
     // The first transfer fills the server's page cache.
     await transfer(lab);
@@ -36,8 +39,10 @@ async function measure(network: 'user' | 'bridge'): Promise<number> {
   }
 }
 
-const rates = { user: [] as number[], bridge: [] as number[] };
+const rates = { user: [] as number[], jumbo: [] as number[], bridge: [] as number[] };
 for (let round = 0; round < rounds; round += 1) {
-  for (const network of ['user', 'bridge'] as const) rates[network].push(await measure(network));
+  rates.user.push(await measure('user'));
+  rates.jumbo.push(await measure('user', 9000));
+  rates.bridge.push(await measure('bridge'));
 }
 process.stdout.write(`${JSON.stringify(rates)}\n`);

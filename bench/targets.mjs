@@ -17,6 +17,7 @@ export const targets = {
   restoreScale: { goal: 8, limit: 12 },
   spread: { goal: 100, limit: 200, unit: 'ms' },
   network: { goal: 0.65, limit: 0.4, higherIsBetter: true },
+  jumboNetwork: { goal: 0.9, limit: 0.6, higherIsBetter: true },
 };
 
 /** Returns `ok`, `missed` (the goal), `broken` (the limit), or `info` for a row without a target. */
