@@ -1,6 +1,7 @@
-// Builds dist/: the launcher (paddock.cjs), the minified bundle (program.cjs), its V8 code cache (program.cache), the
-// network switch (switch.cjs), the library (library.cjs) with its declarations and its worker (worker.cjs), and the
-// lazily loaded chunks for the live view and the HTTP client. THIRD-PARTY-NOTICES.txt covers the bundled packages.
+// Builds dist/: the launchers (paddock.cjs, paddock-inventory.cjs), the minified bundle (program.cjs), its V8 code cache
+// (program.cache), the network switch (switch.cjs), the library (library.cjs) with its declarations and its worker
+// (worker.cjs), and the lazily loaded chunks for the live view and the HTTP client.
+// THIRD-PARTY-NOTICES.txt covers the bundled packages.
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, readFileSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { chmod, writeFile } from 'node:fs/promises';
@@ -12,9 +13,13 @@ const chunks = [
   { entry: 'src/ui/tui/live-view.tsx', file: 'tui.mjs', name: 'openLiveView' },
   { entry: 'src/host/images/undici.ts', file: 'http.mjs', name: 'createDispatcher' },
 ];
+const executables = [
+  { entry: 'src/main.ts', name: 'paddock' },
+  { entry: 'src/inventory.ts', name: 'paddock-inventory' },
+];
 const notices = 'THIRD-PARTY-NOTICES.txt';
 const outputs = [
-  'paddock.cjs',
+  ...executables.map(({ name }) => `${name}.cjs`),
   'program.cjs',
   'program.cache',
   'switch.cjs',
@@ -58,8 +63,10 @@ function isFresh() {
 function linkForNpx() {
   const bins = join(root, 'node_modules', '.bin');
   if (!existsSync(bins)) return;
-  rmSync(join(bins, 'paddock'), { force: true });
-  symlinkSync('../../dist/paddock.cjs', join(bins, 'paddock'));
+  for (const { name } of executables) {
+    rmSync(join(bins, name), { force: true });
+    symlinkSync(`../../dist/${name}.cjs`, join(bins, name));
+  }
 }
 
 async function build() {
@@ -136,13 +143,15 @@ async function build() {
   rmSync(join(root, 'dist'), { recursive: true, force: true });
   const loader = join(root, '.cache', 'build', 'load-program.cjs');
   const bundles = await Promise.all([
-    bundle({
-      ...commonjs,
-      entryPoints: ['src/main.ts'],
-      outfile: 'dist/paddock.cjs',
-      define,
-      banner: { js: '#!/usr/bin/env node' },
-    }),
+    ...executables.map(({ entry, name }) =>
+      bundle({
+        ...commonjs,
+        entryPoints: [entry],
+        outfile: `dist/${name}.cjs`,
+        define,
+        banner: { js: '#!/usr/bin/env node' },
+      }),
+    ),
     bundle({ ...commonjs, entryPoints: ['src/backends/switch/main.ts'], outfile: 'dist/switch.cjs' }),
     bundle({ ...commonjs, entryPoints: ['src/backends/relay/main.ts'], outfile: 'dist/relay.cjs' }),
     // One CommonJS file serves both `import` and `require`, so there is only one PaddockError class.
@@ -182,7 +191,7 @@ async function build() {
   await writeFile(join(dirname(loader), 'metafiles.json'), JSON.stringify(metafiles));
   await writeFile(join(root, 'dist', notices), renderNotices(root, metafiles));
   copyFileSync(join(root, 'src', 'library', 'public-api.ts'), join(root, 'dist', 'library.d.cts'));
-  await chmod(join(root, 'dist', 'paddock.cjs'), 0o755);
+  for (const { name } of executables) await chmod(join(root, 'dist', `${name}.cjs`), 0o755);
   compile(loader);
   linkForNpx();
 }

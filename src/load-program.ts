@@ -9,6 +9,7 @@ import { Script } from 'node:vm';
 export interface Program {
   readonly runProgram: (argv: readonly string[]) => Promise<number>;
   readonly runWorker: () => Promise<void>;
+  readonly runInventory: (argv: readonly string[]) => Promise<number>;
 }
 
 export interface LoadedProgram extends Program {
@@ -51,10 +52,11 @@ export function loadProgram(directory: string): LoadedProgram {
   // The bundle requires only built-in modules, so it can skip the slower CommonJS loader.
   const requireBuiltin = (name: string): unknown => process.getBuiltinModule(name);
   wrapper(module.exports, requireBuiltin, module, filename, directory, importBeside);
-  const { runProgram, runWorker } = module.exports as Program;
+  const { runProgram, runWorker, runInventory } = module.exports as Program;
   return {
     runProgram,
     runWorker,
+    runInventory,
     usesCache: script.cachedDataRejected === false,
     createCodeCache() {
       const payload = script.createCachedData();

@@ -12,6 +12,12 @@ export async function runWorker(): Promise<void> {
   await serveCall(handleSignals());
 }
 
+/** Answers one request from Ansible, and returns the exit status. */
+export async function runInventory(argv: readonly string[]): Promise<number> {
+  const { runInventoryScript } = await import('./cli/inventory-script.ts');
+  return runInventoryScript(argv, process);
+}
+
 function handleSignals(): AbortController {
   const stop = new AbortController();
   // A signal stops the command at its next safe point and leaves the VMs running.

@@ -14,6 +14,9 @@ import type { Console, Hypervisor } from '../ports/backend.ts';
 import type { HostPackages, Identifiers, LogFiles, ManifestFiles, Processes, ScriptFiles } from '../ports/host.ts';
 import type { StateStore } from '../ports/state.ts';
 
+/** Ansible passes no options to an inventory script, so this variable takes the place of `-f`. */
+export const manifestVariable = 'PADDOCK_INVENTORY_MANIFEST';
+
 /** The inputs that locate a lab. */
 export interface LabLocation {
   readonly env: { readonly [name: string]: string | undefined };

@@ -32,6 +32,8 @@ function expectInstalls(spec: string, prefix: string) {
   expect(paddock('--version')).toBe(`${version}\n`);
   paddock('init');
   expect(JSON.parse(paddock('plan', '--json'))).toMatchObject({ nodes: [{ outcome: 'create' }] });
+  const inventory = run(work, join(prefix, 'bin', 'paddock-inventory'), ['--list']);
+  expect(JSON.parse(inventory).all.hosts).toHaveLength(1);
 }
 
 function run(cwd: string, program: string, args: string[]): string {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { AnsibleHost } from '../../core/guest/ansible.ts';
 import { checkSshPath } from '../../core/guest/ssh.ts';
+import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { LabHost, SshConfigPorts } from '../../engine/commands/access.ts';
@@ -107,15 +108,20 @@ export async function readInventory({ file }: ManifestRequest, context: Operatio
   const manifest = await loadManifest(ports.value, { file: file ?? (await lastManifestPath(ports.value, cwd)), cwd });
   if (!manifest.ok) return manifest;
 
+  const hosts = await ansibleHosts(manifest.value.desired, state);
+  return ok({ hosts, loginKey: layout.absolute(labPaths.loginKey), knownHosts: layout.absolute(labPaths.knownHosts) });
+}
+
+/** Pairs each host of the manifest with the connection to its node. Without a state, no host has a connection. */
+export async function ansibleHosts({ nodes }: ResolvedLab, state: LabState | null): Promise<readonly AnsibleHost[]> {
   const { sshConfigHosts } = await import('../../engine/commands/access.ts');
   const connections = sshConfigHosts(state);
-  const hosts = manifest.value.desired.nodes.map(({ hostKey, spec }) => ({
+  return nodes.map(({ hostKey, spec }) => ({
     hostKey,
     address: spec.address,
     connection: connections.find(({ names }) => names[0] === spec.name) ?? null,
-    privateInterface: state.nodes[spec.name]?.guestSetup.outputs.privateInterface ?? undefined,
+    privateInterface: state?.nodes[spec.name]?.guestSetup.outputs.privateInterface ?? undefined,
   }));
-  return ok({ hosts, loginKey: layout.absolute(labPaths.loginKey), knownHosts: layout.absolute(labPaths.knownHosts) });
 }
 
 /** Locates the user's SSH configuration file. */

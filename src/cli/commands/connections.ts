@@ -62,6 +62,7 @@ export const sshConfigCommand: Command = {
 export const inventoryCommand: Command = {
   name: 'inventory',
   summary: 'Print an Ansible inventory with connection variables',
+  details: 'Saved output goes stale. For ansible.cfg, use the dynamic inventory paddock-inventory instead.',
   arguments: [],
   options: [{ ...fileOption, description: 'Manifest, or - for stdin (default: the last applied manifest)' }],
   examples: ['paddock inventory', 'paddock inventory -f pigsty.yml'],

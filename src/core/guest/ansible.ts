@@ -29,7 +29,7 @@ export function renderConnectionInventory(inventory: ConnectionInventory): strin
   const document = new Document(inventory, { schema: 'yaml-1.1' });
   visit(document, {
     Scalar(key, scalar) {
-      if (key !== 'value' || typeof scalar.value !== 'string' || !scalar.value.includes('{')) return;
+      if (key !== 'value' || !mayBeTemplate(scalar.value)) return;
       scalar.tag = '!unsafe';
       scalar.type = Scalar.QUOTE_DOUBLE;
     },
@@ -37,26 +37,73 @@ export function renderConnectionInventory(inventory: ConnectionInventory): strin
   return document.toString({ lineWidth: 0 }).trimEnd();
 }
 
+/** The contents of the dynamic inventory. */
+export interface DynamicInventory {
+  /** Null if the hosts are unknown. */
+  readonly lab: { readonly hosts: readonly AnsibleHost[]; readonly files: SshFiles } | null;
+  /** Also makes the hosts that are not listed unreachable, because the list may be incomplete. */
+  readonly blocksOtherHosts: boolean;
+}
+
+/** The answer of an inventory script to `--list`. With `_meta`, Ansible does not ask for each host. */
+export function scriptInventory(inventory: DynamicInventory): object {
+  const hosts = Object.entries(listedHosts(inventory));
+  return {
+    all: { hosts: hosts.map(([name]) => name), vars: inventory.blocksOtherHosts ? blockedByDefault : {} },
+    _meta: { hostvars: Object.fromEntries(hosts.map(([name, variables]) => [name, markUnsafe(variables)])) },
+  };
+}
+
+/** The answer of an inventory script to `--host NAME`. */
+export function scriptHostVariables(inventory: DynamicInventory, name: string): object {
+  const variables = new Map(Object.entries(listedHosts(inventory))).get(name);
+  return markUnsafe(variables ?? (inventory.blocksOtherHosts ? blockedByDefault : {}));
+}
+
+function listedHosts({ lab }: DynamicInventory): ConnectionInventory['all']['hosts'] {
+  return lab === null ? {} : connectionInventory(lab.hosts, lab.files).all.hosts;
+}
+
+/** The JSON form of the `!unsafe` tag. */
+function markUnsafe(variables: Variables): object {
+  return Object.fromEntries(
+    Object.entries(variables).map(([name, value]) => [
+      name,
+      mayBeTemplate(value) ? { __ansible_unsafe: value } : value,
+    ]),
+  );
+}
+
+function mayBeTemplate(value: unknown): boolean {
+  return typeof value === 'string' && value.includes('{');
+}
+
+const loopbackRoute = {
+  ansible_connection: 'ssh',
+  ansible_ssh_host: '127.0.0.1',
+  // These clear a jump host or a password that is meant for the real machines.
+  ansible_ssh_common_args: '',
+  ansible_ssh_extra_args: '',
+  ansible_ssh_pass: '',
+  ansible_ssh_password: '',
+};
+
+const blockedRoute = { ...loopbackRoute, ansible_ssh_args: '-F /dev/null -o ProxyCommand=false' };
+
+/** Any group or host can override a variable of `all`. ssh also refuses port 0, so one override is not enough. */
+const blockedByDefault = { ...blockedRoute, ansible_ssh_port: 0 };
+
 /**
  * Ansible's SSH plugin prefers each `ansible_ssh_*` variable to its short form. Setting the long forms therefore also
  * overrides `host_vars/` files, which outrank every inventory file.
  */
 function hostVariables({ address, connection, privateInterface }: AnsibleHost, files: SshFiles): Variables {
-  const route = {
-    ansible_connection: 'ssh',
+  // Without an entry, Ansible would dial the inventory address on the real network.
+  if (connection === null) return { ...blockedRoute, ansible_host: address };
+  return {
+    ...loopbackRoute,
     // Playbooks use ansible_host as the address between nodes. SSH dials ansible_ssh_host.
     ansible_host: address,
-    ansible_ssh_host: '127.0.0.1',
-    // These clear a jump host or a password that is meant for the real machines.
-    ansible_ssh_common_args: '',
-    ansible_ssh_extra_args: '',
-    ansible_ssh_pass: '',
-    ansible_ssh_password: '',
-  };
-  // Without an entry, Ansible would dial the inventory address on the real network.
-  if (connection === null) return { ...route, ansible_ssh_args: '-F /dev/null -o ProxyCommand=false' };
-  return {
-    ...route,
     ansible_port: connection.port,
     ansible_ssh_port: connection.port,
     ansible_user: connection.user,

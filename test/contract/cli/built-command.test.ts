@@ -30,6 +30,7 @@ describe('the built command', () => {
       'http.mjs',
       'library.cjs',
       'library.d.cts',
+      'paddock-inventory.cjs',
       'paddock.cjs',
       'program.cache',
       'program.cjs',

@@ -1,0 +1,101 @@
+// Finds the hosts for the dynamic inventory. This never fails: Ansible would go on with the static inventory alone, and
+// dial its addresses on the real network.
+import { existsSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
+import type { DynamicInventory } from '../core/guest/ansible.ts';
+import { checkSshPath } from '../core/guest/ssh.ts';
+import type { LabState } from '../core/state/model.ts';
+import { labPaths } from '../core/state/paths.ts';
+import { composeReadOnly, composeState, directories } from './compose.ts';
+import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLab } from './environment.ts';
+import { lastManifest, lastManifestPath, loadManifest } from './manifest.ts';
+import { describeException } from './open-context.ts';
+import { ansibleHosts } from './operations/connections.ts';
+import { selectLab } from './select-lab.ts';
+
+export interface InventoryReport {
+  readonly inventory: DynamicInventory;
+  /** The reasons why every host is unreachable. A lab that has not been created is no failure. */
+  readonly failures: readonly Failure[];
+}
+
+type Caller = Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams'>;
+
+export async function readDynamicInventory(caller: Caller): Promise<InventoryReport> {
+  try {
+    return await readHosts(caller);
+  } catch (error) {
+    return blockAll([failure('internal_error', { problem: describeException(error).problem })]);
+  }
+}
+
+async function readHosts(caller: Caller): Promise<InventoryReport> {
+  const { env, cwd } = caller;
+  const named = env[manifestVariable] ?? '';
+  const file = named === '' ? null : resolve(cwd ?? '/', named);
+  const selected = await selectLab({ env, cwd, file, home: null, lab: null, allowNew: true });
+  if (!selected.ok) return blockAll(selected.failures);
+  const environment: Environment = {
+    ...caller,
+    home: null,
+    selected: selected.value,
+    openEvents: () => Promise.resolve({ emit: () => undefined }),
+  };
+  const ports = composeReadOnly(environment);
+  if (!ports.ok) return blockAll(ports.failures);
+
+  const state = await readOwnState(ports.value, selected.value, { cwd, file });
+  const lab = state.ok ? state.value : null;
+  const failures = state.ok ? [] : state.failures;
+  const path = file ?? (lab === null ? null : await lastManifestPath(ports.value, cwd));
+  const manifest = await loadManifest(ports.value, { file: path, cwd });
+  if (!manifest.ok) return blockAll([...failures, ...manifest.failures]);
+  const directory = composeState(environment);
+  if (!directory.ok) return blockAll(directory.failures);
+
+  const { layout } = directory.value;
+  const files = { loginKey: layout.absolute(labPaths.loginKey), knownHosts: layout.absolute(labPaths.knownHosts) };
+  // If the lab was applied from another file than the project's manifest, Ansible may be reading either of them.
+  const isAmbiguous = file === null && path !== null && selected.value.manifest !== null;
+  const hosts = await ansibleHosts(manifest.value.desired, lab);
+  return { inventory: { lab: { hosts, files }, blocksOtherHosts: !state.ok || isAmbiguous }, failures };
+}
+
+function blockAll(failures: readonly Failure[]): InventoryReport {
+  return { inventory: { lab: null, blocksOtherHosts: true }, failures };
+}
+
+/** Returns null if the lab has not been created. Fails if a playbook that runs from here must not reach the lab. */
+async function readOwnState(
+  ports: ReadOnlyPorts,
+  { name, home, project, selectedBy }: SelectedLab,
+  { cwd, file }: { readonly cwd: string | null; readonly file: string | null },
+): Promise<Result<LabState | null>> {
+  const state = await ports.store.read();
+  if (!state.ok) return state;
+  if (!state.value?.lab) return ok(null);
+  const usable = checkSshPath(home);
+  if (!usable.ok) return usable;
+  if (selectedBy !== 'directory' || name === null || project === null) return state;
+  if (file !== null && directories.realPath(dirname(file)) === project) return state;
+  if (cwd !== null && (await isInProject(ports, cwd, project))) return state;
+  const problem = `lab ${name} belongs to ${project}. To create a lab for this project, run paddock up --lab NAME. To use lab ${name} from here, set PADDOCK_LAB=${name}`;
+  return fail(failure('usage_error', { problem }));
+}
+
+/**
+ * Stricter than the CLI, which uses the default lab outside every project: the script cannot see which inventory Ansible
+ * reads. A manifest below the project directory starts another project, as in a Git worktree.
+ */
+async function isInProject({ store }: ReadOnlyPorts, cwd: string, project: string): Promise<boolean> {
+  const ancestors = directories.ancestorsOf(directories.realPath(cwd));
+  const depth = ancestors.indexOf(project);
+  if (depth <= 0) return depth === 0;
+  const applied = await lastManifest(store);
+  for (const directory of ancestors.slice(0, depth)) {
+    if ((await directories.findManifest(directory)) !== null) return false;
+    if (applied !== null && existsSync(join(directory, basename(applied.path)))) return false;
+  }
+  return true;
+}

@@ -1,0 +1,53 @@
+// The `paddock-inventory` executable, which implements Ansible's protocol for inventory scripts.
+import type { Writable } from 'node:stream';
+import { readDynamicInventory } from '../api/dynamic-inventory.ts';
+import { manifestVariable } from '../api/environment.ts';
+import { scriptHostVariables, scriptInventory } from '../core/guest/ansible.ts';
+import { commandFailureJson, failureLines } from '../ui/errors.ts';
+
+const usage = `Usage: paddock-inventory --list | --host NAME
+
+A dynamic inventory that connects Ansible to the lab. List it after the manifest in ansible.cfg.
+The working directory, PADDOCK_LAB or PADDOCK_HOME selects the lab. ${manifestVariable} names the manifest.`;
+
+/** Returns the exit status, which is 0 for every request that Ansible makes. */
+export async function runInventoryScript(argv: readonly string[], process: NodeJS.Process): Promise<number> {
+  const [option, host] = argv;
+  if (argv.length === 1 && (option === '--help' || option === '-h')) return print(process.stdout, usage);
+  if (!(option === '--list' && argv.length === 1) && !(option === '--host' && argv.length === 2)) {
+    await print(process.stderr, usage);
+    return 2;
+  }
+
+  const { inventory, failures } = await readDynamicInventory({
+    env: process.env,
+    cwd: workingDirectory(process),
+    signal: new AbortController().signal,
+    streams: process,
+  });
+  if (failures.length > 0) {
+    const described = commandFailureJson(failures, { file: null, home: null });
+    const lines = failureLines(described.failures, described.next);
+    await print(process.stderr, ['paddock-inventory: all hosts are marked unreachable', ...lines].join('\n'));
+  }
+  const json = host === undefined ? scriptInventory(inventory) : scriptHostVariables(inventory, host);
+  return print(process.stdout, JSON.stringify(json, null, 2));
+}
+
+function workingDirectory(process: NodeJS.Process): string | null {
+  try {
+    return process.cwd();
+  } catch {
+    return null;
+  }
+}
+
+/** Waits until a pipe has taken the whole text, and returns an exit status. */
+function print(stream: Writable, text: string): Promise<number> {
+  return new Promise((resolve) => {
+    stream.on('error', () => undefined);
+    stream.write(`${text}\n`, (error) => {
+      resolve(error ? 1 : 0);
+    });
+  });
+}
