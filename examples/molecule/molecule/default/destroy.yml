@@ -1,0 +1,13 @@
+- name: Destroy the lab
+  hosts: localhost
+  gather_facts: false
+  tasks:
+    - name: Delete the nodes and their disks
+      ansible.builtin.command:
+        argv: [paddock, purge, --yes]
+      changed_when: true
+
+    - name: Delete the instance configuration
+      ansible.builtin.file:
+        path: "{{ molecule_instance_config }}"
+        state: absent

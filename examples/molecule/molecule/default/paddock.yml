@@ -1,0 +1,7 @@
+all:
+  vars:
+    vm_image: local-debian # paddock image build debian
+    vm_cpu: 2
+    vm_mem: 1GiB
+  hosts:
+    web: { ansible_host: 10.10.10.10 }
