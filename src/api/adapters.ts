@@ -11,6 +11,7 @@ import { createManifestFiles } from '../host/files/inputs.ts';
 import { createScriptFiles } from '../host/files/scripts.ts';
 import { createImageStore } from '../host/images/store.ts';
 import { createHostNetwork } from '../host/network/devices.ts';
+import { createStepHost } from '../host/provision/step-host.ts';
 import { createGuest } from '../host/ssh/guest.ts';
 import { createLabDirectory, socketDirectory } from '../host/state/lab-directory.ts';
 import { createLogFiles } from '../host/state/logs.ts';
@@ -76,6 +77,7 @@ export function createAdapters(
       scriptsDirectory: join(assets, 'guest'),
       terminal: { stdin: stdin.isTTY === true, stdout: stdout.isTTY === true },
     }),
+    stepHost: createStepHost(programs, env),
     packages: createHostPackages({
       ...host,
       programs,

@@ -7,6 +7,7 @@ import { resolveManifest } from '../core/manifest/resolve.ts';
 import { isFilePath } from '../core/manifest/value-readers.ts';
 import { varsOwners, withVarsFiles } from '../core/manifest/vars-files.ts';
 import type { PlanSource } from '../core/plan/model.ts';
+import type { InventorySource } from '../core/provision/model.ts';
 import type { ShareSpec } from '../core/spec/spec.ts';
 import { existingNodeNames, type GroupMembers, recordedGroups, restrictGroups } from '../core/state/groups.ts';
 import type { LabHost } from '../engine/commands/access.ts';
@@ -25,6 +26,7 @@ export interface LoadedManifest {
   readonly desired: ResolvedLab;
   readonly source: PlanSource;
   readonly groups: GroupMembers;
+  readonly inventory: InventorySource;
   /** Bytes of the user-data files, by their SHA-256. */
   readonly userData: ReadonlyMap<string, Uint8Array>;
 }
@@ -65,6 +67,7 @@ export async function loadManifest(
     desired: withAbsoluteUserData(withUserData(absolute.value, userData.value), folder),
     source,
     groups: resolved.value.groups,
+    inventory: { directory: (await manifests.expandPath('.', folder)) ?? '/', path, text },
     userData: new Map([...userData.value.values()].map(({ sha256: digest, bytes }) => [digest, bytes])),
   });
 }

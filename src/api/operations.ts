@@ -8,6 +8,7 @@ import * as connections from './operations/connections.ts';
 import * as host from './operations/host.ts';
 import * as inspect from './operations/inspect.ts';
 import * as nodes from './operations/nodes.ts';
+import { provision } from './operations/provision.ts';
 
 const table = {
   validate: apply.validate,
@@ -52,7 +53,8 @@ const table = {
   session: access.runSession,
   console: access.attachConsole,
   cp: access.copy,
-  provision: access.provision,
+  provision,
+  'provision script': access.provision,
   proxy: access.serveProxy,
   'ssh-config': connections.readSshConfig,
   'ssh-config install': connections.installSshConfig,

@@ -5,6 +5,7 @@ import type { Notice } from '../core/manifest/diagnostics.ts';
 import { expandGroups } from '../core/manifest/groups.ts';
 import { blockedBy } from '../core/plan/planner.ts';
 import type { Plan } from '../core/plan/model.ts';
+import type { HostEnvironment } from '../core/provision/settings.ts';
 import { isOutdatedState } from '../core/recovery/adopt.ts';
 import { operationNote } from '../core/report/history.ts';
 import { cacheNotices, lockNotices, type SharingNode } from '../core/spec/share-semantics.ts';
@@ -18,10 +19,13 @@ import { checkPlanImages, type ImageLookup } from '../engine/preflight/images.ts
 import { checkShareTransport, type TransportPorts } from '../engine/preflight/share-transport.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import { loadManifestOrApplied, type ManifestLocation } from './manifest.ts';
+import { loadProvisioning } from './provisioning.ts';
 
 interface PlanOptions extends ManifestLocation {
   /** The names of the nodes or groups to plan, or null for all nodes. */
   readonly scope: readonly string[] | null;
+  /** Supplies the host's proxy variables. */
+  readonly env?: HostEnvironment;
 }
 
 export interface LabPlan extends Awaited<ReturnType<typeof checkPlanImages>> {
@@ -33,7 +37,10 @@ export interface LabPlan extends Awaited<ReturnType<typeof checkPlanImages>> {
 type SharePorts = TransportPorts & Pick<ImageLookup, 'resources'>;
 
 /** Compares a manifest with the lab, without locking or changing anything. */
-export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: PlanOptions): Promise<Result<LabPlan>> {
+export async function planLab(
+  ports: ReadOnlyPorts,
+  { scope, env = {}, ...location }: PlanOptions,
+): Promise<Result<LabPlan>> {
   const state = await readCurrentState(ports);
   if (!state.ok) return state;
   const labState = state.value;
@@ -48,7 +55,15 @@ export async function planLab(ports: ReadOnlyPorts, { scope, ...location }: Plan
   const { desired, source, groups } = manifest.value;
   const selected = expandGroups(scope, groups, labState);
   if (!selected.ok) return selected;
-  const plan = computePlan(ports, { desired, source, state: labState, scope: selected.value });
+  const provisioning = await loadProvisioning(ports, manifest.value, env);
+  if (!provisioning.ok) return provisioning;
+  const plan = computePlan(ports, {
+    desired,
+    source,
+    provisioning: provisioning.value,
+    state: labState,
+    scope: selected.value,
+  });
   if (!plan.ok) return plan;
 
   // `up` refuses to create a node over an orphaned VM or disk, so the plan reports the same conflict.

@@ -10,6 +10,7 @@ export type WorkerOperation =
   | 'resize'
   | 'reload'
   | 'recreate'
+  | 'provision'
   | 'start'
   | 'stop'
   | 'restart'

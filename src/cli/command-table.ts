@@ -1,6 +1,7 @@
 // The list of all CLI commands.
 import type { Command } from './command.ts';
-import { consoleCommand, cpCommand, execCommand, provisionCommand, sshCommand } from './commands/access.ts';
+import { consoleCommand, cpCommand, execCommand, sshCommand } from './commands/access.ts';
+import { provisionCommand } from './commands/provision.ts';
 import {
   planCommand,
   recreateCommand,

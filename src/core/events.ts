@@ -6,6 +6,18 @@ import type { ActionKind } from './plan/actions.ts';
 import type { StepState } from './state/step-status.ts';
 import type { Warning } from './warnings/catalog.ts';
 
+/** `following`: an earlier command started the step. */
+export type StepPhase =
+  | 'running'
+  | 'following'
+  | 'rebooting'
+  | 'done'
+  | 'rebooted'
+  | 'failed'
+  | 'unknown'
+  | 'unfinished'
+  | 'pending';
+
 /** Events are for display only and never affect what a command does. */
 export type Event =
   | { readonly kind: 'note'; readonly text: string }
@@ -43,6 +55,14 @@ export type Event =
         | 'error'
         | 'not_started';
       readonly detail: string | null;
+    }
+  | { readonly kind: 'provision_step'; readonly node: NodeName; readonly step: string; readonly phase: StepPhase }
+  /** One line, with secrets hidden. A playbook has several nodes. */
+  | {
+      readonly kind: 'provision_output';
+      readonly nodes: readonly NodeName[];
+      readonly step: string;
+      readonly text: string;
     }
   | { readonly kind: 'node_failed'; readonly node: NodeName; readonly failure: Failure }
   | { readonly kind: 'operation_closed'; readonly operationId: Uuid; readonly status: string };

@@ -69,6 +69,18 @@ export interface ApplyOptions extends NodeOptions, ParallelOptions {
   readonly expectPlan?: string | undefined;
 }
 
+export interface StepOptions {
+  /** With `false`, the steps of `vm_provision` stay pending. */
+  readonly provision?: boolean | undefined;
+}
+
+export interface ProvisionOptions extends NodeOptions, ParallelOptions {
+  /** Runs only this step, even if it has run before. */
+  readonly step?: string | undefined;
+  /** Records `step` as done without running it. */
+  readonly markDone?: boolean | undefined;
+}
+
 /** A call that deletes data needs `yes` or `approve`. */
 export interface ApprovalOptions extends CallOptions {
   readonly yes?: boolean | undefined;
@@ -93,10 +105,12 @@ export interface Lab extends AsyncDisposable {
   readonly home: string;
   plan(options?: NodeOptions): Promise<Plan>;
   status(options?: NodeOptions): Promise<Status>;
-  up(options?: ApplyOptions): Promise<Operation>;
+  up(options?: ApplyOptions & StepOptions): Promise<Operation>;
   resize(options?: ApplyOptions & { readonly restart?: boolean }): Promise<Operation>;
-  reload(options?: ApplyOptions & { readonly shares?: boolean }): Promise<Operation>;
-  recreate(options?: ApplyOptions & ApprovalOptions): Promise<Operation>;
+  reload(options?: ApplyOptions & StepOptions & { readonly shares?: boolean }): Promise<Operation>;
+  recreate(options?: ApplyOptions & StepOptions & ApprovalOptions): Promise<Operation>;
+  /** Runs the pending steps of the manifest. */
+  provision(options?: ProvisionOptions): Promise<Operation>;
   start(options?: NodeOptions & ParallelOptions): Promise<Operation>;
   stop(options?: NodeOptions & ParallelOptions & { readonly force?: boolean }): Promise<Operation>;
   restart(options?: NodeOptions & ParallelOptions): Promise<Operation>;
@@ -160,6 +174,20 @@ export interface Plan {
     readonly settled: boolean;
     readonly obstacles: readonly { readonly reason: string; readonly message: string }[];
   }[];
+  /** Absent if the manifest has no steps. */
+  readonly steps?: readonly Step[] | undefined;
+}
+
+export interface Step {
+  readonly name: string;
+  readonly nodes: readonly {
+    readonly name: string;
+    readonly status: 'pending' | 'running' | 'done' | 'changed' | 'failed' | 'unknown';
+    /** In an operation: whether the call ran the step. */
+    readonly ran?: boolean;
+    /** In a plan: whether `up` would run the step. */
+    readonly willRun?: boolean;
+  }[];
 }
 
 export interface Status {
@@ -177,7 +205,7 @@ export interface Status {
 }
 
 export interface Operation {
-  /** Null if there was nothing to do. */
+  /** Null if no node had to be changed. Provisioning steps are not part of an operation. */
   readonly operationId: string | null;
   readonly nodes: readonly {
     readonly name: string;
@@ -187,6 +215,8 @@ export interface Operation {
     readonly state: 'running' | 'stopped' | 'suspended' | 'destroyed' | 'pending' | 'error' | 'unknown';
     readonly warnings: readonly string[];
   }[];
+  /** Absent if no step concerns the nodes. */
+  readonly provisioning?: { readonly steps: readonly Step[] } | undefined;
 }
 
 export interface Inventory {
@@ -224,4 +254,11 @@ export type LabEvent =
       readonly progress: { readonly receivedBytes: number; readonly totalBytes: number | null };
     }
   | { readonly kind: 'step_changed'; readonly node: string; readonly action: string; readonly state: string }
+  | { readonly kind: 'provision_step'; readonly node: string; readonly step: string; readonly phase: string }
+  | {
+      readonly kind: 'provision_output';
+      readonly nodes: readonly string[];
+      readonly step: string;
+      readonly text: string;
+    }
   | { readonly kind: 'node_finished'; readonly node: string; readonly result: string };

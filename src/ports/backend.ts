@@ -8,8 +8,9 @@ import type { PackageAdvice } from '../core/spec/host-tools.ts';
 import type { ShareProcess, ShareServer } from '../core/spec/shares.ts';
 import type { NodeSpec, PortForward } from '../core/spec/spec.ts';
 import type { AcceleratorReport, DiskStall, KvmProblem, VmExit, VmSockets } from '../core/spec/vm.ts';
-import type { MachineRecord, ProcessIdentity } from '../core/state/model.ts';
+import type { MachineRecord } from '../core/state/model.ts';
 import type { Running } from '../core/state/permits.ts';
+import type { ProcessIdentity } from '../core/state/process-identity.ts';
 import type { SavedMemory, SavedVm } from '../core/state/saved-vm.ts';
 
 /** A VM backend. Methods that change a lab take a `Running` permit, which proves that their step is committed. */

@@ -4,6 +4,7 @@ import type { Result } from '../core/errors/result.ts';
 import type { GuestScript } from '../core/guest/commands.ts';
 import type { ObservedGuest } from '../core/guest/results.ts';
 import type { Forwarding } from '../core/guest/session.ts';
+import type { StepEnd, StepLaunch } from '../core/provision/launch.ts';
 
 /** Guest access over the system's SSH client. Host keys are always pinned, never trusted on first use. */
 export interface Guest {
@@ -43,6 +44,12 @@ export interface Guest {
    * and `interrupted` on abort. On disconnect, the guest kills the script's whole session.
    */
   provision(target: GuestTarget, run: GuestProvisionRequest): Promise<Result<number>>;
+  /**
+   * Starts, follows or cancels an attempt of a provisioning step, and waits for its end. The step outlives the
+   * connection. Following an attempt that has not started prevents its start. Fails with `guest_not_ready` if the
+   * connection is lost, with `guest_script_refused`, or with `interrupted` on abort.
+   */
+  runStep(target: GuestTarget, request: StepRequest): Promise<Result<StepEnd>>;
   /** Copies files, or fails with `copy_failed`. Files copied before a failure or abort remain. */
   copy(target: GuestTarget, options: CopyOptions): Promise<Result<void>>;
   /**
@@ -142,6 +149,14 @@ export interface GuestProvisionRequest {
   readonly timeoutSeconds: number;
   readonly signal: AbortSignal;
   readonly onOutput: (output: GuestOutput) => Promise<void>;
+}
+
+export interface StepRequest {
+  readonly id: string;
+  readonly work: StepLaunch | 'follow' | 'cancel';
+  readonly signal: AbortSignal;
+  /** Receives stdout and stderr as one stream. */
+  readonly onOutput: (text: string) => void;
 }
 
 export interface CopyOptions {

@@ -10,7 +10,7 @@ import type { VarsFile, VarsOwners } from '../core/manifest/vars-files.ts';
 import type { ImageLock } from '../core/recovery/evidence.ts';
 import type { NeededTool, ToolHost } from '../core/spec/host-tools.ts';
 import type { Protocol } from '../core/spec/spec.ts';
-import type { ProcessIdentity } from '../core/state/model.ts';
+import type { ProcessIdentity } from '../core/state/process-identity.ts';
 
 /**
  * Runs programs without a shell, in `cwd` or `/`. Their environment is limited to PATH, HOME, USER, LOGNAME, TMPDIR,

@@ -126,6 +126,7 @@ const manifestCommands = new Set([
   'resize',
   'reload',
   'recreate',
+  'provision',
   'inventory',
   'network install',
   'hosts install',

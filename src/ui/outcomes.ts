@@ -55,7 +55,9 @@ interface Repeated {
   readonly options: RetryOptions;
 }
 
-export type RetryOptions = { readonly [Name in keyof typeof retryFlags | 'wait' | 'parallel']?: unknown };
+export type RetryOptions = {
+  readonly [Name in keyof typeof retryFlags | 'wait' | 'parallel' | 'provision' | 'step']?: unknown;
+};
 
 interface ReportContext extends SuggestionContext, Repeated {
   /** The path of the operation's saved manifest. Present only for commands that read a manifest. */
@@ -80,6 +82,7 @@ const manualRepairReasons: ReadonlySet<Reason> = new Set<Reason>([
   'guest_identity',
   'disk_deleted',
   'guest_unwritten',
+  'step_outcome_unknown',
 ]);
 
 export function success(output: Output): Outcome {
@@ -140,6 +143,8 @@ export function repeatedFlags(options: RetryOptions): readonly string[] {
   const names = Object.keys(retryFlags) as (keyof typeof retryFlags)[];
   const flags: string[] = names.filter((name) => options[name] === true).map((name) => retryFlags[name]);
   if (options.wait === false) flags.push('--no-wait');
+  if (options.provision === false) flags.push('--no-provision');
+  if (typeof options.step === 'string') flags.push('--step', options.step);
   if (typeof options.parallel === 'number') flags.push('--parallel', String(options.parallel));
   return flags;
 }
@@ -156,6 +161,11 @@ export function retryCommand(
   if (command === 'purge' || options.deletePersistent === true) return args;
   // The nodes of a snapshot succeed or fail together.
   if (command.startsWith('snapshot ')) return [...args, ...names];
+  // The remaining steps must run in order on all nodes. After a step has failed, repeating `recreate` or `reload` would
+  // replace or restart nodes for nothing.
+  if (report.provisioning !== undefined && (command === 'up' || hasCompleteSteps(report)))
+    return command === 'up' || command === 'provision' ? [...args, ...names] : ['up', ...names];
+
   const unfinished = unfinishedNodes(report);
   const originalScope = command === 'resize' && names.length === 0 ? ['--all'] : names;
   return [
@@ -190,6 +200,10 @@ function suggestedByFailures(failures: readonly Failure[]): readonly NextCommand
 
 function needsManualRepair(failure: Failure): boolean {
   return manualRepairReasons.has(failure.reason) || ('remedy' in failure && failure.remedy === null);
+}
+
+function hasCompleteSteps({ steps }: OperationReport): boolean {
+  return steps.every(({ state }) => state === 'complete');
 }
 
 function unfinishedNodes({ nodes, failures }: OperationReport): readonly string[] {

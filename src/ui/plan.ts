@@ -17,6 +17,7 @@ import { formatForwards } from '../core/state/queries.ts';
 import { type InvocationOptions, formatCommand } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
 import { missingImageLine } from './images.ts';
+import { plannedSteps, stepPlanLines } from './steps.ts';
 
 interface PlanView {
   /** Set if the lab belongs to another project. `remedy` is the command line that creates a separate lab. */
@@ -32,6 +33,8 @@ interface PlanView {
 /** Renders a plan as a diff, followed by its blockers, the commands that apply it, and a one-line summary. */
 export function planText(plan: Plan, view: PlanView & { readonly color: boolean }): string {
   const { color } = view;
+  const steps = plannedSteps(plan);
+  const stepCount = steps.filter(({ nodes }) => nodes.some(({ willRun }) => willRun)).length;
   const section = (title: string, lines: readonly string[]): readonly string[] =>
     lines.length === 0 ? [] : [colorize(title, 'bold', color), ...lines];
   return [
@@ -41,13 +44,14 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
       plan.drift.map((change) => `  ~ ${formatChange(change)}`),
     ),
     diffLines(plan.nodes, color),
+    section('Steps:', stepPlanLines(steps, view.commandOptions)),
     section(
       'paddock up is blocked:',
       plan.blocked.map(({ reason, message }) => `  ${reason}: ${message}`),
     ),
     planNotes(plan, view),
     nextLines(plan, view),
-    [colorize(`Plan: ${summarize(plan.nodes)}`, 'bold', color)],
+    [colorize(`Plan: ${summarize(plan.nodes, stepCount)}`, 'bold', color)],
   ]
     .filter((lines) => lines.length > 0)
     .map((lines) => lines.join('\n'))
@@ -234,14 +238,15 @@ function suggestedCommands({ nodes, blocked, scope }: Plan): readonly NextComman
   return orderSuggestions([...commands, ...[...targets].map(([verb, names]) => [verb, ...names])]);
 }
 
-function summarize(nodes: readonly PlanNode[]): string {
-  if (nodes.every(({ settled }) => settled)) return 'nothing to do';
+function summarize(nodes: readonly PlanNode[], stepCount: number): string {
+  if (stepCount === 0 && nodes.every(({ settled }) => settled)) return 'nothing to do';
   const labels = new Set(Object.values(diffKinds).map(({ summary }) => summary));
   return [...labels]
     .flatMap((label) => {
       const count = nodes.filter((node) => diffKinds[diffKind(node)].summary === label).length;
       return count === 0 ? [] : [`${count} ${label}`];
     })
+    .concat(stepCount === 0 ? [] : `${stepCount} ${stepCount === 1 ? 'step' : 'steps'} to run`)
     .join(', ');
 }
 
@@ -258,6 +263,7 @@ export function planJson(
     accelerator: { asked: plan.runtime.accel, probed },
     envelope: { ...plan.envelope, ...plan.runtime, drift: plan.drift },
     nodes: plan.nodes.map((node) => nodeJson(node, options)),
+    ...(plan.steps && { steps: plannedSteps(plan) }),
     ...(missingImages.length === 0 ? {} : { missingImages }),
     blocked: plan.blocked.map((block) => ({ ...block, next: block.next.map((next) => formatCommand(next, options)) })),
     note,

@@ -1,7 +1,7 @@
 // Turns progress events into the live view model or plain log lines.
 import { unreachable } from '../core/base/primitives.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
-import type { DisplayEvent } from '../core/events.ts';
+import type { DisplayEvent, StepPhase } from '../core/events.ts';
 import type { DownloadProgress } from '../core/image/records.ts';
 import { noNode } from '../core/plan/actions.ts';
 import { stepKinds } from '../core/plan/step-kinds.ts';
@@ -26,6 +26,18 @@ export interface LiveRow {
 }
 
 export const emptyLiveModel: LiveModel = { title: '', rows: [], messages: [], download: null };
+
+const stepResults = {
+  running: 'working',
+  following: 'working',
+  rebooting: 'working',
+  done: 'good',
+  rebooted: 'good',
+  pending: 'queued',
+  failed: 'bad',
+  unknown: 'bad',
+  unfinished: 'bad',
+} as const satisfies Record<StepPhase, LiveRow['result']>;
 
 /** The model after one more event, seen at `atMs`. */
 export function nextLiveModel(model: LiveModel, event: DisplayEvent, atMs: number): LiveModel {
@@ -58,6 +70,19 @@ export function nextLiveModel(model: LiveModel, event: DisplayEvent, atMs: numbe
         stage: `${event.result.replaceAll('_', ' ')}${event.detail === null ? '' : ` (${event.detail})`}`,
         result: event.result === 'error' || event.result === 'not_started' ? 'bad' : 'good',
       });
+    case 'provision_step':
+      return updateRow(model, {
+        node: event.node,
+        atMs,
+        stage: `step ${event.step}: ${event.phase}`,
+        result: stepResults[event.phase],
+      });
+    case 'provision_output':
+      if (event.text.trim() === '') return model;
+      return event.nodes.reduce(
+        (next, node) => updateRow(next, { node, atMs, stage: `step ${event.step}: ${plainOutput(event.text)}` }),
+        model,
+      );
     case 'node_failed':
       return updateRow(model, { node: event.node, atMs, stage: describeFailure(event.failure).message, result: 'bad' });
     case 'operation_closed':
@@ -121,6 +146,10 @@ export function eventLine(event: DisplayEvent, verbose: boolean): string | null 
       return stepLine(event, verbose);
     case 'node_finished':
       return `${nodeLabel(event.node)}: ${event.result.replaceAll('_', ' ')}${event.detail === null ? '' : ` (${event.detail})`}`;
+    case 'provision_step':
+      return `${event.node}: step ${event.step}: ${event.phase}`;
+    case 'provision_output':
+      return `${event.nodes.length === 1 ? event.nodes.join() : event.step} | ${plainOutput(event.text)}`;
     case 'node_failed':
       return `${nodeLabel(event.node)}: error: ${describeFailure(event.failure).message}`;
     case 'operation_closed':
@@ -128,6 +157,11 @@ export function eventLine(event: DisplayEvent, verbose: boolean): string | null 
     default:
       return unreachable(event);
   }
+}
+
+/** Drops colors and replaces tabs, which would otherwise be shown as escapes. */
+function plainOutput(line: string): string {
+  return line.replaceAll(/\p{Cc}\[[\d;?]*[A-Za-z]/gu, '').replaceAll('\t', '    ');
 }
 
 function checkLine({ name, needs, failures }: Extract<DisplayEvent, { readonly kind: 'checked' }>): string {

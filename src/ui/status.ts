@@ -15,6 +15,7 @@ import { type OrphanedNode, describeOrphanedDisk, describeOrphanedNode } from '.
 import { type InvocationOptions, formatCommand, failureJson } from './errors.ts';
 import { collapsePortRanges, describeShare, formatTable } from './format.ts';
 import { networkLines } from './network.ts';
+import { stepReportLines, countStepsRun } from './steps.ts';
 import { warningMessages, warningsJson } from './warnings.ts';
 
 /** Renders a table of nodes, followed by per-node details, retained disks and orphaned files. */
@@ -142,6 +143,7 @@ export function operationText(command: string, report: OperationReport, options:
     ),
     ...nodes.flatMap(({ name, repairs }) => repairs.map((repair) => `repaired: ${name}: ${repair}`)),
     ...retained.map(retainedDiskLine),
+    ...(report.provisioning === undefined ? [] : stepReportLines(report.provisioning, options)),
     operationSummary(command, report),
   ].join('\n');
 }
@@ -164,7 +166,9 @@ function operationRow({ name, action, state, ready, address, ssh }: NodeReport):
 
 function operationSummary(command: string, report: OperationReport): string {
   const hasRepairs = report.nodes.some(({ repairs }) => repairs.length > 0);
-  if (report.operationId === null && report.status === 'complete' && !hasRepairs) return `${command}: nothing to do`;
+  const stepCount = countStepsRun(report.provisioning);
+  if (report.operationId === null && report.status === 'complete' && !hasRepairs && stepCount === 0)
+    return `${command}: nothing to do`;
   const counts = new Map<string, number>();
   for (const node of report.nodes) {
     const label = node.state === 'error' || node.state === 'pending' ? node.state : actionLabel(node.action);
@@ -173,6 +177,7 @@ function operationSummary(command: string, report: OperationReport): string {
   const parts = [...counts].map(([label, count]) =>
     label === 'snapshot deleted' && count > 1 ? `${label} on ${count} nodes` : `${count} ${label}`,
   );
+  if (stepCount > 0) parts.push(`${stepCount} ${stepCount === 1 ? 'step' : 'steps'} run`);
   return [`${command} ${report.status}`, parts.join(', ')].filter((part) => part !== '').join(': ');
 }
 

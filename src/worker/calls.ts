@@ -24,6 +24,7 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
   resize: changeOutcome,
   reload: changeOutcome,
   recreate: changeOutcome,
+  provision: changeOutcome,
   start: changeOutcome,
   stop: changeOutcome,
   restart: changeOutcome,
@@ -45,7 +46,7 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
 };
 
 export function readsManifest(operation: WorkerOperation): boolean {
-  return ['plan', 'up', 'resize', 'reload', 'recreate', 'inventory'].includes(operation);
+  return ['plan', 'up', 'resize', 'reload', 'recreate', 'provision', 'inventory'].includes(operation);
 }
 
 export async function callOperation<Name extends WorkerOperation>(

@@ -1,4 +1,4 @@
-import type { ProcessIdentity } from '../../src/core/state/model.ts';
+import type { ProcessIdentity } from '../../src/core/state/process-identity.ts';
 import type { Processes } from '../../src/ports/host.ts';
 
 export interface FakeProcesses extends Processes {

@@ -1,6 +1,6 @@
 import type { Uuid } from '../../src/core/base/primitives.ts';
 import type { Failure } from '../../src/core/errors/result.ts';
-import type { ProcessIdentity } from '../../src/core/state/model.ts';
+import type { ProcessIdentity } from '../../src/core/state/process-identity.ts';
 import type { VmConfig } from '../../src/ports/backend.ts';
 
 export interface ModelVm {

@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { Uuid } from '../../src/core/base/primitives.ts';
 import type { ActionKind } from '../../src/core/plan/actions.ts';
-import type { Operation, ProcessIdentity, LabState } from '../../src/core/state/model.ts';
+import type { Operation, LabState } from '../../src/core/state/model.ts';
+import type { ProcessIdentity } from '../../src/core/state/process-identity.ts';
 import { withOutputs } from '../../src/core/state/resources.ts';
 import type { Lab } from './open-lab.ts';
 import { archivedOperations } from './archived-operations.ts';

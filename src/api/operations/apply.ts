@@ -24,6 +24,8 @@ export interface ManifestRequest {
 interface ApplyRequest extends ManifestRequest, ChangeRequest, WaitRequest {
   readonly expectPlan?: string | null | undefined;
   readonly yes?: boolean | undefined;
+  /** With `false`, runs no provisioning steps. */
+  readonly provision?: boolean | undefined;
   /** `up` only: removes a new node that fails to start. */
   readonly rollback?: boolean | undefined;
   /** `resize` only: restarts nodes even if a live resize is possible. */
@@ -57,6 +59,9 @@ export async function validate(
   if (!ports.ok) return ports;
   const manifest = await loadManifest(ports.value, { file, cwd: context.cwd });
   if (!manifest.ok) return manifest;
+  const { loadProvisioning } = await import('../provisioning.ts');
+  const steps = await loadProvisioning(ports.value, manifest.value, context.env);
+  if (!steps.ok) return steps;
   const { envelope, runtime, nodes, skipped, notices } = manifest.value.desired;
   const specs = nodes.map(({ spec }) => spec);
   const { findMissingImages } = await import('../../engine/preflight/images.ts');
@@ -71,7 +76,7 @@ export async function plan(
   const ports = context.readOnlyPorts();
   if (!ports.ok) return ports;
   const { planLab } = await import('../plan.ts');
-  const planned = await planLab(ports.value, { file, cwd: context.cwd, scope: nodes });
+  const planned = await planLab(ports.value, { file, cwd: context.cwd, scope: nodes, env: context.env });
   if (!planned.ok) return planned;
   return ok({ ...planned.value, probed: await ports.value.cachedAccelerator(planned.value.plan.envelope.arch) });
 }
@@ -104,7 +109,7 @@ interface Application {
 async function applyManifest(
   ports: LabPorts,
   { command, request, manifest, prefetch }: Application,
-  { cwd, signal }: OperationContext,
+  { cwd, signal, env }: OperationContext,
 ): Promise<Result<Applied>> {
   const { desired, source, userData, groups } = manifest;
   const scope = expandGroups(request.nodes ?? null, groups, prefetch.state.ok ? prefetch.state.value : null);
@@ -113,6 +118,10 @@ async function applyManifest(
     ports.events.emit({ kind: 'note', text: 'no manifest found; using the last applied configuration' });
   const notices = desired?.notices ?? [];
   for (const notice of notices) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
+
+  const { loadProvisioning } = await import('../provisioning.ts');
+  const provisioning = await loadProvisioning(ports, manifest, env);
+  if (!provisioning.ok) return provisioning;
 
   const isInManifestDirectory = source.kind === 'file' && dirname(source.path) === cwd;
   const { converge } = await import('../../engine/commands/apply.ts');
@@ -126,7 +135,9 @@ async function applyManifest(
       userData,
       scope: scope.value,
       expectPlan: request.expectPlan ?? null,
-      savedManifest: desired === null ? null : renderSavedManifest(desired),
+      savedManifest: desired === null ? null : renderSavedManifest(desired, provisioning.value?.inventory.directory),
+      provisioning: provisioning.value,
+      skipsSteps: request.provision === false,
       onFailure: request.rollback === true ? 'undo' : 'keep',
       yes: request.yes === true,
       wait: request.wait === false ? 'running' : 'ready',

@@ -118,7 +118,7 @@ export async function followEventLog(
 }
 
 export async function readNodeLog(
-  { node, source, lines }: LogRequest & { readonly source: 'serial' | 'qemu' },
+  { node, source, lines }: LogRequest & { readonly source: 'serial' | 'qemu' | 'provision' },
   caller: OperationContext,
 ): Promise<Result<NodeLog>> {
   const context = readingStateOnce(caller);
@@ -130,7 +130,7 @@ export async function readNodeLog(
   const found = await findNode(ports.value, { node: selected.value, command: 'logs' });
   if (!found.ok) return found;
   const { name, folder } = found.value.record;
-  const path = ports.value.layout.absolute(source === 'serial' ? labPaths.serialLog(folder) : labPaths.qemuLog(folder));
+  const path = ports.value.layout.absolute(labPaths[`${source}Log`](folder));
   const tail = await ports.value.logs.tail(path, lines);
   if (!tail.ok) return tail;
   if (tail.value === null) return fail(failure('log_absent', { node: name, source }));

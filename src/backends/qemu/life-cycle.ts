@@ -1,7 +1,7 @@
 // Launches and stops a VM together with its port relay.
 import { ok, type Result } from '../../core/errors/result.ts';
-import type { ProcessIdentity } from '../../core/state/model.ts';
 import type { LockCheck } from '../../core/state/permits.ts';
+import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { VmConfig, VmTarget } from '../../ports/backend.ts';
 import { stopRelay } from '../relay/supervisor.ts';
 import { vmProcess } from './args.ts';

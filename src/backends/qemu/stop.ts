@@ -11,8 +11,8 @@ import {
   unknownVmFailure,
 } from '../../core/recovery/evidence.ts';
 import { ioError } from '../../core/spec/vm.ts';
-import type { ProcessIdentity } from '../../core/state/model.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
+import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { ShutdownOptions, VmTarget } from '../../ports/backend.ts';
 import type { Processes } from '../../ports/host.ts';
 import { resumeVm } from './control.ts';

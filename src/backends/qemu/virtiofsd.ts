@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { firstOrdinaryIds, type ShareProcess, type ShareServer } from '../../core/spec/shares.ts';
-import type { ProcessIdentity } from '../../core/state/model.ts';
+import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { PresentProcess, Processes } from '../../ports/host.ts';
 import { findTool } from './capabilities.ts';
 import { ensureSocketDirectory, type QemuHost } from './files.ts';

@@ -1,4 +1,4 @@
-// Commands that connect to a guest: `ssh`, `exec`, `console`, `cp` and `provision`.
+// Commands that connect to a guest: `ssh`, `exec`, `console` and `cp`.
 import { type OperationContext, readingStateOnce } from '../../api/context.ts';
 import { operations, type RequestOf } from '../../api/operations.ts';
 import { sshFailureExit } from '../../api/operations/access.ts';
@@ -7,19 +7,8 @@ import { parseCopyRequest } from '../../core/guest/commands.ts';
 import { findRelativeSocket, type Forwarding, shellCommand } from '../../core/guest/session.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
-import { provisionText } from '../../ui/status.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
-import {
-  flag,
-  listOption,
-  nodeArgument,
-  nodesArgument,
-  parallelLimit,
-  parallelOption,
-  resolvePath,
-  selectedNodes,
-  textOption,
-} from '../options.ts';
+import { flag, listOption, nodeArgument, parallelLimit, parallelOption } from '../options.ts';
 
 export const sshCommand: Command = {
   name: 'ssh',
@@ -179,56 +168,4 @@ async function interactiveOnly(command: 'ssh' | 'console', invocation: Invocatio
   if (!available.ok) return available;
   const alternative = command === 'ssh' ? 'exec NODE COMMAND' : 'logs NODE';
   return usageError(`${command} is interactive and does not support --json or --yaml; use ${alternative} with --json`);
-}
-
-const defaultTimeout = '1h';
-
-const secondsPer = { s: 1, m: 60, h: 3600 } as const;
-
-const maxTimeoutSeconds = 24 * 3600;
-
-export const provisionCommand: Command = {
-  name: 'provision',
-  summary: 'Run a script on nodes in parallel',
-  arguments: [nodesArgument],
-  options: [
-    { flags: '--script <file>', description: 'Script, or - for stdin; its shebang line selects the interpreter' },
-    { flags: '--timeout <time>', description: `Time limit, such as 90s or 10m (default: ${defaultTimeout})` },
-    { flags: '--sudo', description: 'Run the script as root' },
-    parallelOption,
-  ],
-  examples: ['paddock provision --script setup.sh', 'paddock provision --script setup.sh --sudo meta node-1'],
-  async run(invocation) {
-    const options = readProvisionOptions(invocation);
-    if (!options.ok) return options;
-    const parallel = parallelLimit(invocation);
-    if (!parallel.ok) return parallel;
-    const { path: script, timeoutSeconds, sudo } = options.value;
-    const request = { nodes: selectedNodes(invocation), script, timeoutSeconds, sudo, parallel: parallel.value };
-    const { nodesOutcome, streamNodeOutput } = await import('../node-output.ts');
-    const run = async (context: OperationContext) =>
-      nodesOutcome(await operations.provision(request, context), summarizeProvision);
-    if (invocation.global.format !== 'text') return run(invocation);
-    return streamNodeOutput({ labelSingleNode: false }, (onOutput) => run({ ...invocation, onOutput }));
-  },
-};
-
-function readProvisionOptions(invocation: Invocation): Result<{ path: string; timeoutSeconds: number; sudo: boolean }> {
-  const file = textOption(invocation, 'script');
-  if (file === null) return usageError('specify the script with --script FILE');
-  const path = file === '-' ? ok(file) : resolvePath(invocation, file);
-  if (!path.ok) return path;
-  const timeout = textOption(invocation, 'timeout') ?? defaultTimeout;
-  const [, digits = '', unit = 's'] = /^(\d{1,6})([smh])?$/.exec(timeout) ?? [];
-  const timeoutSeconds = Number(digits) * secondsPer[unit as keyof typeof secondsPer];
-  if (timeoutSeconds < 1 || timeoutSeconds > maxTimeoutSeconds) {
-    return usageError(`--timeout ${timeout}: expected 1s to 24h, for example 90s, 10m or 2h`);
-  }
-  return ok({ path: path.value, timeoutSeconds, sudo: invocation.options['sudo'] === true });
-}
-
-/** With a single node, the script's exit status is passed through. */
-function summarizeProvision(report: ProvisionReport): { text: string; exit: number | null } {
-  if (report.nodes.length > 1) return { text: provisionText(report), exit: null };
-  return { text: '', exit: report.nodes[0]?.exitStatus ?? null };
 }

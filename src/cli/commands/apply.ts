@@ -26,6 +26,8 @@ import {
 /** The exit status of `plan --exit-code` when the lab differs from the manifest. */
 const changesPendingExit = 10;
 
+const noProvisionOption = { flags: '--no-provision', description: 'Leave the steps of vm_provision pending' };
+
 export const validateCommand: Command = {
   name: 'validate',
   summary: 'Check the manifest and show the resolved nodes',
@@ -61,13 +63,14 @@ export const planCommand: Command = {
 
 export const upCommand: Command = {
   name: 'up',
-  summary: 'Create and start the nodes in the manifest',
+  summary: 'Create, start and provision the nodes in the manifest',
   details: 'Never deletes existing nodes.',
   arguments: [nodesArgument],
   options: [
     fileOption,
     expectPlanOption,
     noWaitOption,
+    noProvisionOption,
     { flags: '--rollback', description: 'Remove a new node if it fails to start' },
     ignoredYesOption,
     stepParallelOption,
@@ -109,7 +112,7 @@ export const recreateCommand: Command = {
   summary: 'Rebuild nodes, erasing their root disks',
   details: 'Keeps persistent disks. Asks for confirmation.',
   arguments: [nodesArgument],
-  options: [fileOption, yesOption, expectPlanOption, noWaitOption, stepParallelOption],
+  options: [fileOption, yesOption, expectPlanOption, noWaitOption, noProvisionOption, stepParallelOption],
   examples: ['paddock recreate node-2', 'paddock recreate --yes'],
   showsProgress: true,
   run: (invocation) => runApply(invocation, 'recreate'),
@@ -125,6 +128,7 @@ export const reloadCommand: Command = {
     fileOption,
     expectPlanOption,
     noWaitOption,
+    noProvisionOption,
     ignoredYesOption,
     stepParallelOption,
   ],
@@ -142,6 +146,7 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
     rollback: flag(invocation, 'rollback'),
     restart: flag(invocation, 'restart'),
     shares: flag(invocation, 'shares'),
+    provision: invocation.options['provision'] !== false,
   };
   const applied = await operations[command](request, invocation);
   if (!applied.ok) return applied;

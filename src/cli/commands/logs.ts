@@ -8,7 +8,7 @@ import { recordedEventLines } from '../../ui/progress.ts';
 import { type Command, type CommandResult, type Invocation, type OutputChunk, usageError } from '../command.ts';
 import { textOption } from '../options.ts';
 
-const sources = ['serial', 'qemu', 'events'] as const;
+const sources = ['serial', 'qemu', 'provision', 'events'] as const;
 
 const defaultLines = 100;
 
@@ -23,7 +23,7 @@ interface LogRequest {
 
 export const logsCommand: Command = {
   name: 'logs',
-  summary: 'Show the serial console log, the QEMU log or lab events',
+  summary: 'Show the serial console log, the QEMU log, step output or lab events',
   arguments: [
     {
       name: 'node',
@@ -88,7 +88,7 @@ function eventChunk(events: readonly RecordedEvent[]): OutputChunk {
 }
 
 async function fileLog(
-  { node, source, lines, follow }: LogRequest & { readonly source: 'serial' | 'qemu' },
+  { node, source, lines, follow }: LogRequest & { readonly source: 'serial' | 'qemu' | 'provision' },
   invocation: Invocation,
 ): Promise<CommandResult> {
   const log = await operations['node log']({ node, source, lines }, invocation);

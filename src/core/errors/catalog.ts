@@ -19,6 +19,7 @@ import { imageTexts } from './image.ts';
 import { labTexts } from './lab.ts';
 import { manifestTexts } from './manifest.ts';
 import { planTexts } from './plan.ts';
+import { provisionTexts } from './provision.ts';
 import type { Failure, FailureFields, Result } from './result.ts';
 import { shareTexts } from './share.ts';
 import { savedVmTexts, snapshotTexts } from './snapshot.ts';
@@ -33,6 +34,7 @@ export const failureTexts = {
   ...shareTexts,
   ...imageTexts,
   ...guestTexts,
+  ...provisionTexts,
   ...engineTexts,
   ...diskTexts,
   ...resizeTexts,

@@ -574,7 +574,9 @@ export const manifestTexts = {
 } satisfies FailureTexts<ManifestFailures>;
 
 /** A usage error with the prefix `FILE:LINE:COLUMN`. */
-function positionedError<F extends { readonly at: Position }>(problem: (fields: F) => string): UnexplainedText<F> {
+export function positionedError<F extends { readonly at: Position }>(
+  problem: (fields: F) => string,
+): UnexplainedText<F> {
   return { class: 'usage', left: 'nothing', message: (f) => `${formatPosition(f.at)}: ${problem(f)}` };
 }
 
@@ -591,7 +593,7 @@ function formatCodePoint(code: number): string {
 }
 
 /** A positioned error that also shows the node, the variable and the value as written. */
-function valueError<F extends ValueLocation>(problem: (fields: F) => string): UnexplainedText<F> {
+export function valueError<F extends ValueLocation>(problem: (fields: F) => string): UnexplainedText<F> {
   return positionedError((f) => `${f.subject} ${f.variable} = ${f.shown}: ${problem(f)}`);
 }
 

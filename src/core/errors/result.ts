@@ -10,6 +10,7 @@ import type { ImageFailures } from './image.ts';
 import type { LabFailures } from './lab.ts';
 import type { ManifestFailures } from './manifest.ts';
 import type { PlanFailures } from './plan.ts';
+import type { ProvisionFailures } from './provision.ts';
 import type { ShareFailures } from './share.ts';
 import type { SavedVmFailures, SnapshotFailures } from './snapshot.ts';
 import type { StateFailures } from './state.ts';
@@ -56,6 +57,7 @@ export interface FailureFields
     ShareFailures,
     ImageFailures,
     GuestFailures,
+    ProvisionFailures,
     EngineFailures,
     DiskFailures,
     ResizeFailures,

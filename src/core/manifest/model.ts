@@ -1,6 +1,7 @@
 // The resolved manifest: the desired lab after inheritance, defaults and validation.
 import type { NodeName, Position } from '../base/primitives.ts';
 import type { UserData } from '../guest/cloud-init.ts';
+import type { ResolvedStep, GuestSettings } from '../provision/model.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { GroupMembers } from '../state/groups.ts';
 import type { Notice } from './diagnostics.ts';
@@ -16,6 +17,8 @@ export interface ResolvedLab {
   readonly nodes: readonly ResolvedNode[];
   /** The managed nodes of each inventory group. Never hashed. */
   readonly groups: GroupMembers;
+  /** `vm_provision`, which no spec hash covers. Absent if there are no steps. */
+  readonly steps?: readonly ResolvedStep[];
   /** Hosts that get no node. The key stands in for a missing address or an invalid name. */
   readonly skipped: readonly { readonly name: NodeName; readonly hostKey: string; readonly address: string }[];
   /** Warnings and notes about the manifest. Never hashed or stored. */
@@ -36,6 +39,8 @@ export interface ResolvedNode {
   readonly ports: readonly PortForward[];
   /** Unhashed: `vm_hosts`, which only `paddock hosts` prints. */
   readonly extraHosts?: readonly ExtraHost[];
+  /** Unhashed: applied inside the running guest. */
+  readonly settings?: GuestSettings;
   /** `vm_user_data` as written, or its absolute path once the file has been read. The spec has its digest. */
   readonly userDataFile: string | null;
   /** True if the node or one of its groups selects the image, false if it uses the lab's default. */

@@ -3,14 +3,16 @@ import { ipv4Octets } from '../spec/units.ts';
 import { isImplicitGroup } from '../state/groups.ts';
 import { formatForward } from '../state/queries.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
+import { writeStep, writeSettings } from './provisioning.ts';
 import { isNodeName } from './value-readers.ts';
 import { type DerivedField, specVariables, type VariableName, writeValue } from './variables.ts';
 
 /**
  * Renders a resolved lab as a manifest that gives the same specs, hashes and groups when read from any directory. It
- * contains only Paddock's variables.
+ * contains only Paddock's variables. `directory` is the base of the manifest's relative paths.
  */
-export function renderSavedManifest(lab: ResolvedLab): string {
+export function renderSavedManifest(lab: ResolvedLab, directory = '.'): string {
+  const locate = (path: string): string => (/^[/~]/u.test(path) ? path : `${directory}/${path}`);
   const { envelope, runtime, adminAddress, nodes, skipped } = lab;
   const image = imageVars(envelope.image);
   const vars = {
@@ -21,6 +23,7 @@ export function renderSavedManifest(lab: ResolvedLab): string {
     vm_arch: envelope.arch,
     vm_accel: runtime.accel,
     vm_network: runtime.network,
+    ...(lab.steps && { vm_provision: lab.steps.map((step) => writeStep(step, locate)) }),
   };
   const lines = [
     '# What an operation was given, after inheritance and defaults.',
@@ -28,7 +31,10 @@ export function renderSavedManifest(lab: ResolvedLab): string {
     `  vars: ${toFlowYaml(vars)}`,
     '  hosts:',
   ];
-  for (const node of nodes) lines.push(`    ${hostLine(node.hostKey, node.spec.address, nodeVars(node))}`);
+  for (const node of nodes) {
+    const own = { ...nodeVars(node), ...writeSettings(node.settings ?? {}, locate) };
+    lines.push(`    ${hostLine(node.hostKey, node.spec.address, own)}`);
+  }
   for (const { name, hostKey, address } of skipped)
     lines.push(`    ${hostLine(hostKey, address, { ...(isNodeName(name) ? { nodename: name } : {}), vm_skip: true })}`);
   return `${[...lines, ...groupLines(lab)].join('\n')}\n`;

@@ -10,6 +10,7 @@ import { checkConnection, type Host, type HostVariables, resolveHosts } from './
 import type { AssignmentOf, Manifest } from './inventory.ts';
 import { explainWithLookAlikes } from './look-alikes.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
+import { resolveSteps, resolveSettings } from './provisioning.ts';
 import { checkAddresses, checkMounts, checkRootDiskSize, checkUnique } from './validate.ts';
 import {
   cpuRange,
@@ -55,6 +56,12 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
     checkRootDiskSize(host, notify);
   }
   const nodes = resolved.map(({ node }) => node);
+  const members = {
+    nodes,
+    groups: groupMembers(manifest, nodes),
+    skipped: skipped.map(({ named, hostKey, address }) => ({ name: named.name, hostKey, address })),
+  };
+  const steps = resolveSteps(globalAssignment(manifest, 'vm_provision')?.value ?? [], members, report);
   return {
     envelope: {
       subnet: subnetOf(first.address),
@@ -65,9 +72,8 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
     },
     runtime: { accel, network },
     adminAddress,
-    nodes,
-    groups: groupMembers(manifest, nodes),
-    skipped: skipped.map(({ named, hostKey, address }) => ({ name: named.name, hostKey, address })),
+    ...members,
+    ...(steps.length > 0 && { steps }),
     notices: notices(),
   };
 }
@@ -77,6 +83,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
   const fields = resolveFields(vars);
   checkMounts(named.name, fields.disks, vars.get('vm_shares'), report);
   const extraHosts = vars.get('vm_hosts')?.value;
+  const settings = resolveSettings(named.name, vars, report);
   return {
     spec: {
       name: named.name,
@@ -91,6 +98,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
     removesProtection: vars.get('vm_protect')?.value === false,
     ports: vars.get('vm_ports')?.value ?? variables.vm_ports.default,
     ...(extraHosts === undefined ? {} : { extraHosts }),
+    ...(settings && { settings }),
     userDataFile: vars.get('vm_user_data')?.value ?? null,
     ownImage: Math.max(vars.depthOf('vm_image'), vars.depthOf('vm_version')) > 0,
     at,

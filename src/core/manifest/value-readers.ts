@@ -124,7 +124,7 @@ export function readInteger(node: YamlNode, context: ReadContext, range: Integer
 }
 
 /** Reads a scalar that has no tag or template. `expected` describes a valid value for the error message. */
-function readScalar(node: YamlNode, context: ReadContext, expected: string): YamlScalar | undefined {
+export function readScalar(node: YamlNode, context: ReadContext, expected: string): YamlScalar | undefined {
   if (rejectTemplateOrTag(node, context)) return undefined;
   if (node.kind !== 'scalar') {
     context.report(failure('wrong_type', { ...locateValue(node, context), expected }));

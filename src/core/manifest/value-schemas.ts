@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { sizePattern } from '../spec/units.ts';
 import { forwardPattern, portRangePattern } from './device-readers.ts';
+import { retryRange, rerunChoices } from './step-readers.ts';
 import { falseWords, trueWords } from './value-readers.ts';
 
 const size = z.union([z.number().positive(), z.string().regex(sizePattern)]);
@@ -52,9 +53,29 @@ const forward = z.union([
   }),
 ]);
 
+const scalar = z.union([z.string(), z.number(), z.boolean()]);
+const secret = z.union([z.strictObject({ from_env: z.string() }), z.strictObject({ from_file: z.string() })]);
+const step = z.strictObject({
+  name: scalar.describe('unique; identifies the step'),
+  hosts: oneOrMany(z.string()).describe('groups or nodes; default all').optional(),
+  run: scalar.describe('shell commands').optional(),
+  script: z.string().describe('script file, relative to the manifest').optional(),
+  copy: z.string().describe('file or directory; a trailing slash copies the contents').optional(),
+  to: z.string().describe('destination of copy').optional(),
+  wait: scalar.describe('shell command to repeat until it succeeds').optional(),
+  playbook: z.string().describe('Ansible playbook, relative to the manifest').optional(),
+  run_on: choice(['host', 'control']).describe('where the playbook runs; default host').optional(),
+  sudo: boolean.optional(),
+  env: z.record(z.string(), z.union([scalar, secret])).optional(),
+  timeout: z.string().or(z.number()).describe('such as 90s or 10m; default 1h, or 5m for wait').optional(),
+  retries: integer(retryRange.min, retryRange.max).optional(),
+  reboot: boolean.describe('reboot after success; default false').optional(),
+  rerun: choice(rerunChoices).describe('default never').optional(),
+});
+
 const primitives = { any: z.unknown(), text: z.string(), number: z.number(), address: z.ipv4(), boolean, size };
 
 /** The building blocks for the JSON Schema of a variable. */
-export const valueSchemas = { ...primitives, integer, choice, oneOrMany, disk, share, alias, extraHost, forward };
+export const valueSchemas = { ...primitives, integer, choice, oneOrMany, disk, share, alias, extraHost, forward, step };
 
 export type ValueSchemas = typeof valueSchemas;

@@ -24,6 +24,8 @@ import {
   sharesLimit,
   writeDisk,
 } from './device-readers.ts';
+import { readProxy, readTimezone, mtuRange } from './provisioning.ts';
+import { readPath, readSteps } from './step-readers.ts';
 import {
   readAddress,
   readAliases,
@@ -32,6 +34,7 @@ import {
   readNodeName,
   readUserName,
   type SizeRule,
+  readList,
 } from './value-readers.ts';
 
 export const cpuRange = { min: 1, max: 255, example: '2' } as const;
@@ -65,6 +68,14 @@ const shares = valueType(readShares, (s) => s.oneOrMany(s.share, sharesLimit));
 const filePath = valueType(readFilePath, (s) => s.text.min(1));
 const aliases = valueType(readAliases, (s) => s.oneOrMany(s.alias));
 const extraHosts = valueType(readExtraHosts, (s) => s.oneOrMany(s.extraHost));
+const certificateFiles = valueType(
+  (node, context) => readList(node, context, { example: '[company-ca.pem]', item: readPath }),
+  (s) => s.oneOrMany(s.text),
+);
+const nameServers = valueType(
+  (node, context) => readList(node, context, { example: '[192.0.2.53]', item: readAddress }),
+  (s) => s.oneOrMany(s.address),
+);
 const ports = valueType(readPorts, (s) => s.oneOrMany(s.forward));
 
 /** The variables that Paddock reads. `plan` lists changes in this order, and the plan hash depends on it. */
@@ -214,6 +225,52 @@ export const variables = {
     help: 'Protect the node from recreate, destroy, purge, snapshot restore and disk delete.',
     example: 'true',
     default: false,
+    change: 'record',
+  }),
+  vm_provision: variable(
+    valueType(readSteps, (s) => s.oneOrMany(s.step)),
+    {
+      help: 'Ordered steps, each with a name and one of run, script, copy, wait and playbook. Valid only in all.vars.',
+      example: '[{ name: packages, run: apt-get update, sudo: true }]',
+      default: [],
+      change: 'record',
+      changeHelp: 'up runs new steps; an edited step runs again only with rerun or provision --step',
+    },
+  ),
+  vm_proxy: variable(
+    valueType(readProxy, (s) => s.text),
+    {
+      help: "HTTP proxy of the guest: a URL, host for this host's proxy variables, or none.",
+      example: 'http://proxy.example.com:3128',
+      defaultHelp: 'none',
+      change: 'record',
+    },
+  ),
+  vm_ca_certs: variable(certificateFiles, {
+    help: 'Files with CA certificates for the guest to trust, relative to the manifest.',
+    example: '[company-ca.pem]',
+    default: [],
+    change: 'record',
+  }),
+  vm_dns: variable(nameServers, {
+    help: 'IPv4 addresses of the name servers of the guest.',
+    example: '[192.0.2.53]',
+    defaultHelp: "this host's name server",
+    change: 'record',
+  }),
+  vm_timezone: variable(
+    valueType(readTimezone, (s) => s.text),
+    {
+      help: 'Time zone of the guest.',
+      example: 'Europe/Berlin',
+      defaultHelp: 'that of the image',
+      change: 'record',
+    },
+  ),
+  vm_mtu: variable(integer(mtuRange), {
+    help: `MTU of the private network interface, ${mtuRange.min}-${mtuRange.max}.`,
+    example: '9000',
+    defaultHelp: '1500',
     change: 'record',
   }),
 };

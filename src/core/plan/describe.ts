@@ -1,6 +1,7 @@
 // Describes the effect of recreate, destroy and purge on each disk, for confirmation prompts.
 import { type Instant, unreachable, type Uuid } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
+import { settingsStepName } from '../provision/model.ts';
 import type { LabState } from '../state/model.ts';
 import { dependentSnapshots } from '../state/snapshots.ts';
 import type { Grant } from './actions.ts';
@@ -12,7 +13,7 @@ import {
   supersededDispositions,
   replacementDispositions,
 } from './disks.ts';
-import type { LabPlan } from './model.ts';
+import type { LabPlan, PlanNode } from './model.ts';
 
 /** Describes a recreate with one line per disk, using the sizes in the state. */
 export function replacementLines(
@@ -45,14 +46,24 @@ export function replacementLines(
         ...persistentDisks.map((disk) => formatDisposition(disk, written)),
       ];
     }
+    const disks = replacementDispositions(current, desired.spec, state);
     const title = address === current.address ? address : `${current.address}, then ${address}`;
     return [
       `node ${name} (${title})`,
       ...leftovers,
-      ...diskLines(replacementDispositions(current, desired.spec, state)),
+      ...diskLines(disks),
+      ...repeatedStepLines(planned, disks),
       ...dependentSnapshots(state, [name]).map((snapshot) => unusableSnapshotLine(snapshot, name)),
     ];
   });
+}
+
+/** A new instance runs every step, and a step may not expect the data that a persistent disk still holds. */
+function repeatedStepLines({ steps = [] }: PlanNode, disks: readonly DiskDisposition[]): readonly string[] {
+  const kept = disks.flatMap(({ end, path }) => (end === 'kept' || end === 'attached' ? (path ?? []) : []));
+  return steps
+    .filter(({ name }) => kept.length > 0 && name !== settingsStepName)
+    .map(({ name }) => `  runs    step ${name} again, over the data in ${kept.join(', ')}`);
 }
 
 function unusableSnapshotLine(snapshot: string, nodes: string): string {

@@ -120,6 +120,7 @@ export function deletedPaths(state: LabState, action: Action): readonly string[]
     labPaths.nodeRecord(folder),
     labPaths.serialLog(folder),
     labPaths.qemuLog(folder),
+    labPaths.provisionLog(folder),
     labDirectories.bases,
   ];
   const paths: { readonly [K in Action['kind']]?: readonly string[] } = {

@@ -15,12 +15,19 @@ export function planHash(plan: LabPlan, sha256: Sha256): string {
   return lanedHash({ shared: { format: 3, envelope, runtime, drift, control }, named }, sha256);
 }
 
-function hashedNodeFields({ outcome, changes, effects, committed, desired }: PlanNode): unknown {
+function hashedNodeFields({ outcome, changes, effects, committed, desired, steps }: PlanNode): unknown {
   const wanted =
     desired === null ? null : { specHash: desired.specHash, protect: desired.protect, ports: desired.ports };
   // `needs` is omitted, because the outcome and effects already cover it.
   const hashedChanges = changes.map(({ path, from, to }) => ({ path, from, to }));
-  return { outcome, changes: hashedChanges, effects, committed: committed && hashedInstance(committed), wanted };
+  return {
+    outcome,
+    changes: hashedChanges,
+    effects,
+    committed: committed && hashedInstance(committed),
+    wanted,
+    ...(steps && { steps }),
+  };
 }
 
 /** Keeps the key `life`, so that a hash from a released version still matches. */

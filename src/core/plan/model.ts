@@ -1,6 +1,7 @@
 // Types that make up a plan.
 import type { NodeName, SpecHash, Uuid } from '../base/primitives.ts';
 import type { NextCommand } from '../errors/classes.ts';
+import type { NodeStepPlan, StepDescription } from '../provision/status.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { NodeRecord } from '../state/model.ts';
 
@@ -88,6 +89,8 @@ export interface PlanNode {
   readonly settled: boolean;
   /** The existing instance, even if it is only partly created. Null if there is none. */
   readonly committed: CommittedNode | null;
+  /** The provisioning steps that concern the node. Absent if there are none. */
+  readonly steps?: readonly NodeStepPlan[];
   /** Null for `missing`. */
   readonly desired: DesiredNode | null;
 }
@@ -141,6 +144,8 @@ export interface LabPlan {
   readonly control: NodeName | null;
   /** The manifest's groups, regardless of scope. Not hashed. Null without a manifest. */
   readonly groups: readonly (readonly [name: string, nodes: readonly NodeName[]])[] | null;
+  /** Describes the steps that the nodes name. Absent if there are none. */
+  readonly steps?: readonly StepDescription[];
   /** Names chosen on the command line, or null for all. */
   readonly scope: readonly NodeName[] | null;
   /** In manifest order, then the missing ones in the order of their addresses. */

@@ -4,6 +4,8 @@ import { describeFailure } from '../errors/catalog.ts';
 import { suggestionRank } from '../errors/hints.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
+import type { Provisioning } from '../provision/model.ts';
+import { describeStep, planNodeSteps, hasOpenSteps } from '../provision/status.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { compareAddresses } from '../spec/units.ts';
 import { type AppliedNode, isPersistentDisk, type NodeRecord, type LabState } from '../state/model.ts';
@@ -57,6 +59,8 @@ export interface PlanRequest {
   /** Null without a manifest, in which case the applied specs are used. */
   readonly desired: ResolvedLab | null;
   readonly source: PlanSource;
+  /** Absent without a manifest. */
+  readonly provisioning?: Provisioning | undefined;
   readonly state: LabState | null;
   /** Names as typed, or null for all. */
   readonly scope: readonly string[] | null;
@@ -100,7 +104,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
   const { desired, existing, scope } = compared;
   const { changes, outdatedNodes } = findDrift(existing.values(), desired);
   const keyRecipient = findKeyRecipient(compared, state);
-  const all = classifyNodes(compared, { state, outdatedNodes, keyRecipient });
+  const all = classifyNodes(compared, { state, outdatedNodes, keyRecipient }).map((node) => withSteps(node, request));
   const inScope = all.filter(({ name }) => scope === null || scope.includes(name));
   const drifts = changes.length > 0;
   const blocked = all.filter(({ obstacles }) => obstacles.length > 0).map(({ name }) => name);
@@ -124,6 +128,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
     drift: changes,
     control: desired.control,
     groups: request.desired?.groups === undefined ? null : [...request.desired.groups],
+    ...(inScope.some(({ steps }) => steps) && { steps: request.provisioning?.steps.map(describeStep) ?? [] }),
     scope,
     nodes: inScope.map((node): PlanNode => {
       return { ...node, next: adjustForNameConflicts({ ...node, next: nextCommand(node, context) }, names) };
@@ -133,6 +138,14 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
     renames: taken.filter(({ isRename }) => isRename === true),
     ...driftGroup,
   };
+}
+
+/** A node that needs a new instance has run no step. */
+function withSteps(node: Omit<PlanNode, 'next'>, { provisioning, state }: PlanRequest): Omit<PlanNode, 'next'> {
+  if (provisioning === undefined) return node;
+  const keepsInstance = node.outcome === 'unchanged' || node.outcome === 'resize';
+  const steps = planNodeSteps(provisioning, node.name, keepsInstance ? state?.nodes[node.name] : null);
+  return steps.length === 0 ? node : { ...node, steps, settled: node.settled && !hasOpenSteps(steps) };
 }
 
 /** Finds the nodes that must be recreated together to resolve drift. */

@@ -2,17 +2,11 @@
 // conflicting nodes, copied directories, and state that is outdated or belongs to another lab.
 import type { NodeName } from '../base/primitives.ts';
 import { wasNeverStarted } from '../plan/step-sequences.ts';
-import {
-  maxEvents,
-  type MachineRecord,
-  type NodeRecord,
-  type Operation,
-  type ProcessIdentity,
-  type LabState,
-} from '../state/model.ts';
+import { maxEvents, type MachineRecord, type NodeRecord, type Operation, type LabState } from '../state/model.ts';
 import { removeInstance } from '../state/nodes.ts';
 import { type NodeIdentity, type MisplacedDirectory, describeMisplaced } from '../state/orphans.ts';
 import { labPaths } from '../state/paths.ts';
+import type { ProcessIdentity } from '../state/process-identity.ts';
 import { allInstances } from '../state/queries.ts';
 import type { ResourceKind } from '../state/resources.ts';
 import type { NodeFile } from '../state/serialize.ts';

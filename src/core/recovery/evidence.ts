@@ -12,8 +12,9 @@ import {
   describeHalt,
   type Halt,
 } from '../spec/vm.ts';
-import type { NodeRecord, ProcessIdentity } from '../state/model.ts';
+import type { NodeRecord } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
+import type { ProcessIdentity } from '../state/process-identity.ts';
 import { isResizeOpen } from '../state/resize.ts';
 import type { Resource } from '../state/resources.ts';
 

@@ -202,6 +202,7 @@ export function rebuildNodeRecord(
     sshPort: file.sshPort,
     ...(file.firstShareTag === undefined ? {} : { firstShareTag: file.firstShareTag }),
     process: vm?.identity ?? null,
+    ...(isCommitted && { provisioning: { results: [], isIncomplete: true } }),
     recordFile: { ...observed.recordFile, file: labPaths.nodeRecord(folder) },
   };
 }

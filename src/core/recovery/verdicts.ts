@@ -5,16 +5,10 @@ import type { UnknownStatusReason } from '../errors/engine.ts';
 import type { ActionKind, MutatingCommand } from '../plan/actions.ts';
 import { type RecoveryRule, stepKinds } from '../plan/step-kinds.ts';
 import { possiblyRunningInstances, type OtherInstances } from '../plan/step-sequences.ts';
-import {
-  type NodeRecord,
-  type Operation,
-  type ProcessIdentity,
-  recordEvent,
-  type LabState,
-  type StepRecord,
-} from '../state/model.ts';
+import { type NodeRecord, type Operation, recordEvent, type LabState, type StepRecord } from '../state/model.ts';
 import { applyRemoval, updateInstance, promoteReplacement } from '../state/nodes.ts';
 import { closeOperation } from '../state/operations.ts';
+import type { ProcessIdentity } from '../state/process-identity.ts';
 import { findInstance } from '../state/queries.ts';
 import { type Resource, mapResources } from '../state/resources.ts';
 import { isActionTarget, stateAfterSuccess, stateAfterFailure } from '../state/steps.ts';

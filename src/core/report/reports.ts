@@ -4,6 +4,7 @@ import type { NextCommand } from '../errors/classes.ts';
 import type { Failure } from '../errors/result.ts';
 import type { ActionKind } from '../plan/actions.ts';
 import type { Outcome } from '../plan/model.ts';
+import type { StepStatus } from '../provision/status.ts';
 import type { Evidence, StepEvidence } from '../recovery/evidence.ts';
 import type { Verdict } from '../recovery/verdicts.ts';
 import type { NeededTool } from '../spec/host-tools.ts';
@@ -109,6 +110,16 @@ export interface OperationReport {
   readonly failures: readonly NodeFailure[];
   /** Disks that were kept, for the commands that remove nodes. */
   readonly retained: readonly RetainedDisk[];
+  /** Absent if no provisioning step concerns the nodes. */
+  readonly provisioning?: StepsReport;
+}
+
+export interface StepsReport {
+  readonly steps: readonly {
+    readonly name: string;
+    /** `ran` is true if this command ran the step, or waited for it. */
+    readonly nodes: readonly { readonly name: NodeName; readonly status: StepStatus; readonly ran: boolean }[];
+  }[];
 }
 
 export interface NodeReport {

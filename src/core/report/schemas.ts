@@ -271,6 +271,20 @@ const node = z.strictObject({
   next: z.string().nullable().describe('The command that brings the node up to date; null if unneeded or blocked'),
 });
 
+const plannedStep = z.strictObject({
+  name: z.string(),
+  command: z.string(),
+  runsOn: z.enum(['nodes', 'host', 'control']),
+  rerun: z.enum(['never', 'changed', 'always']),
+  nodes: z.array(
+    z.strictObject({
+      name: z.string(),
+      status: z.enum(['pending', 'running', 'done', 'changed', 'failed', 'unknown']),
+      willRun: z.boolean().describe('True if up would run the step on this node, or wait for it'),
+    }),
+  ),
+});
+
 const blocked = z.strictObject({
   reason: z.string(),
   nodes: z.array(z.string()),
@@ -296,6 +310,7 @@ export const planDocumentSchema = z.strictObject({
   }),
   envelope: z.strictObject({ ...envelopeFields, drift: z.array(change) }),
   nodes: z.array(node),
+  steps: z.array(plannedStep).optional().describe('Provisioning steps in order; absent when there are none'),
   missingImages: missingImagesSchema,
   blocked: z.array(blocked).describe('Reasons why up would be refused'),
   notices: noticesSchema,

@@ -2,7 +2,8 @@
 import type { NodeName } from '../base/primitives.ts';
 import { parseJson } from '../base/schema.ts';
 import type { Failure } from '../errors/result.ts';
-import { type NodeRecord, type ProcessIdentity, processIdentitySchema } from '../state/model.ts';
+import { type NodeRecord } from '../state/model.ts';
+import { type ProcessIdentity, processIdentitySchema } from '../state/process-identity.ts';
 import type { ShareTransport } from './devices.ts';
 import { loginUid, type ShareSpec } from './spec.ts';
 import type { VmSockets } from './vm.ts';

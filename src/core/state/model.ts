@@ -28,6 +28,8 @@ import {
 } from '../spec/spec.ts';
 import { networkFaultSchema } from './network-faults.ts';
 import { type DiskMarks, diskMarksSchema, type DiskOutputs } from './outputs.ts';
+import { type ProcessIdentity, processIdentitySchema } from './process-identity.ts';
+import type { NodeProvisioning } from './step-records.ts';
 import type { NodeResources } from './resources.ts';
 import { labSnapshotSchema, snapshotNameSchema, type suspensionSchema } from './saved-vm.ts';
 import { stepErrorSchema, stepStateSchema } from './step-status.ts';
@@ -48,25 +50,6 @@ export const labPath = matching(
   /^(?!.*(?:^|\/)\.{1,2}(?:\/|$))[^/\0]+(?:\/[^/\0]+)*$/,
   'a path inside the lab directory',
 );
-
-/** Identifies a process even if its pid is reused. Unknown values are null and never count as a match. */
-export type ProcessIdentity = Infer<typeof processIdentitySchema>;
-export const processIdentitySchema = z.strictObject({
-  /** `/etc/machine-id`, or the hardware UUID of a Mac. */
-  machineId: text.nullable(),
-  /** The random UUID that the kernel generates at boot. */
-  bootId: text.nullable(),
-  /** For example `pid:[4026531836]`. Always `pid:[0]` on macOS. */
-  pidNamespace: text.nullable(),
-  /** Zero and negative numbers would address process groups. */
-  pid: positiveInt,
-  /** Clock ticks after boot on Linux, and seconds since the epoch on macOS. */
-  startTime: text.nullable(),
-  /** The program's path. On macOS, the first word of its command line. */
-  executable: text.nullable(),
-  /** SHA-256 of the arguments joined by NUL. Null unless the process is a Paddock VM. */
-  argvSha256: text.nullable(),
-});
 
 export type StepRecord = Infer<typeof stepRecordSchema>;
 const stepRecordSchema = z.lazy(() =>
@@ -100,6 +83,7 @@ const commandArgumentsSchema = z.lazy(() =>
         '--disk-only',
         '--keep-clock',
         '--set-clock',
+        '--no-provision',
       ]),
     ),
   }),
@@ -203,6 +187,8 @@ export interface NodeRecord extends NodeResources {
   readonly restoring?: Infer<typeof snapshotNameSchema>;
   /** The saved VM that the next start loads. The guest has not run since its disks were in that state. */
   readonly suspended?: Infer<typeof suspensionSchema>;
+  /** Absent until the first provisioning step starts. */
+  readonly provisioning?: NodeProvisioning;
 }
 
 /**

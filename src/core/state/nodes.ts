@@ -11,13 +11,13 @@ import {
   type ImageRecord,
   type MachineRecord,
   type NodeRecord,
-  type ProcessIdentity,
   type RetainedDisk,
   type LabState,
 } from './model.ts';
 import { removeFaults, updateFaults } from './network-faults.ts';
 import { labPaths } from './paths.ts';
 import { recordedPower } from './power.ts';
+import type { ProcessIdentity } from './process-identity.ts';
 import { findInstance, type InstanceRef } from './queries.ts';
 import { type Resource, type NodeResources, type DataDisk, withOutputs } from './resources.ts';
 

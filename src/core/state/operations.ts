@@ -10,7 +10,6 @@ import {
   type NodeRecord,
   type Operation,
   type OperationStatus,
-  type ProcessIdentity,
   recordEvent,
   type Recreation,
   type LabState,
@@ -18,6 +17,7 @@ import {
 } from './model.ts';
 import { updateInstance, supersedeInstance, markStopped } from './nodes.ts';
 import type { Step } from './permits.ts';
+import type { ProcessIdentity } from './process-identity.ts';
 import { findInstance } from './queries.ts';
 
 interface NewOperation {

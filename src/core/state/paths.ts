@@ -35,6 +35,8 @@ export const labPaths = {
   /** The copy of a raw UEFI variable store that belongs to a saved VM. */
   savedVars: (directory: string, tag: string): string => `${directory}/${tag}.vars`,
   serialLog: (directory: string): string => `${directory}/serial.log`,
+  /** The output of provisioning steps. */
+  provisionLog: (directory: string): string => `${directory}/provision.log`,
   /** stdout and stderr of QEMU. */
   qemuLog: (directory: string): string => `${directory}/qemu.log`,
   /** Outside the node directory: a data disk can outlive its node. */

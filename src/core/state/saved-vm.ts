@@ -12,6 +12,7 @@ import {
   uuid,
 } from '../base/schema.ts';
 import { diskMarksSchema } from './outputs.ts';
+import { nodeProvisioningSchema } from './step-records.ts';
 
 /** The tag of a suspended node. Unlike a snapshot, it is deleted once the guest runs again. */
 export const suspendTag = 'paddock-suspend';
@@ -77,6 +78,7 @@ const savedNodeSchema = z.lazy(() =>
     /** The space that the disks occupied on the host. */
     diskBytes: nonNegativeInt,
     memory: savedVmSchema.shape.memory,
+    provisioning: nodeProvisioningSchema.exactOptional(),
   }),
 );
 

@@ -4,6 +4,7 @@ import { clearedReformatOutputs } from '../spec/disks.ts';
 import type { NodeSizes } from '../spec/spec.ts';
 import { diskMarks, type NodeRecord, type LabState } from './model.ts';
 import { updateInstance, updateNode } from './nodes.ts';
+import { withProvisioning } from './provisioning.ts';
 import { beginResize, commitResize, observedSpec } from './resize.ts';
 import { isDiskResource, type Resource, allDisks, mapResources } from './resources.ts';
 import { type LabSnapshot, type SavedDisk, type SavedNode, snapshotTag } from './saved-vm.ts';
@@ -57,14 +58,23 @@ export function updateSnapshot(
 
 /** Describes a node that is about to be saved. Its memory is recorded once it has been written. */
 export function newSavedNode(record: NodeRecord, observed: Pick<SavedNode, 'wasRunning' | 'diskBytes'>): SavedNode {
-  const { name, uuid, spec } = record;
+  const { name, uuid, spec, provisioning } = record;
   const sizes = observedSpec(record);
   const disks = allDisks(record).map(({ disk, outputs }) => ({
     disk,
     sizeBytes: sizes.disks.find(({ id }) => id === disk)?.sizeBytes ?? sizes.rootDiskBytes,
     marks: diskMarks(outputs),
   }));
-  return { name, uuid, ...observed, cpus: spec.cpus, memoryBytes: spec.memoryBytes, disks, memory: null };
+  return {
+    name,
+    uuid,
+    ...observed,
+    cpus: spec.cpus,
+    memoryBytes: spec.memoryBytes,
+    disks,
+    memory: null,
+    ...(provisioning && { provisioning }),
+  };
 }
 
 /** Marks nodes whose disks may be from different moments, so that they can neither start nor resume. */
@@ -90,7 +100,9 @@ export function finishRestore(state: LabState, snapshot: LabSnapshot, nodes: rea
  */
 export function revertNode(state: LabState, saved: SavedNode, sha256: Sha256): LabState {
   const revert = (record: NodeRecord): NodeRecord => {
-    const reverted = mapResources(record, (resource) => revertResource(resource, saved.disks));
+    const reverted = mapResources(withProvisioning(record, saved.provisioning), (resource) =>
+      revertResource(resource, saved.disks),
+    );
     return beginResize(reverted, savedSizes(record, saved), { startDue: false });
   };
   return commitResize(updateNode(saved.name, revert)(state), [saved.name], sha256);

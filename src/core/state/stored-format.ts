@@ -25,13 +25,13 @@ import {
   machineRecordSchema,
   type NodeRecord,
   operationSchema,
-  processIdentitySchema,
   recordedEventSchema,
   type Recreation,
   retainedDiskSchema,
   stateSchemaVersion,
 } from './model.ts';
 import { outputsSchema, type ResourceOutputs } from './outputs.ts';
+import { processIdentitySchema } from './process-identity.ts';
 import {
   allResources,
   type DataDisk,
@@ -41,6 +41,7 @@ import {
   resourceKinds,
 } from './resources.ts';
 import { snapshotNameSchema, suspensionSchema } from './saved-vm.ts';
+import { nodeProvisioningSchema } from './step-records.ts';
 import { stepErrorSchema, stepStateSchema } from './step-status.ts';
 
 /** The outputs whose stored name differs from their name in the model. */
@@ -84,6 +85,7 @@ export const storedNodeSchema = z.strictObject({
   guest: guestRecordSchema.nullable(),
   restoring: snapshotNameSchema.exactOptional(),
   suspended: suspensionSchema.exactOptional(),
+  provisioning: nodeProvisioningSchema.exactOptional(),
 });
 
 type StoredRecreation = Infer<typeof storedRecreationSchema>;

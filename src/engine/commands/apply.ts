@@ -32,6 +32,7 @@ import { isIdle, type Mutation, runMutation, verifyState } from '../runtime/muta
 import type { EnginePorts, PlannedRequest } from '../runtime/ports.ts';
 import { warnAboutAffectedNodes } from '../runtime/report.ts';
 import { withSwitchRepair } from './network.ts';
+import { checkPlannedSteps, provisionAfter } from './provision.ts';
 
 interface ReviewedPlan extends Review {
   readonly plan: Plan;
@@ -40,7 +41,7 @@ interface ReviewedPlan extends Review {
 
 type PreparedPlan = ReviewedPlan & Assessment;
 
-/** Plans the change, checks it against the VMs and the host, fetches missing images, and applies it under the lock. */
+/** Plans the change, checks it against the VMs and the host, fetches missing images, applies it under the lock, and provisions. */
 export async function converge(
   ports: EnginePorts,
   request: PlannedRequest,
@@ -56,8 +57,11 @@ export async function converge(
     review: (labState, confirmedHash) =>
       reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, labState),
     discards: ({ state: labState, grants }) => discardedByGrants(labState, grants),
-    prepare: (reviewed, lock) =>
-      lock.isHeld ? prepareWithImages(ports, reviewed, signal) : prepare(ports, reviewed, { probes, signal }),
+    prepare: async (reviewed, lock) => {
+      const steps = await checkPlannedSteps(ports, request, reviewed);
+      if (!steps.ok) return steps;
+      return lock.isHeld ? prepareWithImages(ports, reviewed, signal) : prepare(ports, reviewed, { probes, signal });
+    },
     finishIfNoop: async (prepared, current) => {
       // `resize` applies only sizes, so it ignores other differences from the manifest.
       const isApplied = command === 'resize' || !appliedDiffers(current, prepared.plan);
@@ -77,7 +81,8 @@ export async function converge(
     },
     execute: (prepared, session) => execute(ports, session, request, prepared),
   };
-  return withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
+  const report = await withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
+  return report.ok ? provisionAfter(ports, request, report.value) : report;
 }
 
 /** Work that starts while the manifest is loading, because guests are slow to respond. */
@@ -262,7 +267,7 @@ async function fetchImages(
 /** `recreate` also prompts if it would only create nodes, because the user may have selected the wrong lab. */
 async function recreateQuestion(
   ports: EnginePorts,
-  { command, expectPlan, wait, scope }: PlannedRequest,
+  { command, expectPlan, wait, scope, skipsSteps }: PlannedRequest,
   { state, plan, grants }: ReviewedPlan,
 ): Promise<Confirmation | null> {
   if (grants.length === 0) return null;
@@ -282,6 +287,7 @@ async function recreateQuestion(
       '--yes',
       ...expectPlanArgs,
       ...(wait === 'ready' ? [] : ['--no-wait']),
+      ...(skipsSteps === true ? ['--no-provision'] : []),
       ...(scope ?? []),
     ],
   };

@@ -9,9 +9,10 @@ import {
   dropOutdatedInstances,
 } from '../../core/recovery/adopt.ts';
 import { withoutLab } from '../../core/recovery/rebuild.ts';
-import type { ProcessIdentity, LabState } from '../../core/state/model.ts';
+import type { LabState } from '../../core/state/model.ts';
 import type { OrphanedNode, OrphanedDisk } from '../../core/state/orphans.ts';
 import { labPaths } from '../../core/state/paths.ts';
+import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import type { NodeDirectory } from '../../ports/state.ts';
 import { type VmProbePorts, probeUntrackedVm } from '../recovery/resolve.ts';

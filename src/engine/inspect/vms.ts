@@ -2,7 +2,8 @@
 import pLimit from 'p-limit';
 import type { NodeName, Uuid } from '../../core/base/primitives.ts';
 import { type Evidence, findMonitorProblem } from '../../core/recovery/evidence.ts';
-import type { NodeRecord, ProcessIdentity } from '../../core/state/model.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import { findInstance, type InstanceRef } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { Hypervisor, VmTarget } from '../../ports/backend.ts';

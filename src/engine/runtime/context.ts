@@ -134,6 +134,7 @@ export function requestedOptions(request: PlannedRequest | StateRequest): Comman
           ['--restart', request.restart === true],
           ['--shares', request.shares === true],
           ['--rollback', request.onFailure === 'undo'],
+          ['--no-provision', request.skipsSteps === true],
           ['--no-wait', request.wait === 'running'],
         ];
   return { whole: request.scope === null, options: options.flatMap(([flag, isGiven]) => (isGiven ? [flag] : [])) };

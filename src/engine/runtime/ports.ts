@@ -3,6 +3,7 @@ import type { Uuid } from '../../core/base/primitives.ts';
 import type { Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
+import type { Provisioning } from '../../core/provision/model.ts';
 import type { LabState } from '../../core/state/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
@@ -10,6 +11,7 @@ import type { Approver, Clock, EventSink, HostResources, Identifiers, Processes 
 import type { HostNetwork, LabSwitch } from '../../ports/network.ts';
 import type { ImageStore } from '../../ports/images.ts';
 import type { OtherLabs } from '../../ports/labs.ts';
+import type { StepHost } from '../../ports/provision.ts';
 import type { LabDirectory, Layout, NodeFiles, StateStore, LockQueue } from '../../ports/state.ts';
 
 /** All of the engine's dependencies. The CLI builds them once per command. */
@@ -29,6 +31,7 @@ export interface EnginePorts {
   readonly labSwitch: LabSwitch;
   readonly hostNetwork: HostNetwork;
   readonly guest: Guest;
+  readonly stepHost: StepHost;
   readonly images: ImageStore;
   readonly events: EventSink;
   readonly approver: Approver;
@@ -65,6 +68,10 @@ export interface PlannedRequest extends RunOptions {
   readonly shares?: boolean;
   /** Whether to roll back a new node that fails before its VM has run. A failed recreate is always rolled back. */
   readonly onFailure: 'keep' | 'undo';
+  /** The manifest's steps. Absent without a manifest. */
+  readonly provisioning?: Provisioning | undefined;
+  /** `--no-provision`. Guest settings are still applied. */
+  readonly skipsSteps?: boolean;
   /** Skips the confirmation prompt, if the command has one. */
   readonly yes: boolean;
 }

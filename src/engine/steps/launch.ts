@@ -1,8 +1,8 @@
 // Launches QEMU for the start step, without memory headroom if the host cannot provide it.
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
-import type { ProcessIdentity } from '../../core/state/model.ts';
 import type { Running } from '../../core/state/permits.ts';
+import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { VmConfig } from '../../ports/backend.ts';
 import { isRecordedProcess } from '../inspect/vms.ts';

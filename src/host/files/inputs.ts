@@ -192,7 +192,7 @@ async function statIfPresent(path: string): Promise<Stats | null> {
 }
 
 /** Resolves a `~` or relative path. Returns null if the path needs a base directory and there is none. */
-async function expandPath(path: string, baseDirectory: string | null): Promise<string | null> {
+export async function expandPath(path: string, baseDirectory: string | null): Promise<string | null> {
   const isInHome = path === '~' || path.startsWith('~/');
   const base = isInHome ? homedir() || userInfo().homedir : baseDirectory;
   if (base === null) return null;

@@ -8,7 +8,7 @@ import { describePathError } from '../../core/spec/host-tools.ts';
 import type { ScriptFiles } from '../../ports/host.ts';
 import { collectBounded, errorCode } from './fs.ts';
 
-const maxScriptBytes = 16 * 2 ** 20;
+export const maxScriptBytes = 16 * 2 ** 20;
 /** Linux reads this much of a script to find its interpreter. */
 const maxShebangBytes = 256;
 const pipeIdleTimeoutMs = 60_000;
@@ -46,16 +46,24 @@ async function readScriptFile(path: string, signal: AbortSignal): Promise<Result
 async function readScript(path: string, chunks: Readable | AsyncIterable<Uint8Array>): Promise<Result<Uint8Array>> {
   const read = await collectBounded(chunks, maxScriptBytes);
   if (read.kind !== 'read') return unreadable(path, 'is larger than 16 MiB');
-  if (read.bytes.length === 0) return unreadable(path, 'is empty');
-  if (hasByteOrderMark(read.bytes))
-    return unreadable(path, 'begins with a byte order mark (save it as UTF-8 without one)');
+  const script = normalizeScript(read.bytes);
+  return 'problem' in script ? unreadable(path, script.problem) : ok(script.bytes);
+}
+
+/** Converts CRLF, and drops a byte order mark, which would hide the `#!` line from the kernel. */
+export function normalizeScript(bytes: Uint8Array): { readonly bytes: Uint8Array } | { readonly problem: string } {
   // Latin-1 preserves every byte.
-  const text = withUnixLineEndings(Buffer.from(read.bytes).toString('latin1'));
+  const text = withUnixLineEndings(
+    Buffer.from(bytes)
+      .toString('latin1')
+      .replace(/^\u00ef\u00bb\u00bf/u, ''),
+  );
+  if (text === '') return { problem: 'is empty' };
+  if (/^(?:\u00ff\u00fe|\u00fe\u00ff)/u.test(text)) return { problem: 'is UTF-16 text (save it as UTF-8)' };
   // The kernel would treat the carriage return as part of the interpreter name and give a confusing error.
-  if (/^#![^\n]*\r/.test(text.slice(0, maxShebangBytes))) {
-    return unreadable(path, 'has a carriage return in its first line (save it with LF line endings)');
-  }
-  return ok(Buffer.from(text, 'latin1'));
+  if (/^#![^\n]*\r/.test(text.slice(0, maxShebangBytes)))
+    return { problem: 'has a carriage return in its first line (save it with LF line endings)' };
+  return { bytes: Buffer.from(text, 'latin1') };
 }
 
 /** Converts text whose first line ends in CRLF. In a binary or an LF script, a carriage return may be data. */
@@ -66,11 +74,6 @@ function withUnixLineEndings(text: string): string {
 
 function unreadable(path: string, problem: string): Failed {
   return fail(failure('script_unreadable', { path, problem }));
-}
-
-/** A byte order mark hides the `#!` line from the kernel, so the script would run under sh. */
-function hasByteOrderMark([first, second, third]: Uint8Array): boolean {
-  return first === 0xef && second === 0xbb && third === 0xbf;
 }
 
 /** Polls a non-blocking file until EOF or the idle timeout. A pipe without a writer is at EOF immediately. */

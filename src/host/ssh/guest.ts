@@ -43,6 +43,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
     disconnect: (uuid) => disconnect(deps, uuid),
     runScript: (target, run) => runGuestScript(deps, target, run),
     provision: (target, run) => provisionGuest(deps, target, run),
+    runStep: async (target, request) => (await import('./steps.ts')).runStepInGuest(deps, target, request),
     proxy: (target, request) => proxyThroughGuest(deps, target, request),
     copy: (target, options) => copyFiles(deps, target, options),
     pinHostKeys: (entries) => pinHostKeys(deps.keysDirectory, entries),

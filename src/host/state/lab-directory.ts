@@ -107,7 +107,7 @@ async function truncateLogs(layout: Pick<Layout, 'absolute'>, directories: reado
     const exist = await directoriesExist([dirname(directory), directory]);
     if (!exist.ok) return exist;
     if (!exist.value) continue;
-    for (const log of [labPaths.serialLog(directory), labPaths.qemuLog(directory)]) {
+    for (const log of [labPaths.serialLog(directory), labPaths.qemuLog(directory), labPaths.provisionLog(directory)]) {
       const truncated = await truncateLog(log);
       if (!truncated.ok) return truncated;
     }

@@ -31,6 +31,7 @@ const disposableNames = [
   labPaths.nodeRecord(''),
   labPaths.serialLog(''),
   labPaths.qemuLog(''),
+  labPaths.provisionLog(''),
   ...[labPaths.nodeRecord(''), labPaths.seed(''), labPaths.firmwareVars('')].map((path) => `${path}${temporarySuffix}`),
 ].map((path) => basename(path));
 

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import type { PortHolder } from '../../core/errors/hints.ts';
 import type { Protocol } from '../../core/spec/spec.ts';
-import type { ProcessIdentity } from '../../core/state/model.ts';
+import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { OpenFile, PresentProcess, Processes, ProcessObservation } from '../../ports/host.ts';
 import { searchPath } from './exec.ts';
 import { checkLiveness, type PidScope, probeWithSignal } from './process-identity.ts';

@@ -50,7 +50,8 @@ async function runProgram(request: ProgramRequest): Promise<Result<ProgramOutput
 async function relayProgram(request: RelayRequest): Promise<Result<number>> {
   const { execa } = await import('execa');
   if (request.signal?.aborted === true) return fail(failure('interrupted', { command: basename(request.executable) }));
-  const child = execa(request.executable, [...request.arguments], captureOptions(request));
+  const { executable, arguments: args } = resolveCommand(request);
+  const child = execa(executable, [...args], captureOptions(request));
   if (request.keepsStdinOpen === true) writeAndKeepOpen(child.stdin, request.stdin ?? '');
   const guard = guardGroup(child.pid, request);
   const output = relayOutput(child, request.onOutput);

@@ -4,7 +4,7 @@ import { closeSync, openSync, readdirSync, readlinkSync, readSync, statfsSync, s
 import type { PortHolder } from '../../core/errors/hints.ts';
 import type { ImageLock } from '../../core/recovery/evidence.ts';
 import type { Protocol } from '../../core/spec/spec.ts';
-import type { ProcessIdentity } from '../../core/state/model.ts';
+import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { DescriptorUsage, OpenFile, Processes, ProcessObservation } from '../../ports/host.ts';
 import { checkLiveness, type PidScope, probeWithSignal } from './process-identity.ts';
 import type { SystemAdapter } from './system-adapter.ts';

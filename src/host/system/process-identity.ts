@@ -1,7 +1,7 @@
 // Compares and encodes process identities. PIDs are reused, so an identity also includes the start time, machine, boot
 // and PID namespace.
 import { locateProcess } from '../../core/recovery/evidence.ts';
-import type { ProcessIdentity } from '../../core/state/model.ts';
+import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { ProcessObservation } from '../../ports/host.ts';
 import { errorCode } from '../files/fs.ts';
 

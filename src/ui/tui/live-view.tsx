@@ -23,7 +23,7 @@ export function openLiveView(terminal: NodeJS.WriteStream, fallback: Pick<LiveVi
   let drawing: LiveView | undefined;
   return {
     emit(event) {
-      if (event.kind === 'operation_opened' || event.kind === 'download') drawing ??= startDrawing(terminal);
+      if (['operation_opened', 'download', 'provision_step'].includes(event.kind)) drawing ??= startDrawing(terminal);
       (drawing ?? fallback).emit(event);
     },
     close: () => drawing?.close(),
@@ -43,7 +43,8 @@ function startDrawing(terminal: NodeJS.WriteStream): LiveView {
   return {
     emit(event) {
       model = nextLiveModel(model, event, performance.now());
-      app.rerender(frame());
+      // A step can print thousands of lines per second, so the timer draws them.
+      if (event.kind !== 'provision_output') app.rerender(frame());
     },
     close() {
       clearInterval(timer);

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from 'node:f
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { RecoverReport } from '../../../src/core/report/reports.ts';
-import type { ProcessIdentity } from '../../../src/core/state/model.ts';
+import type { ProcessIdentity } from '../../../src/core/state/process-identity.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { buildCrashCli } from '../../crash/crash-build.ts';
 import { interrupt, type Interruption } from '../../lab/interrupt.ts';

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Uuid } from '../../../../src/core/base/primitives.ts';
-import type { ProcessIdentity } from '../../../../src/core/state/model.ts';
+import type { ProcessIdentity } from '../../../../src/core/state/process-identity.ts';
 import type { VmTarget } from '../../../../src/ports/backend.ts';
 import { type BackendFixture, createBackendFixture, runningStep } from '../hypervisor/fixture.ts';
 import { installFakeQemu } from '../../../fakes/install-fake-qemu.ts';

@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { ProcessIdentity } from '../../../../src/core/state/model.ts';
+import type { ProcessIdentity } from '../../../../src/core/state/process-identity.ts';
 import { darwin } from '../../../../src/host/system/darwin.ts';
 import { linux } from '../../../../src/host/system/linux.ts';
 import {

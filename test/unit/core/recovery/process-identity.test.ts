@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { locateProcess } from '../../../../src/core/recovery/evidence.ts';
-import type { ProcessIdentity } from '../../../../src/core/state/model.ts';
+import type { ProcessIdentity } from '../../../../src/core/state/process-identity.ts';
 
 const self: ProcessIdentity = {
   machineId: 'm1',

@@ -1,0 +1,36 @@
+// The operation that runs the provisioning steps of a manifest.
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { expandGroups } from '../../core/manifest/groups.ts';
+import { type OperationContext, withPorts } from '../context.ts';
+import { loadManifest } from '../manifest.ts';
+import type { Applied, ManifestRequest } from './apply.ts';
+import type { ChangeRequest } from './changes.ts';
+
+interface ProvisionRequest extends ManifestRequest, ChangeRequest {
+  /** Runs only this step, even if it has run before. */
+  readonly step?: string | null | undefined;
+  /** Records `step` as done instead of running it. */
+  readonly markDone?: boolean | undefined;
+}
+
+export async function provision(request: ProvisionRequest, context: OperationContext): Promise<Result<Applied>> {
+  const { file = null, nodes = null, step = null, markDone = false, parallel } = request;
+  if (markDone && step === null) return fail(failure('usage_error', { problem: 'name the step to mark as done' }));
+  return withPorts(context, async (ports) => {
+    const manifest = await loadManifest(ports, { file, cwd: context.cwd });
+    if (!manifest.ok) return manifest;
+    const { loadProvisioning } = await import('../provisioning.ts');
+    const provisioning = await loadProvisioning(ports, manifest.value, context.env);
+    if (!provisioning.ok) return provisioning;
+    if (provisioning.value === undefined) throw new Error('the steps of a manifest were not loaded');
+    const { groups, source } = manifest.value;
+    const scope = expandGroups(nodes, groups, null);
+    if (!scope.ok) return scope;
+    const { provisionSteps } = await import('../../engine/commands/provision.ts');
+    const work = { provisioning: provisioning.value, scope: scope.value, step, markDone };
+    const report = await provisionSteps(ports, { ...work, parallel, signal: context.signal });
+    return report.ok
+      ? ok({ report: report.value, scope: scope.value, source, notices: [], savedManifest: null })
+      : report;
+  });
+}

@@ -1,0 +1,78 @@
+// Reads the files that the steps and guest settings of a manifest name. Executes nothing.
+import { isAbsolute, relative } from 'node:path';
+import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
+import type { Provisioning } from '../core/provision/model.ts';
+import { prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
+import type { HostEnvironment } from '../core/provision/settings.ts';
+import type { ReadOnlyPorts } from './environment.ts';
+import type { AppliedSpecs, LoadedManifest } from './manifest.ts';
+
+type Ports = Pick<ReadOnlyPorts, 'manifests' | 'identifiers'>;
+
+/** Returns undefined without a manifest, because the state holds no step definitions. */
+export async function loadProvisioning(
+  ports: Ports,
+  manifest: LoadedManifest | AppliedSpecs,
+  env: HostEnvironment,
+): Promise<Result<Provisioning | undefined>> {
+  if (manifest.desired === null) return ok(undefined);
+  const { desired, inventory } = manifest;
+  const [files, certificates] = await Promise.all([readStepFiles(ports, manifest), readCaFiles(ports, manifest)]);
+  if (!files.ok || !certificates.ok)
+    return fail(...[files, certificates].flatMap((each) => (each.ok ? [] : each.failures)));
+  const { sha256 } = ports.identifiers;
+  return ok(
+    prepareProvisioning(desired, { files: files.value, certificates: certificates.value, inventory, env, sha256 }),
+  );
+}
+
+async function readStepFiles(
+  { manifests }: Ports,
+  { desired, inventory }: LoadedManifest,
+): Promise<Result<ReadonlyMap<string, StepFile>>> {
+  const files = new Map<string, StepFile>();
+  const failures: Failure[] = [];
+  for (const { name, action } of desired.steps ?? []) {
+    if (!('path' in action)) continue;
+    const { inspectStepFile } = await import('../host/provision/files.ts');
+    const path = (await manifests.expandPath(action.path, inventory.directory)) ?? action.path;
+    const named = { subject: `step ${name}`, path };
+    const file = await inspectStepFile(named, action.kind);
+    if (file.ok) files.set(name, file.value);
+    else failures.push(...file.failures);
+    if (action.kind === 'playbook' && action.runOn === 'control' && isOutside(path, inventory.directory)) {
+      const problem = "is outside the manifest's directory, which is all that the control node receives";
+      failures.push(failure('step_file_unusable', { ...named, problem }));
+    }
+  }
+  return failures.length > 0 ? fail(...failures) : ok(files);
+}
+
+function isOutside(path: string, directory: string): boolean {
+  const route = relative(directory, path);
+  return route.startsWith('../') || isAbsolute(route);
+}
+
+async function readCaFiles(
+  { manifests }: Ports,
+  { desired, inventory }: LoadedManifest,
+): Promise<Result<ReadonlyMap<string, string>>> {
+  const certificates = new Map<string, string>();
+  let totalBytes = 0;
+  for (const written of new Set(desired.nodes.flatMap(({ settings }) => settings?.caCerts ?? []))) {
+    const { maxCertificateBytes, readCertificates } = await import('../host/provision/files.ts');
+    const named = {
+      subject: 'vm_ca_certs',
+      path: (await manifests.expandPath(written, inventory.directory)) ?? written,
+    };
+    const pem = await readCertificates(named);
+    if (!pem.ok) return pem;
+    totalBytes += pem.value.length;
+    if (totalBytes > maxCertificateBytes) {
+      const problem = 'brings the certificates to more than 96 KiB; list only those that the guest lacks';
+      return fail(failure('step_file_unusable', { ...named, problem }));
+    }
+    certificates.set(written, pem.value);
+  }
+  return ok(certificates);
+}

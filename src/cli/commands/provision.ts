@@ -1,0 +1,91 @@
+// `provision`: runs the steps of the manifest, or a single script.
+import type { OperationContext } from '../../api/context.ts';
+import { operations } from '../../api/operations.ts';
+import { parseTimeout } from '../../core/provision/model.ts';
+import { ok } from '../../core/errors/result.ts';
+import type { ProvisionReport } from '../../core/report/reports.ts';
+import { changeOutcome } from '../../ui/results.ts';
+import { provisionText } from '../../ui/status.ts';
+import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
+import {
+  fileOption,
+  flag,
+  nodesArgument,
+  parallelLimit,
+  parallelOption,
+  resolvePath,
+  selectedNodes,
+  textOption,
+} from '../options.ts';
+
+const defaultTimeout = '1h';
+
+export const provisionCommand: Command = {
+  name: 'provision',
+  summary: 'Run the pending steps of the manifest, or a script',
+  details: 'A script that is given with --script runs on the nodes in parallel, and is not recorded.',
+  arguments: [nodesArgument],
+  options: [
+    { ...fileOption, flags: '-f, --file <manifest>' },
+    { flags: '--step <name>', description: 'Run only this step, even if it has run before' },
+    { flags: '--mark-done', description: 'With --step, record the step as done without running it' },
+    { flags: '--script <file>', description: 'Script, or - for stdin; its shebang line selects the interpreter' },
+    {
+      flags: '--timeout <time>',
+      description: `Time limit of the script, such as 90s or 10m (default: ${defaultTimeout})`,
+    },
+    { flags: '--sudo', description: 'Run the script as root' },
+    parallelOption,
+  ],
+  examples: [
+    'paddock provision',
+    'paddock provision --step config standby',
+    'paddock provision --script setup.sh',
+    'paddock provision --script setup.sh --sudo meta node-1',
+  ],
+  showsProgress: true,
+  run(invocation) {
+    const parallel = parallelLimit(invocation);
+    if (!parallel.ok) return parallel;
+    const script = textOption(invocation, 'script');
+    return script === null ? runSteps(invocation, parallel.value) : runScript(invocation, script, parallel.value);
+  },
+};
+
+async function runSteps(invocation: Invocation, parallel: number | undefined): Promise<CommandResult> {
+  if (flag(invocation, 'sudo') || textOption(invocation, 'timeout') !== null)
+    return usageError('--sudo and --timeout need --script FILE; a step has its own sudo and timeout');
+  const request = {
+    nodes: selectedNodes(invocation),
+    file: textOption(invocation, 'file'),
+    step: textOption(invocation, 'step'),
+    markDone: flag(invocation, 'markDone'),
+    parallel,
+  };
+  const applied = await operations.provision(request, invocation);
+  return applied.ok ? changeOutcome('provision', request, applied.value, suggestionContext(invocation)) : applied;
+}
+
+async function runScript(invocation: Invocation, file: string, parallel: number | undefined): Promise<CommandResult> {
+  if (textOption(invocation, 'step') !== null || flag(invocation, 'markDone'))
+    return usageError('provision takes --script or --step, not both');
+  const script = file === '-' ? ok(file) : resolvePath(invocation, file);
+  if (!script.ok) return script;
+  const timeout = textOption(invocation, 'timeout') ?? defaultTimeout;
+  const timeoutSeconds = parseTimeout(timeout);
+  if (timeoutSeconds === null)
+    return usageError(`--timeout ${timeout}: expected 1s to 24h, for example 90s, 10m or 2h`);
+  const sudo = flag(invocation, 'sudo');
+  const request = { nodes: selectedNodes(invocation), script: script.value, timeoutSeconds, sudo, parallel };
+  const { nodesOutcome, streamNodeOutput } = await import('../node-output.ts');
+  const run = async (context: OperationContext) =>
+    nodesOutcome(await operations['provision script'](request, context), summarizeScript);
+  if (invocation.global.format !== 'text') return run(invocation);
+  return streamNodeOutput({ labelSingleNode: false }, (onOutput) => run({ ...invocation, onOutput }));
+}
+
+/** With a single node, the script's exit status is passed through. */
+function summarizeScript(report: ProvisionReport): { text: string; exit: number | null } {
+  if (report.nodes.length > 1) return { text: provisionText(report), exit: null };
+  return { text: '', exit: report.nodes[0]?.exitStatus ?? null };
+}

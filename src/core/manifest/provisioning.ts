@@ -1,0 +1,112 @@
+// Resolves the provisioning steps and the guest settings of a manifest, and writes them back in manifest form.
+import type { NodeName } from '../base/primitives.ts';
+import { nearestName } from '../base/text.ts';
+import { failure, type Failure } from '../errors/result.ts';
+import type { GuestSettings, ResolvedStep, SecretSource, StepDefinition } from '../provision/model.ts';
+import type { HostVariables } from './hosts.ts';
+import type { ResolvedLab } from './model.ts';
+import { locateValue, type ReadContext, readMatching, readText } from './value-readers.ts';
+import type { YamlNode } from './yaml-tree.ts';
+
+type Report = (failure: Failure) => void;
+
+export const mtuRange = { min: 576, max: 9000, example: '9000' } as const;
+const bridgeMtu = 1500;
+
+/** Replaces the `hosts` of each step with nodes. As on the command line, a node takes precedence over a group. */
+export function resolveSteps(
+  steps: readonly StepDefinition[],
+  { nodes, groups, skipped }: Pick<ResolvedLab, 'nodes' | 'groups' | 'skipped'>,
+  report: Report,
+): readonly ResolvedStep[] {
+  const members = new Map<string, readonly NodeName[]>();
+  for (const { name, hostKey } of skipped) members.set(name, []).set(hostKey, []);
+  for (const [name, group] of groups) members.set(name, group);
+  for (const { spec, hostKey } of nodes) for (const key of [spec.address, hostKey]) members.set(key, [spec.name]);
+  for (const { spec } of nodes) members.set(spec.name, [spec.name]);
+  return steps.map(({ hosts, ...step }) => {
+    for (const { name, at } of hosts) {
+      if (members.has(name)) continue;
+      report(
+        failure('unknown_step_host', { at, step: step.name, name, nearest: nearestName(name, [...members.keys()]) }),
+      );
+    }
+    const selected = new Set(hosts.flatMap(({ name }) => members.get(name) ?? []));
+    return { ...step, nodes: nodes.map(({ spec }) => spec.name).filter((name) => selected.has(name)) };
+  });
+}
+
+/** Returns null if the node has no settings. */
+export function resolveSettings(subject: NodeName, vars: HostVariables, report: Report): GuestSettings | null {
+  const proxy = vars.get('vm_proxy')?.value ?? '';
+  const caCerts = vars.get('vm_ca_certs')?.value ?? [];
+  const dns = vars.get('vm_dns')?.value ?? [];
+  const timezone = vars.get('vm_timezone')?.value;
+  const mtu = vars.get('vm_mtu');
+  if (mtu?.value !== undefined && mtu.value > bridgeMtu && vars.get('vm_network')?.value === 'bridge') {
+    const rule = `must be at most ${bridgeMtu} with vm_network: bridge`;
+    report(
+      failure('out_of_range', { at: mtu.at, shown: mtu.shown, subject, variable: 'vm_mtu', rule, example: '1500' }),
+    );
+  }
+  const settings = {
+    ...(proxy !== '' && { proxy }),
+    ...(caCerts.length > 0 && { caCerts }),
+    ...(dns.length > 0 && { dns }),
+    ...(timezone !== undefined && { timezone }),
+    ...(mtu?.value !== undefined && { mtu: mtu.value }),
+  };
+  return Object.keys(settings).length === 0 ? null : settings;
+}
+
+/** Returns `host`, a URL, or an empty string for `none`. */
+export function readProxy(node: YamlNode, context: ReadContext): string | undefined {
+  const text = readText(node, context);
+  if (text === undefined) return undefined;
+  if (/^(?:host|none|)$/iu.test(text)) return text.toLowerCase() === 'host' ? 'host' : '';
+  const about = locateValue(node, context);
+  if (text.includes('@')) {
+    const rule = 'a password would be saved with the lab. Put the URL in http_proxy, and write vm_proxy: host';
+    context.report(failure('bad_setting', { ...about, shown: '…', rule }));
+  } else if (/^(?:(?:https?|socks5h?):\/\/)?(?:[\w.-]+|\[[\da-f:]+\])(?::\d{1,5})?\/?$/iu.test(text)) return text;
+  else {
+    const rule = 'expected host, none or a URL such as http://proxy.example.com:3128';
+    context.report(failure('bad_setting', { ...about, rule }));
+  }
+  return undefined;
+}
+
+export function readTimezone(node: YamlNode, context: ReadContext): string | undefined {
+  return readMatching(node, context, {
+    pattern: /^[A-Za-z][\w+-]*(?:\/[\w+-]+){0,2}$/u,
+    toFailure: (about) =>
+      failure('bad_setting', { ...about, rule: 'expected a time zone such as Europe/Berlin or UTC' }),
+  });
+}
+
+/** Converts a path from the manifest to one that is valid in another directory. */
+type Locate = (path: string) => string;
+
+export function writeSettings({ proxy, caCerts, dns, timezone, mtu }: GuestSettings, locate: Locate): object {
+  const vars = { vm_proxy: proxy, vm_ca_certs: caCerts?.map(locate), vm_dns: dns, vm_timezone: timezone, vm_mtu: mtu };
+  return Object.fromEntries(Object.entries(vars).filter(([, value]) => value !== undefined));
+}
+
+export function writeStep(step: ResolvedStep, locate: Locate): object {
+  const { name, action, nodes, sudo, timeoutSeconds, retries, reboot, rerun } = step;
+  const env = Object.entries(step.env).map(([key, value]) => [key, writeValue(value, locate)] as const);
+  return {
+    name,
+    hosts: nodes,
+    [action.kind]: 'command' in action ? action.command : locate(action.path),
+    ...(action.kind === 'copy' && { to: action.to }),
+    ...(action.kind === 'playbook' && { run_on: action.runOn }),
+    env: Object.fromEntries(env),
+    ...{ sudo, timeout: timeoutSeconds, retries, reboot, rerun },
+  };
+}
+
+function writeValue(value: string | SecretSource, locate: Locate): string | object {
+  if (typeof value === 'string') return value;
+  return 'fromEnv' in value ? { from_env: value.fromEnv } : { from_file: locate(value.fromFile) };
+}

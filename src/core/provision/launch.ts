@@ -1,0 +1,105 @@
+// The protocol of run-step.sh, and the shell text that launches each kind of step in a guest.
+import type { NodeName } from '../base/primitives.ts';
+import type { LoadedAction, Provisioning, Variables } from './model.ts';
+
+/** How an attempt ended. run-step.sh describes the kinds. */
+export type StepEnd =
+  | { readonly kind: 'exit'; readonly status: number }
+  | { readonly kind: 'earlier'; readonly id: string }
+  | { readonly kind: 'late' | 'cancelled' | 'absent' | 'unknown' };
+
+export interface StepLaunch {
+  /** Shell text on one line. It finds the payload in the file `$1`. */
+  readonly command: string;
+  readonly variables: Variables;
+  /** `settings` stands for the bundled script that applies guest settings. */
+  readonly payload: Uint8Array | 'settings';
+  readonly sudo: boolean;
+  readonly timeoutSeconds: number;
+  /** Identifies the step in the guest. */
+  readonly key: string;
+  /** The state has no result for the step, so the guest must not have run it either. */
+  readonly isFirst: boolean;
+  readonly hasSecrets: boolean;
+}
+
+/** The lines that precede the payload on stdin. */
+export function renderStepInput(launch: StepLaunch, payloadBytes: number): string {
+  const { timeoutSeconds, key, isFirst, hasSecrets } = launch;
+  const header = [timeoutSeconds, payloadBytes, key, isFirst ? 'first' : 'again', hasSecrets ? 'secret' : 'public'];
+  const exports = Object.entries(launch.variables).map(([name, value]) => `export ${name}=${quote(value)}; `);
+  // The substitution would drop a newline at its end.
+  return `${header.join(' ')}\nNL=$(printf '\\n.'); NL=\${NL%.}; ${exports.join('')}${launch.command}\n`;
+}
+
+/** Null if the session ended without an outcome. */
+export function parseStepEnd(stderr: string): StepEnd | null {
+  const [, kind, value = ''] = /^paddock-step: (\w+)(?: ([\da-f-]+))?$/mu.exec(stderr) ?? [];
+  if (kind === 'exit') return { kind, status: Number(value) };
+  if (kind === 'earlier') return { kind, id: value };
+  return kind === 'late' || kind === 'cancelled' || kind === 'absent' || kind === 'unknown' ? { kind } : null;
+}
+
+/** One shell word on one line. */
+function quote(text: string): string {
+  return `'${text.replaceAll("'", `'\\''`).replaceAll('\n', `'"$NL"'`)}'`;
+}
+
+export const executeCommand = 'chmod 700 "$1" && exec "$1"';
+
+export function shellStepCommand({ kind, command }: Extract<LoadedAction, { readonly kind: 'run' | 'wait' }>): string {
+  if (kind === 'run') return command.startsWith('#!') ? executeCommand : 'exec bash -e "$1"';
+  const printIfNew = `[ "$now" = "$before" ] || printf '%s\\n' "$now"; before=$now`;
+  return `before=; until now=$(bash -e "$1" 2>&1); do ${printIfNew}; sleep 1; done; [ -z "$now" ] || printf '%s\\n' "$now"`;
+}
+
+/** GNU tar would otherwise replace a link to a directory, and change the attributes of existing directories. */
+const extract =
+  'case $(tar --version 2>&1) in *GNU*) keep="--keep-directory-symlink --no-overwrite-dir" ;; *) keep= ;; esac; ' +
+  'mkdir -p -- "$to" && tar $keep --no-same-permissions -x -o -m -C "$to" -f "$1"';
+
+/** The payload is the file itself, or an archive of the directory. An existing file keeps its owner and mode. */
+export function copyCommand({ source, path, mode, to }: Extract<LoadedAction, { readonly kind: 'copy' }>): string {
+  const start = `to=${quote(to.startsWith('/') ? to : `./${to.replace(/^~(?:\/|$)/u, '')}`)}`;
+  if (source !== 'file') return `${start}; ${extract}`;
+  const name = quote(path.slice(path.lastIndexOf('/') + 1));
+  return [
+    `set -e; ${start}`,
+    'mkdir -p "${to%/*}/"',
+    `[ ! -d "$to" ] || to=$to/${name}`,
+    `[ -e "$to" ] || { : >"$to"; chmod ${(0o600 | (mode & 0o755)).toString(8)} "$to"; }`,
+    'cat "$1" >"$to"',
+    ...((mode & 0o100) === 0 ? [] : ['chmod u+x "$to"']),
+  ].join('; ');
+}
+
+/** Where a playbook with `run_on: control` finds the manifest's directory, relative to the login user's home. */
+const projectDirectory = 'paddock-project';
+
+/** The payload is an archive of the project. `files` are written into it, and `argv` is run there. */
+export function controlPlaybookCommand(files: Variables, argv: readonly string[]): string {
+  const writes = Object.entries(files).map(([name, text]) => `printf %s ${quote(text)} >${quote(name)}`);
+  const enter = [
+    `to=${projectDirectory}; ${extract}`,
+    'cd "$to"',
+    'export LC_ALL=C.UTF-8 PATH="$PATH:$HOME/.local/bin"',
+  ];
+  return [...enter, ...writes, `exec ${argv.map(quote).join(' ')}`].join(' && ');
+}
+
+/** The variables that describe the node and the lab to a step. */
+export function labVariables({ nodes, groups }: Provisioning, node: NodeName): Variables {
+  const addresses = new Map(nodes.map(({ name, address }) => [name, address]));
+  const variables: Record<string, string> = {
+    ...nodes.find(({ name }) => name === node)?.proxyVariables,
+    PADDOCK_NODE: node,
+    PADDOCK_ADDRESS: addresses.get(node) ?? '',
+    PADDOCK_GROUPS: [...groups.keys()].filter((group) => groups.get(group)?.includes(node)).join(' '),
+  };
+  for (const [group, members] of groups) {
+    const suffix = group.toUpperCase().replaceAll(/\W/gu, '_');
+    variables[`PADDOCK_NODES_${suffix}`] = members.join(' ');
+    variables[`PADDOCK_ADDRESSES_${suffix}`] = members.map((member) => addresses.get(member)).join(' ');
+  }
+  return variables;
+}

@@ -1,0 +1,118 @@
+// Provisioning steps, as the manifest defines them and as they are after their files have been read.
+import type { NodeName, Position } from '../base/primitives.ts';
+
+/** The built-in first step, which applies `GuestSettings`. The state stores this name. */
+export const settingsStepName = 'guest settings';
+
+export type Rerun = 'never' | 'changed' | 'always';
+
+/** A secret is named by its source. Its value is read only when a step is about to run. */
+export type SecretSource = { readonly fromEnv: string } | { readonly fromFile: string };
+
+/** Paths are as written: absolute, relative to the manifest or below `~`. */
+export type StepAction =
+  | { readonly kind: 'run' | 'wait'; readonly command: string }
+  | { readonly kind: 'script'; readonly path: string }
+  | { readonly kind: 'copy'; readonly path: string; readonly to: string }
+  | { readonly kind: 'playbook'; readonly path: string; readonly runOn: 'host' | 'control' };
+
+interface StepOptions {
+  /** Identifies the step in the state. */
+  readonly name: string;
+  readonly sudo: boolean;
+  readonly env: { readonly [name: string]: string | SecretSource };
+  readonly timeoutSeconds: number;
+  readonly retries: number;
+  readonly reboot: boolean;
+  readonly rerun: Rerun;
+}
+
+export interface StepDefinition extends StepOptions {
+  readonly action: StepAction;
+  /** Groups or nodes. */
+  readonly hosts: readonly { readonly name: string; readonly at: Position }[];
+  readonly at: Position;
+}
+
+export interface ResolvedStep extends Omit<StepDefinition, 'hosts'> {
+  /** In manifest order. */
+  readonly nodes: readonly NodeName[];
+}
+
+/** The settings that `up` applies inside a running guest. None is part of the spec hash. */
+export interface GuestSettings {
+  /** A URL, or `host`. */
+  readonly proxy?: string;
+  readonly caCerts?: readonly string[];
+  readonly dns?: readonly string[];
+  readonly timezone?: string;
+  readonly mtu?: number;
+}
+
+export type Variables = { readonly [name: string]: string };
+
+/** Paths are absolute. */
+export type LoadedAction =
+  | Extract<StepAction, { readonly kind: 'run' | 'wait' | 'playbook' }>
+  | { readonly kind: 'script'; readonly bytes: Uint8Array }
+  | {
+      readonly kind: 'copy';
+      readonly path: string;
+      /** `contents` is a directory that was written with a trailing slash. */
+      readonly source: 'file' | 'directory' | 'contents';
+      readonly mode: number;
+      readonly to: string;
+    }
+  | { readonly kind: 'settings'; readonly variables: ReadonlyMap<NodeName, Variables> };
+
+export interface Step extends StepOptions {
+  readonly action: LoadedAction;
+  /** What the step does, for `plan`. */
+  readonly summary: string;
+  /** The step's nodes in manifest order, each with a digest of what would run there. */
+  readonly digests: ReadonlyMap<NodeName, string>;
+}
+
+/** Everything that the steps of a manifest need. */
+export interface Provisioning {
+  /** The first is the built-in step. */
+  readonly steps: readonly Step[];
+  readonly nodes: readonly ProvisionedHost[];
+  readonly groups: ReadonlyMap<string, readonly NodeName[]>;
+  readonly inventory: InventorySource;
+  /** Passwords in the host's proxy variables, to be masked. */
+  readonly proxyPasswords: readonly string[];
+}
+
+export interface ProvisionedHost {
+  readonly name: NodeName;
+  /** Ansible's name for the node. */
+  readonly hostKey: string;
+  readonly address: string;
+  /** The standard proxy variables. Empty without a proxy. */
+  readonly proxyVariables: Variables;
+}
+
+/** The manifest as Ansible needs it, with the variables that Paddock ignores. */
+export interface InventorySource {
+  readonly directory: string;
+  /** Null if the manifest came from stdin. */
+  readonly path: string | null;
+  readonly text: string;
+}
+
+const secondsPerUnit: { readonly [unit: string]: number } = { s: 1, m: 60, h: 3600 };
+const maxTimeoutSeconds = 24 * 3600;
+
+/** Parses `90`, `90s`, `10 min` or `1h30m` into seconds. Null unless the time is from 1 s to 24 h. */
+export function parseTimeout(text: string): number | null {
+  const part = /(\d{1,6}(?:\.\d+)?) ?(?:(h)(?:ours?|rs?)?|(m)(?:in(?:ute)?s?)?|s(?:ec(?:ond)?s?)?|$) ?/guy;
+  let seconds = 0;
+  let length = 0;
+  for (const [whole, amount, hours, minutes] of text.toLowerCase().matchAll(part)) {
+    seconds += Number(amount) * (secondsPerUnit[hours ?? minutes ?? 's'] ?? 1);
+    length += whole.length;
+  }
+  const isValid = length === text.length && Number.isInteger(seconds) && seconds >= 1 && seconds <= maxTimeoutSeconds;
+  return isValid ? seconds : null;
+}

@@ -1,0 +1,177 @@
+// Decides which step a command runs next, and records how attempts ended.
+import type { Instant, NodeName } from '../base/primitives.ts';
+import { failure, type Failure } from '../errors/result.ts';
+import { type LabState, type NodeRecord, recordEvent } from '../state/model.ts';
+import { updateInstance } from '../state/nodes.ts';
+import { recordedPower } from '../state/power.ts';
+import { withAttempt, withResult } from '../state/provisioning.ts';
+import type { StepAttempt, StepResult } from '../state/step-records.ts';
+import type { Provisioning, Step } from './model.ts';
+import { findResult, planStep } from './status.ts';
+
+/** The work that a command was asked to do. */
+export interface Selection {
+  readonly provisioning: Provisioning;
+  /** The steps to consider, in order. */
+  readonly steps: readonly Step[];
+  readonly nodes: readonly NodeName[];
+  /** The step that the user named. It runs whatever its status. */
+  readonly forced: string | null;
+}
+
+/** An attempt with its nodes, as they were recorded when this command took it on. */
+export interface Job {
+  readonly attempt: StepAttempt;
+  readonly records: readonly NodeRecord[];
+  /** Null if the attempt has already been started, by this command or an earlier one. */
+  readonly step: Step | null;
+}
+
+export interface JobOutcome {
+  readonly job: Job;
+  /** `absent`: nothing ran. `open`: the guest could not be asked, so the attempt stays recorded. */
+  readonly status: StepResult['status'] | 'absent' | 'open' | 'rebooted';
+  readonly failures: readonly Failure[];
+}
+
+/** The outcomes of the attempts that count for this command. */
+export class Tally {
+  readonly #outcomes = new Map<string, JobOutcome[]>();
+
+  add(outcome: JobOutcome): void {
+    const { attempt, records } = outcome.job;
+    for (const { name } of records)
+      this.#outcomes.set(`${name} ${attempt.step}`, [...this.of(attempt.step, name), outcome]);
+  }
+
+  of(step: string, node: NodeName): readonly JobOutcome[] {
+    return this.#outcomes.get(`${node} ${step}`) ?? [];
+  }
+}
+
+export type NextStep =
+  | { readonly kind: 'run'; readonly step: Step; readonly records: readonly NodeRecord[] }
+  | { readonly kind: 'stop'; readonly failures: readonly Failure[] };
+
+/** Returns the first step that is not finished on all selected nodes. No attempt may be open on them. */
+export function findNextStep(state: LabState, selection: Selection, tally: Tally): NextStep {
+  for (const step of selection.steps) {
+    const { name } = step;
+    const due: NodeRecord[] = [];
+    const unknown: NodeName[] = [];
+    const failures = new Set<Failure>();
+    for (const node of selection.nodes) {
+      const record = state.nodes[node];
+      const plan = planStep(selection.provisioning, step, node, record);
+      const outcomes = tally.of(name, node);
+      const last = outcomes.at(-1);
+      if (plan === null || (last?.status === 'done' && last.job.attempt.digest === plan.digest)) continue;
+      if (record === undefined) return stop(notRunning(name, [node]));
+      if (last?.status === 'unknown') unknown.push(node);
+      else if (last?.status === 'absent' || (last?.status === 'failed' && outcomes.length > step.retries))
+        for (const each of last.failures) failures.add(each);
+      else if (plan.willRun || selection.forced === name) due.push(record);
+      else if (plan.status === 'unknown') unknown.push(node);
+    }
+    if (unknown.length > 0) failures.add(failure('step_outcome_unknown', { step: name, nodes: unknown }));
+    if (failures.size > 0) return stop(...failures);
+    if (due.length > 0) return findObstacle(name, due) ?? { kind: 'run', step, records: due };
+  }
+  return stop();
+}
+
+function stop(...failures: readonly Failure[]): NextStep {
+  return { kind: 'stop', failures };
+}
+
+function notRunning(step: string, nodes: readonly NodeName[]): Failure {
+  return failure('step_blocked', { step, nodes, problem: 'the VM is not running' });
+}
+
+/** A step must not write to the root disk what belongs on a data disk. */
+function findObstacle(step: string, records: readonly NodeRecord[]): NextStep | null {
+  const stopped = records.filter((record) => !isRunning(record)).map(({ name }) => name);
+  if (stopped.length > 0) return stop(notRunning(step, stopped));
+  for (const { name, spec, guest } of records) {
+    const disk = spec.disks.find(({ path }) => guest?.unmounted?.includes(path));
+    if (disk !== undefined)
+      return stop(failure('step_blocked', { step, nodes: [name], problem: `the disk ${disk.path} is not mounted` }));
+  }
+  return null;
+}
+
+export function isRunning(record: NodeRecord): boolean {
+  return record.phase === 'committed' && record.restoring === undefined && recordedPower(record) === 'running';
+}
+
+/** True if the node still has the VM process that it had in `earlier`. A restore, for one, replaces the process. */
+export function hasSameVm(state: LabState | null, earlier: NodeRecord): boolean {
+  const current = state?.nodes[earlier.name];
+  return current?.uuid === earlier.uuid && current.process?.pid === earlier.process?.pid;
+}
+
+/** Groups the recorded attempts of the nodes. */
+export function findOpenJobs(state: LabState, nodes: readonly NodeName[]): readonly Job[] {
+  const jobs = new Map<string, Job>();
+  for (const record of nodes.flatMap((name) => state.nodes[name] ?? [])) {
+    const attempt = record.provisioning?.attempt;
+    if (attempt === undefined) continue;
+    // Each node reboots by itself.
+    const key = attempt.reboot === 'due' ? record.name : attempt.id;
+    jobs.set(key, { attempt, records: [...(jobs.get(key)?.records ?? []), record], step: null });
+  }
+  return [...jobs.values()];
+}
+
+export function beginJob(state: LabState, { attempt, records }: Job): LabState {
+  const begin = (record: NodeRecord): NodeRecord => withAttempt(record, attempt);
+  return records.reduce((next, { name, uuid }) => updateInstance({ node: name, uuid }, begin)(next), state);
+}
+
+/** Ignores a node whose VM has been replaced since the attempt began. Its guest knows better. */
+export function endJob(state: LabState, { job, status }: JobOutcome, at: Instant): LabState {
+  const { attempt } = job;
+  const { step, digest } = attempt;
+  let next = state;
+  for (const record of job.records) {
+    const { name: node, uuid } = record;
+    if (status === 'open' || !hasSameVm(state, record) || state.nodes[node]?.provisioning?.attempt?.id !== attempt.id)
+      continue;
+    const remaining = status === 'done' && attempt.reboot === 'after' ? ({ ...attempt, reboot: 'due' } as const) : null;
+    next = updateInstance({ node, uuid }, (current) => withAttempt(current, remaining))(next);
+    if (status !== 'absent' && status !== 'rebooted') next = recordResult(next, record, { step, digest, status, at });
+  }
+  return next;
+}
+
+export function recordResult(
+  state: LabState,
+  { name: node, uuid }: NodeRecord,
+  result: StepResult,
+  how: string = result.status,
+): LabState {
+  const { step, status, at } = result;
+  return recordEvent(updateInstance({ node, uuid }, (current) => withResult(current, result))(state), {
+    key: `provision/${state.version}/${node}/${step}`,
+    at,
+    kind: `provision.${status}`,
+    node,
+    operationId: null,
+    text: `step ${step}: ${how}`,
+  });
+}
+
+/** Stores the new names of renamed steps, so that a later edit does not make them look new. */
+export function recordRenames(state: LabState, { provisioning, steps, nodes }: Selection): LabState {
+  let next = state;
+  for (const { name, digests } of steps) {
+    for (const node of nodes) {
+      const record = next.nodes[node];
+      const result = findResult(provisioning, { name, digest: digests.get(node) ?? '' }, record);
+      if (record === undefined || result === undefined || result.step === name) continue;
+      const rename = (current: NodeRecord): NodeRecord => withResult(current, { ...result, step: name }, result.step);
+      next = updateInstance({ node, uuid: record.uuid }, rename)(next);
+    }
+  }
+  return next;
+}

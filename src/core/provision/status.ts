@@ -1,0 +1,90 @@
+// Compares the provisioning steps with what a node instance has recorded.
+import type { NodeName } from '../base/primitives.ts';
+import type { NodeRecord } from '../state/model.ts';
+import type { StepResult } from '../state/step-records.ts';
+import type { Provisioning, Rerun, Step } from './model.ts';
+import { noSettings } from './settings.ts';
+
+/**
+ * - `changed`: the step succeeded, and was edited afterwards.
+ * - `running`: the step was started, and its outcome has not been recorded.
+ * - `unknown`: the step was started, and nothing shows how it ended.
+ */
+export type StepStatus = 'pending' | 'running' | 'done' | 'changed' | 'failed' | 'unknown';
+
+/** One step on one node. */
+export interface NodeStepPlan {
+  readonly name: string;
+  readonly digest: string;
+  readonly status: StepStatus;
+  /** Whether `up` runs the step, or waits for it. */
+  readonly willRun: boolean;
+}
+
+export interface StepDescription {
+  readonly name: string;
+  readonly command: string;
+  readonly runsOn: 'nodes' | 'host' | 'control';
+  readonly rerun: Rerun;
+}
+
+type Recorded = Pick<NodeRecord, 'provisioning'> | null | undefined;
+
+/** The steps that concern a node, in order. `record` is absent for a new instance. */
+export function planNodeSteps(provisioning: Provisioning, node: NodeName, record: Recorded): readonly NodeStepPlan[] {
+  return provisioning.steps.flatMap((step) => planStep(provisioning, step, node, record) ?? []);
+}
+
+/** Null if the step does not concern the node. */
+export function planStep(
+  provisioning: Provisioning,
+  step: Step,
+  node: NodeName,
+  record: Recorded,
+): NodeStepPlan | null {
+  const { name, rerun, action } = step;
+  const digest = step.digests.get(node);
+  if (digest === undefined) return null;
+  const result = findResult(provisioning, { name, digest }, record);
+  const status = statusOf(step, digest, result, record);
+  if (digest === noSettings && (status === 'pending' || status === 'done')) return null;
+  // Unlike a user's step, the built-in step is safe to repeat.
+  if (status === 'unknown') return { name, digest, status, willRun: action.kind === 'settings' };
+  const isRepeated = rerun === 'always' || (rerun === 'changed' && status === 'changed');
+  return { name, digest, status, willRun: isRepeated || (status !== 'done' && status !== 'changed') };
+}
+
+function statusOf(
+  { name, action }: Step,
+  digest: string,
+  result: StepResult | undefined,
+  record: Recorded,
+): StepStatus {
+  if (record?.provisioning?.attempt?.step === name) return 'running';
+  // Other steps leave a mark in their guest, which replaces a lost record.
+  if (result === undefined)
+    return record?.provisioning?.isIncomplete === true && action.kind === 'playbook' ? 'unknown' : 'pending';
+  return result.status === 'done' && result.digest !== digest ? 'changed' : result.status;
+}
+
+/** A renamed step keeps its result: that of an identical step whose name has left the manifest. */
+export function findResult(
+  { steps }: Provisioning,
+  { name, digest }: Pick<NodeStepPlan, 'name' | 'digest'>,
+  record: Recorded,
+): StepResult | undefined {
+  const results = record?.provisioning?.results ?? [];
+  return (
+    results.find(({ step }) => step === name) ??
+    results.find((result) => result.digest === digest && steps.every((step) => step.name !== result.step))
+  );
+}
+
+/** True if the node lacks a step. A step with `rerun: always` that has succeeded is no drift. */
+export function hasOpenSteps(steps: readonly NodeStepPlan[]): boolean {
+  return steps.some(({ status, willRun }) => status === 'unknown' || (willRun && status !== 'done'));
+}
+
+export function describeStep({ name, summary, action, rerun }: Step): StepDescription {
+  return { name, command: summary, runsOn: action.kind === 'playbook' ? action.runOn : 'nodes', rerun };
+}

@@ -1,0 +1,23 @@
+// State transitions for the provisioning steps of a node instance.
+import type { NodeRecord } from './model.ts';
+import type { NodeProvisioning, StepAttempt, StepResult } from './step-records.ts';
+
+/** Records that a step is about to start, or with null that none is running. Earlier results stay. */
+export function withAttempt(record: NodeRecord, attempt: StepAttempt | null): NodeRecord {
+  const { attempt: _, ...rest } = record.provisioning ?? { results: [] };
+  return { ...record, provisioning: attempt === null ? rest : { ...rest, attempt } };
+}
+
+/** Replaces the result of the step, and that of its former name. */
+export function withResult(record: NodeRecord, result: StepResult, formerName = result.step): NodeRecord {
+  const others = record.provisioning?.results.filter(({ step }) => step !== result.step && step !== formerName) ?? [];
+  return { ...record, provisioning: { ...record.provisioning, results: [...others, result] } };
+}
+
+/** Replaces the whole record, as a restore does. */
+export function withProvisioning(
+  { provisioning: _, ...record }: NodeRecord,
+  provisioning: NodeProvisioning | undefined,
+): NodeRecord {
+  return provisioning === undefined ? record : { ...record, provisioning };
+}

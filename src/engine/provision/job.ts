@@ -1,0 +1,170 @@
+// Takes one attempt of a step to its outcome: starts or follows it, reconnects, cancels and reboots. Needs no lock.
+import { describeFailure } from '../../core/errors/catalog.ts';
+import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { appliedLab, desiredSetup, missingMounts } from '../../core/guest/setup.ts';
+import type { StepEnd } from '../../core/provision/launch.ts';
+import { hasSameVm, type Job, type JobOutcome } from '../../core/provision/progress.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import type { GuestInfo, StepRequest } from '../../ports/guest.ts';
+import { readyTimeoutMs } from '../inspect/guests.ts';
+import { guestTarget, vmTarget } from '../runtime/context.ts';
+import { buildLaunch, type JobContext, runPlaybookOnHost } from './launch.ts';
+import { StepOutput } from './output.ts';
+
+const maxReconnects = 10;
+const loginRoundMs = 60_000;
+const pollMs = 1000;
+const cancelTimeoutMs = 60_000;
+
+export async function executeJob(context: JobContext, job: Job): Promise<JobOutcome> {
+  if (context.run.signal.aborted) return { job, status: job.step === null ? 'open' : 'absent', failures: [] };
+  const output = new StepOutput(context, job);
+  const outcome =
+    job.attempt.reboot === 'due' ? await reboot(context, job, output) : await runAttempt(context, job, output);
+  output.end(outcome.status);
+  return outcome;
+}
+
+async function runAttempt(context: JobContext, job: Job, output: StepOutput): Promise<JobOutcome> {
+  const { attempt, step } = job;
+  output.begin(step === null ? 'following' : 'running');
+  const site = Object.values(context.state.nodes).find(
+    ({ uuid, phase }) => uuid === attempt.runsIn && phase !== 'destroyed',
+  );
+  if (site === undefined) {
+    // Neither the host nor a deleted instance holds evidence.
+    if (step === null) return { job, status: 'unknown', failures: [] };
+    const end = await runPlaybookOnHost(context, { ...job, step }, output);
+    return end.ok ? toOutcome(job, end.value, output) : { job, status: 'absent', failures: end.failures };
+  }
+  const work = step === null ? ok('follow' as const) : await buildLaunch(context, { ...job, step }, site);
+  if (!work.ok) return { job, status: 'absent', failures: work.failures };
+  const end = await runInGuest(context, site, { id: attempt.id, work: work.value, onOutput: output.add });
+  return end.ok ? toOutcome(job, end.value, output) : unfinished(job, end.failures);
+}
+
+/** After the first request, the step is only followed. It can therefore never start twice. */
+async function runInGuest(
+  context: JobContext,
+  site: NodeRecord,
+  first: Omit<StepRequest, 'signal'>,
+): Promise<Result<StepEnd>> {
+  const { ports, run } = context;
+  const target = guestTarget(site);
+  if (!target.ok) return target;
+  let request = { ...first, signal: run.signal };
+  for (let round = 0; ; round += 1) {
+    const end = await ports.guest.runStep(target.value, request);
+    if (end.ok && end.value.kind === 'earlier') {
+      request = { ...request, id: end.value.id, work: 'follow' };
+      continue;
+    }
+    if (end.ok) return end;
+    if (run.signal.aborted)
+      return ports.guest.runStep(target.value, {
+        ...request,
+        work: 'cancel',
+        signal: AbortSignal.timeout(cancelTimeoutMs),
+      });
+    const isLost = end.failures.every(({ reason }) => reason === 'guest_not_ready');
+    if (round >= maxReconnects || (!isLost && request.work === 'follow')) return end;
+    const back = await waitForGuest(context, site, () => true);
+    if (!back.ok) return back;
+    request = { ...request, work: 'follow' };
+  }
+}
+
+function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
+  const about = { step: job.attempt.step, nodes: job.records.map(({ name }) => name) };
+  const failed = (problem: string): JobOutcome => {
+    const exitStatus = end.kind === 'exit' ? end.status : null;
+    const command = {
+      name: about.step,
+      argv: [],
+      exitStatus,
+      signal: null,
+      timedOut: end.kind === 'late',
+      stderr: output.tail(),
+    };
+    return { job, status: 'failed', failures: [failure('step_failed', { ...about, problem, command })] };
+  };
+  switch (end.kind) {
+    case 'exit':
+      return end.status === 0 ? { job, status: 'done', failures: [] } : failed(`failed with exit status ${end.status}`);
+    case 'late':
+      return failed(job.step === null ? 'timed out' : `timed out after ${job.step.timeoutSeconds} s`);
+    case 'cancelled':
+      return failed('was interrupted');
+    case 'absent': {
+      const problem = 'it did not reach the guest; check the connection and the free space in /var/lib';
+      return {
+        job,
+        status: 'absent',
+        failures: job.step === null ? [] : [failure('step_blocked', { ...about, problem })],
+      };
+    }
+    case 'earlier':
+    case 'unknown':
+      return { job, status: 'unknown', failures: [] };
+  }
+}
+
+function unfinished(job: Job, causes: readonly Failure[]): JobOutcome {
+  const problem = causes
+    .map((cause) => (cause.reason === 'step_unfinished' ? cause.problem : describeFailure(cause).message))
+    .join('; ');
+  const nodes = job.records.map(({ name }) => name);
+  return { job, status: 'open', failures: [failure('step_unfinished', { step: job.attempt.step, nodes, problem })] };
+}
+
+/** If the command is killed meanwhile, the next command reboots the guest again. */
+async function reboot(context: JobContext, job: Job, output: StepOutput): Promise<JobOutcome> {
+  const { ports, run, state } = context;
+  output.begin('rebooting');
+  for (const record of job.records) {
+    const target = guestTarget(record);
+    if (!target.ok) return unfinished(job, target.failures);
+    const before = await waitForGuest(context, record, () => true);
+    if (!before.ok) return unfinished(job, before.failures);
+    // The connection may end before the command does, so only a new boot ID proves anything.
+    const command = ['sudo', '-n', 'sh', '-c', 'PATH=$PATH:/sbin:/usr/sbin; reboot'];
+    await ports.guest.capture(target.value, {
+      command,
+      stdin: 'none',
+      signal: run.signal,
+      onOutput: () => Promise.resolve(),
+    });
+    const { disks } = desiredSetup(record, { state, lab: appliedLab(state), sha256: ports.identifiers.sha256 }).stages;
+    const isBack = (info: GuestInfo): boolean =>
+      info.bootId !== before.value.bootId && missingMounts(disks.lines, info).length === 0;
+    const after = await waitForGuest(context, record, isBack);
+    if (!after.ok) return unfinished(job, after.failures);
+    await ports.guest.disconnect(record.uuid);
+  }
+  return { job, status: 'rebooted', failures: [] };
+}
+
+/** Waits until the guest accepts a login and `isReady` holds. Gives up as soon as its VM has ended. */
+async function waitForGuest(
+  { ports, run: { signal } }: JobContext,
+  record: NodeRecord,
+  isReady: (info: GuestInfo) => boolean,
+): Promise<Result<GuestInfo>> {
+  const { clock, guest, hypervisor, layout, store } = ports;
+  const giveUp = (problem: string): Result<never> => fail(failure('step_unfinished', { step: '', nodes: [], problem }));
+  const target = guestTarget(record);
+  if (!target.ok) return target;
+  const deadlineMs = clock.monotonicMs() + readyTimeoutMs(record.machine?.accelerator ?? 'tcg');
+  while (clock.monotonicMs() < deadlineMs) {
+    await clock.sleep(pollMs, signal);
+    if (signal.aborted) return giveUp('the command was interrupted');
+    const [state, vm] = await Promise.all([store.read(), hypervisor.observe(vmTarget(layout, record))]);
+    const hasEnded = vm.kind === 'not_running' || (vm.kind === 'running' && vm.halt !== undefined);
+    if (hasEnded || (state.ok && !hasSameVm(state.value, record)))
+      return giveUp(`the VM of ${record.name} has stopped`);
+    const ready = await guest.awaitReady(target.value, { timeoutMs: loginRoundMs, signal });
+    if (ready.ok && isReady(ready.value.info)) return ok(ready.value.info);
+    if (!ready.ok && ready.failures.some(({ reason }) => reason === 'guest_identity')) return ready;
+  }
+  return giveUp(`${record.name} did not come back with its data disks in time`);
+}

@@ -1,0 +1,191 @@
+// Assembles what a step needs to start: its variables, its payload and, for a playbook, its inventory.
+import { ok, type Result } from '../../core/errors/result.ts';
+import { type AnsibleHost, connectionInventory, renderConnectionInventory } from '../../core/guest/ansible.ts';
+import { checkSshPath } from '../../core/guest/ssh.ts';
+import {
+  controlPlaybookCommand,
+  copyCommand,
+  executeCommand,
+  labVariables,
+  shellStepCommand,
+  type StepEnd,
+  type StepLaunch,
+} from '../../core/provision/launch.ts';
+import type { Step, Variables } from '../../core/provision/model.ts';
+import type { Job, Selection } from '../../core/provision/progress.ts';
+import { findResult } from '../../core/provision/status.ts';
+import { macAddress } from '../../core/spec/devices.ts';
+import type { LabState, NodeRecord } from '../../core/state/model.ts';
+import { labPaths } from '../../core/state/paths.ts';
+import type { Secrets } from './preflight.ts';
+
+import type { PackRequest } from '../../ports/provision.ts';
+import { guestTarget } from '../runtime/context.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+
+export interface JobContext {
+  readonly ports: EnginePorts;
+  readonly run: Selection & { readonly secrets: Secrets; readonly signal: AbortSignal };
+  /** As of the commit that began the job. */
+  readonly state: LabState;
+  /** The archives of this round by path, so that the nodes of a step share one. */
+  readonly payloads: Map<string, Promise<Result<Uint8Array>>>;
+}
+
+type NewJob = Job & { readonly step: Step };
+type Content = Pick<StepLaunch, 'command' | 'payload'> & Partial<Pick<StepLaunch, 'variables' | 'sudo'>>;
+
+/** `site` is the node in which the step runs. */
+export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRecord): Promise<Result<StepLaunch>> {
+  const { provisioning, secrets, forced } = context.run;
+  const { step, attempt, records } = job;
+  const content = await buildContent(context, job, site);
+  if (!content.ok) return content;
+  const { sudo = step.sudo, variables, ...rest } = content.value;
+  const hasNoResult = records.every(
+    (record) => findResult(provisioning, { name: step.name, digest: attempt.digest }, record) === undefined,
+  );
+  return ok({
+    ...rest,
+    sudo,
+    variables: {
+      ...labVariables(provisioning, site.name),
+      PADDOCK_STEP: step.name,
+      PADDOCK_INTERFACE: (await findPrivateInterface(context, site)) ?? '',
+      ...variables,
+      ...stepVariables(context, step),
+    },
+    timeoutSeconds: step.timeoutSeconds,
+    // Root and the login user cannot replace each other's files.
+    key: context.ports.identifiers.sha256(JSON.stringify([step.name, sudo, records.map(({ uuid }) => uuid)])),
+    isFirst: hasNoResult && step.rerun === 'never' && forced !== step.name,
+    hasSecrets: secrets.byStep.has(step.name) || provisioning.proxyPasswords.length > 0,
+  });
+}
+
+async function buildContent(context: JobContext, job: NewJob, site: NodeRecord): Promise<Result<Content>> {
+  const { action, name } = job.step;
+  switch (action.kind) {
+    case 'run':
+    case 'wait':
+      return ok({ command: shellStepCommand(action), payload: new TextEncoder().encode(`${action.command}\n`) });
+    case 'script':
+      return ok({ command: executeCommand, payload: action.bytes });
+    case 'settings': {
+      const macs = {
+        PADDOCK_PRIVATE_MAC: macOf(context, site, 'private'),
+        PADDOCK_MANAGEMENT_MAC: macOf(context, site, 'management'),
+      };
+      return ok({
+        command: executeCommand,
+        payload: 'settings',
+        variables: { ...action.variables.get(site.name), ...macs },
+      });
+    }
+    case 'copy': {
+      const payload = await packOnce(context, { subject: `step ${name}`, path: action.path, source: action.source });
+      return payload.ok ? ok({ command: copyCommand(action), payload: payload.value }) : payload;
+    }
+    case 'playbook':
+      return controlPlaybook(context, job, action.path);
+  }
+}
+
+async function controlPlaybook(context: JobContext, job: NewJob, playbook: string): Promise<Result<Content>> {
+  const { directory, path, text } = context.run.provisioning.inventory;
+  const payload = await packOnce(context, { subject: `step ${job.step.name}`, path: directory, source: 'project' });
+  if (!payload.ok) return payload;
+  const interfaces = (await ansibleHosts(context)).map(
+    ({ hostKey, privateInterface }) => [hostKey, { paddock_private_interface: privateInterface }] as const,
+  );
+  const extra = {
+    name: '.paddock-interfaces.yml',
+    text: JSON.stringify({ all: { hosts: Object.fromEntries(interfaces) } }),
+  };
+  const manifest = path?.slice(path.lastIndexOf('/') + 1) ?? '.paddock-manifest.yml';
+  const files = { [extra.name]: extra.text, ...(path === null && { [manifest]: text }) };
+  const relativePlaybook = `./${playbook.slice(directory.length + 1)}`;
+  const argv = [
+    'ansible-playbook',
+    '-i',
+    `./${manifest}`,
+    '-i',
+    extra.name,
+    ...playbookArguments(context, job, relativePlaybook),
+  ];
+  // Only the login user has the key to the other nodes.
+  return ok({ command: controlPlaybookCommand(files, argv), payload: payload.value, sudo: false });
+}
+
+/** Fails only if Ansible was not started. */
+export async function runPlaybookOnHost(
+  context: JobContext,
+  job: NewJob,
+  output: { readonly add: (text: string) => void },
+): Promise<Result<StepEnd>> {
+  const { ports, run } = context;
+  const { step } = job;
+  if (step.action.kind !== 'playbook') throw new Error(`step ${step.name} cannot run on the host`);
+  const usable = checkSshPath(ports.layout.home);
+  if (!usable.ok) return usable;
+  const files = {
+    loginKey: ports.layout.absolute(labPaths.loginKey),
+    knownHosts: ports.layout.absolute(labPaths.knownHosts),
+  };
+  return ports.stepHost.runPlaybook({
+    inventory: run.provisioning.inventory,
+    connections: renderConnectionInventory(connectionInventory(await ansibleHosts(context), files)),
+    arguments: playbookArguments(context, job, step.action.path),
+    variables: stepVariables(context, step),
+    timeoutSeconds: step.timeoutSeconds,
+    signal: run.signal,
+    onOutput: output.add,
+  });
+}
+
+/** The limit keeps the playbook away from nodes that have run it, and from the real machines of the inventory. */
+function playbookArguments({ run }: JobContext, { step, records }: NewJob, playbook: string): readonly string[] {
+  const hosts = run.provisioning.nodes.filter(({ name }) => records.some((record) => record.name === name));
+  const limit = [...hosts.map(({ hostKey }) => hostKey), 'localhost'].join(',');
+  return [`--limit=${limit}`, ...(step.sudo ? ['--become'] : []), playbook];
+}
+
+function ansibleHosts(context: JobContext): Promise<readonly AnsibleHost[]> {
+  const hosts = context.run.provisioning.nodes.map(async ({ name, hostKey, address }): Promise<AnsibleHost> => {
+    const record = context.state.nodes[name];
+    const target = record === undefined || record.phase === 'destroyed' ? null : guestTarget(record);
+    if (record === undefined || target?.ok !== true) return { hostKey, address, connection: null };
+    const privateInterface = await findPrivateInterface(context, record);
+    return { hostKey, address, connection: target.value, ...(privateInterface !== undefined && { privateInterface }) };
+  });
+  return Promise.all(hosts);
+}
+
+/** Asks a guest that an earlier version set up. */
+async function findPrivateInterface(context: JobContext, record: NodeRecord): Promise<string | undefined> {
+  const recorded = record.guestSetup.outputs.privateInterface;
+  if (typeof recorded === 'string') return recorded;
+  const target = guestTarget(record);
+  const info = target.ok ? await context.ports.guest.check(target.value, context.run.signal) : target;
+  return info.ok ? info.value.interfaces?.[macOf(context, record, 'private')] : undefined;
+}
+
+function macOf({ ports, state }: JobContext, { address }: NodeRecord, nic: 'private' | 'management'): string {
+  if (state.lab === null) throw new Error('the state has no lab');
+  return macAddress({ labId: state.lab.id, address, nic }, ports.identifiers.sha256);
+}
+
+function stepVariables({ run }: JobContext, { name, env }: Step): Variables {
+  const literal = Object.entries(env).filter((entry): entry is [string, string] => typeof entry[1] === 'string');
+  return { ...Object.fromEntries(literal), ...run.secrets.byStep.get(name) };
+}
+
+function packOnce(
+  { ports, run, payloads }: JobContext,
+  request: Omit<PackRequest, 'excluded'>,
+): Promise<Result<Uint8Array>> {
+  const excluded = [ports.layout.home, ports.layout.cache, ...run.secrets.files];
+  const payload = payloads.get(request.path) ?? ports.stepHost.pack({ ...request, excluded });
+  payloads.set(request.path, payload);
+  return payload;
+}

@@ -1,0 +1,71 @@
+// Shows and logs the output of one attempt, with secrets hidden.
+import type { StepPhase } from '../../core/events.ts';
+import { MaskedLines } from '../../core/provision/masking.ts';
+import type { Job, JobOutcome } from '../../core/provision/progress.ts';
+import { labPaths } from '../../core/state/paths.ts';
+import type { JobContext } from './launch.ts';
+
+const tailLines = 20;
+const maxTailLineLength = 400;
+/** Logs are truncated only between steps. */
+const maxLoggedCharacters = 32 * 2 ** 20;
+
+export class StepOutput {
+  readonly #context: JobContext;
+  readonly #job: Job;
+  readonly #lines: MaskedLines;
+  #tail: readonly string[] = [];
+  #loggedCharacters = 0;
+
+  constructor(context: JobContext, job: Job) {
+    this.#context = context;
+    this.#job = job;
+    this.#lines = new MaskedLines(context.run.secrets.masked);
+  }
+
+  begin(phase: StepPhase): void {
+    this.#announce(phase);
+  }
+
+  readonly add = (text: string): void => {
+    this.#show(this.#lines.add(text));
+  };
+
+  /** The last lines. Call it after the step has ended. */
+  tail(): string {
+    this.#show(this.#lines.end());
+    return this.#tail.map((line) => line.slice(0, maxTailLineLength)).join('\n');
+  }
+
+  end(status: JobOutcome['status']): void {
+    this.#show(this.#lines.end());
+    if (status === 'absent') this.#announce('pending');
+    else this.#announce(status === 'open' ? 'unfinished' : status);
+  }
+
+  #announce(phase: StepPhase): void {
+    const { events, clock } = this.#context.ports;
+    const { step } = this.#job.attempt;
+    for (const { name: node } of this.#job.records) events.emit({ kind: 'provision_step', node, step, phase });
+    this.#log(`--- ${clock.now()} step ${step}: ${phase}\n`);
+  }
+
+  #show(lines: readonly string[]): void {
+    if (lines.length === 0) return;
+    const { attempt, records } = this.#job;
+    const nodes = records.map(({ name }) => name);
+    for (const text of lines)
+      this.#context.ports.events.emit({ kind: 'provision_output', nodes, step: attempt.step, text });
+    this.#tail = [...this.#tail, ...lines.filter((line) => line.trim() !== '')].slice(-tailLines);
+    if (this.#loggedCharacters > maxLoggedCharacters) return;
+    const text = `${lines.join('\n')}\n`;
+    this.#loggedCharacters += text.length;
+    this.#log(this.#loggedCharacters > maxLoggedCharacters ? `${text}--- further output is not logged\n` : text);
+  }
+
+  #log(text: string): void {
+    const { stepHost, layout } = this.#context.ports;
+    for (const { folder } of this.#job.records)
+      stepHost.appendLog(layout.absolute(labPaths.provisionLog(folder)), text);
+  }
+}

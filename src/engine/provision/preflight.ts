@@ -1,0 +1,41 @@
+// Checks what the steps need on the host, before anything runs. Read-only.
+import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import type { Provisioning, Variables } from '../../core/provision/model.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+
+export interface Secrets {
+  /** The secret variables of each step, by step name. */
+  readonly byStep: ReadonlyMap<string, Variables>;
+  /** Every known secret, because a step may print one that an earlier step stored. */
+  readonly masked: readonly string[];
+  /** The files that hold secrets, which are never sent to a guest as part of a directory. */
+  readonly files: readonly string[];
+}
+
+/** Reads all available secrets. Fails if one of the steps named in `due` lacks a secret or a tool. */
+export async function checkSteps(
+  { stepHost }: Pick<EnginePorts, 'stepHost'>,
+  { steps, inventory, proxyPasswords }: Provisioning,
+  due: ReadonlySet<string>,
+): Promise<Result<Secrets>> {
+  const secrets = { byStep: new Map<string, Variables>(), masked: [...proxyPasswords], files: [] as string[] };
+  const failures: Failure[] = [];
+  for (const { name: step, env } of steps) {
+    for (const [variable, source] of Object.entries(env)) {
+      if (typeof source === 'string') continue;
+      const secret = await stepHost.readSecret(source, inventory.directory);
+      if ('problem' in secret) {
+        if (due.has(step)) failures.push(failure('secret_missing', { step, variable, problem: secret.problem }));
+        continue;
+      }
+      secrets.byStep.set(step, { ...secrets.byStep.get(step), [variable]: secret.value });
+      secrets.masked.push(secret.value);
+      if (secret.file !== null) secrets.files.push(secret.file);
+    }
+  }
+  if (steps.some(({ name, action }) => due.has(name) && action.kind === 'playbook' && action.runOn === 'host')) {
+    const tool = stepHost.requireAnsible();
+    if (!tool.ok) failures.push(...tool.failures);
+  }
+  return failures.length > 0 ? fail(...failures) : ok(secrets);
+}

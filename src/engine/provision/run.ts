@@ -1,0 +1,188 @@
+// Runs provisioning steps in order. A step can take hours, so the lock is held only between steps: one commit records
+// how the last attempts ended and which attempts begin.
+import pLimit from 'p-limit';
+import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import {
+  beginJob,
+  endJob,
+  findNextStep,
+  findOpenJobs,
+  hasSameVm,
+  isRunning,
+  type Job,
+  type JobOutcome,
+  type NextStep,
+  recordRenames,
+  type Selection,
+  Tally,
+} from '../../core/provision/progress.ts';
+import type { LabState } from '../../core/state/model.ts';
+import type { StepAttempt } from '../../core/state/step-records.ts';
+import { withLock } from '../runtime/lock.ts';
+import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
+import { executeJob } from './job.ts';
+import type { Secrets } from './preflight.ts';
+
+const defaultParallel = 32;
+const pollMs = 500;
+const retryDelayMs = 5000;
+/** No step runs for longer. */
+const maxWaitMs = 24 * 3_600_000;
+const neverAborted = new AbortController().signal;
+
+export interface StepRun extends Selection, RunOptions {
+  readonly command: string;
+  readonly secrets: Secrets;
+}
+
+export interface StepRunResult {
+  readonly state: LabState;
+  readonly tally: Tally;
+  readonly failures: readonly Failure[];
+}
+
+type Round =
+  | { readonly kind: 'jobs'; readonly jobs: readonly Job[] }
+  | { readonly kind: 'wait'; readonly attempt: StepAttempt }
+  | Extract<NextStep, { readonly kind: 'stop' }>;
+
+/** Takes no lock if `initial` shows that there is nothing to do. */
+export async function runSteps(ports: EnginePorts, initial: LabState, run: StepRun): Promise<StepRunResult> {
+  const tally = new Tally();
+  const limit = pLimit(run.parallel ?? defaultParallel);
+  let state = initial;
+  let outcomes: readonly JobOutcome[] = [];
+  const first = planRound(ports, state, { run, tally, outcomes });
+  if (first.kind === 'stop' && recordRenames(state, run) === state) return { state, tally, failures: first.failures };
+  for (;;) {
+    const advanced = await advance(ports, { run, tally, outcomes });
+    if (!advanced.ok)
+      return { state, tally, failures: [...outcomes.flatMap((each) => each.failures), ...advanced.failures] };
+    const { round } = advanced.value;
+    ({ state } = advanced.value);
+    outcomes = [];
+    if (round.kind === 'stop') return { state, tally, failures: round.failures };
+    if (round.kind === 'wait') {
+      const waited = await waitForOwner(ports, round.attempt, run);
+      if (!waited.ok) return { state, tally, failures: waited.failures };
+      continue;
+    }
+    if (round.jobs.some((job) => isRetry(job, tally))) await ports.clock.sleep(retryDelayMs, run.signal);
+    const context = { ports, run, state, payloads: new Map() };
+    outcomes = await Promise.all(round.jobs.map((job) => limit(executeJob, context, job)));
+    // The failure of an earlier command's attempt is history: this command runs the step again.
+    for (const outcome of outcomes) if (outcome.job.step !== null || outcome.status === 'done') tally.add(outcome);
+  }
+}
+
+function isRetry({ step, records }: Job, tally: Tally): boolean {
+  return step !== null && records.some(({ name }) => tally.of(step.name, name).at(-1)?.status === 'failed');
+}
+
+interface Progress {
+  readonly run: StepRun;
+  readonly tally: Tally;
+  /** Of the last round. */
+  readonly outcomes: readonly JobOutcome[];
+}
+
+/** Commits the outcomes, together with the attempts of the next round. */
+async function advance(ports: EnginePorts, progress: Progress): Promise<Result<{ state: LabState; round: Round }>> {
+  const { run, outcomes } = progress;
+  // Taking the lock of a purged lab would create its directory again.
+  const read = await ports.store.read();
+  if (!read.ok) return read;
+  if (read.value === null) return fail(failure('no_deployment', { command: run.command }));
+  const signal = outcomes.length > 0 ? neverAborted : run.signal;
+  return withLock(ports, { command: run.command, signal, whenFull: 'delete_old_versions' }, async (session) => {
+    const at = ports.clock.now();
+    const recordOutcomes = (state: LabState): LabState =>
+      recordRenames(
+        outcomes.reduce((next, outcome) => endJob(next, outcome, at), state),
+        run,
+      );
+    const round = planRound(ports, recordOutcomes(session.state), progress);
+    const jobs = round.kind === 'jobs' ? round.jobs : [];
+    // Both calls are made in the same tick, so they share one commit.
+    const [committed] = await Promise.all([
+      session.commit((state) => jobs.reduce(beginJob, recordOutcomes(state))),
+      session.release(),
+    ]);
+    return committed.ok ? ok({ state: committed.value, round }) : committed;
+  });
+}
+
+function planRound(ports: EnginePorts, state: LabState, { run, tally, outcomes }: Progress): Round {
+  const unrecorded = outcomes.flatMap((outcome) => unrecordedFailures(state, outcome));
+  if (run.signal.aborted || unrecorded.length > 0) {
+    const others = outcomes.flatMap(({ status, failures }) => (status === 'open' ? [] : failures));
+    return { kind: 'stop', failures: [...others, ...unrecorded] };
+  }
+  const owner = ports.processes.self();
+  const busy = Object.values(state.nodes)
+    .flatMap(({ provisioning }) => provisioning?.attempt ?? [])
+    .find((attempt) => hasOtherOwner(ports, attempt));
+  const open = findOpenJobs(state, run.nodes);
+  const next = open.length > 0 ? null : findNextStep(state, run, tally);
+  if (next?.kind === 'stop') return next;
+  if (busy !== undefined) return { kind: 'wait', attempt: busy };
+  if (next === null) return { kind: 'jobs', jobs: open.map((job) => ({ ...job, attempt: { ...job.attempt, owner } })) };
+  return newJobs(ports, state, next);
+}
+
+/** Explains an attempt that stays open although this command has finished with it. */
+function unrecordedFailures(state: LabState, { job, status, failures }: JobOutcome): readonly Failure[] {
+  if (status === 'open') return failures;
+  const nodes = job.records.filter((record) => !hasSameVm(state, record)).map(({ name }) => name);
+  const problem = 'another command replaced its VM';
+  return nodes.length === 0 ? [] : [failure('step_unfinished', { step: job.attempt.step, nodes, problem })];
+}
+
+function newJobs(ports: EnginePorts, state: LabState, { step, records }: Extract<NextStep, { kind: 'run' }>): Round {
+  const { action } = step;
+  const control = state.nodes[state.lab?.control ?? ''];
+  const isOnControl = action.kind === 'playbook' && action.runOn === 'control';
+  if (isOnControl && (control === undefined || !isRunning(control))) {
+    const blocked = {
+      step: step.name,
+      nodes: records.map(({ name }) => name),
+      problem: 'the control node is not running',
+    };
+    return { kind: 'stop', failures: [failure('step_blocked', blocked)] };
+  }
+  const groups = action.kind === 'playbook' ? [records] : records.map((record) => [record]);
+  const jobs = groups.map((group): Job => {
+    const [first] = group;
+    const playbookSite = isOnControl ? control : undefined;
+    const attempt: StepAttempt = {
+      id: ports.identifiers.uuid(),
+      step: step.name,
+      digest: (first && step.digests.get(first.name)) ?? '',
+      runsIn: (action.kind === 'playbook' ? playbookSite : first)?.uuid ?? null,
+      reboot: step.reboot ? 'after' : 'no',
+      owner: ports.processes.self(),
+    };
+    return { attempt, records: group, step };
+  });
+  return { kind: 'jobs', jobs };
+}
+
+/** An owner that cannot be checked counts as gone. That is safe, because following an attempt never starts it. */
+function hasOtherOwner({ processes }: EnginePorts, { owner }: StepAttempt): boolean {
+  return owner.pid !== processes.self().pid && processes.checkLiveness(owner) === 'alive';
+}
+
+async function waitForOwner(ports: EnginePorts, attempt: StepAttempt, run: StepRun): Promise<Result<void>> {
+  const { pid } = attempt.owner;
+  const what = `another command (pid ${pid}), which is running step ${attempt.step}`;
+  ports.events.emit({ kind: 'waiting', node: null, what, timeoutMs: maxWaitMs });
+  const since = ports.clock.now();
+  for (let waitedMs = 0; waitedMs < maxWaitMs; waitedMs += pollMs) {
+    await ports.clock.sleep(pollMs, run.signal);
+    const read = await ports.store.read();
+    if (!read.ok) return read;
+    const isBusy = Object.values(read.value?.nodes ?? {}).some((node) => node.provisioning?.attempt?.owner.pid === pid);
+    if (run.signal.aborted || !isBusy || !hasOtherOwner(ports, attempt)) return ok(undefined);
+  }
+  return fail(failure('deployment_busy', { command: 'provision', pid, since, waitedMs: maxWaitMs }));
+}

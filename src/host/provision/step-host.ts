@@ -1,0 +1,116 @@
+// Implements the StepHost port.
+import { appendFileSync, closeSync, constants, openSync } from 'node:fs';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { StepEnd } from '../../core/provision/launch.ts';
+import type { SecretSource } from '../../core/provision/model.ts';
+import type { HostEnvironment } from '../../core/provision/settings.ts';
+import type { Programs } from '../../ports/host.ts';
+import type { PlaybookRequest, Secret, StepHost } from '../../ports/provision.ts';
+import { fileFailure } from '../files/fs.ts';
+import { expandPath } from '../files/inputs.ts';
+import { anyExitStatus, isExecutable, searchPath } from '../system/exec.ts';
+import { pack, readRegularFile } from './files.ts';
+
+const ansible = { executable: 'ansible-playbook', packages: 'ansible-core' } as const;
+/** All variables of a step reach the guest in one environment variable, which Linux limits to 128 KiB. */
+const maxSecretBytes = 32 * 1024;
+
+export function createStepHost(programs: Programs, env: HostEnvironment): StepHost {
+  return {
+    readSecret: (source, directory) => readSecret(source, directory, env),
+    pack,
+    requireAnsible() {
+      const directories = searchPath(env['PATH']).split(':');
+      return directories.some((directory) => isExecutable(join(directory, ansible.executable)))
+        ? ok(undefined)
+        : fail(failure('tool_missing', { tool: ansible.executable, packages: ansible.packages }));
+    },
+    runPlaybook: (request) => runPlaybook(programs, env, request),
+    appendLog,
+  };
+}
+
+async function readSecret(source: SecretSource, directory: string, env: HostEnvironment): Promise<Secret> {
+  if ('fromEnv' in source) {
+    const value = env[source.fromEnv];
+    if (value !== undefined && value !== '') return { value, file: null };
+    return { problem: `the variable ${source.fromEnv} is ${value === '' ? 'empty' : 'not set'}` };
+  }
+  const file = (await expandPath(source.fromFile, directory)) ?? source.fromFile;
+  const bytes = await readRegularFile(file, maxSecretBytes);
+  if (typeof bytes === 'string') return { problem: `${file} ${bytes}` };
+  // The decoder drops a byte order mark.
+  const value = new TextDecoder().decode(bytes).replace(/\r?\n$/u, '');
+  if (/[\0\uFFFD]/u.test(value)) return { problem: `${file} is not UTF-8 text` };
+  return value === '' ? { problem: `${file} is empty` } : { value, file };
+}
+
+async function runPlaybook(
+  programs: Programs,
+  env: HostEnvironment,
+  request: PlaybookRequest,
+): Promise<Result<StepEnd>> {
+  const { inventory, timeoutSeconds, signal } = request;
+  let directory: string | null = null;
+  try {
+    directory = await mkdtemp(join(tmpdir(), 'paddock-ansible-'));
+    const manifest = inventory.path ?? join(directory, 'manifest.yml');
+    const connections = join(directory, 'connections.yml');
+    if (inventory.path === null) await writeFile(manifest, inventory.text);
+    await writeFile(connections, request.connections);
+    const exit = await programs.relay({
+      ...ansible,
+      arguments: ['-i', manifest, '-i', connections, ...request.arguments],
+      cwd: inventory.directory,
+      env: { ...ansibleEnvironment(env), ...request.variables },
+      accept: anyExitStatus,
+      timeoutMs: timeoutSeconds * 1000,
+      killOnParentExit: true,
+      signal,
+      onOutput: ({ text }) => {
+        request.onOutput(text);
+        return Promise.resolve();
+      },
+    });
+    if (exit.ok) return ok({ kind: 'exit', status: exit.value });
+    const [problem] = exit.failures;
+    if (problem?.reason === 'interrupted') return ok({ kind: 'cancelled' });
+    return problem?.reason === 'command_failed' ? ok({ kind: problem.command.timedOut ? 'late' : 'unknown' }) : exit;
+  } catch (error) {
+    if (!(error instanceof Error && 'code' in error)) throw error;
+    return fail(fileFailure(error, { path: directory ?? tmpdir(), doing: 'write the inventory' }));
+  } finally {
+    if (directory !== null) await rm(directory, { recursive: true, force: true });
+  }
+}
+
+function ansibleEnvironment(env: HostEnvironment): { readonly [name: string]: string } {
+  const set = Object.entries(env).filter((entry): entry is [string, string] => entry[1] !== undefined);
+  return {
+    // Ansible refuses the C locale, which other programs get.
+    LANG: process.platform === 'darwin' ? 'en_US.UTF-8' : 'C.UTF-8',
+    LC_ALL: '',
+    ...Object.fromEntries(set),
+    PATH: searchPath(env['PATH']),
+    PYTHONUNBUFFERED: '1',
+    // Without the second inventory, Ansible would only warn and dial the addresses on the real network.
+    ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED: 'true',
+  };
+}
+
+/** Synchronous, so that lines stay in order and a fast guest cannot fill a queue. */
+function appendLog(path: string, text: string): void {
+  const { O_WRONLY, O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK } = constants;
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK, 0o600);
+    appendFileSync(descriptor, text);
+  } catch {
+    // The node may have been destroyed, or the disk may be full. The output is still shown.
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+}

@@ -1,0 +1,59 @@
+// Starts, follows and cancels provisioning steps in a guest, through run-step.sh.
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { sanitizeGuestMessage } from '../../core/guest/results.ts';
+import { parseStepEnd, renderStepInput, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
+import type { GuestTarget, StepRequest } from '../../ports/guest.ts';
+import { type ConnectionDependencies, runPooled } from './connections.ts';
+import { readGuestScript, sessionTimeoutMs, sshRequest } from './exec.ts';
+
+const sshErrorStatus = 255;
+const maxStderrLength = 4096;
+/** The guest enforces the step's timeout, which is at most as long as a session. */
+const graceMs = 600_000;
+
+export async function runStepInGuest(
+  deps: ConnectionDependencies,
+  target: GuestTarget,
+  { id, work, signal, onOutput }: StepRequest,
+): Promise<Result<StepEnd>> {
+  const launch = typeof work === 'string' ? null : work;
+  const runner = (await readGuestScript(deps, 'run-step')).replaceAll(/^ *(?:#.*\n)?/gmu, '');
+  // Root can follow and stop a step of any user.
+  const sudo = launch?.sudo === false ? [] : ['sudo', '-n'];
+  const command = [...sudo, 'sh', '-c', runner, 'paddock', typeof work === 'string' ? work : 'start', id];
+  const input = launch === null ? {} : { stdin: await buildInput(deps, launch) };
+  let stderr = '';
+  const addError = (text: string): void => {
+    stderr = (stderr + text).slice(-maxStderrLength);
+  };
+  const exit = await runPooled(deps, target, {
+    signal,
+    streams: 'piped',
+    onError: addError,
+    run: (connected) =>
+      deps.programs.relay({
+        ...sshRequest(deps, connected, command),
+        ...input,
+        timeoutMs: sessionTimeoutMs + graceMs,
+        signal,
+        onOutput({ from, text }) {
+          (from === 'stdout' ? onOutput : addError)(text);
+          return Promise.resolve();
+        },
+      }),
+  });
+  const end = parseStepEnd(stderr);
+  if (end !== null) return ok(end);
+  if (!exit.ok && exit.failures.some(({ reason }) => reason !== 'command_failed')) return exit;
+  const node = target.name;
+  const detail = sanitizeGuestMessage(stderr) || 'the connection ended';
+  return exit.ok && exit.value !== sshErrorStatus
+    ? fail(failure('guest_script_refused', { node, script: 'run-step', detail }))
+    : fail(failure('guest_not_ready', { node, waitedMs: null, lastError: detail }));
+}
+
+async function buildInput(deps: ConnectionDependencies, launch: StepLaunch): Promise<Uint8Array> {
+  const payload =
+    launch.payload === 'settings' ? Buffer.from(await readGuestScript(deps, 'apply-settings')) : launch.payload;
+  return Buffer.concat([Buffer.from(renderStepInput(launch, payload.length)), payload]);
+}

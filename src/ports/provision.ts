@@ -1,0 +1,41 @@
+// The interface through which provisioning steps use the host: their secrets, files and logs, and Ansible.
+import type { Result } from '../core/errors/result.ts';
+import type { StepEnd } from '../core/provision/launch.ts';
+import type { InventorySource, SecretSource, Variables } from '../core/provision/model.ts';
+
+export interface StepHost {
+  /** A file loses its byte order mark and its last line break. `directory` is the base of a relative path. */
+  readSecret(source: SecretSource, directory: string): Promise<Secret>;
+  /** Returns a file's bytes, or a tar archive of a directory. Fails with `step_file_unusable`. */
+  pack(request: PackRequest): Promise<Result<Uint8Array>>;
+  /** Fails with `tool_missing`. Starts no process. */
+  requireAnsible(): Result<void>;
+  /** Runs ansible-playbook with the user's environment. It ends with this process. */
+  runPlaybook(request: PlaybookRequest): Promise<Result<StepEnd>>;
+  /** Does nothing if the log cannot be written. */
+  appendLog(path: string, text: string): void;
+}
+
+export type Secret = { readonly value: string; readonly file: string | null } | { readonly problem: string };
+
+export interface PackRequest {
+  /** Names the step in errors. */
+  readonly subject: string;
+  readonly path: string;
+  /** A `project` is the contents of a directory, without version control data and npm packages. */
+  readonly source: 'file' | 'directory' | 'contents' | 'project';
+  /** Absolute paths to leave out. */
+  readonly excluded: readonly string[];
+}
+
+export interface PlaybookRequest {
+  readonly inventory: InventorySource;
+  /** A second inventory, which outranks the first. */
+  readonly connections: string;
+  /** The arguments that follow the inventories. */
+  readonly arguments: readonly string[];
+  readonly variables: Variables;
+  readonly timeoutSeconds: number;
+  readonly signal: AbortSignal;
+  readonly onOutput: (text: string) => void;
+}

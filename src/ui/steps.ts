@@ -1,0 +1,83 @@
+// Renders provisioning steps in plans and reports.
+import { oneLine } from '../core/base/text.ts';
+import type { NextCommand } from '../core/errors/classes.ts';
+import type { Plan } from '../core/plan/model.ts';
+import type { StepStatus } from '../core/provision/status.ts';
+import type { StepsReport } from '../core/report/reports.ts';
+import type { PlanDocument } from '../core/report/schemas.ts';
+import { formatCommand, type InvocationOptions } from './errors.ts';
+import { formatTable } from './format.ts';
+
+type PlannedSteps = NonNullable<PlanDocument['steps']>;
+
+interface StepOnNodes {
+  readonly name: string;
+  readonly nodes: readonly { readonly name: string; readonly status: StepStatus }[];
+}
+
+/** The steps that concern a node of the plan, in order. */
+export function plannedSteps({ steps = [], nodes }: Plan): PlannedSteps {
+  return steps
+    .map((step) => ({
+      ...step,
+      nodes: nodes.flatMap(({ name, steps: own }) => {
+        const plan = own?.find((each) => each.name === step.name);
+        return plan === undefined ? [] : [{ name, status: plan.status, willRun: plan.willRun }];
+      }),
+    }))
+    .filter((step) => step.nodes.length > 0);
+}
+
+const places = { nodes: '', host: ' (runs on this host)', control: ' (runs on the control node)' } as const;
+
+/** Shows every line of a command, because the plan is where a user reviews it. */
+export function stepPlanLines(steps: PlannedSteps, options: InvocationOptions): readonly string[] {
+  const lines = steps.flatMap((step) => {
+    const willRun = step.nodes.some((node) => node.willRun);
+    const rerun = step.rerun === 'never' ? '' : `; rerun: ${step.rerun}`;
+    return [
+      `  ${willRun ? '>' : ' '} ${step.name}: ${describeStatuses(step.nodes)}${rerun}`,
+      ...`${step.command}${places[step.runsOn]}`.split('\n').map((line) => `      ${oneLine(line)}`),
+    ];
+  });
+  const skipped = steps.map((step) => ({ ...step, nodes: step.nodes.filter(({ willRun }) => !willRun) }));
+  return [...lines, ...skippedStepNotes(skipped, ['changed', 'unknown'], options)];
+}
+
+/** Empty if every step was already done. */
+export function stepReportLines({ steps }: StepsReport, options: InvocationOptions): readonly string[] {
+  const shown = steps.filter(({ nodes }) => nodes.some(({ status, ran }) => ran || status !== 'done'));
+  if (shown.length === 0) return [];
+  const rows = shown.map(({ name, nodes }) => [name, describeStatuses(nodes)]);
+  return ['', ...formatTable(['STEP', 'STATUS'], rows), ...skippedStepNotes(steps, ['changed'], options)];
+}
+
+export function countStepsRun(report: StepsReport | undefined): number {
+  return report?.steps.filter(({ nodes }) => nodes.some(({ ran }) => ran)).length ?? 0;
+}
+
+function describeStatuses(nodes: StepOnNodes['nodes']): string {
+  const statuses = [...new Set(nodes.map(({ status }) => status))];
+  return statuses.map((status) => `${status} on ${namesWith(nodes, status).join(', ')}`).join('; ');
+}
+
+function namesWith(nodes: StepOnNodes['nodes'], wanted: StepStatus): readonly string[] {
+  return nodes.filter(({ status }) => status === wanted).map(({ name }) => name);
+}
+
+function skippedStepNotes(
+  steps: readonly StepOnNodes[],
+  statuses: readonly ('changed' | 'unknown')[],
+  options: InvocationOptions,
+): readonly string[] {
+  const causes = { changed: 'was edited after it ran', unknown: 'has an unknown outcome' };
+  return steps.flatMap(({ name, nodes }) =>
+    statuses.flatMap((status) => {
+      const names = namesWith(nodes, status);
+      const command: NextCommand = ['provision', '--step', name, ...names];
+      return names.length === 0
+        ? []
+        : [`note: step ${name} ${causes[status]}. To run it again: ${formatCommand(command, options)}`];
+    }),
+  );
+}
