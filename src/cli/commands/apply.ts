@@ -1,13 +1,12 @@
 // Commands that check or apply a manifest: `validate`, `plan`, `up`, `resize`, `recreate` and `reload`.
-import { relative } from 'node:path';
 import { operations } from '../../api/operations.ts';
-import { shellQuote } from '../../core/base/text.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { success } from '../../ui/outcomes.ts';
 import { validateJson, validateText } from '../../ui/plan.ts';
 import { changeOutcome, planOutcome, withNotices } from '../../ui/results.ts';
+import { playbookCommand } from '../ansible-hint.ts';
 import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
 import {
   changeRequest,
@@ -151,7 +150,6 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
   const applied = await operations[command](request, invocation);
   if (!applied.ok) return applied;
   const outcome = await changeOutcome(command, request, applied.value, suggestionContext(invocation));
-  // New and recreated nodes make an existing connection inventory stale.
   const createsNodes = command === 'up' || command === 'recreate';
   if (!createsNodes || outcome.kind !== 'result') return outcome;
   const { report, source } = applied.value;
@@ -168,10 +166,5 @@ function accessHints(
   if (node === undefined) return [];
   const shell = ['', `Shell:    ${formatCommand(['ssh', node.name], commandOptions)}`];
   if (source.kind !== 'file') return shell;
-  const manifest = shellQuote([commandOptions.file ?? (cwd === null ? source.path : relative(cwd, source.path))]);
-  return [
-    ...shell,
-    `Ansible:  ${formatCommand(['inventory'], commandOptions)} > connection.yml`,
-    `          ansible-playbook -i ${manifest} -i connection.yml PLAYBOOK`,
-  ];
+  return [...shell, `Ansible:  ${playbookCommand(source.path, { commandOptions, cwd })}`];
 }

@@ -8,6 +8,8 @@ test('up and recreate print the commands for accessing the nodes', { timeout: 12
   for (const args of [['up'], ['recreate', 'db', '--yes']]) {
     const { exit, stdout } = await run(...args);
     expect(exit).toBe(0);
-    expect(stdout).toMatch(/^Shell: +paddock ssh .*\nAnsible: +paddock inventory.* > connection\.yml$/m);
+    expect(stdout).toMatch(
+      /^Shell: +paddock ssh .*\nAnsible: +ansible-playbook -i paddock\.yml -i \S+inventory\.cjs PLAYBOOK$/m,
+    );
   }
 });

@@ -160,6 +160,15 @@ describe('with a lab', () => {
     },
   );
 
+  test('the command that up suggests reaches the lab', async () => {
+    const directory = project('with space');
+    const output = await up(lab.folder, 'web', '--lab', 'spaced', '-f', join(directory, 'paddock.yml'));
+    const [, suggested] = /^Ansible: +(.*) PLAYBOOK$/mu.exec(output);
+    const command = `${suggested.replace('ansible-playbook', 'ansible-inventory')} --host web`;
+    const { stdout } = await run(lab.folder, ['sh', '-c', command]);
+    expect(JSON.stringify(JSON.parse(stdout).ansible_ssh_private_key_file)).toContain('/.paddock-labs/spaced/');
+  });
+
   test('a lab from a second manifest blocks the hosts of the first, unless the second is named', async () => {
     const directory = project('two');
     writeFileSync(join(directory, 'small.yml'), manifest.replace(/^ +10\.10\.10\.10:.*\n/mu, ''));

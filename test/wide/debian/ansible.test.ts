@@ -77,9 +77,10 @@ test('an ordinary user installs Paddock, boots a plain inventory and runs Ansibl
   await shell('npm install -g --offline --prefix . ./paddock-*.tgz');
   const up = await shell('paddock up');
   expect(up).toContain('paddock ssh pg-test-1');
-  expect(up).toContain('ansible-playbook -i pigsty.yml -i connection.yml');
+  const [, suggested] = /^Ansible: +(.*) PLAYBOOK$/mu.exec(up);
+  await shell(`${suggested} site.yml`);
   await shell('paddock inventory > connection.yml');
-  await shell('ansible-playbook -i pigsty.yml -i connection.yml site.yml');
+  await shell('ansible -i pigsty.yml -i connection.yml pg-test -m raw -a true');
 
   expect(await shell('paddock exec pg-test-1 sudo cat /root/role')).toBe('primary');
   expect(await shell('paddock exec replica sudo cat /root/role')).toBe('replica');
