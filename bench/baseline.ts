@@ -16,6 +16,8 @@ export interface BaselineVm {
   readonly boot: () => Promise<void>;
   /** Retries until an SSH login succeeds. */
   readonly login: () => Promise<void>;
+  /** Runs a command over a new login. */
+  readonly run: (command: readonly string[]) => Promise<void>;
 }
 
 const loginLimitMs = 300_000;
@@ -45,7 +47,8 @@ export function baselineVm(lab: Lab, vm: VmProcess): BaselineVm {
       closeSync(log);
       return waitForSshServer(serialLog);
     },
-    login: () => login(lab, record),
+    login: () => login(lab, record, ['true']),
+    run: (command) => login(lab, record, command),
   };
 }
 
@@ -93,14 +96,14 @@ function newRootDisk(lab: Lab, record: NodeRecord): void {
   execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', '-F', 'qcow2', '-b', base, disk, size]);
 }
 
-async function login(lab: Lab, record: NodeRecord): Promise<void> {
+async function login(lab: Lab, record: NodeRecord, command: readonly string[]): Promise<void> {
   const connection = {
     uuid: record.uuid,
     user: lab.state().lab?.envelope.user ?? '',
     port: record.sshPort ?? 0,
   };
   const files = { loginKey: 'login', knownHosts: 'known_hosts' };
-  const argv = sshArgv(connection, files, { command: ['true'], terminal: false, connectTimeoutSeconds: 5 });
+  const argv = sshArgv(connection, files, { command, terminal: false, connectTimeoutSeconds: 5 });
   const [program, ...args] = [...lab.enterNetwork, 'ssh', ...argv];
   const deadline = performance.now() + loginLimitMs;
   while ((await exitOf(program ?? 'ssh', args, join(lab.home, 'keys'))) !== 0) {

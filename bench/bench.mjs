@@ -26,6 +26,7 @@ const suites = [
   { groups: ['up', 'noop-up'], measure: upRows, bootsGuests: true },
   { groups: ['exec', 'restore', 'resume', 'vagrant'], measure: debianRows, bootsGuests: true },
   { groups: ['restore-scale'], measure: restoreScaleRows, bootsGuests: true },
+  { groups: ['provision'], measure: provisionRows, bootsGuests: true },
   { groups: ['network'], measure: networkRows, bootsGuests: true },
 ];
 const allGroups = suites.flatMap((suite) => suite.groups);
@@ -146,6 +147,14 @@ async function restoreScaleRows() {
     }),
     spreadRow('first to last of 20 guests to pause', large.pause),
     spreadRow('first to last of 20 guests to continue', large.wake),
+  ];
+}
+
+async function provisionRows() {
+  const { steps, logins, finished, noSteps } = await runProgram('provision', guests, guestRounds);
+  return [
+    ratioRow(`10 short steps, ${guests} nodes`, { samples: steps, baseline: logins, target: targets.steps }),
+    ratioRow('up with 10 finished steps', { samples: finished, baseline: noSteps, target: targets.finishedSteps }),
   ];
 }
 

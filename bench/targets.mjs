@@ -15,6 +15,8 @@ export const targets = {
   restoreAgainstVagrant: { goal: 0.6, limit: 1 },
   noWaitAgainstVagrant: { goal: 0.35, limit: 1 },
   restoreScale: { goal: 8, limit: 12 },
+  steps: { goal: 0.8, limit: 1.25 },
+  finishedSteps: { goal: 1.05, limit: 1.25 },
   spread: { goal: 100, limit: 200, unit: 'ms' },
   network: { goal: 0.65, limit: 0.4, higherIsBetter: true },
   jumboNetwork: { goal: 0.9, limit: 0.6, higherIsBetter: true },

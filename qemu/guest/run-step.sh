@@ -2,7 +2,7 @@
 # Usage: run-step.sh start|follow|cancel ID
 # Runs or follows one attempt of a provisioning step. The host passes this file to `sh -c` without its comments.
 # For `start`, stdin is the line `SECONDS BYTES KEY first|again public|secret`, one line of shell text that launches
-# the step, and BYTES bytes that the launch text finds in the file $1.
+# the step, and BYTES bytes that the launch text finds in the file $1. $2 is a newline.
 # The step's output goes to stdout. The last line of stderr is `paddock-step: OUTCOME`:
 #   exit STATUS, late, cancelled   the step ended
 #   absent                         the attempt never started, and now never will
@@ -16,6 +16,8 @@ umask 077
 STEPS_DIR=/var/lib/paddock/steps
 # Output that may contain a secret must not reach the disk.
 MEMORY_DIR=/run/paddock-steps
+NL='
+'
 
 main() {
   local mode="$1" id="$2" limit bytes key order privacy launch output_dir="$STEPS_DIR" printer
@@ -82,8 +84,8 @@ run() {
   # The launch text holds secrets, so it is not an argument.
   # shellcheck disable=SC2016  # for the inner shell
   PADDOCK_LAUNCH=$launch timeout -k 5 "$limit" setsid sh -c \
-    'echo "session $$" >&9; exec 9>&-; umask 022; set -- "$1" "$PADDOCK_LAUNCH"; unset PADDOCK_LAUNCH; eval "$2"' \
-    paddock "$record.in" </dev/null >>"$output" 2>&1 3<&-
+    'echo "session $$" >&9; exec 9>&-; umask 022; set -- "$@" "$PADDOCK_LAUNCH"; unset PADDOCK_LAUNCH; eval "$3"' \
+    paddock "$record.in" "$NL" </dev/null >>"$output" 2>&1 3<&-
   status="exit $?"
   read_centiseconds
   if [ $((REPLY - started)) -ge $((limit * 100)) ]; then

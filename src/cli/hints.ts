@@ -49,9 +49,19 @@ const foreignOptions: readonly ForeignOption[] = [
     hint: 'Put the command after the node name: paddock ssh NODE COMMAND',
   },
   {
-    commands: ['up', 'reload', 'resume', 'snapshot restore'],
+    commands: ['up', 'reload'],
+    flags: ['--provision', '--provision-with'],
+    hint: 'This command runs the pending steps of vm_provision. To run one again, use paddock provision --step NAME',
+  },
+  {
+    commands: ['provision'],
+    flags: ['--provision-with'],
+    hint: 'To run one step, use --step NAME',
+  },
+  {
+    commands: ['resume', 'snapshot restore'],
     flags: ['--provision', '--no-provision', '--provision-with'],
-    hint: 'This command runs no provisioning scripts. To run a script, use paddock provision --script FILE',
+    hint: 'This command runs no provisioning steps. To run them, use paddock provision',
   },
   { commands: ['up'], flags: ['--provider'], hint: 'Paddock always uses QEMU, so omit the option' },
   { commands: ['up'], flags: ['--destroy-on-error'], hint: 'To remove a new node that fails to start, use --rollback' },

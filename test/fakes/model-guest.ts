@@ -4,6 +4,7 @@ import { parseMarker } from '../../src/core/guest/results.ts';
 import { fail, ok, type Result } from '../../src/core/errors/result.ts';
 import type { Guest, GuestInfo, GuestTarget, ScriptResult, ScriptRequest } from '../../src/ports/guest.ts';
 import { recordEffect, type ModelHost } from './model-host.ts';
+import { modelRunStep } from './model-steps.ts';
 
 /** The Guest port over a model host: a guest answers while its VM runs, and remembers its marker and its mounts. */
 export function modelGuest(host: ModelHost): Guest {
@@ -36,6 +37,7 @@ export function modelGuest(host: ModelHost): Guest {
         }),
       ),
       files: null,
+      bootId: String(host.steps.runs.filter((run) => run === `${target.name} reboot`).length),
       clockAheadSeconds: 0,
     });
   };
@@ -60,7 +62,8 @@ export function modelGuest(host: ModelHost): Guest {
     check: (target) => Promise.resolve(answer(target)),
     run: () => Promise.resolve(ok(0)),
     // `exit 3` exits with that status. Any other command is echoed.
-    capture: async (_, { command, onOutput }) => {
+    capture: async ({ name }, { command, onOutput }) => {
+      if (command.at(-1)?.endsWith('; reboot')) host.steps.runs.push(`${name} reboot`);
       if (command[0] === 'exit') return ok(Number(command[1]));
       await onOutput({ from: 'stdout', text: `${command.join(' ')}\n` });
       return ok(0);
@@ -73,6 +76,7 @@ export function modelGuest(host: ModelHost): Guest {
       if (!signal.aborted) await once(signal, 'abort');
       return ok(undefined);
     },
+    runStep: modelRunStep(host),
     provision: () => Promise.resolve(ok(0)),
     copy: () => Promise.resolve(ok(undefined)),
     runScript: (target, run) => Promise.resolve(runScript(target, run)),

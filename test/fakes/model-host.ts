@@ -1,5 +1,6 @@
 import type { Uuid } from '../../src/core/base/primitives.ts';
 import type { Failure } from '../../src/core/errors/result.ts';
+import type { StepEnd } from '../../src/core/provision/launch.ts';
 import type { ProcessIdentity } from '../../src/core/state/process-identity.ts';
 import type { VmConfig } from '../../src/ports/backend.ts';
 
@@ -44,6 +45,18 @@ export interface ModelHost {
   readonly guestLimits: { cpus: number; memoryBytes: number };
   /** Memory used by the programs in each guest. */
   usedMemoryBytes: number;
+  /** Provisioning. A run is `NODE STEP`, `NODE reboot`, or `host ARGUMENTS` for a playbook on the host. */
+  readonly steps: {
+    readonly runs: string[];
+    readonly succeeded: string[];
+    /** The outcomes of the next runs. */
+    readonly ends: Map<string, StepEnd[]>;
+    /** The files of run-step.sh in all guests. */
+    readonly evidence: Map<string, StepEnd>;
+    readonly secrets: Map<string, string>;
+    readonly log: string[];
+    hasAnsible: boolean;
+  };
 }
 
 export function modelHost(): ModelHost {
@@ -61,6 +74,15 @@ export function modelHost(): ModelHost {
     nextPid: 1000,
     guestLimits: { cpus: Infinity, memoryBytes: Infinity },
     usedMemoryBytes: 0,
+    steps: {
+      runs: [],
+      succeeded: [],
+      ends: new Map(),
+      evidence: new Map(),
+      secrets: new Map(),
+      log: [],
+      hasAnsible: true,
+    },
   };
 }
 

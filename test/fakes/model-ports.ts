@@ -13,6 +13,7 @@ import { createMemoryLockQueue } from './memory-lock-queue.ts';
 import { modelGuest } from './model-guest.ts';
 import { recordEffect, type ModelHost, modelIdentity } from './model-host.ts';
 import { modelHypervisor } from './model-hypervisor.ts';
+import { modelStepHost } from './model-steps.ts';
 
 export interface ModelPorts extends EnginePorts {
   readonly seen: Event[];
@@ -21,7 +22,7 @@ export interface ModelPorts extends EnginePorts {
 /** The modification time of every model file. */
 const writtenAt = '2026-01-01T00:00:00.000Z' as Instant;
 
-const sha256 = (text: string | Uint8Array): string => createHash('sha256').update(text).digest('hex');
+export const sha256 = (text: string | Uint8Array): string => createHash('sha256').update(text).digest('hex');
 
 export interface ModelOptions {
   readonly store: StateStore;
@@ -87,6 +88,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
         }),
     },
     guest: modelGuest(host),
+    stepHost: modelStepHost(host),
     images: modelImages(),
     events: { emit: (event) => void seen.push(event) },
     approver: modelApprover(options.answer ?? { kind: 'approved' }),

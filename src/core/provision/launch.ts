@@ -28,8 +28,7 @@ export function renderStepInput(launch: StepLaunch, payloadBytes: number): strin
   const { timeoutSeconds, key, isFirst, hasSecrets } = launch;
   const header = [timeoutSeconds, payloadBytes, key, isFirst ? 'first' : 'again', hasSecrets ? 'secret' : 'public'];
   const exports = Object.entries(launch.variables).map(([name, value]) => `export ${name}=${quote(value)}; `);
-  // The substitution would drop a newline at its end.
-  return `${header.join(' ')}\nNL=$(printf '\\n.'); NL=\${NL%.}; ${exports.join('')}${launch.command}\n`;
+  return `${header.join(' ')}\n${exports.join('')}${launch.command}\n`;
 }
 
 /** Null if the session ended without an outcome. */
@@ -40,9 +39,9 @@ export function parseStepEnd(stderr: string): StepEnd | null {
   return kind === 'late' || kind === 'cancelled' || kind === 'absent' || kind === 'unknown' ? { kind } : null;
 }
 
-/** One shell word on one line. */
+/** One shell word on one line. run-step.sh passes a newline as `$2`. */
 function quote(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`).replaceAll('\n', `'"$NL"'`)}'`;
+  return `'${text.replaceAll("'", `'\\''`).replaceAll('\n', `'"$2"'`)}'`;
 }
 
 export const executeCommand = 'chmod 700 "$1" && exec "$1"';

@@ -9,7 +9,8 @@ export const noSettings = 'none';
 
 /** QEMU connects this address to the host's loopback interface. */
 const hostAlias = '10.0.2.2';
-const timeoutSeconds = 600;
+/** Rebuilding the trust store takes minutes under software emulation. */
+const timeoutSeconds = 1800;
 
 export type HostEnvironment = { readonly [name: string]: string | undefined };
 

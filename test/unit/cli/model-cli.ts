@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { resolve } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { runCommand } from '../../../src/cli/command.ts';
 import { suggestionOptionsAfter } from '../../../src/cli/run.ts';
@@ -169,6 +170,7 @@ function manifestsIn(texts: ReadonlyMap<string, string>): ManifestFiles {
       const sha256 = createHash('sha256').update(text).digest('hex');
       return Promise.resolve(ok({ file: name, path: `/work/${name}`, folder: '/work', text, sha256 }));
     },
+    expandPath: async (path, directory) => resolve(directory, path),
     readVarsFiles: () => Promise.resolve(ok([])),
     readUserData: () => Promise.resolve(ok(new Map())),
   };

@@ -1,0 +1,43 @@
+import { fail, failure, ok } from '../../src/core/errors/result.ts';
+import type { Guest } from '../../src/ports/guest.ts';
+import type { StepHost } from '../../src/ports/provision.ts';
+import type { ModelHost } from './model-host.ts';
+
+/** Counts a run of a step, and returns the next outcome that the test has set for it. The default is success. */
+function runOnce(host: ModelHost, run: string) {
+  host.steps.runs.push(run);
+  const end = host.steps.ends.get(run)?.shift() ?? { kind: 'exit', status: 0 };
+  if (end.kind === 'exit' && end.status === 0) host.steps.succeeded.push(run);
+  return end;
+}
+
+/** Follows the protocol of run-step.sh. A step prints its variables. */
+export function modelRunStep(host: ModelHost): Guest['runStep'] {
+  const { evidence } = host.steps;
+  return async ({ name, uuid }, { id, work, onOutput }) => {
+    if (host.vms.get(uuid)?.state !== 'running')
+      return fail(failure('guest_not_ready', { node: name, waitedMs: null, lastError: 'connection refused' }));
+    if (typeof work !== 'string' && !evidence.has(id)) {
+      if (work.isFirst && evidence.has(work.key)) return ok(evidence.get(work.key));
+      evidence.set(work.key, { kind: 'earlier', id });
+      evidence.set(id, runOnce(host, `${name} ${work.variables.PADDOCK_STEP}`));
+      onOutput(`${JSON.stringify(work.variables)}\n`);
+    }
+    if (!evidence.has(id)) evidence.set(id, { kind: 'absent' });
+    return ok(evidence.get(id));
+  };
+}
+
+export function modelStepHost(host: ModelHost): StepHost {
+  return {
+    async readSecret(source) {
+      const value = host.steps.secrets.get(source.fromEnv ?? source.fromFile);
+      return value === undefined ? { problem: 'it is not set' } : { value, file: null };
+    },
+    pack: async () => ok(new Uint8Array()),
+    requireAnsible: () =>
+      host.steps.hasAnsible ? ok(undefined) : fail(failure('tool_missing', { tool: 'ansible-playbook', packages: '' })),
+    runPlaybook: async (request) => ok(runOnce(host, `host ${request.arguments.join(' ')}`)),
+    appendLog: (_path, text) => void host.steps.log.push(text),
+  };
+}
