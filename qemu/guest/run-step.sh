@@ -10,6 +10,8 @@
 #   earlier ID                     nothing ran, because this guest has run the step in the attempt ID
 # The file ID is the evidence. Its lock is held while the step runs, which continues if the connection drops. The file
 # KEY names the step's latest attempt, in case the host loses its state.
+# Global SUDO_UID: set by sudo, and only read.
+# Global PADDOCK_LAUNCH: set only in the environment of the step's first process.
 # Global REPLY: the result of read_outcome and read_centiseconds.
 set -u
 umask 077

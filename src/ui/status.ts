@@ -166,6 +166,8 @@ function operationRow({ name, action, state, ready, address, ssh }: NodeReport):
 
 function operationSummary(command: string, report: OperationReport): string {
   const hasRepairs = report.nodes.some(({ repairs }) => repairs.length > 0);
+  const marked = report.provisioning?.markedDone;
+  if (marked !== undefined) return `${command} complete: step ${marked} marked as done`;
   const stepCount = countStepsRun(report.provisioning);
   if (report.operationId === null && report.status === 'complete' && !hasRepairs && stepCount === 0)
     return `${command}: nothing to do`;

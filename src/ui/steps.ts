@@ -75,9 +75,9 @@ function skippedStepNotes(
     statuses.flatMap((status) => {
       const names = namesWith(nodes, status);
       const command: NextCommand = ['provision', '--step', name, ...names];
-      return names.length === 0
-        ? []
-        : [`note: step ${name} ${causes[status]}. To run it again: ${formatCommand(command, options)}`];
+      if (names.length === 0) return [];
+      const note = `note: step ${name} ${causes[status]}. To run it again: ${formatCommand(command, options)}`;
+      return [status === 'unknown' ? `${note}. To continue without it, add --mark-done` : note];
     }),
   );
 }

@@ -123,6 +123,16 @@ async function applyManifest(
   const provisioning = await loadProvisioning(ports, manifest, env);
   if (!provisioning.ok) return provisioning;
 
+  const lacksProxy = provisioning.value?.nodes.some(
+    ({ proxyVariables }, index) =>
+      desired?.nodes[index]?.settings?.proxy === 'host' && Object.keys(proxyVariables).length === 0,
+  );
+  if (lacksProxy === true && command !== 'resize')
+    ports.events.emit({
+      kind: 'note',
+      text: 'note: vm_proxy is host, but http_proxy and https_proxy are not set, so the guests get no proxy',
+    });
+
   const isInManifestDirectory = source.kind === 'file' && dirname(source.path) === cwd;
   const { converge } = await import('../../engine/commands/apply.ts');
   const report = await converge(

@@ -23,7 +23,7 @@ interface LogRequest {
 
 export const logsCommand: Command = {
   name: 'logs',
-  summary: 'Show the serial console log, the QEMU log, step output or lab events',
+  summary: 'Show the console log, the QEMU log, step output or lab events',
   arguments: [
     {
       name: 'node',

@@ -67,7 +67,7 @@ function statusOf(
   return result.status === 'done' && result.digest !== digest ? 'changed' : result.status;
 }
 
-/** A renamed step keeps its result: that of an identical step whose name has left the manifest. */
+/** A renamed step keeps its result: that of an identical step whose name has just left the manifest. */
 export function findResult(
   { steps }: Provisioning,
   { name, digest }: Pick<NodeStepPlan, 'name' | 'digest'>,
@@ -76,8 +76,12 @@ export function findResult(
   const results = record?.provisioning?.results ?? [];
   return (
     results.find(({ step }) => step === name) ??
-    results.find((result) => result.digest === digest && steps.every((step) => step.name !== result.step))
+    results.find((result) => isRenamable(result, digest) && steps.every((step) => step.name !== result.step))
   );
+}
+
+function isRenamable({ digest: ran, latestDigest }: StepResult, digest: string): boolean {
+  return latestDigest !== null && (digest === ran || digest === latestDigest);
 }
 
 /** True if the node lacks a step. A step with `rerun: always` that has succeeded is no drift. */

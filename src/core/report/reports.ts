@@ -115,6 +115,8 @@ export interface OperationReport {
 }
 
 export interface StepsReport {
+  /** The step that `--mark-done` recorded. */
+  readonly markedDone?: string;
   readonly steps: readonly {
     readonly name: string;
     /** `ran` is true if this command ran the step, or waited for it. */

@@ -8,13 +8,12 @@ export function withAttempt(record: NodeRecord, attempt: StepAttempt | null): No
   return { ...record, provisioning: attempt === null ? rest : { ...rest, attempt } };
 }
 
-/** Replaces the result of the step, and that of its former name. */
-export function withResult(record: NodeRecord, result: StepResult, formerName = result.step): NodeRecord {
-  const others = record.provisioning?.results.filter(({ step }) => step !== result.step && step !== formerName) ?? [];
+/** Replaces any earlier result of the step. */
+export function withResult(record: NodeRecord, result: StepResult): NodeRecord {
+  const others = record.provisioning?.results.filter(({ step }) => step !== result.step) ?? [];
   return { ...record, provisioning: { ...record.provisioning, results: [...others, result] } };
 }
 
-/** Replaces the whole record, as a restore does. */
 export function withProvisioning(
   { provisioning: _, ...record }: NodeRecord,
   provisioning: NodeProvisioning | undefined,

@@ -5,7 +5,15 @@ import { processIdentitySchema } from './process-identity.ts';
 
 export type StepResult = Infer<typeof stepResultSchema>;
 const stepResultSchema = z.lazy(() =>
-  z.strictObject({ step: text, digest: text, status: z.enum(['done', 'failed', 'unknown']), at: instant }),
+  z.strictObject({
+    step: text,
+    /** What ran. */
+    digest: text,
+    status: z.enum(['done', 'failed', 'unknown']),
+    at: instant,
+    /** The step's digest in the last applied manifest, if that differs. Null if the manifest no longer had the step. */
+    latestDigest: text.nullable().exactOptional(),
+  }),
 );
 
 /** One run of a step. It is committed before the step starts. The nodes of a playbook share one attempt. */

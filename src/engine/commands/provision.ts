@@ -5,9 +5,9 @@ import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { selectNodes } from '../../core/plan/desired.ts';
 import type { Provisioning } from '../../core/provision/model.ts';
-import { recordResult, type Selection, Tally } from '../../core/provision/progress.ts';
+import { isRunning, recordResult, type Selection, Tally } from '../../core/provision/progress.ts';
 import { planStep } from '../../core/provision/status.ts';
-import type { OperationReport, StepsReport } from '../../core/report/reports.ts';
+import type { OperationReport, StepsReport, NodeReport } from '../../core/report/reports.ts';
 import { existingNodeNames } from '../../core/state/groups.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { checkSteps } from '../provision/preflight.ts';
@@ -92,9 +92,14 @@ export async function provisionSteps(
   const nodes = selection.value.nodes
     .flatMap((name) => after.nodes[name] ?? [])
     .map((record) => nodeReport(record, { outcome: null, action: 'none', before: record, state: after, run: null }));
-  return ok(
-    withSteps({ ...operationReport(after, null, nodes), retained: [] }, selection.value, result.value, request),
+  const report = withSteps(
+    { ...operationReport(after, null, nodes), retained: [] },
+    selection.value,
+    result.value,
+    request,
   );
+  if (!request.markDone || request.step === null || report.provisioning === undefined) return ok(report);
+  return ok({ ...report, provisioning: { ...report.provisioning, markedDone: request.step } });
 }
 
 function selectSteps(
@@ -109,7 +114,10 @@ function selectSteps(
     nodes.some((node) => planStep(provisioning, each, node, state.nodes[node]) !== null),
   );
   const names = present.map(({ name }) => name);
-  if (!names.includes(step)) return fail(failure('unknown_step', { name: step, nearest: nearestName(step, names) }));
+  if (!names.includes(step)) {
+    const isOnOtherNodes = provisioning.steps.some(({ name }) => name === step);
+    return fail(failure('unknown_step', { name: step, nearest: isOnOtherNodes ? null : nearestName(step, names) }));
+  }
   const steps = present.filter(({ name, action }) => name === step || (action.kind === 'settings' && !isMarking));
   return ok({ provisioning, steps, nodes, forced: step });
 }
@@ -187,6 +195,7 @@ function withSteps(
   const stepStatus = failures.length > 0 ? 'error' : report.status;
   return {
     ...report,
+    nodes: report.nodes.map((node) => withCurrentPower(node, state)),
     status: signal.aborted && isOpen ? 'cancelled' : stepStatus,
     failures: [
       ...report.failures,
@@ -194,6 +203,14 @@ function withSteps(
     ],
     provisioning: { steps },
   };
+}
+
+/** Another command may have stopped the node during a step. */
+function withCurrentPower(node: NodeReport, state: LabState): NodeReport {
+  const record = state.nodes[node.name];
+  if (node.state !== 'running' || record === undefined || isRunning(record)) return node;
+  const current = nodeReport(record, { outcome: node.outcome, action: 'none', before: record, state, run: null });
+  return { ...current, action: node.action };
 }
 
 function firstNode(problem: Failure): NodeName | null {

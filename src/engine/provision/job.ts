@@ -90,7 +90,10 @@ function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
   };
   switch (end.kind) {
     case 'exit':
-      return end.status === 0 ? { job, status: 'done', failures: [] } : failed(`failed with exit status ${end.status}`);
+      if (end.status !== 0) return failed(`failed with exit status ${end.status}`);
+      if (job.step?.action.kind === 'playbook' && output.matchedNoHost())
+        return failed('matched no host; check the hosts of its plays');
+      return { job, status: 'done', failures: [] };
     case 'late':
       return failed(job.step === null ? 'timed out' : `timed out after ${job.step.timeoutSeconds} s`);
     case 'cancelled':

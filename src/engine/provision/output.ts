@@ -10,12 +10,19 @@ const maxTailLineLength = 400;
 /** Logs are truncated only between steps. */
 const maxLoggedCharacters = 32 * 2 ** 20;
 
+const ansibleMessages = {
+  unknownPattern: 'Could not match supplied host pattern',
+  skippedPlay: 'skipping: no hosts matched',
+  task: 'TASK [',
+} as const;
+
 export class StepOutput {
   readonly #context: JobContext;
   readonly #job: Job;
   readonly #lines: MaskedLines;
   #tail: readonly string[] = [];
   #loggedCharacters = 0;
+  readonly #seen = new Set<string>();
 
   constructor(context: JobContext, job: Job) {
     this.#context = context;
@@ -37,6 +44,12 @@ export class StepOutput {
     return this.#tail.map((line) => line.slice(0, maxTailLineLength)).join('\n');
   }
 
+  /** True if Ansible reported an unknown host pattern and ran no task. It exits with 0 in that case. */
+  matchedNoHost(): boolean {
+    const { unknownPattern, skippedPlay, task } = ansibleMessages;
+    return this.#seen.has(unknownPattern) && this.#seen.has(skippedPlay) && !this.#seen.has(task);
+  }
+
   end(status: JobOutcome['status']): void {
     this.#show(this.#lines.end());
     if (status === 'absent') this.#announce('pending');
@@ -56,6 +69,8 @@ export class StepOutput {
     const nodes = records.map(({ name }) => name);
     for (const text of lines)
       this.#context.ports.events.emit({ kind: 'provision_output', nodes, step: attempt.step, text });
+    for (const message of Object.values(ansibleMessages))
+      if (lines.some((line) => line.includes(message))) this.#seen.add(message);
     this.#tail = [...this.#tail, ...lines.filter((line) => line.trim() !== '')].slice(-tailLines);
     if (this.#loggedCharacters > maxLoggedCharacters) return;
     const text = `${lines.join('\n')}\n`;

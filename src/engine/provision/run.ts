@@ -12,7 +12,7 @@ import {
   type Job,
   type JobOutcome,
   type NextStep,
-  recordRenames,
+  recordManifestChanges,
   type Selection,
   Tally,
 } from '../../core/provision/progress.ts';
@@ -53,7 +53,8 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
   let state = initial;
   let outcomes: readonly JobOutcome[] = [];
   const first = planRound(ports, state, { run, tally, outcomes });
-  if (first.kind === 'stop' && recordRenames(state, run) === state) return { state, tally, failures: first.failures };
+  if (first.kind === 'stop' && recordManifestChanges(state, run) === state)
+    return { state, tally, failures: first.failures };
   for (;;) {
     const advanced = await advance(ports, { run, tally, outcomes });
     if (!advanced.ok)
@@ -97,7 +98,7 @@ async function advance(ports: EnginePorts, progress: Progress): Promise<Result<{
   return withLock(ports, { command: run.command, signal, whenFull: 'delete_old_versions' }, async (session) => {
     const at = ports.clock.now();
     const recordOutcomes = (state: LabState): LabState =>
-      recordRenames(
+      recordManifestChanges(
         outcomes.reduce((next, outcome) => endJob(next, outcome, at), state),
         run,
       );

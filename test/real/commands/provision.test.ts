@@ -146,6 +146,13 @@ test('a timeout ends all processes of the step and leaves the next step pending'
   steps.length -= 2;
 });
 
+test('a playbook whose plays match no host fails', async () => {
+  writeFileSync(join(lab.folder, 'typo.yml'), '- { hosts: pg-bd, gather_facts: false, tasks: [{ raw: id }] }\n');
+  addSteps('name: typo, playbook: typo.yml');
+  expect(await paddock('up', 1)).toMatchObject({ reason: 'step_failed', command: { exitStatus: 0 } });
+  steps.pop();
+});
+
 test('a restore rewinds the record, and reboot waits for the new boot', async () => {
   await paddock('snapshot save before');
   const bootId = 'cat /proc/sys/kernel/random/boot_id >>boots';

@@ -28,7 +28,8 @@ test.each([
   ['ssh -c uptime', 'paddock ssh NODE COMMAND'],
   ['ssh meta -c uptime', 'paddock ssh NODE COMMAND'],
   ['ssh meta --command=uptime', 'paddock ssh NODE COMMAND'],
-  ['up --provision', 'paddock provision --script FILE'],
+  ['up --provision', 'paddock provision --step NAME'],
+  ['provision --provision-with shell', '--step NAME'],
   ['status --machine-readable', '--json'],
   ['snapshot delete meta base', 'snapshot delete <name>'],
 ])('%s is rejected and names %s', (line, hint) => {

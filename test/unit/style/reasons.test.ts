@@ -5,6 +5,7 @@ import { cliTexts } from '../../../src/core/errors/cli.ts';
 import { diskTexts, resizeTexts } from '../../../src/core/errors/disk.ts';
 import { engineTexts } from '../../../src/core/errors/engine.ts';
 import { guestTexts } from '../../../src/core/errors/guest.ts';
+import { provisionTexts } from '../../../src/core/errors/provision.ts';
 import { hostTexts } from '../../../src/core/errors/host.ts';
 import { imageTexts } from '../../../src/core/errors/image.ts';
 import { labTexts } from '../../../src/core/errors/lab.ts';
@@ -20,6 +21,7 @@ const stages = [
   diskTexts,
   engineTexts,
   guestTexts,
+  provisionTexts,
   hostTexts,
   imageTexts,
   labTexts,

@@ -111,6 +111,7 @@ test('a VM that stops during a step keeps the attempt for the next up', async ()
   const text = withSteps(['name: a, hosts: db, run: x']);
   const report = valueOf(await apply({ ...it.ports, guest: { ...it.ports.guest, runStep } }, text));
   expect([reasons(report), statuses(report)]).toEqual([['step_unfinished'], { a: 'running' }]);
+  expect(report.nodes).toMatchObject([{ state: 'stopped' }, { action: 'created', state: 'stopped', ready: false }]);
   expect(statuses(valueOf(await apply(it.ports, text)))).toEqual({ a: 'done' });
   expect(it.host.steps.runs).toEqual(['db-1 a']);
 });
@@ -133,6 +134,23 @@ describe('an edit', () => {
     await apply(it.ports, withSteps(['name: b, run: x']));
     expect(statuses(valueOf(await apply(it.ports, withSteps(['name: b, run: y']))))).toEqual({ b: 'changed changed' });
     expect(it.runs).toEqual([]);
+  });
+
+  test('before a rename runs nothing either', async () => {
+    const it = await provisioned(withSteps(['name: a, run: x']));
+    await apply(it.ports, withSteps(['name: a, run: y']));
+    expect(statuses(valueOf(await apply(it.ports, withSteps(['name: b, run: y']))))).toEqual({ b: 'changed changed' });
+    expect(it.runs).toEqual([]);
+  });
+
+  test.each([
+    ['a', []],
+    ['b', ['db-1 b']],
+  ])('that adds a step removed earlier under the name %s runs %j', async (name, runs) => {
+    const it = await provisioned(withSteps(['name: a, hosts: db, run: x']));
+    await apply(it.ports, withSteps([]));
+    await apply(it.ports, withSteps([`name: ${name}, hosts: db, run: x`]));
+    expect(it.runs).toEqual(runs);
   });
 
   test('changes the plan hash, but no spec hash or outcome', async () => {
