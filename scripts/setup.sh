@@ -65,6 +65,7 @@ need_test_packages() {
   need fdisk sfdisk
   need uidmap newuidmap
   need btrfs-progs mkfs.btrfs
+  need postgresql-client psql
   # Some tests build the debian image.
   need mmdebstrap mmdebstrap
   need debian-archive-keyring /usr/share/keyrings/debian-archive-keyring.gpg
