@@ -1,4 +1,5 @@
 #!/bin/sh
+# shellcheck shell=dash
 # Usage: run-step.sh start|follow|cancel ID
 # Runs or follows one attempt of a provisioning step. The host passes this file to `sh -c` without its comments.
 # For `start`, stdin is the line `SECONDS BYTES KEY first|again public|secret`, one line of shell text that launches

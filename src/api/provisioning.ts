@@ -7,6 +7,9 @@ import type { HostEnvironment } from '../core/provision/settings.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import type { AppliedSpecs, LoadedManifest } from './manifest.ts';
 
+/** The certificates reach the guest in one environment variable, which Linux limits to 128 KiB. */
+const maxCertificateBytes = 96 * 1024;
+
 type Ports = Pick<ReadOnlyPorts, 'manifests' | 'identifiers'>;
 
 /** Returns undefined without a manifest, because the state holds no step definitions. */
@@ -34,10 +37,10 @@ async function readStepFiles(
   const failures: Failure[] = [];
   for (const { name, action } of desired.steps ?? []) {
     if (!('path' in action)) continue;
-    const { inspectStepFile } = await import('../host/provision/files.ts');
+
     const path = (await manifests.expandPath(action.path, inventory.directory)) ?? action.path;
     const named = { subject: `step ${name}`, path };
-    const file = await inspectStepFile(named, action.kind);
+    const file = await manifests.inspectStepFile(named, action.kind);
     if (file.ok) files.set(name, file.value);
     else failures.push(...file.failures);
     if (action.kind === 'playbook' && action.runOn === 'control' && isOutside(path, inventory.directory)) {
@@ -60,12 +63,11 @@ async function readCaFiles(
   const certificates = new Map<string, string>();
   let totalBytes = 0;
   for (const written of new Set(desired.nodes.flatMap(({ settings }) => settings?.caCerts ?? []))) {
-    const { maxCertificateBytes, readCertificates } = await import('../host/provision/files.ts');
     const named = {
       subject: 'vm_ca_certs',
       path: (await manifests.expandPath(written, inventory.directory)) ?? written,
     };
-    const pem = await readCertificates(named);
+    const pem = await manifests.readCertificates(named);
     if (!pem.ok) return pem;
     totalBytes += pem.value.length;
     if (totalBytes > maxCertificateBytes) {

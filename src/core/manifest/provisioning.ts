@@ -5,12 +5,9 @@ import { failure, type Failure } from '../errors/result.ts';
 import type { GuestSettings, ResolvedStep, SecretSource, StepDefinition } from '../provision/model.ts';
 import type { HostVariables } from './hosts.ts';
 import type { ResolvedLab } from './model.ts';
-import { locateValue, type ReadContext, readMatching, readText } from './value-readers.ts';
-import type { YamlNode } from './yaml-tree.ts';
 
 type Report = (failure: Failure) => void;
 
-export const mtuRange = { min: 576, max: 9000, example: '9000' } as const;
 const bridgeMtu = 1500;
 
 /** Replaces the `hosts` of each step with nodes. As on the command line, a node takes precedence over a group. */
@@ -57,31 +54,6 @@ export function resolveSettings(subject: NodeName, vars: HostVariables, report: 
     ...(mtu?.value !== undefined && { mtu: mtu.value }),
   };
   return Object.keys(settings).length === 0 ? null : settings;
-}
-
-/** Returns `host`, a URL, or an empty string for `none`. */
-export function readProxy(node: YamlNode, context: ReadContext): string | undefined {
-  const text = readText(node, context);
-  if (text === undefined) return undefined;
-  if (/^(?:host|none|)$/iu.test(text)) return text.toLowerCase() === 'host' ? 'host' : '';
-  const about = locateValue(node, context);
-  if (text.includes('@')) {
-    const rule = 'a password would be saved with the lab. Put the URL in http_proxy, and write vm_proxy: host';
-    context.report(failure('bad_setting', { ...about, shown: '…', rule }));
-  } else if (/^(?:(?:https?|socks5h?):\/\/)?(?:[\w.-]+|\[[\da-f:]+\])(?::\d{1,5})?\/?$/iu.test(text)) return text;
-  else {
-    const rule = 'expected host, none or a URL such as http://proxy.example.com:3128';
-    context.report(failure('bad_setting', { ...about, rule }));
-  }
-  return undefined;
-}
-
-export function readTimezone(node: YamlNode, context: ReadContext): string | undefined {
-  return readMatching(node, context, {
-    pattern: /^[A-Za-z][\w+-]*(?:\/[\w+-]+){0,2}$/u,
-    toFailure: (about) =>
-      failure('bad_setting', { ...about, rule: 'expected a time zone such as Europe/Berlin or UTC' }),
-  });
 }
 
 /** Converts a path from the manifest to one that is valid in another directory. */

@@ -36,7 +36,10 @@ export function readSteps(node: YamlNode, context: ReadContext): readonly StepDe
   const item: Reader<StepDefinition> = (each, itemContext) => {
     const step = readStep(each, itemContext);
     if (step === undefined) return undefined;
-    if (names.has(step.name)) return refuse(each, itemContext, `another step is named ${step.name}; rename one`);
+    if (names.has(step.name)) {
+      refuse(each, itemContext, `another step is named ${step.name}; rename one`);
+      return undefined;
+    }
     names.add(step.name);
     return step;
   };
@@ -82,12 +85,18 @@ function isSystemPath(path: string): boolean {
 function readAction(node: YamlNode, fields: Fields, context: ReadContext): StepAction | undefined {
   const [kind, ...others] = kinds.filter((each) => fields[each] !== undefined);
   const value = kind === undefined ? undefined : fields[kind];
-  if (kind === undefined || value === undefined || others.length > 0)
-    return refuse(node, context, `a step needs exactly one of ${kinds.join(', ')}`);
-  if ((kind === 'copy') !== (fields.to !== undefined))
-    return refuse(node, context, 'copy and to belong together, for example { copy: conf/, to: /etc/app }');
-  if (kind !== 'playbook' && fields.run_on !== undefined)
-    return refuse(node, context, 'only a playbook has run_on; use hosts to select nodes');
+  if (kind === undefined || value === undefined || others.length > 0) {
+    refuse(node, context, `a step needs exactly one of ${kinds.join(', ')}`);
+    return undefined;
+  }
+  if ((kind === 'copy') !== (fields.to !== undefined)) {
+    refuse(node, context, 'copy and to belong together, for example { copy: conf/, to: /etc/app }');
+    return undefined;
+  }
+  if (kind !== 'playbook' && fields.run_on !== undefined) {
+    refuse(node, context, 'only a playbook has run_on; use hosts to select nodes');
+    return undefined;
+  }
   const own = childContext(context, `.${kind}`);
   if (kind === 'run' || kind === 'wait') {
     const command = readCommand(value, own);
@@ -108,7 +117,10 @@ function readAction(node: YamlNode, fields: Fields, context: ReadContext): StepA
 function readLiteral(node: YamlNode, context: ReadContext): string | undefined {
   if (node.kind !== 'scalar' || (hasCustomTag(node) && node.tag !== '!unsafe'))
     return readScalar(node, context, 'text')?.text;
-  if (/[\0\p{Cs}]/u.test(node.text)) return refuse(node, context, 'remove the NUL character or invalid Unicode');
+  if (/[\0\p{Cs}]/u.test(node.text)) {
+    refuse(node, context, 'remove the NUL character or invalid Unicode');
+    return undefined;
+  }
   if (node.tag === null && /\{\{\s*[A-Za-z_]/u.test(node.text)) {
     const { at, subject, variable } = locateValue(node, context);
     const message = `${subject} ${variable}: Paddock does not evaluate templates, and passes {{ }} on as text. Tag the value with !unsafe to confirm that`;
@@ -119,7 +131,9 @@ function readLiteral(node: YamlNode, context: ReadContext): string | undefined {
 
 function readCommand(node: YamlNode, context: ReadContext): string | undefined {
   const text = readLiteral(node, context);
-  return text?.trim() === '' || isNull(node) ? refuse(node, context, 'expected a shell command') : text;
+  if (text?.trim() !== '' && !isNull(node)) return text;
+  refuse(node, context, 'expected a shell command');
+  return undefined;
 }
 
 /** Keeps a trailing slash, which selects the contents of a directory. */
@@ -133,9 +147,13 @@ export function readPath(node: YamlNode, context: ReadContext): string | undefin
 
 function readStepName(node: YamlNode, context: ReadContext): string | undefined {
   const name = readScalar(node, context, 'a name')?.text.trim();
-  if (name === settingsStepName) return refuse(node, context, 'this is the name of a built-in step; choose another');
+  if (name === settingsStepName) {
+    refuse(node, context, 'this is the name of a built-in step; choose another');
+    return undefined;
+  }
   if (name === undefined || (/^[^\p{Cc}\p{Cs}-][^\p{Cc}\p{Cs}]{0,79}$/u.test(name) && !isNull(node))) return name;
-  return refuse(node, context, 'a name has 1 to 80 characters on one line, and does not start with a hyphen');
+  refuse(node, context, 'a name has 1 to 80 characters on one line, and does not start with a hyphen');
+  return undefined;
 }
 
 /** As in a play, one string may list several names. */
@@ -150,7 +168,10 @@ function readHosts(node: YamlNode, context: ReadContext): StepDefinition['hosts'
 function readTimeout(node: YamlNode, context: ReadContext): number | undefined {
   const text = readScalar(node, context, 'a time, for example 10m')?.text;
   if (text === undefined) return undefined;
-  return parseTimeout(text) ?? refuse(node, context, 'expected 1s to 24h, for example 90s, 10m or 2h');
+  const seconds = parseTimeout(text);
+  if (seconds !== null) return seconds;
+  refuse(node, context, 'expected 1s to 24h, for example 90s, 10m or 2h');
+  return undefined;
 }
 
 function readEnvironment(node: YamlNode, context: ReadContext): StepDefinition['env'] | undefined {
@@ -179,10 +200,11 @@ function readSecretSource(node: YamlNode, context: ReadContext): SecretSource | 
     return fromFile === undefined ? undefined : { fromFile };
   }
   const name = fields.from_env?.kind === 'scalar' && fields.from_file === undefined ? fields.from_env.text : '';
-  return variableNamePattern.test(name) ? { fromEnv: name } : refuse(node, context, `expected ${example}`);
+  if (variableNamePattern.test(name)) return { fromEnv: name };
+  refuse(node, context, `expected ${example}`);
+  return undefined;
 }
 
-function refuse(node: YamlNode, context: ReadContext, rule: string): undefined {
+function refuse(node: YamlNode, context: ReadContext, rule: string): void {
   context.report(failure('bad_step', { ...locateValue(node, context), rule }));
-  return undefined;
 }

@@ -24,7 +24,7 @@ import {
   sharesLimit,
   writeDisk,
 } from './device-readers.ts';
-import { readProxy, readTimezone, mtuRange } from './provisioning.ts';
+import { readProxy, readTimezone, mtuRange } from './setting-readers.ts';
 import { readPath, readSteps } from './step-readers.ts';
 import {
   readAddress,

@@ -1,7 +1,7 @@
 // Types that make up a plan.
 import type { NodeName, SpecHash, Uuid } from '../base/primitives.ts';
 import type { NextCommand } from '../errors/classes.ts';
-import type { NodeStepPlan, StepDescription } from '../provision/status.ts';
+import type { NodeStepPlan, StepDescription } from '../provision/model.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { NodeRecord } from '../state/model.ts';
 

@@ -101,6 +101,29 @@ export interface InventorySource {
   readonly text: string;
 }
 
+/**
+ * - `changed`: the step succeeded, and was edited afterwards.
+ * - `running`: the step was started, and its outcome has not been recorded.
+ * - `unknown`: the step was started, and nothing shows how it ended.
+ */
+export type StepStatus = 'pending' | 'running' | 'done' | 'changed' | 'failed' | 'unknown';
+
+/** One step on one node. */
+export interface NodeStepPlan {
+  readonly name: string;
+  readonly digest: string;
+  readonly status: StepStatus;
+  /** Whether `up` runs the step, or waits for it. */
+  readonly willRun: boolean;
+}
+
+export interface StepDescription {
+  readonly name: string;
+  readonly command: string;
+  readonly runsOn: 'nodes' | 'host' | 'control';
+  readonly rerun: Rerun;
+}
+
 const secondsPerUnit: { readonly [unit: string]: number } = { s: 1, m: 60, h: 3600 };
 const maxTimeoutSeconds = 24 * 3600;
 

@@ -60,7 +60,7 @@ export function findNextStep(state: LabState, selection: Selection, tally: Tally
     const { name } = step;
     const due: NodeRecord[] = [];
     const unknown: NodeName[] = [];
-    const failures = new Set<Failure>();
+    const failures: Failure[] = [];
     for (const node of selection.nodes) {
       const record = state.nodes[node];
       const plan = planStep(selection.provisioning, step, node, record);
@@ -70,12 +70,13 @@ export function findNextStep(state: LabState, selection: Selection, tally: Tally
       if (record === undefined) return stop(notRunning(name, [node]));
       if (last?.status === 'unknown') unknown.push(node);
       else if (last?.status === 'absent' || (last?.status === 'failed' && outcomes.length > step.retries))
-        for (const each of last.failures) failures.add(each);
+        failures.push(...last.failures);
       else if (plan.willRun || selection.forced === name) due.push(record);
       else if (plan.status === 'unknown') unknown.push(node);
     }
-    if (unknown.length > 0) failures.add(failure('step_outcome_unknown', { step: name, nodes: unknown }));
-    if (failures.size > 0) return stop(...failures);
+    if (unknown.length > 0) failures.push(failure('step_outcome_unknown', { step: name, nodes: unknown }));
+    // The nodes of a playbook share one failure.
+    if (failures.length > 0) return stop(...new Set(failures));
     if (due.length > 0) return findObstacle(name, due) ?? { kind: 'run', step, records: due };
   }
   return stop();

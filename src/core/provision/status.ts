@@ -2,31 +2,8 @@
 import type { NodeName } from '../base/primitives.ts';
 import type { NodeRecord } from '../state/model.ts';
 import type { StepResult } from '../state/step-records.ts';
-import type { Provisioning, Rerun, Step } from './model.ts';
+import type { Provisioning, Step, NodeStepPlan, StepStatus, StepDescription } from './model.ts';
 import { noSettings } from './settings.ts';
-
-/**
- * - `changed`: the step succeeded, and was edited afterwards.
- * - `running`: the step was started, and its outcome has not been recorded.
- * - `unknown`: the step was started, and nothing shows how it ended.
- */
-export type StepStatus = 'pending' | 'running' | 'done' | 'changed' | 'failed' | 'unknown';
-
-/** One step on one node. */
-export interface NodeStepPlan {
-  readonly name: string;
-  readonly digest: string;
-  readonly status: StepStatus;
-  /** Whether `up` runs the step, or waits for it. */
-  readonly willRun: boolean;
-}
-
-export interface StepDescription {
-  readonly name: string;
-  readonly command: string;
-  readonly runsOn: 'nodes' | 'host' | 'control';
-  readonly rerun: Rerun;
-}
 
 type Recorded = Pick<NodeRecord, 'provisioning'> | null | undefined;
 

@@ -4,7 +4,7 @@ import type { NextCommand } from '../errors/classes.ts';
 import type { Failure } from '../errors/result.ts';
 import type { ActionKind } from '../plan/actions.ts';
 import type { Outcome } from '../plan/model.ts';
-import type { StepStatus } from '../provision/status.ts';
+import type { StepStatus } from '../provision/model.ts';
 import type { Evidence, StepEvidence } from '../recovery/evidence.ts';
 import type { Verdict } from '../recovery/verdicts.ts';
 import type { NeededTool } from '../spec/host-tools.ts';

@@ -24,10 +24,8 @@ export async function checkSteps(
     for (const [variable, source] of Object.entries(env)) {
       if (typeof source === 'string') continue;
       const secret = await stepHost.readSecret(source, inventory.directory);
-      if ('problem' in secret) {
-        if (due.has(step)) failures.push(failure('secret_missing', { step, variable, problem: secret.problem }));
-        continue;
-      }
+      if ('problem' in secret && due.has(step)) failures.push(failure('secret_missing', { step, variable, ...secret }));
+      if ('problem' in secret) continue;
       secrets.byStep.set(step, { ...secrets.byStep.get(step), [variable]: secret.value });
       secrets.masked.push(secret.value);
       if (secret.file !== null) secrets.files.push(secret.file);

@@ -34,7 +34,14 @@ type FailedRead = Exclude<BoundedRead, { readonly kind: 'read' }>;
 
 /** Implements the ManifestFiles port. The file name `-` reads from `stdin`. */
 export function createManifestFiles(stdin: Readable): ManifestFiles {
-  return { read: ({ file, cwd }) => readManifest(file, cwd, stdin), readVarsFiles, expandPath, readUserData };
+  return {
+    read: ({ file, cwd }) => readManifest(file, cwd, stdin),
+    readVarsFiles,
+    expandPath,
+    readUserData,
+    inspectStepFile: async (file, kind) => (await import('../provision/files.ts')).inspectStepFile(file, kind),
+    readCertificates: async (file) => (await import('../provision/files.ts')).readCertificates(file),
+  };
 }
 
 async function readManifest(file: string | null, cwd: string | null, stdin: Readable): Promise<Result<ManifestText>> {

@@ -7,22 +7,15 @@ import { compareText } from '../../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { StepFile } from '../../core/provision/prepare.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
+import type { NamedFile } from '../../ports/host.ts';
 import type { PackRequest } from '../../ports/provision.ts';
 import { errorCode, readBounded } from '../files/fs.ts';
 import { maxScriptBytes, normalizeScript } from '../files/scripts.ts';
 
 /** An archive is held in memory while it is sent to the nodes. */
 const maxCopyBytes = 256 * 2 ** 20;
-/** The certificates reach the guest in one environment variable, which Linux limits to 128 KiB. */
-export const maxCertificateBytes = 96 * 1024;
-const projectExclusions: ReadonlySet<string> = new Set(['.git', '.hg', '.venv', 'node_modules']);
 
-export interface NamedFile {
-  /** The step or variable that names the file. */
-  readonly subject: string;
-  /** Absolute. */
-  readonly path: string;
-}
+const projectExclusions: ReadonlySet<string> = new Set(['.git', '.hg', '.venv', 'node_modules']);
 
 /** `problem` follows the path in the message. */
 class UnusableFile extends Error {}

@@ -56,14 +56,15 @@ describe('a script', () => {
     writeFileSync(at('cr'), '#!/bin/sh\recho here\r');
     const problem = 'has a carriage return in its first line (save it with LF line endings)';
     expect(await read('cr')).toEqual([{ reason: 'script_unreadable', path: at('cr'), problem }]);
-    writeFileSync(at('marked'), '\ufeff#!/bin/sh\necho here\n');
-    expect(await read('marked')).toMatchObject([{ problem: expect.stringContaining('byte order mark') as string }]);
+    writeFileSync(at('wide'), '\ufeff#!/bin/sh\necho here\n', 'utf16le');
+    expect(await read('wide')).toMatchObject([{ problem: expect.stringContaining('UTF-16') as string }]);
     writeFileSync(at('later'), '#!/bin/sh\necho here\r\n');
     expect(await read('later')).toBe('#!/bin/sh\necho here\r\n');
   });
 
   test.each([
     ['#!/bin/sh\r\necho é\r\n', '#!/bin/sh\necho é\n'],
+    ['\ufeff#!/bin/sh\r\necho\r\n', '#!/bin/sh\necho\n'],
     ['mkdir app\r\nprintf "a\rb"\r', 'mkdir app\nprintf "a\rb"'],
     ['binary\r\n\0\r\n', 'binary\r\n\0\r\n'],
   ])('%j is read as %j from a file and from stdin', async (text, expected) => {
