@@ -47,6 +47,13 @@ test('a running lab of 0.2 with a port forward and a share is taken over without
   expect(sshConfig()).not.toContain('GSSAPI');
   await expectWorking('taken-over');
 
+  const step = 'vm_provision: [{ name: first, run: "echo $PADDOCK_INTERFACE >>ran" }], vm_image';
+  writeFileSync(lab.manifest, readFileSync(lab.manifest, 'utf8').replace('vm_image', step));
+  await expectNoDrift(names);
+  expect(JSON.parse(await current('up', '--json'))).toMatchObject({ ...unchanged, operationId: null });
+  for (const name of names) expect(await current('exec', name, '--', 'cat', 'ran')).toBe('private0\n');
+  expect(lab.vms()).toEqual(vms);
+
   await current('restart', 'meta');
   await expectWorking('restarted');
   await current('purge', '--yes');
