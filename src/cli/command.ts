@@ -22,6 +22,8 @@ export interface Command {
   readonly examples: readonly string[];
   /** Shows the live progress view if the terminal supports it. */
   readonly showsProgress?: true;
+  /** True if, with these options, a command that accepts a manifest does not read it. */
+  readonly ignoresManifest?: (input: Pick<Invocation, 'options'>) => boolean;
   /** The arguments after the node name or `--all` are a guest command and are not parsed as options. */
   readonly takesGuestCommand?: true;
   /** Overrides the exit status of every failure. `ssh` and `exec` use 255. */

@@ -103,7 +103,8 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
     lab,
     command: command.name,
     file: textOption(input, 'file'),
-    needsManifest: command.options.some(({ flags }) => flags === fileOption.flags),
+    needsManifest:
+      command.options.some(({ flags }) => flags === fileOption.flags) && command.ignoresManifest?.(input) !== true,
     interactive: isInteractive(input, presentation),
     streams,
     notify,
@@ -143,7 +144,7 @@ export async function suggestionOptionsAfter(
   { command, invocation }: Call,
 ): Promise<Presentation['commandOptions']> {
   if (outcome.kind !== 'failed') return invocation.commandOptions;
-  const readsManifest = command.options.includes(fileOption);
+  const readsManifest = command.options.includes(fileOption) && command.ignoresManifest?.(invocation) !== true;
   return failureOptions(outcome.failures, { ...suggestionContext(invocation), readsManifest });
 }
 

@@ -26,7 +26,7 @@ export const provisionCommand: Command = {
   details: 'A script that is given with --script runs on the nodes in parallel, and is not recorded.',
   arguments: [nodesArgument],
   options: [
-    { ...fileOption, flags: '-f, --file <manifest>' },
+    fileOption,
     { flags: '--step <name>', description: 'Run only this step, even if it has run before' },
     { flags: '--mark-done', description: 'With --step, record the step as done without running it' },
     { flags: '--script <file>', description: 'Script, or - for stdin; its shebang line selects the interpreter' },
@@ -44,6 +44,7 @@ export const provisionCommand: Command = {
     'paddock provision --script setup.sh --sudo meta node-1',
   ],
   showsProgress: true,
+  ignoresManifest: (input) => textOption(input, 'script') !== null,
   run(invocation) {
     const parallel = parallelLimit(invocation);
     if (!parallel.ok) return parallel;
