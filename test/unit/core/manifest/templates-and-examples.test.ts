@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, readdirSync } from 'node:fs';
+import { normalize } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { initTemplate, templateNames } from '../../../../src/core/manifest/templates.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
@@ -59,5 +60,11 @@ test('the quickstart matches the demo lab', () => {
 });
 
 function withoutPositions(desired: ResolvedLab): unknown {
-  return { ...desired, nodes: desired.nodes.map((node) => ({ ...node, at: null })) };
+  const steps = desired.steps?.map(({ action, ...step }) => ({
+    ...step,
+    at: null,
+    // A saved manifest writes the relative path of a file with a leading `./`.
+    action: 'path' in action ? { ...action, path: normalize(action.path) } : action,
+  }));
+  return { ...desired, steps, nodes: desired.nodes.map((node) => ({ ...node, at: null })) };
 }
