@@ -28,12 +28,12 @@ function timeCommand(command: string, manifest: string): Promise<number> {
 
 /** The first `up` records the change of the manifest. */
 async function timeSecondUp(manifest: string): Promise<number> {
-await timeCommand('up', manifest);
-return timeCommand('up', manifest);
+  await timeCommand('up', manifest);
+  return timeCommand('up', manifest);
 }
 
 try {
- await run(lab, ['up']);
+  await run(lab, ['up']);
   const nodes = lab.vms().map((vm) => baselineVm(lab, vm));
   const runByHand = async (commands: readonly string[]): Promise<void> => {
     for (const command of commands) await Promise.all(nodes.map((node) => node.run(['bash', '-ec', command])));
@@ -44,7 +44,7 @@ try {
     times.logins.push(await timed(() => runByHand(commands)));
     for (let each = 0; each < noopsPerRound; each += 1) {
       times.finished.push(await timeSecondUp(withSteps(commands)));
- times.noSteps.push(await timeSecondUp(plain));
+      times.noSteps.push(await timeSecondUp(plain));
     }
   }
 } finally {

@@ -18,8 +18,8 @@ try {
   paddock('image', 'build', 'mini');
   const transcript = ['plan', 'up'].map((command) => `$ paddock ${command}\n${paddock(command)}`).join('\n');
   // Show the path of a global installation instead of this checkout.
-const shown = transcript.replaceAll(join(root, 'dist', 'paddock-inventory.cjs'), '/usr/local/bin/paddock-inventory');
-writeFileSync(join(root, 'docs', 'plan-and-up.svg'), render(shown.trimEnd().split('\n')));
+  const shown = transcript.replaceAll(join(root, 'dist', 'paddock-inventory.cjs'), '/usr/local/bin/paddock-inventory');
+  writeFileSync(join(root, 'docs', 'plan-and-up.svg'), render(shown.trimEnd().split('\n')));
 } finally {
   paddock('purge', '--yes');
   rmSync(work, { recursive: true });
