@@ -26,6 +26,7 @@ export function modelGuest(host: ModelHost): Guest {
       } as const);
     }
     const lines = host.guests.get(target.uuid) ?? [];
+    const reboots = host.steps.runs.filter((run) => run === `${target.name} reboot`).length;
     return ok({
       instanceId: target.uuid,
       marker: parseMarker(lines.filter((line) => !line.startsWith('# '))),
@@ -37,7 +38,7 @@ export function modelGuest(host: ModelHost): Guest {
         }),
       ),
       files: null,
-      bootId: String(host.steps.runs.filter((run) => run === `${target.name} reboot`).length),
+      ...(reboots > 0 && { bootId: `reboot-${reboots}` }),
       clockAheadSeconds: 0,
     });
   };
