@@ -12,7 +12,7 @@ import { directories, labRegistry } from '../host/state/lab-registry.ts';
 import { createLayout } from '../host/state/layout.ts';
 import { createStateStore } from '../host/state/store.ts';
 import { createIdentifiers } from '../host/system/clock-ids.ts';
-import { createPrograms, isExecutable, searchPath } from '../host/system/exec.ts';
+import { createPrograms, isInstalled, searchPath } from '../host/system/exec.ts';
 import { system } from '../host/system/platform.ts';
 import type { Approver, ManifestFiles, NewFiles } from '../ports/host.ts';
 import type { OtherLabs } from '../ports/labs.ts';
@@ -28,7 +28,7 @@ import {
 } from './environment.ts';
 import { version } from './version.ts';
 
-export { directories, labRegistry };
+export { directories, isInstalled, labRegistry };
 
 /** Builds every port. The adapters are loaded on demand to keep them out of the start-up of read-only commands. */
 export async function compose(environment: Environment): Promise<Result<LabPorts>> {
@@ -112,12 +112,6 @@ export async function askUser(
 ): Promise<boolean | null> {
   const { askYesOrNo } = await import('../host/system/prompt.ts');
   return askYesOrNo({ input: streams.stdin, output: streams.stderr, signal }, question);
-}
-
-export function isInstalled(env: LabLocation['env'], program: string): boolean {
-  return searchPath(env['PATH'])
-    .split(':')
-    .some((directory) => isExecutable(join(directory, program)));
 }
 
 /** Builds the port that creates manifests, which needs no lab. */

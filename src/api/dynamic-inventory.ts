@@ -1,12 +1,11 @@
-// Finds the hosts for the dynamic inventory. This never fails: Ansible would go on with the static inventory alone, and
-// dial its addresses on the real network.
+// Finds the hosts for the dynamic inventory. Problems are reported in the result, not as a failure: if this inventory
+// failed, Ansible would use the static inventory alone and connect to its addresses on the real network.
 import { existsSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { DynamicInventory } from '../core/guest/ansible.ts';
-import { checkSshPath } from '../core/guest/ssh.ts';
+import { checkSshPath, absoluteSshFiles } from '../core/guest/ssh.ts';
 import type { LabState } from '../core/state/model.ts';
-import { labPaths } from '../core/state/paths.ts';
 import { composeReadOnly, composeState, directories } from './compose.ts';
 import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLab } from './environment.ts';
 import { lastManifest, lastManifestPath, loadManifest } from './manifest.ts';
@@ -55,7 +54,7 @@ async function readHosts(caller: Caller): Promise<InventoryReport> {
   if (!directory.ok) return blockAll(directory.failures);
 
   const { layout } = directory.value;
-  const files = { loginKey: layout.absolute(labPaths.loginKey), knownHosts: layout.absolute(labPaths.knownHosts) };
+  const files = absoluteSshFiles(layout);
   // If the lab was applied from another file than the project's manifest, Ansible may be reading either of them.
   const isAmbiguous = file === null && path !== null && selected.value.manifest !== null;
   const hosts = await ansibleHosts(manifest.value.desired, lab);

@@ -10,7 +10,7 @@ export interface StepHost {
   pack(request: PackRequest): Promise<Result<Uint8Array>>;
   /** Fails with `tool_missing`. Starts no process. */
   requireAnsible(): Result<void>;
-  /** Runs ansible-playbook with the user's environment. It ends with this process. */
+  /** Runs ansible-playbook with the user's environment. If this process dies, only the current task finishes. */
   runPlaybook(request: PlaybookRequest): Promise<Result<StepEnd>>;
   /** Does nothing if the log cannot be written. */
   appendLog(path: string, text: string): void;

@@ -3,6 +3,7 @@ import { basename, join, resolve } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { CopyRequest } from '../../core/guest/commands.ts';
 import type { Forwarding } from '../../core/guest/session.ts';
+import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import type { findGuest } from '../../engine/commands/access.ts';
 import type { CapturedOutput } from '../../engine/commands/exec.ts';
@@ -10,9 +11,6 @@ import { type OperationContext, readingStateOnce, withPorts } from '../context.t
 import type { LabPorts } from '../environment.ts';
 import type { ChangeRequest } from './changes.ts';
 import { selectNode, selectNodes, selectOptionalNode } from './nodes.ts';
-
-/** OpenSSH exits with this status for its own errors. */
-export const sshFailureExit = 255;
 
 /** The time within which ssh verifies a host key, even under software emulation. */
 const handshakeWindowMs = 10_000;
@@ -90,7 +88,7 @@ export function runSession(request: SessionRequest, context: OperationContext): 
     const exit = await ports.guest.run(guest, argv, { ...session, terminal, signal });
     if (!exit.ok) return exit;
     // An early failure may be a changed host key. ssh suggests deleting the old key, which would hide a replaced guest.
-    if (exit.value === sshFailureExit && performance.now() - startMs < handshakeWindowMs && !signal.aborted) {
+    if (exit.value === sshErrorStatus && performance.now() - startMs < handshakeWindowMs && !signal.aborted) {
       const limit = AbortSignal.any([signal, AbortSignal.timeout(hostKeyCheckTimeoutMs)]);
       const checked = await ports.guest.check(guest, limit);
       const mismatches = checked.ok ? [] : checked.failures.filter(({ reason }) => reason === 'guest_identity');

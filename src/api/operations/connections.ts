@@ -3,10 +3,9 @@ import { homedir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { AnsibleHost } from '../../core/guest/ansible.ts';
-import { checkSshPath } from '../../core/guest/ssh.ts';
+import { checkSshPath, absoluteSshFiles } from '../../core/guest/ssh.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { LabState } from '../../core/state/model.ts';
-import { labPaths } from '../../core/state/paths.ts';
 import type { LabHost, SshConfigPorts } from '../../engine/commands/access.ts';
 import type { SshNameConflict } from '../../ports/host.ts';
 import type { Layout } from '../../ports/state.ts';
@@ -109,7 +108,7 @@ export async function readInventory({ file }: ManifestRequest, context: Operatio
   if (!manifest.ok) return manifest;
 
   const hosts = await ansibleHosts(manifest.value.desired, state);
-  return ok({ hosts, loginKey: layout.absolute(labPaths.loginKey), knownHosts: layout.absolute(labPaths.knownHosts) });
+  return ok({ hosts, ...absoluteSshFiles(layout) });
 }
 
 /** Pairs each host of the manifest with the connection to its node. Without a state, no host has a connection. */

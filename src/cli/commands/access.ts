@@ -1,10 +1,10 @@
 // Commands that connect to a guest: `ssh`, `exec`, `console` and `cp`.
 import { type OperationContext, readingStateOnce } from '../../api/context.ts';
 import { operations, type RequestOf } from '../../api/operations.ts';
-import { sshFailureExit } from '../../api/operations/access.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { parseCopyRequest } from '../../core/guest/commands.ts';
 import { findRelativeSocket, type Forwarding, shellCommand } from '../../core/guest/session.ts';
+import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
@@ -40,7 +40,7 @@ export const sshCommand: Command = {
     'paddock ssh -N -L 8080:localhost:80 meta',
   ],
   takesGuestCommand: true,
-  failureExit: sshFailureExit,
+  failureExit: sshErrorStatus,
   run(invocation) {
     const forwarding = readForwarding(invocation);
     if (!forwarding.ok) return forwarding;
@@ -66,7 +66,7 @@ export const execCommand: Command = {
     'paddock exec --all -- uptime',
   ],
   takesGuestCommand: true,
-  failureExit: sshFailureExit,
+  failureExit: sshErrorStatus,
   async run(invocation) {
     const all = flag(invocation, 'all');
     if (invocation.arguments.length < (all ? 1 : 2)) {
@@ -153,7 +153,7 @@ async function execOnSeveral(command: RequestOf<'exec nodes'>, invocation: Invoc
 }
 
 function summarizeExec({ status, nodes }: ProvisionReport): { text: string; exit: number } {
-  const highest = Math.max(0, ...nodes.map(({ exitStatus }) => exitStatus ?? sshFailureExit));
+  const highest = Math.max(0, ...nodes.map(({ exitStatus }) => exitStatus ?? sshErrorStatus));
   return { text: '', exit: status === 'cancelled' ? 130 : highest };
 }
 

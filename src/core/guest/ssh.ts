@@ -4,6 +4,9 @@ import type { Uuid } from '../base/primitives.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { labPaths } from '../state/paths.ts';
 
+/** The exit status of OpenSSH for its own errors, such as a failed connection. A remote command can also return it. */
+export const sshErrorStatus = 255;
+
 /** How to reach one guest on the loopback interface. */
 export interface SshConnection {
   /** The guest's alias in known_hosts. Unlike a port, a UUID is never reused. */
@@ -18,6 +21,11 @@ export interface SshConnection {
 export interface SshFiles {
   readonly loginKey: string;
   readonly knownHosts: string;
+}
+
+/** The lab's files as absolute paths, for programs that run outside the lab directory. */
+export function absoluteSshFiles(layout: { absolute(relative: string): string }): SshFiles {
+  return { loginKey: layout.absolute(labPaths.loginKey), knownHosts: layout.absolute(labPaths.knownHosts) };
 }
 
 interface SshSession {

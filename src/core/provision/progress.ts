@@ -130,7 +130,7 @@ export function beginJob(state: LabState, { attempt, records }: Job): LabState {
   return records.reduce((next, { name, uuid }) => updateInstance({ node: name, uuid }, begin)(next), state);
 }
 
-/** Ignores a node whose VM has been replaced since the attempt began. Its guest knows better. */
+/** Ignores a node whose VM has been replaced since the attempt began, because the outcome describes the old VM. */
 export function endJob(state: LabState, { job, status }: JobOutcome, at: Instant): LabState {
   const { attempt } = job;
   const { step, digest } = attempt;

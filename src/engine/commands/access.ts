@@ -2,13 +2,12 @@
 // Only the first login after `--no-wait` takes the lock.
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { all, fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { renderSshConfig, type SshConfigHost } from '../../core/guest/ssh.ts';
+import { renderSshConfig, type SshConfigHost, absoluteSshFiles } from '../../core/guest/ssh.ts';
 import { hasSkippedWork } from '../../core/guest/wake.ts';
 import { findUnfinishedChange, notRunning } from '../../core/plan/blockers.ts';
 import { selectNodes, sortedNodeRecords } from '../../core/plan/desired.ts';
 import { type Evidence, unknownVmFailure, haltFailures } from '../../core/recovery/evidence.ts';
 import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../core/state/model.ts';
-import { labPaths } from '../../core/state/paths.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import type { SshConfigFiles } from '../../ports/host.ts';
@@ -187,8 +186,7 @@ async function removeInclude(ports: SshConfigPorts, config: string | null): Prom
 export function renderLabSshConfig(layout: Layout, state: LabState | null): Result<string> {
   return renderSshConfig(sshConfigHosts(state, layout.name), {
     home: layout.home,
-    loginKey: layout.absolute(labPaths.loginKey),
-    knownHosts: layout.absolute(labPaths.knownHosts),
+    ...absoluteSshFiles(layout),
   });
 }
 

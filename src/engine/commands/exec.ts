@@ -3,6 +3,7 @@ import pLimit from 'p-limit';
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ProvisionCommand } from '../../core/guest/commands.ts';
+import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionedNode, ProvisionReport } from '../../core/report/reports.ts';
 import type { CaptureRequest, ConnectionFailure, GuestOutput, GuestTarget } from '../../ports/guest.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -10,8 +11,6 @@ import { findGuests } from './access.ts';
 
 /** The exit status of a script that the guest killed at its timeout. */
 const timeoutStatus = 124;
-/** The exit status of ssh when the connection fails. A remote command can also return it. */
-const sshErrorStatus = 255;
 const defaultParallel = 32;
 const maxCapturedCharacters = 2 ** 20;
 const defaultReportCharacters = 4 * 2 ** 20;

@@ -1,7 +1,7 @@
 // Assembles what a step needs to start: its variables, its payload and, for a playbook, its inventory.
 import { ok, type Result } from '../../core/errors/result.ts';
 import { type AnsibleHost, connectionInventory, renderConnectionInventory } from '../../core/guest/ansible.ts';
-import { checkSshPath } from '../../core/guest/ssh.ts';
+import { checkSshPath, absoluteSshFiles } from '../../core/guest/ssh.ts';
 import {
   controlPlaybookCommand,
   copyCommand,
@@ -16,7 +16,6 @@ import type { Job, Selection } from '../../core/provision/progress.ts';
 import { findResult } from '../../core/provision/status.ts';
 import { macAddress } from '../../core/spec/devices.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
-import { labPaths } from '../../core/state/paths.ts';
 import type { Secrets } from './preflight.ts';
 
 import type { PackRequest } from '../../ports/provision.ts';
@@ -128,10 +127,7 @@ export async function runPlaybookOnHost(
   if (step.action.kind !== 'playbook') throw new Error(`step ${step.name} cannot run on the host`);
   const usable = checkSshPath(ports.layout.home);
   if (!usable.ok) return usable;
-  const files = {
-    loginKey: ports.layout.absolute(labPaths.loginKey),
-    knownHosts: ports.layout.absolute(labPaths.knownHosts),
-  };
+  const files = absoluteSshFiles(ports.layout);
   return ports.stepHost.runPlaybook({
     inventory: run.provisioning.inventory,
     connections: renderConnectionInventory(connectionInventory(await ansibleHosts(context), files)),

@@ -11,7 +11,7 @@ import type { Programs } from '../../ports/host.ts';
 import type { PlaybookRequest, Secret, StepHost } from '../../ports/provision.ts';
 import { fileFailure } from '../files/fs.ts';
 import { expandPath } from '../files/inputs.ts';
-import { anyExitStatus, isExecutable, searchPath } from '../system/exec.ts';
+import { anyExitStatus, isInstalled, searchPath } from '../system/exec.ts';
 import { pack, readRegularFile } from './files.ts';
 
 const ansible = { executable: 'ansible-playbook', packages: 'ansible-core' } as const;
@@ -23,8 +23,7 @@ export function createStepHost(programs: Programs, env: HostEnvironment): StepHo
     readSecret: (source, directory) => readSecret(source, directory, env),
     pack,
     requireAnsible() {
-      const directories = searchPath(env['PATH']).split(':');
-      return directories.some((directory) => isExecutable(join(directory, ansible.executable)))
+      return isInstalled(env, ansible.executable)
         ? ok(undefined)
         : fail(failure('tool_missing', { tool: ansible.executable, packages: ansible.packages }));
     },

@@ -9,7 +9,7 @@ import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { guestCheckScript } from '../../core/guest/commands.ts';
 import { splitLoginFiles, withLoginFiles } from '../../core/guest/login-files.ts';
-import { type SshConnection, sshControlArgv } from '../../core/guest/ssh.ts';
+import { type SshConnection, sshControlArgv, sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ConnectionFailure, GuestInfo, GuestTarget } from '../../ports/guest.ts';
 import type { ProgramOutput } from '../../ports/host.ts';
 import { addAbortListener, exitStatusAfterAbort } from '../system/exec.ts';
@@ -41,7 +41,6 @@ export interface ConnectionDependencies extends GuestDependencies {
   readonly socketPrefix?: (uuid: Uuid) => string | null;
 }
 
-const sshErrorStatus = 255;
 /** A connection that stays silent for this long is replaced. */
 const reuseTimeoutMs = 3000;
 /** Longer than ssh's own connect timeout and keepalives, which give better messages. */

@@ -1,12 +1,12 @@
 // Starts, follows and cancels provisioning steps in a guest, through run-step.sh.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
+import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import { parseStepEnd, renderStepInput, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
 import type { GuestTarget, StepRequest } from '../../ports/guest.ts';
 import { type ConnectionDependencies, runPooled } from './connections.ts';
 import { readGuestScript, sessionTimeoutMs, sshRequest } from './exec.ts';
 
-const sshErrorStatus = 255;
 const maxStderrLength = 4096;
 /** The guest enforces the step's timeout, which is at most as long as a session. */
 const graceMs = 600_000;

@@ -282,14 +282,15 @@ function resolveCommand(request: Pick<ProgramRequest, 'executable' | 'arguments'
  * command unchanged if setpriv is unavailable, or if the program is missing, so that spawning it reports ENOENT.
  */
 export function withParentDeathSignal({ executable, arguments: args }: CommandLine): CommandLine {
-  if (process.platform !== 'linux' || !isExecutable(setpriv) || !isInstalled(executable))
+  if (process.platform !== 'linux' || !isExecutable(setpriv) || !isInstalled(process.env, executable))
     return { executable, arguments: args };
   return { executable: setpriv, arguments: ['--pdeathsig', 'KILL', '--', executable, ...args] };
 }
 
-function isInstalled(executable: string): boolean {
+/** True if the program is an executable path, or is found on the `searchPath` of this environment. */
+export function isInstalled(env: { readonly [name: string]: string | undefined }, executable: string): boolean {
   if (isAbsolute(executable)) return isExecutable(executable);
-  const directories = searchPath(process.env['PATH']).split(':');
+  const directories = searchPath(env['PATH']).split(':');
   return directories.some((directory) => isExecutable(join(directory, executable)));
 }
 
