@@ -34,7 +34,7 @@ const vmHardwareSchema = z.strictObject({
 });
 
 export type SavedMemory = Infer<typeof savedMemorySchema>;
-const savedMemorySchema = z.strictObject({
+export const savedMemorySchema = z.strictObject({
   hardware: vmHardwareSchema,
   qemuVersion: text,
   /** The size of the memory file. */
