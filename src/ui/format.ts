@@ -38,13 +38,16 @@ export function formatTime(timestamp: string): string {
 export function collapsePortRanges(forwards: readonly string[]): readonly string[] {
   const parsed = forwards.map((forward) => {
     const [, address = '', host, guestPrefix = '', guest, protocol = ''] =
-      /^([^:]*):(\d+):([\d.]+:)?(\d+)(\/udp)?$/u.exec(forward) ?? [];
-    return { forward, address, host: Number(host), guestPrefix, guest: Number(guest), protocol, count: 1 };
+      /^([^:]*):(\d+|auto):([\d.]+:)?(\d+)(\/udp)?$/u.exec(forward) ?? [];
+    const isAutomatic = host === 'auto';
+    // Automatic forwards are consecutive if their guest ports are.
+    const first = Number(isAutomatic ? guest : host);
+    return { forward, address, host: first, isAutomatic, guestPrefix, guest: Number(guest), protocol, count: 1 };
   });
   const ranges: typeof parsed = [];
   const latest = new Map<string, (typeof parsed)[number]>();
   for (const port of parsed.toSorted((a, b) => a.host - b.host)) {
-    const key = `${port.address}:${port.guestPrefix}${port.protocol}`;
+    const key = `${port.address}:${port.isAutomatic}:${port.guestPrefix}${port.protocol}`;
     const range = latest.get(key);
     if (range !== undefined && port.host === range.host + range.count && port.guest === range.guest + range.count) {
       range.count += 1;
@@ -53,9 +56,11 @@ export function collapsePortRanges(forwards: readonly string[]): readonly string
       latest.set(key, port);
     }
   }
-  return ranges.map(({ forward, address, host, guestPrefix, guest, protocol, count }) => {
+  return ranges.map(({ forward, address, host, isAutomatic, guestPrefix, guest, protocol, count }) => {
     const span = (first: number): string => `${first}-${first + count - 1}`;
-    return count === 1 ? forward : `${address}:${span(host)}:${guestPrefix}${span(guest)}${protocol}`;
+    return count === 1
+      ? forward
+      : `${address}:${isAutomatic ? 'auto' : span(host)}:${guestPrefix}${span(guest)}${protocol}`;
   });
 }
 

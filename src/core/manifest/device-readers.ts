@@ -2,6 +2,7 @@
 import { compareText } from '../base/text.ts';
 import { failure } from '../errors/result.ts';
 import {
+  automaticPort,
   type DiskSpec,
   type ImageSelector,
   managementAddress,
@@ -11,6 +12,8 @@ import {
   type ShareSpec,
 } from '../spec/spec.ts';
 import { bytesPerUnit, formatSize, ipv4Octets } from '../spec/units.ts';
+import { isAutomatic } from '../state/host-ports.ts';
+import { formatForward } from '../state/queries.ts';
 import {
   locateValue,
   childContext,
@@ -187,21 +190,25 @@ function readShare(node: YamlNode, context: ReadContext): ShareSpec | undefined 
   return { host, guest, readonly };
 }
 
-/** `[ADDRESS:]HOST:GUEST[/PROTOCOL]`. It has no flags, because the JSON Schema shares it. */
+/**
+ * `[[ADDRESS:]HOST:][GUEST_ADDRESS:]GUEST[/PROTOCOL]`, where a guest address needs HOST, which can be empty or `auto`.
+ * It has no flags, because the JSON Schema shares it.
+ */
 export const forwardPattern =
-  /^(?:([0-9.]+):)?([0-9-]+):(?:([0-9]+\.[0-9.]+):)?([0-9-]+)(?:\/([Tt][Cc][Pp]|[Uu][Dd][Pp]))?$/;
+  /^(?:(?:([0-9.]+):)?([0-9-]*|[Aa][Uu][Tt][Oo]):(?:([0-9]+\.[0-9.]+):)?)?([0-9-]+)(?:\/([Tt][Cc][Pp]|[Uu][Dd][Pp]))?$/;
 export const portRangePattern = /^([1-9][0-9]{0,4})(?:-([1-9][0-9]{0,4}))?$/;
 
 /** All forwards of a node go into one QEMU argument, which Linux limits to 128 KiB. */
 const maxForwards = 2048;
 const loopback = '127.0.0.1';
 const syntaxRule =
-  'expected "[ADDRESS:]HOST:[GUEST_ADDRESS:]GUEST[/tcp|/udp]" with ports 1–65535 or ranges of ports, for example "8080:80"';
+  'expected "[ADDRESS:]HOST:[GUEST_ADDRESS:]GUEST[/tcp|/udp]" with ports 1–65535 or ranges of ports, for example "8080:80", or "80" for a free host port';
 const limitRule = `a node can forward at most ${maxForwards} ports`;
 
 /** One item of `vm_ports`, before its ranges are expanded. */
 interface PortEntry {
   readonly address: string;
+  /** Empty or `auto` if Paddock chooses the ports. */
   readonly host: string;
   readonly guestAddress: string;
   readonly guest: string;
@@ -225,13 +232,21 @@ export function readPorts(node: YamlNode, context: ReadContext): readonly PortFo
       return expanded;
     },
   });
-  return items?.flat().toSorted(compareForwards);
+  if (items === undefined) return undefined;
+  // A repeated automatic forward asks for nothing new. Validation reports a repeated fixed port.
+  const automatic = new Map(
+    items
+      .flat()
+      .filter(isAutomatic)
+      .map((forward) => [formatForward(forward), forward]),
+  );
+  return [...automatic.values(), ...items.flat().filter((forward) => !isAutomatic(forward))].sort(compareForwards);
 }
 
 function readPortShorthand(node: YamlNode, context: ReadContext): PortEntry | undefined {
   const text = readDigitsOrText(node, context);
   if (text === undefined) return undefined;
-  // Without a match the ports are empty, which expandPorts rejects.
+  // Without a match the guest port is empty, which expandPorts rejects.
   const [, address = loopback, host = '', guestAddress = managementAddress, guest = '', protocol] =
     forwardPattern.exec(text) ?? [];
   return { address, host, guestAddress, guest, protocol: protocol?.toLowerCase() === 'udp' ? 'udp' : 'tcp' };
@@ -240,11 +255,11 @@ function readPortShorthand(node: YamlNode, context: ReadContext): PortEntry | un
 function readPortMapping(node: YamlNode, context: ReadContext): PortEntry | undefined {
   const fields = readFields(node, context, {
     fields: ['host', 'guest', 'address', 'guest_address', 'protocol'],
-    required: ['host', 'guest'],
+    required: ['guest'],
     example: '{host: 8080, guest: 80}',
   });
-  if (fields?.host === undefined || fields.guest === undefined) return undefined;
-  const host = readDigitsOrText(fields.host, childContext(context, '.host'));
+  if (fields?.guest === undefined) return undefined;
+  const host = fields.host === undefined ? '' : readDigitsOrText(fields.host, childContext(context, '.host'));
   const guest = readDigitsOrText(fields.guest, childContext(context, '.guest'));
   const address =
     fields.address === undefined ? loopback : readAddress(fields.address, childContext(context, '.address'));
@@ -268,8 +283,9 @@ function readDigitsOrText(node: YamlNode, context: ReadContext): string | undefi
 
 /** The forwards of an entry, or the rule that it breaks. */
 function expandPorts(entry: PortEntry, limit: number): readonly PortForward[] | { readonly rule: string } {
-  const host = parseRange(entry.host);
   const guest = parseRange(entry.guest);
+  const isFixed = !['', 'auto'].includes(entry.host.toLowerCase());
+  const host = isFixed ? parseRange(entry.host) : guest;
   if (host === null || guest === null || ipv4Octets(entry.address) === null) return { rule: syntaxRule };
   const [network = 0] = ipv4Octets(entry.guestAddress) ?? [];
   if (network === 127) return { rule: "a forward cannot reach the guest's loopback interface; use paddock ssh -L" };
@@ -280,7 +296,7 @@ function expandPorts(entry: PortEntry, limit: number): readonly PortForward[] | 
   if (host.length > limit) return { rule: limitRule };
   return Array.from({ length: host.length }, (_, offset) => ({
     hostAddress: entry.address,
-    hostPort: host.first + offset,
+    hostPort: isFixed ? host.first + offset : automaticPort,
     guestPort: guest.first + offset,
     ...(entry.guestAddress === managementAddress ? {} : { guestAddress: entry.guestAddress }),
     ...(entry.protocol === 'udp' ? { protocol: entry.protocol } : {}),
@@ -299,7 +315,9 @@ function compareForwards(left: PortForward, right: PortForward): number {
   return (
     left.hostPort - right.hostPort ||
     compareText(left.hostAddress, right.hostAddress) ||
-    compareText(left.protocol ?? 'tcp', right.protocol ?? 'tcp')
+    compareText(left.protocol ?? 'tcp', right.protocol ?? 'tcp') ||
+    left.guestPort - right.guestPort ||
+    compareText(left.guestAddress ?? '', right.guestAddress ?? '')
   );
 }
 

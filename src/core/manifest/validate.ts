@@ -5,6 +5,7 @@ import { failure, type Failure } from '../errors/result.ts';
 import { findCatalogImage } from '../image/catalog.ts';
 import type { DiskSpec } from '../spec/spec.ts';
 import { bytesPerUnit, ipv4Octets, subnetOf } from '../spec/units.ts';
+import { isAutomatic } from '../state/host-ports.ts';
 import { formatForward, hostPortKey } from '../state/queries.ts';
 import type { Notify } from './diagnostics.ts';
 import type { Host } from './hosts.ts';
@@ -67,7 +68,7 @@ function* duplicatePorts(hosts: readonly ResolvedHost[]): Generator<Failure> {
   for (const { node, vars } of hosts) {
     const subject = node.spec.name;
     const at = vars.get('vm_ports')?.at;
-    for (const forward of node.ports) {
+    for (const forward of node.ports.filter((each) => !isAutomatic(each))) {
       const { hostAddress } = forward;
       const shown = formatForward(forward);
       const port = hostPortKey(shown);

@@ -43,9 +43,13 @@ const extraHost = z.strictObject({ address: z.ipv4(), names: z.union([z.array(al
 
 const portRange = z.union([z.int().min(1).max(65_535), z.string().regex(portRangePattern)]);
 const forward = z.union([
+  z.int().min(1).max(65_535),
   z.string().regex(forwardPattern),
   z.strictObject({
-    host: portRange,
+    host: z
+      .union([portRange, choice(['auto'])])
+      .describe('default auto: Paddock picks a free port')
+      .optional(),
     guest: portRange,
     address: z.ipv4().describe('host address to listen on; default 127.0.0.1').optional(),
     guest_address: z.ipv4().describe('guest address to connect to; default 10.0.2.15').optional(),

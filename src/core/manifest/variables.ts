@@ -215,8 +215,8 @@ export const variables = {
     change: 'none',
   }),
   vm_ports: variable(ports, {
-    help: 'Forwarded ports or ranges: [ADDRESS:]HOST:[GUEST_ADDRESS:]GUEST[/tcp|/udp], or { host, guest, address, guest_address, protocol }.',
-    example: '["8080:80"]',
+    help: 'Forwarded ports or ranges: [ADDRESS:]HOST:[GUEST_ADDRESS:]GUEST[/tcp|/udp], or { host, guest, address, guest_address, protocol }. With a guest port alone, or auto as HOST, Paddock picks a free host port and remembers it.',
+    example: '["8080:80", "5432"]',
     default: [],
     change: 'record',
     changeHelp: 'plan lists the change and up applies it, live where QEMU can',

@@ -8,6 +8,7 @@ import { type Envelope, hashSpec, type RuntimePolicy, type SharedPolicy, sizesOf
 import { compareAddresses } from '../spec/units.ts';
 import { markDisksPersistent } from '../state/disks.ts';
 import { recordGroups } from '../state/groups.ts';
+import { inheritHostPorts } from '../state/host-ports.ts';
 import type { AppliedNode, LabRecord, NodeRecord, LabState } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
@@ -118,7 +119,7 @@ export function commitApplied(state: LabState, plan: Plan, names: readonly NodeN
   const nodes: { [name: string]: NodeRecord } = { ...state.nodes };
   for (const { name, desired } of plan.nodes) {
     if (desired === null || !names.includes(name)) continue;
-    applied[name] = appliedNode(desired);
+    applied[name] = inheritHostPorts(state, appliedNode(desired));
     const record = nodes[name];
     if (record !== undefined) nodes[name] = markDisksPersistent(record, desired.spec.disks);
   }
@@ -169,7 +170,9 @@ export function appliedDiffers(state: LabState, plan: Plan): boolean {
   return plan.nodes.some((node) => {
     const applied = lab.applied[node.name];
     if (node.desired === null || node.outcome !== 'unchanged') return false;
-    return applied === undefined || stringify(applied) !== stringify(appliedNode(node.desired));
+    return (
+      applied === undefined || stringify(applied) !== stringify(inheritHostPorts(state, appliedNode(node.desired)))
+    );
   });
 }
 

@@ -6,6 +6,7 @@ import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { resolveManifest } from '../manifest/resolve.ts';
 import type { MutatingCommand } from '../plan/actions.ts';
 import { canonicalJson, hashSpec, type NodeSpec, type PortForward } from '../spec/spec.ts';
+import { isAutomatic } from '../state/host-ports.ts';
 import {
   type AppliedNode,
   type LabRecord,
@@ -58,7 +59,8 @@ export function reconstructState(input: RebuildInput): Result<LabState> {
   const records = Object.fromEntries(
     missing.map((each) => {
       const applied = input.appliedConfigs.get(each.file.uuid);
-      const forwards = input.observedForwards?.get(each.file.uuid) ?? applied?.ports;
+      const forwards =
+        input.observedForwards?.get(each.file.uuid) ?? applied?.ports.filter((each) => !isAutomatic(each));
       return [each.file.name, rebuildNodeRecord(each, applied?.spec, forwards)];
     }),
   );

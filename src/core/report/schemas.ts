@@ -22,7 +22,7 @@ const validatedNode = nodeSpecSchema.omit({ control: true }).extend({
   ports: z.array(
     z.strictObject({
       hostAddress: z.string(),
-      hostPort: z.int(),
+      hostPort: z.int().describe('0 if Paddock picks the port'),
       guestPort: z.int(),
       guestAddress: z.string().exactOptional().describe('Absent for the management address'),
       protocol: z.literal('udp').exactOptional().describe('Absent for TCP'),
@@ -263,7 +263,9 @@ const node = z.strictObject({
   ports: z
     .array(z.string())
     .optional()
-    .describe('Requested port forwards, in the format of status; absent when there are none'),
+    .describe(
+      'Requested port forwards, in the format of status, with auto for a host port that Paddock picks; absent when there are none',
+    ),
   shares: nodeSpecSchema.shape.shares.optional().describe('Requested shares; absent when there are none'),
   specHash: hash.nullable().describe('Hash of the requested configuration; null if the outcome is missing'),
   settled: z.boolean().describe('True if up would change neither the node nor its entry in the state'),

@@ -77,6 +77,7 @@ export const sharedPolicySchema = z.strictObject({ envelope: envelopeSchema, run
 export type PortForward = Infer<typeof portForwardSchema>;
 export const portForwardSchema = z.strictObject({
   hostAddress: text,
+  /** `automaticPort` if Paddock chooses the port. */
   hostPort: nonNegativeInt,
   guestPort: nonNegativeInt,
   /** Absent for `managementAddress`. */
@@ -84,6 +85,9 @@ export const portForwardSchema = z.strictObject({
   /** Absent for TCP. */
   protocol: z.literal('udp').exactOptional(),
 });
+
+/** The host port of a forward for which the manifest names none. */
+export const automaticPort = 0;
 
 /** The address that every guest has on its management NIC. */
 export const managementAddress = '10.0.2.15';

@@ -202,7 +202,10 @@ export const appliedNodeSchema = z.strictObject({
   spec: nodeSpecSchema,
   specHash,
   protect: flag,
+  /** The forwards as the manifest requests them. */
   ports: z.array(portForwardSchema),
+  /** The host ports that Paddock chose, by the formatted entry of `ports`. Absent if it chose none. */
+  hostPorts: recordOf(/^[\d.]+:(?:auto|\d+):[\d.:]+(?:\/udp)?$/u, positiveInt).exactOptional(),
   /** Position in the manifest, from 0. The control role passes to the first remaining node. */
   order: nonNegativeInt,
 });

@@ -4,6 +4,7 @@ import { compareText } from '../base/text.ts';
 import type { Action, ActionOf } from '../plan/actions.ts';
 import { hashSpec, type NodeSpec, type SharedPolicy, type ShareSpec } from '../spec/spec.ts';
 import { persistentDisks } from './disks.ts';
+import { inheritHostPorts } from './host-ports.ts';
 import {
   type AppliedNode,
   type LabRecord,
@@ -106,7 +107,8 @@ export function promoteReplacement(state: LabState, { node, uuid }: InstanceRef,
   const record = { ...next.record, phase: 'committed' as const };
   const retained = disksToRetain(old, record, at);
   const superseded = [...replacement.superseded, supersedeInstance(old, [record], retained)];
-  const lab = state.lab === null ? null : { ...state.lab, applied: { ...state.lab.applied, [node]: next.applied } };
+  const applied = inheritHostPorts(state, next.applied);
+  const lab = state.lab === null ? null : { ...state.lab, applied: { ...state.lab.applied, [node]: applied } };
   return {
     ...state,
     lab,

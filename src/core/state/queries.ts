@@ -1,6 +1,6 @@
 // Read-only lookups in the state: instances, node status, resource outputs and port forwards.
 import type { NodeName, Uuid } from '../base/primitives.ts';
-import type { PortForward } from '../spec/spec.ts';
+import { automaticPort, type PortForward } from '../spec/spec.ts';
 import type { NodeRecord, LabState } from './model.ts';
 import { recordedPower } from './power.ts';
 import { allResources } from './resources.ts';
@@ -53,10 +53,10 @@ export function formatForwards(forwards: readonly PortForward[]): readonly strin
   return forwards.map(formatForward).toSorted();
 }
 
-/** `ADDRESS:HOST:[GUEST_ADDRESS:]GUEST`, followed by `/udp` for a UDP forward. */
+/** `ADDRESS:HOST:[GUEST_ADDRESS:]GUEST`, followed by `/udp` for a UDP forward. HOST can be `auto`. */
 export function formatForward({ hostAddress, hostPort, guestAddress, guestPort, protocol }: PortForward): string {
   const guest = `${guestAddress === undefined ? '' : `${guestAddress}:`}${guestPort}`;
-  return `${hostAddress}:${hostPort}:${guest}${protocol === 'udp' ? '/udp' : ''}`;
+  return `${hostAddress}:${hostPort === automaticPort ? 'auto' : hostPort}:${guest}${protocol === 'udp' ? '/udp' : ''}`;
 }
 
 /** The host port and protocol of a formatted forward: `8080` or `5353/udp`. */
@@ -66,7 +66,8 @@ export function hostPortKey(formatted: string): string {
 
 /** Lists the lab's host ports and those of `planned`. The ports of stopped nodes would otherwise appear to be free. */
 export function reservedPorts(state: LabState, planned: readonly PortForward[]): number[] {
-  const applied = Object.values(state.lab?.applied ?? {}).flatMap(({ ports }) => ports);
-  const forwarded = [...applied, ...planned].map(({ hostPort }) => hostPort);
-  return [...allInstances(state).flatMap(({ sshPort }) => sshPort ?? []), ...forwarded];
+  const applied = Object.values(state.lab?.applied ?? {});
+  const forwarded = [...applied.flatMap(({ ports }) => ports), ...planned].map(({ hostPort }) => hostPort);
+  const chosen = applied.flatMap(({ hostPorts = {} }) => Object.values(hostPorts));
+  return [...allInstances(state).flatMap(({ sshPort }) => sshPort ?? []), ...forwarded, ...chosen];
 }

@@ -14,6 +14,10 @@ export const vmWarningTexts = {
   stopped_by_quit: () => 'the guest did not shut down, so QEMU was told to quit. Unwritten data is lost',
   ssh_port_moved: (f: { from: number; to: number; holder: PortHolder | null }) =>
     `SSH port ${f.from} is in use by ${describeProgram(f.holder)}, so SSH moved to port ${f.to}. Regenerate any saved connection inventory`,
+  forward_moved: (f: { forward: string; to: number }) =>
+    `the host port of forward ${f.forward} is in use, so the forward moved to port ${f.to}`,
+  forward_moved_in_copy: (f: { forward: string; to: number }) =>
+    `forward ${f.forward} moved to host port ${f.to} in this lab`,
   forwards_closed: (f: OnNode & { forwards: readonly string[] }, run: CommandFormatter) =>
     `${f.forwards.length} of its port forwards accept no connections. To reopen them, run ${run(['up', f.node])}`,
   no_memory_headroom: (f: { output: string }) =>

@@ -1,7 +1,8 @@
 // Checks that the host can provide what the nodes need: free ports, tools, images, memory and disk space. Read-only.
 import { type Result, ok, fail } from '../../core/errors/result.ts';
 import type { Plan } from '../../core/plan/model.ts';
-import type { NodeSpec } from '../../core/spec/spec.ts';
+import { automaticPort, type NodeSpec, type PortForward } from '../../core/spec/spec.ts';
+import { chosenPorts, isMovable, onChosenPort } from '../../core/state/host-ports.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { withShares } from '../../core/state/nodes.ts';
 import { hostPortKey, formatForward, activeForwards } from '../../core/state/queries.ts';
@@ -54,20 +55,38 @@ export async function assessHost(ports: EnginePorts, request: HostRequest): Prom
 }
 
 /** Lists the forwards whose host ports must be free. In a plan, a port that one of the VMs holds can pass to another. */
-function forwardRequests({ plan, needs, isAllOrNothing = false }: HostRequest): readonly ForwardRequest[] {
-  const heldInPlan = new Set(plan === null ? [] : needs.flatMap(heldPorts));
+function forwardRequests({ state, plan, needs, isAllOrNothing = false }: HostRequest): readonly ForwardRequest[] {
+  const heldInPlan = new Set(plan === null ? [] : needs.flatMap((node) => transferablePorts(state, node)));
   const requests: ForwardRequest[] = [];
   for (const node of needs) {
     const { name, need, launched } = node;
     if (need === 'nothing') continue;
-    const held = plan === null ? new Set(heldPorts(node)) : heldInPlan;
-    const forwards = opensPorts(node)
-      ? node.forwards.filter((each) => !held.has(hostPortKey(formatForward(each))))
-      : [];
+    const held = new Set([...heldPorts(node), ...heldInPlan]);
+    const forwards = opensPorts(node) ? forwardsToCheck(state, node).filter((each) => !held.has(portKey(each))) : [];
     const isDisruptive = need === 'replace' || need === 'resize' || (need === 'restart' && launched === 'own');
     requests.push({ node: name, forwards, isDisruptive: isDisruptive || isAllOrNothing });
   }
   return requests;
+}
+
+/** Any port will do for a movable forward, so only its address is checked. */
+function forwardsToCheck(state: LabState | null, { name, forwards }: HostNeed): readonly PortForward[] {
+  const chosen = chosenPorts(state, name, forwards);
+  const movable = forwards.filter((forward) => isMovable(forward, chosen));
+  const byAddress = new Map(movable.map((forward) => [forward.hostAddress, { ...forward, hostPort: automaticPort }]));
+  return [...forwards.filter((forward) => !isMovable(forward, chosen)), ...byAddress.values()];
+}
+
+/** A running VM does not give up the port of a movable forward that it keeps. */
+function transferablePorts(state: LabState | null, node: HostNeed): readonly string[] {
+  const chosen = chosenPorts(state, node.name, node.forwards);
+  const movable = node.forwards.filter((forward) => isMovable(forward, chosen));
+  const kept = new Set(movable.map((forward) => portKey(onChosenPort(forward, chosen))));
+  return heldPorts(node).filter((port) => !kept.has(port));
+}
+
+function portKey(forward: PortForward): string {
+  return hostPortKey(formatForward(forward));
 }
 
 /** Ignores the bind address, because a VM releases a port on one address before it binds it on another. */

@@ -19,6 +19,7 @@ import { type LaunchedInstance, launchedInstance } from '../../core/recovery/ver
 import { type PortForward, sizesOf } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { needsPowerReconciliation, settledPower, recordedPower } from '../../core/state/power.ts';
+import { chosenPorts, onChosenPort } from '../../core/state/host-ports.ts';
 import { formatForwards, activeForwards } from '../../core/state/queries.ts';
 import { observedSpec, beginResize, isStartDue } from '../../core/state/resize.ts';
 import { stopDiscardsMemory } from '../../core/state/suspension.ts';
@@ -221,7 +222,8 @@ async function observe(ports: EnginePorts, node: GrantedNode, survey: Survey): P
     survey.plan !== null && launched === 'own' && grant.kind !== 'restart' && grant.kind !== 'recreate';
   const warnings = keepsProcess ? await runningVmWarnings(ports, record) : [];
   const mayChangeForwards = grant.kind === 'converge' && record.phase === 'committed' && vm === 'running';
-  const wanted = formatForwards(node.forwards);
+  const chosen = chosenPorts(survey.state, node.name, node.forwards);
+  const wanted = formatForwards(node.forwards.map((forward) => onChosenPort(forward, chosen)));
   const recorded = activeForwards(record);
   const working = mayChangeForwards && wanted.length > 0 ? await workingForwards(ports, record) : recorded;
   const open = new Set(working);

@@ -29,7 +29,10 @@ export interface NodeContext {
   readonly host: HostPreflight | null;
   /** The lab description for guest setup. Null selects the last applied description. */
   readonly lab: LabView | null;
+  /** The node's forwards as requested. `settleForwards` gives them their host ports. */
   readonly forwards: readonly PortForward[];
+  /** The requested forwards of every node in the operation. */
+  readonly plannedForwards: ReadonlyMap<NodeName, readonly PortForward[]>;
   /** Busy host ports among `forwards`. They fail the steps that start the node or change its forwards. */
   readonly portConflicts?: readonly Failure[] | undefined;
   /** The contents of user-data files, by SHA-256. */

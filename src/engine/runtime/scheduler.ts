@@ -146,6 +146,7 @@ class Scheduler {
       lab,
       userData,
       forwards: forwards?.get(name) ?? [],
+      plannedForwards: forwards ?? new Map(),
       portConflicts: portConflicts?.get(name),
       together,
       signal,

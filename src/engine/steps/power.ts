@@ -33,11 +33,12 @@ import type { RecordUpdate } from '../runtime/step-runner.ts';
 import { attachBaseImage } from './base-images.ts';
 import { inspectDisks } from './disks.ts';
 import { withVmWatchdog } from './guest-session.ts';
-import { launchVm } from './launch.ts';
+import { settleForwards } from './host-ports.ts';
+import { launchOnFreePorts } from './launch.ts';
 import { moveBusySshPort, replaceRemovedMachineType } from './reconfigure.ts';
 import { discardUnloadedVm, terminateSuspendedVm, endSuspension, requireLoadableMemory } from './saved-vm.ts';
 import { observeBeforeStart } from './unfinished-shutdown.ts';
-import { buildVmConfig, selectAccelerator } from './vm-config.ts';
+import { selectAccelerator } from './vm-config.ts';
 
 /** The time allowed to log in, flush the guest's buffers and begin the shutdown. */
 const shutdownRequestTimeoutMs = 60_000;
@@ -113,7 +114,7 @@ async function findOrLaunch(
   if (!remaining.ok) return remaining;
   const evidence = remaining.value;
   if (evidence.kind === 'unknown') return fail(unknownVmFailure(context.name, evidence));
-  if (evidence.kind === 'running') return adopt(context, permit, evidence);
+  if (evidence.kind === 'running') return adopt(context, permit, recordUpdate, evidence);
   const usable = disks.ok ? await requireLoadableMemory(context) : disks;
   if (!usable.ok) return usable;
   const attached = await attachBaseImage(context, permit);
@@ -122,11 +123,9 @@ async function findOrLaunch(
   if (!pinned.ok) return pinned;
   const moved = await moveBusySshPort(context, permit, recordUpdate);
   if (!moved.ok) return moved;
-  const config = await buildVmConfig(context, getNodeRecord(context));
-  if (!config.ok) return config;
-  const launched = await launchVm(context, permit, config.value);
+  const launched = await launchOnFreePorts(context, permit, recordUpdate);
   if (!launched.ok) return launched;
-  const forwards = formatForwards(context.forwards).join(' ');
+  const forwards = formatForwards(launched.value.config.management.forwards).join(' ');
   const { cpus, memoryBytes, maxCpus, hotplugMemoryBytes } = launched.value.config;
   const launchOutputs = { cpus, memoryBytes, maxCpus, bootMemoryBytes: memoryBytes, hotplugMemoryBytes, forwards };
   return ok({ from: 'launched', identity: launched.value.identity, launchOutputs });
@@ -136,11 +135,12 @@ async function findOrLaunch(
 async function adopt(
   context: NodeContext,
   permit: Running<ActionOf<'start_vm'>>,
+  recordUpdate: RecordUpdate,
   { pid, paused }: Extract<Evidence, { kind: 'running' }>,
 ): Promise<Result<StartedVm>> {
   const process = pid === null ? null : context.ports.processes.inspect(pid);
   if (process?.kind === 'present') {
-    const finished = paused ? await finishForwards(context, permit) : ok({});
+    const finished = paused ? await finishForwards(context, permit, recordUpdate) : ok({});
     return finished.ok ? ok({ from: 'adopted', identity: process.identity, launchOutputs: finished.value }) : finished;
   }
   return fail(
@@ -157,14 +157,17 @@ async function adopt(
 async function finishForwards(
   context: NodeContext,
   permit: Running<ActionOf<'start_vm'>>,
+  recordUpdate: RecordUpdate,
 ): Promise<Result<StartedVm['launchOutputs']>> {
-  const { hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
   const { sshPort } = record;
   const hasRun = recordedPower(record) === 'running';
   if (hasRun || sshPort === null || context.forwards.length === 0) return ok({});
-  const opened = await hypervisor.forwardPorts(permit, vmTarget(layout, record), { sshPort, ports: context.forwards });
-  return opened.ok ? ok({ forwards: formatForwards(context.forwards).join(' ') }) : opened;
+  const { hypervisor, layout } = context.ports;
+  const ports = await settleForwards(context, recordUpdate, 'running');
+  if (!ports.ok) return ports;
+  const opened = await hypervisor.forwardPorts(permit, vmTarget(layout, record), { sshPort, ports: ports.value });
+  return opened.ok ? ok({ forwards: formatForwards(ports.value).join(' ') }) : opened;
 }
 
 /**
@@ -290,14 +293,16 @@ export async function shutDownGuest(guest: Guest, { state, record, signal }: Shu
 }
 
 /** Updates the port forwards of a running VM to match the manifest. */
-const forwardPorts: Effect<'forward_ports'> = async (context, permit) => {
+const forwardPorts: Effect<'forward_ports'> = async (context, permit, recordUpdate) => {
   if (context.portConflicts !== undefined) return fail(...context.portConflicts);
   const record = getNodeRecord(context);
   if (record.sshPort === null) return fail(notRunning(context.session.state, record, 'recorded'));
-  const wanted = { sshPort: record.sshPort, ports: permit.ports };
+  const ports = await settleForwards({ ...context, forwards: permit.ports }, recordUpdate, 'running');
+  if (!ports.ok) return ports;
+  const wanted = { sshPort: record.sshPort, ports: ports.value };
   const changed = await context.ports.hypervisor.forwardPorts(permit, vmTarget(context.ports.layout, record), wanted);
   if (!changed.ok) return changed;
-  const forwards = formatForwards(permit.ports).join(' ');
+  const forwards = formatForwards(ports.value).join(' ');
   return ok({ change: updateNode(context.name, withForwards(forwards)) });
 };
 

@@ -1,17 +1,15 @@
 // Changes the shares or the SSH port of a stopped instance, in its node.json and in the state.
-import pLimit, { type LimitFunction } from 'p-limit';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { commitShares, updateInstance, withShares } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
-import { reservedPorts } from '../../core/state/queries.ts';
 import { encodeNodeFile } from '../../core/state/serialize.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { listLabVms } from '../inspect/orphans.ts';
 import { type Effect, getLab, getNodeRecord, type NodeContext } from '../runtime/context.ts';
-import type { StateSession } from '../runtime/lock.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
+import { withReservedPorts } from './host-ports.ts';
 
 /** Replaces the shares. The preceding step has stopped the VM and the servers of its old shares. */
 export const setShares: Effect<'set_shares'> = async (context, permit) => {
@@ -20,25 +18,20 @@ export const setShares: Effect<'set_shares'> = async (context, permit) => {
   return ok({ change: (state) => commitShares(state, permit, context.ports.identifiers.sha256) });
 };
 
-/** Nodes start in parallel, so they choose ports one at a time to avoid choosing the same port. */
-const portQueues = new WeakMap<StateSession, LimitFunction>();
-
 /** Moves a busy SSH port. The new port is committed before QEMU launches, so an adopted VM always matches the state. */
 export async function moveBusySshPort(
   context: NodeContext,
   permit: Running<ActionOf<'start_vm'>>,
   record: RecordUpdate,
 ): Promise<Result<void>> {
-  const { ports, session, name } = context;
+  const { ports, name } = context;
   const { sshPort } = getNodeRecord(context);
   if (sshPort === null || (await ports.resources.checkPort('127.0.0.1', sshPort)) === null) return ok(undefined);
   const holder = ports.processes.findPortHolder('127.0.0.1', sshPort, 'tcp');
   // A previous lock owner may have just launched this VM, which must keep its port.
   if (listLabVms(ports).some(({ pid, uuid }) => pid === holder?.pid && uuid === permit.uuid)) return ok(undefined);
-  const enqueue = portQueues.get(session) ?? pLimit(1);
-  portQueues.set(session, enqueue);
-  return enqueue(async () => {
-    const free = await ports.resources.freeLoopbackPort(reservedPorts(session.state, context.forwards));
+  return withReservedPorts(context, async (reserved) => {
+    const free = await ports.resources.freeLoopbackPort(reserved);
     if (!free.ok) return free;
     const move = (instance: NodeRecord): NodeRecord => ({ ...instance, sshPort: free.value });
     const written = await rewriteNodeFile(context, permit, move(getNodeRecord(context)));

@@ -47,7 +47,11 @@ const agreed = [
   { line: 'vm_disks: [{ path: data }]', valid: false },
   { line: 'vm_alias: [DB]', valid: false },
   { line: 'vm_ports: ["8080:80"]', valid: true },
-  { line: 'vm_ports: [8080]', valid: false },
+  { line: 'vm_ports: [8080]', valid: true },
+  { line: 'vm_ports: ["53/udp", "0.0.0.0::80", "auto:81", { guest: 82 }, { host: auto, guest: 83 }]', valid: true },
+  { line: 'vm_ports: [0]', valid: false },
+  { line: 'vm_ports: ["10.10.10.10:80"]', valid: false },
+  { line: 'vm_ports: [{ host: 8080 }]', valid: false },
   { line: 'nodename: Node_1', valid: false },
   { line: 'pg_anything: [{ at: all }]', valid: true },
 ];
