@@ -31,6 +31,7 @@ const table = {
   'snapshot delete': changes.deleteSnapshot,
   'disk list': inspect.listDisks,
   'disk export': inspect.exportDisk,
+  'disk import': changes.importDisk,
   'disk restore': changes.diskOperation('disk restore', 'restoreDisk'),
   'disk delete-snapshot': changes.diskOperation('disk delete-snapshot', 'deleteDiskSnapshot'),
   'disk delete': changes.diskOperation('disk delete', 'deleteRetainedDisk'),

@@ -140,6 +140,14 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    */
   exportImage(request: ExportRequest): Promise<Result<void>>;
   /**
+   * Atomically replaces the contents of an image that no VM has open, and pads them with zeros. The image keeps its
+   * size, its backing file and its snapshots. A crash can leave `<file>.new`.
+   */
+  importImage(
+    permit: Running<ActionOf<'import_root_disk' | 'import_data_disk'>>,
+    request: DiskImport,
+  ): Promise<Result<void>>;
+  /**
    * Escalates from guest shutdown to `quit` to signals, as far as the evidence allows (`stopPermission` in
    * core/recovery/evidence.ts). Succeeds only when the process is proven gone. Acts only on the process found at the
    * start, and checks the lock before each action.
@@ -308,8 +316,18 @@ export interface SnapshotRequest {
   readonly snapshot: string;
 }
 
+export interface DiskImport {
+  readonly file: string;
+  /** A self-contained image that is no larger than `file`. */
+  readonly source: ActionOf<'import_root_disk'>['source'];
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
 export interface ExportRequest {
   readonly file: string;
+  /** Replaces the backing file that the image names, with a file of the same content. */
+  readonly base?: string | undefined;
   /** Null exports the current contents. */
   readonly snapshot: string | null;
   readonly format: 'qcow2' | 'raw';

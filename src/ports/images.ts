@@ -1,5 +1,6 @@
 // The interface to the image cache, which all of a user's labs share.
 import type { Result } from '../core/errors/result.ts';
+import type { DiskFileInfo } from '../core/image/facts.ts';
 import type {
   CacheCleanup,
   DownloadProgress,
@@ -28,6 +29,8 @@ export interface ImageStore {
    * structure is unacceptable, and with `image_exists` if a different image has the name.
    */
   importFile(request: ImportRequest): Promise<Result<StoredImage>>;
+  /** Describes a user's file. Fails with `image_refused` unless it is an intact, self-contained qcow2 or raw disk. */
+  inspectFile(file: string): Promise<Result<DiskFileInfo>>;
   /**
    * Builds `qemu/images/<recipe>` as `local-<recipe>`. Unless forced, reuses an intact build of the same recipe files.
    * Existing disks keep their base image. Fails with `recipe_needs` if a host tool is missing.

@@ -68,6 +68,7 @@ const changes = {
     restoreSnapshot: true,
     deleteSnapshot: true,
     exportImage: false,
+    importImage: true,
     stop: true,
     forwardPorts: true,
     observe: false,

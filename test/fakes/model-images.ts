@@ -44,6 +44,8 @@ export function modelImages(): ImageStore {
       return ok({ ...mini, alias });
     },
     verify: async () => ok(undefined),
+    inspectFile: async () =>
+      ok({ format: 'qcow2', virtualSizeBytes: 2 ** 29, hasBootRecord: true, hasEfiSystemPartition: false }),
     importFile: async () => ok(mini),
     build: async () => ok(mini),
   };

@@ -14,7 +14,7 @@ interface ModelSnapshot extends ImageSnapshot {
 /** Snapshot methods for model images. They track names, times and the disk size to restore. */
 export function modelSnapshots(
   host: ModelHost,
-): Pick<Hypervisor, 'takeSnapshot' | 'restoreSnapshot' | 'deleteSnapshot' | 'exportImage'> {
+): Pick<Hypervisor, 'takeSnapshot' | 'restoreSnapshot' | 'deleteSnapshot' | 'exportImage' | 'importImage'> {
   const change = (effect: string, file: string, to: (facts: ImageInfo) => ImageInfo): Result<ImageInfo> => {
     const failures = recordEffect(host, effect);
     if (failures !== null) return fail(...failures);
@@ -49,6 +49,8 @@ export function modelSnapshots(
           snapshots: facts.snapshots.filter(({ name }) => name !== running.snapshot),
         })),
       ),
+    importImage: (_running, { file, source }) =>
+      done(change(`import ${source.file}`, file, (facts) => ({ ...facts, importedFrom: source.file }))),
     exportImage: ({ file, to, onBegin }) => {
       if (host.files.has(to)) return Promise.resolve(fail({ reason: 'export_exists', path: to } as const));
       onBegin();

@@ -2,7 +2,7 @@ import { commands } from '../../src/cli/command-table.ts';
 import type { Command } from '../../src/cli/command.ts';
 
 /** These commands may delete guest data. A restore replaces it with older data. */
-const deadly: readonly string[] = ['recreate', 'destroy', 'purge', 'disk restore', 'snapshot restore'];
+const deadly: readonly string[] = ['recreate', 'destroy', 'purge', 'disk restore', 'disk import', 'snapshot restore'];
 /** These commands change the host, so they run only with --dry-run or --help. */
 const hostCommands = /^(?:setup|(?:network|hosts) (?:un)?install)\b/u;
 

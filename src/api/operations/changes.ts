@@ -153,6 +153,18 @@ export function diskOperation(command: string, action: 'restoreDisk' | 'deleteDi
   };
 }
 
+export async function importDisk(
+  { node: name, path, file, yes = false }: Omit<DiskRequest, 'snapshot'> & { readonly file: string },
+  context: OperationContext,
+): Promise<Result<Change>> {
+  const node = await selectNode({ name, command: 'disk import', ownsDisk: true }, context);
+  if (!node.ok) return node;
+  const disks = await import('../../engine/commands/disk-import.ts');
+  const change = { node: node.value, path, file, yes, signal: context.signal };
+  const report = await withPorts(context, (ports) => disks.importDisk(ports, change));
+  return report.ok ? ok({ report: report.value, scope: [node.value] }) : report;
+}
+
 export async function partition(
   request: { readonly nodes: readonly string[] },
   context: OperationContext,

@@ -6,6 +6,7 @@ import { detectFeatures, probeAccelerator, readCachedAccelerator } from './capab
 import { resumeVm, plugCpus, setMemory } from './control.ts';
 import type { QemuHost } from './files.ts';
 import { forwardPorts, listForwards } from './forwards.ts';
+import { importImage } from './import.ts';
 import { discardVm } from './launch.ts';
 import { launchWithRelay, stopWithRelay } from './life-cycle.ts';
 import { checkNameServer, readResolverConfig } from './name-servers.ts';
@@ -61,6 +62,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     deleteSnapshot: (permit, disk) =>
       runIfLockHeld(permit, () => deleteSnapshot({ ...disk, snapshot: permit.snapshot }, host)),
     exportImage: (request) => exportImage(request, host),
+    importImage: (permit, request) => importImage(request, permit, host),
     stop: (permit, target, options) => stopWithRelay(target, { ...permit, ...options }, host),
     forwardPorts: (permit, target, forwards) =>
       runIfLockHeld(permit, () => forwardPorts(target, forwards, permit, host)),

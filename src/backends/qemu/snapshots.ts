@@ -122,7 +122,7 @@ export async function exportImage(request: ExportRequest, host: QemuHost): Promi
     request.onBegin();
     const converted = await host.programs.run({
       executable: qemuImg.value,
-      arguments: convertArgs({ ...request, file: lockedImage(request.file, host) }, tempFile),
+      arguments: convertArgs({ ...request, file: sourceImage(request, host) }, tempFile),
       timeoutMs: exportTimeoutMs,
       signal: request.signal,
       killOnParentExit: true,
@@ -170,6 +170,12 @@ function isAlive(pid: number): boolean {
   } catch (error) {
     return errorCode(error) !== 'ESRCH';
   }
+}
+
+function sourceImage({ file, base }: ExportRequest, host: QemuHost): string {
+  if (base === undefined) return lockedImage(file, host);
+  const backing = { driver: 'qcow2', file: { driver: 'file', filename: base } };
+  return `json:${JSON.stringify({ file: { driver: 'file', filename: file, locking: 'on' }, backing })}`;
 }
 
 /** A snapshot is immutable, so it can be read without the image lock (`-U`). The current contents cannot. */

@@ -139,7 +139,7 @@ async function writeImage(
 }
 
 /** qemu-img keeps the mode of an existing file, but would create a world-readable one. */
-async function createPrivateFile(path: string): Promise<Result<void>> {
+export async function createPrivateFile(path: string): Promise<Result<void>> {
   try {
     await rm(path, { force: true });
     await (await open(path, 'wx', 0o600)).close();

@@ -1,5 +1,5 @@
-// The `disk` subcommands, which manage data disks and their snapshots.
-import { operations, type RequestOf } from '../../api/operations.ts';
+// The `disk` subcommands, which manage disks and their snapshots.
+import { operations, type RequestOf, type ResultOf } from '../../api/operations.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { diskListText } from '../../ui/listings.ts';
 import { operationOutcome, success } from '../../ui/outcomes.ts';
@@ -20,11 +20,16 @@ const diskArguments: readonly ArgumentSpec[] = [
   { name: 'disk', required: true, variadic: false, description: 'Mount path of the disk, such as /data' },
 ];
 
+const anyDiskArguments: readonly ArgumentSpec[] = [
+  nodeArgument,
+  { name: 'disk', required: true, variadic: false, description: 'Mount path of a data disk, or / for the root disk' },
+];
+
 const snapshotArgument: ArgumentSpec = {
   name: 'snapshot',
   required: true,
   variadic: false,
-  description: 'Snapshot name, as shown by disk list',
+  description: 'Snapshot name, as shown by disk list or snapshot list',
 };
 
 const diskListCommand: Command = {
@@ -52,8 +57,8 @@ const diskRestoreCommand: Command = {
 
 const diskExportCommand: Command = {
   name: 'disk export',
-  summary: 'Copy a data disk or a snapshot to a new file',
-  arguments: [...diskArguments, { name: 'file', required: true, variadic: false, description: 'File to create' }],
+  summary: 'Copy a disk or a snapshot to a new file',
+  arguments: [...anyDiskArguments, { name: 'file', required: true, variadic: false, description: 'File to create' }],
   options: [
     { flags: '--snapshot <name>', description: 'Export this snapshot instead of the current contents' },
     { flags: '--format <format>', description: 'qcow2 or raw (default: qcow2)' },
@@ -61,6 +66,7 @@ const diskExportCommand: Command = {
   examples: [
     'paddock disk export meta /data ./data.qcow2',
     'paddock disk export meta /data ./old.img --format raw --snapshot NAME',
+    'paddock disk export meta / ./root.qcow2 --snapshot installed',
   ],
   async run(invocation) {
     const request = exportRequest(invocation);
@@ -69,6 +75,26 @@ const diskExportCommand: Command = {
     if (!exported.ok) return exported;
     const { node, path, file } = exported.value;
     return success({ json: exported.value, text: `exported disk ${path} of ${node} to ${file}` });
+  },
+};
+
+const diskImportCommand: Command = {
+  name: 'disk import',
+  summary: 'Replace the contents of a disk with a file',
+  details: 'The node must be stopped. The disk keeps its size and its snapshots. Asks for confirmation.',
+  arguments: [
+    ...anyDiskArguments,
+    { name: 'file', required: true, variadic: false, description: 'qcow2 or raw image' },
+  ],
+  options: [yesOption],
+  examples: ['paddock disk import meta /data ./data.qcow2', 'paddock disk import meta / ./root.qcow2 --yes'],
+  showsProgress: true,
+  async run(invocation) {
+    const [node = '', path = '', name = ''] = invocation.arguments;
+    const file = resolvePath(invocation, name);
+    if (!file.ok) return file;
+    const request = { node, path: mountPath(path), file: file.value, yes: flag(invocation, 'yes') };
+    return changeOutcome(invocation, 'disk import', await operations['disk import'](request, invocation));
   },
 };
 
@@ -96,6 +122,7 @@ export const diskCommands: readonly Command[] = [
   diskListCommand,
   diskRestoreCommand,
   diskExportCommand,
+  diskImportCommand,
   diskDeleteSnapshotCommand,
   diskDeleteCommand,
 ];
@@ -111,7 +138,7 @@ function exportRequest(invocation: Invocation): Result<RequestOf<'disk export'>>
   if (!destination.ok) return destination;
   return ok({
     node,
-    path,
+    path: mountPath(path),
     snapshot: textOption(invocation, 'snapshot'),
     format,
     to: destination.value,
@@ -123,7 +150,20 @@ async function changeDisk(
   command: `disk ${'restore' | 'delete-snapshot' | 'delete'}`,
 ): Promise<CommandResult> {
   const [node = '', path = '', snapshot = ''] = invocation.arguments;
-  const change = await operations[command]({ node, path, snapshot, yes: flag(invocation, 'yes') }, invocation);
+  const request = { node, path: mountPath(path), snapshot, yes: flag(invocation, 'yes') };
+  return changeOutcome(invocation, command, await operations[command](request, invocation));
+}
+
+/** Accepts a trailing slash, and `root` for the root disk. */
+function mountPath(text: string): string {
+  return text === 'root' ? '/' : text.replace(/(?<=.)\/+$/u, '');
+}
+
+async function changeOutcome(
+  invocation: Invocation,
+  command: string,
+  change: Result<ResultOf<'disk import'>>,
+): Promise<CommandResult> {
   if (!change.ok) return change;
   const args = [...(change.value.scope ?? []), ...invocation.arguments.slice(1)];
   return operationOutcome(command, change.value.report, {

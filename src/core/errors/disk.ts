@@ -33,6 +33,12 @@ export interface DiskFailures {
   snapshot_exists: { readonly file: string; readonly snapshot: string };
   restore_unfinished: { readonly node: NodeName; readonly path: string; readonly snapshot: string };
   export_exists: { readonly path: string };
+  disk_import_refused: {
+    readonly node: NodeName;
+    readonly path: string;
+    readonly file: string;
+    readonly problem: string;
+  };
 }
 
 export interface ResizeFailures {
@@ -142,6 +148,13 @@ export const diskTexts = {
     left: 'nothing',
     message: (f) => `${f.path}: already exists. Choose another file name for the export`,
     explanation: 'The export destination already exists. Choose another file name.',
+  },
+  disk_import_refused: {
+    class: 'usage',
+    left: 'nothing',
+    message: (f) => `node ${f.node}: cannot import ${f.file} to disk ${f.path}: ${f.problem}`,
+    explanation:
+      'The file is not a self-contained qcow2 or raw image, is larger than the disk, or cannot boot the node.',
   },
 } satisfies FailureTexts<DiskFailures>;
 

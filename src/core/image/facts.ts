@@ -15,6 +15,12 @@ export interface ImageInfo {
   readonly snapshots: readonly ImageSnapshot[];
 }
 
+/** A disk image that a user supplied. */
+export interface DiskFileInfo extends Pick<ImageInfo, 'format' | 'virtualSizeBytes'> {
+  readonly hasBootRecord: boolean;
+  readonly hasEfiSystemPartition: boolean;
+}
+
 export interface ImageSnapshot {
   readonly name: string;
   readonly takenAt: Instant;

@@ -10,6 +10,11 @@ const onNode = { node: nodeName, uuid };
 const onDisk = { ...onNode, disk: text, diskUuid: uuid };
 /** `snapshot` names a lab snapshot. */
 const onSnapshot = { ...onNode, snapshot: text };
+/** The file of a `disk import`. `isSmaller` compares it with the disk. */
+const fromFile = () => ({
+  source: z.strictObject({ file: text, format: z.enum(['qcow2', 'raw']), sizeBytes: positiveInt }),
+  isSmaller: flag,
+});
 
 /** The mutation that a step performs on one artifact of one node. */
 export type Action = Infer<typeof actionSchema>;
@@ -49,6 +54,8 @@ export const actionSchema = z.lazy(() =>
     // Saves the disk as `before`, then restores `snapshot` at the current size.
     action('restore_data_disk', { ...onDisk, snapshot: text, before: text, sizeBytes: positiveInt }),
     action('delete_snapshot', { ...onDisk, snapshot: text }),
+    action('import_root_disk', { ...onNode, ...fromFile() }),
+    action('import_data_disk', { ...onDisk, ...fromFile() }),
     action('pause_vm', onSnapshot),
     action('save_vm', onSnapshot),
     action('save_disks', onSnapshot),
@@ -120,6 +127,7 @@ export const mutatingCommandSchema = z.enum([
   'destroy',
   'purge',
   'disk restore',
+  'disk import',
   'disk delete-snapshot',
   'disk delete',
   'snapshot save',

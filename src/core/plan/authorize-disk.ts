@@ -2,11 +2,13 @@
 import type { Uuid } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
+import { rootDiskPath } from '../spec/disks.ts';
 import type { DiskSpec } from '../spec/spec.ts';
-import { retainedDisksOf } from '../state/disks.ts';
+import { retainedDisksOf, unfinishedRestores } from '../state/disks.ts';
 import { isPersistentDisk, type NodeRecord, type RetainedDisk, type LabState } from '../state/model.ts';
+import { labPaths } from '../state/paths.ts';
 import type { Resource } from '../state/resources.ts';
-import type { Action, Authorized, Grant } from './actions.ts';
+import type { Action, ActionOf, Authorized, Grant } from './actions.ts';
 import { suspensionFailures } from './blockers.ts';
 import { selectNodes } from './desired.ts';
 
@@ -89,6 +91,52 @@ export function diskAction(
     grant.kind === 'delete_snapshot'
       ? { kind: 'delete_snapshot', ...target }
       : { kind: 'restore_data_disk', ...target, before, sizeBytes };
+  return action as Authorized<Action>;
+}
+
+/** Permits discarding the contents of one disk. */
+export type AuthorizedImport = Authorized<
+  { readonly record: NodeRecord; readonly file: string } & (
+    | { readonly diskUuid: null }
+    | { readonly diskUuid: Uuid; readonly disk: string }
+  )
+>;
+
+/** Authorizes replacing the contents of a data disk, or of the root disk, whose `diskUuid` is null. */
+export function authorizeImport(
+  state: LabState,
+  { node, path }: { readonly node: string; readonly path: string },
+): Result<AuthorizedImport> {
+  const selected = selectNodes([node], { nodes: Object.values(state.nodes), skipped: [] });
+  if (!selected.ok) return selected;
+  const record = state.nodes[node];
+  if (record === undefined) throw new Error(`selected node ${node} has no record`);
+  const named = findDataDisk(record, path);
+  const authority: DiskAuthority = diskAuthorityTable['disk restore'][record.phase];
+  if (path === rootDiskPath && record.phase === 'destroyed')
+    return fail(diskRefusal('not_created', { record, named, path }));
+  if ('refuse' in authority) return fail(diskRefusal(authority.refuse, { record, named, path }));
+  if (named === null && path !== rootDiskPath) return fail(unknownDisk(record, path));
+  if (state.lab?.applied[node]?.protect === true)
+    return fail(failure('node_protected', { nodes: [record.name], command: 'disk import' }));
+  const [blocker] = [...suspensionFailures(record), ...unfinishedRestores(record).map((each) => each.failure)];
+  if (blocker !== undefined) return fail(blocker);
+  const disk =
+    named === null
+      ? { diskUuid: null, file: labPaths.rootDisk(record.folder) }
+      : { diskUuid: named.diskUuid, disk: named.spec.id, file: labPaths.dataDisk(named.diskUuid) };
+  return ok({ record, ...disk } as AuthorizedImport);
+}
+
+export function importAction(
+  target: AuthorizedImport,
+  input: Pick<ActionOf<'import_root_disk'>, 'source' | 'isSmaller'>,
+): Authorized<Action> {
+  const onNode = { node: target.record.name, uuid: target.record.uuid, ...input };
+  const action: Action =
+    target.diskUuid === null
+      ? { kind: 'import_root_disk', ...onNode }
+      : { kind: 'import_data_disk', ...onNode, disk: target.disk, diskUuid: target.diskUuid };
   return action as Authorized<Action>;
 }
 

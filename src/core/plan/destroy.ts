@@ -134,6 +134,8 @@ export function deletedPaths(state: LabState, action: Action): readonly string[]
     remove_retained_disk: disk,
     restore_data_disk: disk,
     delete_snapshot: disk,
+    import_root_disk: [labPaths.rootDisk(folder)],
+    import_data_disk: disk,
     revert_disks: diskFiles,
     delete_saved_vm: diskFiles,
     erase_home: Object.values(labDirectories),

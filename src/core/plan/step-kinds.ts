@@ -229,6 +229,22 @@ const table = {
     label: 'deleting a data disk snapshot',
     milestone: true,
   },
+  import_root_disk: {
+    resource: 'root_disk',
+    effect: 'change',
+    recovery: 'repeatable',
+    event: 'root disk imported from a file',
+    label: 'importing the root disk',
+    milestone: true,
+  },
+  import_data_disk: {
+    resource: 'data_disk',
+    effect: 'change',
+    recovery: 'repeatable',
+    event: 'data disk imported from a file',
+    label: 'importing a data disk',
+    milestone: true,
+  },
   // The steps of a lab snapshot have no resource, because they span the VM and all of its disks.
   pause_vm: { resource: null, effect: 'change', recovery: 'repeatable', label: 'pausing the VM', milestone: false },
   save_vm: {

@@ -166,6 +166,7 @@ const readsManifest = {
   destroy: false,
   purge: false,
   'disk restore': false,
+  'disk import': false,
   'disk delete-snapshot': false,
   'disk delete': false,
   'snapshot save': false,

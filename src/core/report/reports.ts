@@ -142,6 +142,7 @@ export interface NodeReport {
     | 'saved'
     | 'snapshot_deleted'
     | 'disk_deleted'
+    | 'disk_imported'
     | 'failed'
     | 'none';
   readonly state: 'running' | 'stopped' | 'suspended' | 'destroyed' | 'pending' | 'error' | 'unknown';

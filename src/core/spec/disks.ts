@@ -28,6 +28,9 @@ export function reformatBlocker(
   return null;
 }
 
+/** Names the root disk where a `disk` command expects a mount path. */
+export const rootDiskPath = '/';
+
 const beforeReset = 'paddock-reset';
 const beforeRestore = 'paddock-before-restore';
 

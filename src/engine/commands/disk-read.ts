@@ -2,20 +2,24 @@
 import pLimit from 'p-limit';
 import { describeFailure, markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { findBackingChainProblem } from '../../core/image/facts.ts';
+import { findBackingChainProblem, type ImageInfo } from '../../core/image/facts.ts';
 import { attachedDisk, findDataDisk, unknownDisk } from '../../core/plan/authorize-disk.ts';
 import { sortedNodeRecords, selectNodes } from '../../core/plan/desired.ts';
 import type { DiskExportReport, DiskListReport } from '../../core/report/schemas.ts';
+import { rootDiskPath } from '../../core/spec/disks.ts';
 import { retainedDisksOf } from '../../core/state/disks.ts';
 import type { NodeRecord, RetainedDisk, LabState } from '../../core/state/model.ts';
-import { labPaths } from '../../core/state/paths.ts';
+import { labDirectories } from '../../core/state/paths.ts';
 import { allDisks } from '../../core/state/resources.ts';
+import type { ExportRequest } from '../../ports/backend.ts';
 import { readBestEffortState } from '../inspect/state.ts';
 import { failWithoutLab } from '../runtime/mutation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { listDiskSnapshots, findSnapshot, requireDiskIdle, type ReadableDisk } from './disk.ts';
+import { diskFileOf, findSnapshot, inspectDiskImage, requireDiskIdle, type ReadableDisk } from './disk.ts';
 
 const maxConcurrentProbes = 4;
+/** In these states, a node does not have the disk. */
+const absentStates = ['pending', 'claimed', 'destroyed', 'retained'];
 /** Shown in progress output. Must match the timeout of the hypervisor's `exportImage`. */
 const exportTimeoutMs = 24 * 60 * 60_000;
 
@@ -39,7 +43,7 @@ function attachedDisks(record: NodeRecord): readonly RecordedDisk[] {
   const { name: node, spec } = record;
   const disks: RecordedDisk[] = [];
   for (const { disk: id, file, state, outputs } of allDisks(record)) {
-    if (file === null || ['pending', 'claimed', 'destroyed', 'retained'].includes(state)) continue;
+    if (file === null || absentStates.includes(state)) continue;
     const root = { path: null, fs: null, persistent: false, sizeBytes: spec.rootDiskBytes };
     const disk = id === null ? root : spec.disks.find((each) => each.id === id);
     if (disk === undefined) continue;
@@ -97,7 +101,7 @@ export interface DiskExportRequest {
 /** `restoring` holds the snapshot name while a restore is unfinished. */
 type ExportedDisk = ReadableDisk & { readonly restoring: unknown };
 
-/** Copies a data disk or one of its snapshots to a new file. Exporting the current contents requires a stopped VM. */
+/** Copies a disk or one of its snapshots to a new file. Exporting the current contents requires a stopped VM. */
 export async function exportDisk(ports: EnginePorts, request: DiskExportRequest): Promise<Result<DiskExportReport>> {
   const state = await readBestEffortState(ports);
   if (!state.ok) return markNothingChanged(state);
@@ -111,13 +115,13 @@ export async function exportDisk(ports: EnginePorts, request: DiskExportRequest)
   const readable = await checkReadable(ports, labState, disk.value, request.snapshot);
   if (!readable.ok) return readable;
   const { format, snapshot, to, signal } = request;
-  const file = ports.layout.absolute(labPaths.dataDisk(disk.value.diskUuid));
+  const file = ports.layout.absolute(diskFileOf(disk.value));
   const { name } = disk.value.record;
   const onBegin = (): void => {
     const what = `the export of disk ${request.path}`;
     ports.events.emit({ kind: 'waiting', node: name, what, timeoutMs: exportTimeoutMs });
   };
-  const exported = await ports.hypervisor.exportImage({ file, snapshot, format, to, onBegin, signal });
+  const exported = await ports.hypervisor.exportImage({ file, ...readable.value, format, to, onBegin, signal });
   return exported.ok ? ok({ node: name, path: request.path, snapshot, format, file: to }) : exported;
 }
 
@@ -127,6 +131,11 @@ function findDisk(state: LabState, { node, path }: DiskExportRequest): Result<Ex
   if (!selected.ok) return selected;
   const record = state.nodes[node];
   if (record === undefined) throw new Error(`selected node ${node} is not in the state`);
+  if (path === rootDiskPath) {
+    if (absentStates.includes(record.rootDisk.state))
+      return fail(failure('not_created', { nodes: [record.name], blocked: [] }));
+    return ok({ record, spec: { path }, diskUuid: null, restoring: null });
+  }
   const attached = attachedDisk(record, path);
   if (attached !== null) return ok({ ...attached, restoring: attached.resource.outputs.restoring });
   const retained = retainedDisksOf(state, record.name).find((disk) => disk.path === path);
@@ -137,12 +146,13 @@ function findDisk(state: LabState, { node, path }: DiskExportRequest): Result<Ex
   return ok({ record, spec: { path }, diskUuid: retained.diskUuid, restoring });
 }
 
+/** Returns the disk's own name for the snapshot, and the backing file to read. */
 async function checkReadable(
   ports: EnginePorts,
   state: LabState,
   disk: ExportedDisk,
   snapshot: string | null,
-): Promise<Result<void>> {
+): Promise<Result<Pick<ExportRequest, 'snapshot' | 'base'>>> {
   const { record, spec, restoring } = disk;
   if (snapshot === null) {
     if (typeof restoring === 'string') {
@@ -151,11 +161,23 @@ async function checkReadable(
     const idle = await requireDiskIdle(ports, state, { ...disk, doing: 'export its current contents' });
     if (!idle.ok) return idle;
   }
-  const snapshots = await listDiskSnapshots(ports, disk);
-  if (!snapshots.ok) return snapshots;
-  if (snapshot === null) return ok(undefined);
-  const found = findSnapshot(snapshots.value, snapshot, disk);
-  return found.ok ? ok(undefined) : found;
+  const image = await inspectDiskImage(ports, disk);
+  if (!image.ok) return image;
+  const base = await findLabBase(ports, image.value);
+  if (snapshot === null) return ok({ snapshot, base });
+  const found = findSnapshot(image.value.snapshots, snapshot, disk);
+  return found.ok ? ok({ snapshot: found.value.name, base }) : found;
+}
+
+/** Finds the lab's copy of a backing file. Until its next start, a disk can name a path from before the lab moved. */
+async function findLabBase(
+  { layout, nodeFiles }: EnginePorts,
+  { backingFile }: ImageInfo,
+): Promise<string | undefined> {
+  if (backingFile === null) return undefined;
+  const base = layout.absolute(`${labDirectories.bases}/${backingFile.replace(/^.*\//u, '')}`);
+  const missing = await nodeFiles.missing([base]);
+  return missing.ok && missing.value.length === 0 ? base : undefined;
 }
 
 /**

@@ -1,9 +1,9 @@
 // The commands that change a data disk: `disk restore`, `disk delete-snapshot` and `disk delete`.
-import type { Instant, NodeName } from '../../core/base/primitives.ts';
+import type { Instant, NodeName, Uuid } from '../../core/base/primitives.ts';
 import { displaySize } from '../../core/base/text.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Reason, type Result } from '../../core/errors/result.ts';
-import type { ImageSnapshot } from '../../core/image/facts.ts';
+import type { ImageInfo, ImageSnapshot } from '../../core/image/facts.ts';
 import { diskId } from '../../core/manifest/device-readers.ts';
 import type { Action, Authorized } from '../../core/plan/actions.ts';
 import {
@@ -12,7 +12,6 @@ import {
   authorizeRetainedDisk,
   diskAction,
   type DiskCommand,
-  type NamedDisk,
   findDataDisk,
 } from '../../core/plan/authorize-disk.ts';
 import { requireUnusedDiskSnapshot } from '../../core/plan/authorize-snapshot.ts';
@@ -22,10 +21,11 @@ import { unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { DiskCommandName } from '../../core/report/history.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
 import { countDiskSnapshots, snapshotName, maxSnapshots } from '../../core/spec/disks.ts';
-import type { Operation, RetainedDisk, LabState } from '../../core/state/model.ts';
+import type { NodeRecord, Operation, RetainedDisk, LabState } from '../../core/state/model.ts';
 import { createSteps } from '../../core/state/operations.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { allInstances } from '../../core/state/queries.ts';
+import { snapshotTag } from '../../core/state/saved-vm.ts';
 import { inspectDataDisk, isDiskTruncated, readModificationTimes } from '../inspect/disks.ts';
 import { observeNodes } from '../inspect/vms.ts';
 import { fingerprintChange } from '../runtime/confirmation.ts';
@@ -35,6 +35,7 @@ import { runMutation, recoverInterrupted, requireState } from '../runtime/mutati
 import { executeOperation, type OperationOutcome } from '../runtime/operation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { nodeReport, operationReport, announceFailures } from '../runtime/report.ts';
+import { inspectRootDisk } from '../steps/disks.ts';
 
 export interface DiskRequest {
   readonly node: string;
@@ -90,7 +91,7 @@ interface DiskChange {
   readonly alreadyDoneReason: Reason | null;
 }
 
-interface ReviewedChange {
+export interface ReviewedChange {
   readonly node: NodeName;
   readonly actions: readonly Authorized<Action>[];
   /** Identifies the disk and snapshot. A confirmation holds only while these are unchanged. */
@@ -99,7 +100,7 @@ interface ReviewedChange {
   readonly describe: () => Promise<readonly string[]>;
 }
 
-async function runDiskChange(ports: EnginePorts, change: DiskChange): Promise<Result<OperationReport>> {
+export async function runDiskChange(ports: EnginePorts, change: DiskChange): Promise<Result<OperationReport>> {
   const state = await requireState(ports, change.command);
   if (!state.ok) return state;
   const labState = state.value;
@@ -113,7 +114,7 @@ async function runDiskChange(ports: EnginePorts, change: DiskChange): Promise<Re
     command,
     lock: lockRequest(change),
     review: change.review,
-    discards: ({ actions }) => actions.flatMap((action) => ('diskUuid' in action ? [action.diskUuid] : [])),
+    discards: ({ actions }) => actions.map((action) => ('diskUuid' in action ? action.diskUuid : action.uuid)),
     prepare: (reviewed) => Promise.resolve(ok(reviewed)),
     prompt: change.yes
       ? null
@@ -177,6 +178,7 @@ function lockRequest({ command, node, signal }: DiskChange): LockRequest {
 /** Commands that free space must work on a full file system. */
 const freesSpace = {
   'disk restore': false,
+  'disk import': false,
   'disk delete-snapshot': true,
   'disk delete': true,
 } as const satisfies { readonly [C in DiskCommandName]: boolean };
@@ -273,7 +275,7 @@ function snapshotChange(ports: EnginePorts, command: DiskCommand, request: DiskR
       return (
         'snapshot' in action &&
         'diskUuid' in action &&
-        action.snapshot === snapshot &&
+        [snapshot, snapshotTag(snapshot)].includes(action.snapshot) &&
         action.diskUuid === disk?.diskUuid
       );
     },
@@ -306,9 +308,10 @@ async function reviewSnapshotChange(
   if (await isDiskTruncated(ports, file, record)) {
     return fail(failure('disk_cut_off', { node: record.name, path: spec.path, file, remedy: null }));
   }
-  const snapshots = await listDiskSnapshots(ports, disk);
-  if (!snapshots.ok) return snapshots;
-  const found = findSnapshot(snapshots.value, request.snapshot, disk);
+  const image = await inspectDiskImage(ports, disk);
+  if (!image.ok) return image;
+  const { snapshots } = image.value;
+  const found = findSnapshot(snapshots, request.snapshot, disk);
   if (!found.ok) return found;
   const unused = requireUnusedDiskSnapshot(state, { record, path: spec.path, tag: found.value.name });
   if (command === 'disk delete-snapshot' && !unused.ok) return unused;
@@ -318,11 +321,11 @@ async function reviewSnapshotChange(
     const needed = [restoring, restoringBefore].includes(found.value.name);
     if (needed) return fail(failure('restore_unfinished', { node: record.name, path: spec.path, snapshot: restoring }));
   }
-  const names = snapshots.value.map(({ name }) => name);
+  const names = snapshots.map(({ name }) => name);
   // A resumed restore reuses the backup name, because that snapshot may already exist.
   const backupName =
     typeof restoringBefore === 'string' ? restoringBefore : snapshotName('restore', { at, taken: names });
-  const snapshotCount = countDiskSnapshots(snapshots.value);
+  const snapshotCount = countDiskSnapshots(snapshots);
   if (command === 'disk restore' && !names.includes(backupName) && snapshotCount >= maxSnapshots) {
     const { name: snapshot } = found.value;
     return fail(failure('snapshot_limit', { node: record.name, path: spec.path, snapshotCount, snapshot }));
@@ -352,29 +355,37 @@ function formatTime(timestamp: string): string {
   return `${timestamp.slice(0, 16).replace('T', ' ')} UTC`;
 }
 
-/** Identifies an attached or retained data disk. */
-export interface ReadableDisk extends Pick<NamedDisk, 'diskUuid'> {
-  readonly record: Pick<NamedDisk['record'], 'name'>;
-  readonly spec: Pick<NamedDisk['spec'], 'path'>;
+/** Identifies a root disk, or an attached or retained data disk. */
+export interface ReadableDisk {
+  readonly record: NodeRecord;
+  readonly spec: { readonly path: string };
+  /** Null for the root disk. */
+  readonly diskUuid: Uuid | null;
 }
 
-/** Lists the snapshots of a data disk. Fails if the image is not safe to use. */
-export async function listDiskSnapshots(
-  ports: Pick<EnginePorts, 'hypervisor' | 'layout'>,
-  { record, spec, diskUuid }: ReadableDisk,
-): Promise<Result<readonly ImageSnapshot[]>> {
-  const file = labPaths.dataDisk(diskUuid);
-  const image = await inspectDataDisk(ports, { node: record.name, path: spec.path, file });
-  return image.ok ? ok(image.value.snapshots) : image;
+/** Relative to the lab directory. */
+export function diskFileOf({ record, diskUuid }: ReadableDisk): string {
+  return diskUuid === null ? labPaths.rootDisk(record.folder) : labPaths.dataDisk(diskUuid);
 }
 
+/** Reads the metadata of a disk. Fails if the image is not safe to use. */
+export async function inspectDiskImage(ports: EnginePorts, disk: ReadableDisk): Promise<Result<ImageInfo>> {
+  const { record, spec, diskUuid } = disk;
+  const file = diskFileOf(disk);
+  if (diskUuid !== null) return inspectDataDisk(ports, { node: record.name, path: spec.path, file });
+  const checked = await inspectRootDisk({ name: record.name, ports }, record);
+  return checked.ok ? ports.hypervisor.inspectImage(ports.layout.absolute(file)) : checked;
+}
+
+/** Finds a snapshot by its name in the disk, or by the name of its lab snapshot. */
 export function findSnapshot(
   snapshots: readonly ImageSnapshot[],
   snapshot: string,
   { record, spec }: Pick<ReadableDisk, 'record' | 'spec'>,
 ): Result<ImageSnapshot> {
   const known = snapshots.map(({ name }) => name);
-  const [found, ...duplicates] = snapshots.filter(({ name }) => name === snapshot);
+  const wanted = known.includes(snapshot) ? snapshot : snapshotTag(snapshot);
+  const [found, ...duplicates] = snapshots.filter(({ name }) => name === wanted);
   // Reject an ambiguous name, because QEMU would silently use the first match.
   if (found !== undefined && duplicates.length === 0) return ok(found);
   return fail(failure('unknown_snapshot', { node: record.name, path: spec.path, snapshot, known }));
@@ -384,11 +395,18 @@ export function findSnapshot(
 export async function requireDiskIdle(
   ports: EnginePorts,
   state: LabState,
-  { record, spec, diskUuid, doing }: ReadableDisk & { readonly doing: string },
+  {
+    record,
+    spec,
+    diskUuid,
+    doing,
+  }: Omit<ReadableDisk, 'record'> & { readonly record: Pick<NodeRecord, 'name'>; readonly doing: string },
 ): Promise<Result<void>> {
   const holders = allInstances(state).filter(
     // The VM of a destroyed instance is already known to have exited.
-    ({ phase, disks }) => phase !== 'destroyed' && disks.some((resource) => resource.diskUuid === diskUuid),
+    ({ phase, uuid, disks }) =>
+      phase !== 'destroyed' &&
+      (diskUuid === null ? uuid === state.nodes[record.name]?.uuid : disks.some((each) => each.diskUuid === diskUuid)),
   );
   for (const evidence of (await observeNodes(ports, holders)).values()) {
     if (evidence.kind === 'running') {

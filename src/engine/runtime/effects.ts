@@ -4,6 +4,7 @@ import type { ActionKind, Authorized, Action } from '../../core/plan/actions.ts'
 import type { Step, Running } from '../../core/state/permits.ts';
 import { claimStep } from '../../core/state/steps.ts';
 import { createEffects } from '../steps/create.ts';
+import { diskImportEffects } from '../steps/disk-import.ts';
 import { diskEffects } from '../steps/disks.ts';
 import { guestEffects } from '../steps/guest-setup.ts';
 import { powerEffects } from '../steps/power.ts';
@@ -18,6 +19,7 @@ import { runStep, type RecordUpdate, type StepUpdate } from './step-runner.ts';
 const effects = {
   ...createEffects,
   ...diskEffects,
+  ...diskImportEffects,
   ...powerEffects,
   ...shareEffects,
   ...removeEffects,

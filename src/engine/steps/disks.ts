@@ -175,7 +175,7 @@ async function snapshotCurrentContents(
 }
 
 /** The guest's warnings about the disk do not apply to the restored contents. */
-function clearDiskWarnings(path: string): (record: NodeRecord) => NodeRecord {
+export function clearDiskWarnings(path: string): (record: NodeRecord) => NodeRecord {
   return ({ guest, ...record }) => ({
     ...record,
     guest: guest && { ...guest, warnings: guest.warnings.filter((text) => !isWarningOf(text, 'disks', path)) },

@@ -44,7 +44,9 @@ export async function saveNode(
   return space.ok ? fail(failure('disk_full', { path: request.directory, mountPoint: space.value.mountPoint })) : saved;
 }
 
-function isOutOfSpace(problem: Failure): boolean {
+export function isOutOfSpace(problem: Failure): boolean {
+  if (problem.reason === 'command_failed')
+    return /No space left on device|quota exceeded/u.test(problem.command.stderr);
   if (problem.reason === 'file_error') return problem.code === 'ENOSPC' || problem.code === 'EDQUOT';
   return problem.reason === 'vm_refused' && problem.detail.includes('No space left on device');
 }

@@ -5,8 +5,14 @@ import { chmod, copyFile, link, mkdir, open, readdir, rm, stat, writeFile } from
 import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ImageRecord, serializeImageRecord, type ImageSource } from '../../core/image/records.ts';
-import { checkImport, checkRawDisk, detectUnsupportedFormat } from '../../core/image/facts.ts';
-import { hasEfiSystemPartition } from '../../core/image/partitions.ts';
+import {
+  checkImport,
+  checkRawDisk,
+  detectUnsupportedFormat,
+  type DiskFileInfo,
+  type ImageInfo,
+} from '../../core/image/facts.ts';
+import { hasEfiSystemPartition, hasText, partitionTableBytes } from '../../core/image/partitions.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
 import type { ImportRequest } from '../../ports/images.ts';
@@ -67,6 +73,23 @@ export async function importDownload(
   });
 }
 
+/** `ImageStore.inspectFile`. */
+export async function inspectFile(cache: ImageCache, file: string): Promise<Result<DiskFileInfo>> {
+  const readable = await checkSource(file);
+  if (!readable.ok) return readable;
+  const validated = await withStagingDirectory(cache, (folder) => validate(cache, { file, copy: file, folder }));
+  if (!validated.ok) return validated;
+  const { info, start } = validated.value;
+  const { format, virtualSizeBytes } = info;
+  // Raw has no signature, and QEMU rounds its size up to whole sectors.
+  if (format === 'raw' && (start.length < partitionTableBytes || (await stat(file)).size !== virtualSizeBytes)) {
+    const problem = 'it is neither qcow2 nor a raw disk: a raw disk has at least 1 MiB, in sectors of 512 bytes';
+    return fail(failure('image_refused', { file, problem }));
+  }
+  const hasBootRecord = hasText(start, 510, '\x55\xaa');
+  return ok({ format, virtualSizeBytes, hasBootRecord, hasEfiSystemPartition: hasEfiSystemPartition(start) });
+}
+
 export function checkImageName(name: string): Result<void> {
   return /^[a-z0-9][a-z0-9._-]{0,63}$/.test(name) ? ok(undefined) : fail(failure('image_name_wrong', { name }));
 }
@@ -120,11 +143,18 @@ async function copySource(file: string, copy: string): Promise<Result<string>> {
   }
 }
 
-/** Returns the qcow2 file, and the firmware that its partition table suggests. */
-async function validateAndConvert(
+interface StagedSource {
+  /** The name for messages. */
+  readonly file: string;
+  readonly copy: string;
+  readonly folder: string;
+}
+
+/** Checks the structure of an image, and returns its metadata and its first bytes. */
+async function validate(
   cache: ImageCache,
-  source: { readonly file: string; readonly copy: string; readonly folder: string },
-): Promise<Result<{ readonly file: string; readonly boot: ImageRecord['boot'] }>> {
+  source: StagedSource,
+): Promise<Result<{ readonly info: ImageInfo; readonly start: Uint8Array }>> {
   const info = await cache.inspect(source.copy);
   if (!info.ok) {
     const unreadable = info.failures.find((each) => each.reason === 'image_unreadable');
@@ -138,10 +168,20 @@ async function validateAndConvert(
   const checked = isQcow2 ? await checkQcow2Tables(cache, source.copy, source.file) : ok(undefined);
   if (!checked.ok) return checked;
   const start = isQcow2 ? await readQcow2Start(cache, source.copy, source.folder) : await readRawStart(source.copy);
-  if (!start.ok) return start;
-  const boot = hasEfiSystemPartition(start.value) ? 'uefi' : 'both';
-  if (isQcow2) return ok({ file: source.copy, boot });
-  const unbootable = checkRawDisk(start.value, info.value.virtualSizeBytes);
+  return start.ok ? ok({ info: info.value, start: start.value }) : start;
+}
+
+/** Returns the qcow2 file, and the firmware that its partition table suggests. */
+async function validateAndConvert(
+  cache: ImageCache,
+  source: StagedSource,
+): Promise<Result<{ readonly file: string; readonly boot: ImageRecord['boot'] }>> {
+  const validated = await validate(cache, source);
+  if (!validated.ok) return validated;
+  const { info, start } = validated.value;
+  const boot = hasEfiSystemPartition(start) ? 'uefi' : 'both';
+  if (info.format === 'qcow2') return ok({ file: source.copy, boot });
+  const unbootable = checkRawDisk(start, info.virtualSizeBytes);
   if (unbootable !== null) return fail(failure('image_refused', { file: source.file, problem: unbootable }));
   const converted = join(source.folder, 'converted.qcow2');
   const result = await cache.programs.run({

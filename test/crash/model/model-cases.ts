@@ -1,6 +1,7 @@
 import { ok, type Result } from '../../../src/core/errors/result.ts';
 import { destroy, purge } from '../../../src/engine/commands/destroy.ts';
 import { deleteDiskSnapshot, deleteRetainedDisk, restoreDisk } from '../../../src/engine/commands/disk.ts';
+import { importDisk } from '../../../src/engine/commands/disk-import.ts';
 import type { EnginePorts } from '../../../src/engine/runtime/ports.ts';
 import { restart, resume, start, stop, suspend } from '../../../src/engine/commands/lifecycle.ts';
 import { converge } from '../../../src/engine/commands/apply.ts';
@@ -75,6 +76,11 @@ export const modelCases: readonly ModelCase[] = [
   },
   { name: 'destroy', before: (it) => bringUp(it, twoNodes), run: (ports) => destroy(ports, stateRequest()) },
   { name: 'disk restore', before: withSnapshot, run: (ports) => restoreDisk(ports, ofSnapshot()) },
+  ...['/', '/data'].map((path) => ({
+    name: `disk import to ${path}`,
+    before: withSnapshot,
+    run: (ports) => importDisk(ports, { ...ofSnapshot(), path, file: '/tmp/disk.qcow2' }),
+  })),
   {
     name: 'disk delete-snapshot',
     before: withSnapshot,

@@ -8,6 +8,7 @@ import { claimStep, completeStep, failStep, recordOutputs, startStep } from '../
 import { at, modelDocument, modelOperation, pendingStep, testUuid } from '../../../fakes/model-document.ts';
 
 const meta = { node: 'meta' as NodeName & string, uuid: testUuid(1) };
+const fromFile = { source: { file: '/disk.img', format: 'raw', sizeBytes: 2 ** 20 }, isSmaller: true };
 const disk = { ...meta, disk: 'data', diskUuid: testUuid(1000) };
 
 /** One entry per step kind, enforced by the type. */
@@ -32,6 +33,8 @@ const actions = {
   reset_data_disk: { kind: 'reset_data_disk', ...disk, snapshot: 's', proof: 'p' },
   restore_data_disk: { kind: 'restore_data_disk', ...disk, snapshot: 's', before: 'b', sizeBytes: 2 ** 38 },
   delete_snapshot: { kind: 'delete_snapshot', ...disk, snapshot: 's' },
+  import_root_disk: { kind: 'import_root_disk', ...meta, ...fromFile },
+  import_data_disk: { kind: 'import_data_disk', ...disk, ...fromFile },
   remove_runtime: { kind: 'remove_runtime', ...meta },
   remove_root_disk: { kind: 'remove_root_disk', ...meta },
   remove_data_disk: { kind: 'remove_data_disk', ...disk },

@@ -4,6 +4,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { requireOwnData } from '../../../../src/api/discard-guard.ts';
 import { converge } from '../../../../src/engine/commands/apply.ts';
 import { destroy, purge } from '../../../../src/engine/commands/destroy.ts';
+import { importDisk } from '../../../../src/engine/commands/disk-import.ts';
 import { deleteRetainedDisk } from '../../../../src/engine/commands/disk.ts';
 import { stop, suspend } from '../../../../src/engine/commands/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/engine/commands/snapshot-restore.ts';
@@ -62,6 +63,11 @@ test.each([
     (ports) => destroy(ports, stateRequest()),
     (ports) => deleteRetainedDisk(ports, { node: 'meta', path: '/data', yes: true, signal }),
   ],
+  ...['/', '/data'].map((path) => [
+    `disk import to ${path}`,
+    (ports) => stop(ports, stateRequest()),
+    (ports) => importDisk(ports, { node: 'meta', path, file: '/tmp/disk.qcow2', yes: true, signal }),
+  ]),
   ['purge of retained disks', (ports) => destroy(ports, stateRequest()), (ports) => purge(ports, stateRequest())],
 ])('%s in a copy changes nothing, unless the lab is named', async (_name, prepare, command) => {
   await up(oneNode, 'original/paddock.yml');
