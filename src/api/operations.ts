@@ -8,6 +8,7 @@ import * as connections from './operations/connections.ts';
 import * as host from './operations/host.ts';
 import * as inspect from './operations/inspect.ts';
 import * as nodes from './operations/nodes.ts';
+import * as port from './operations/port.ts';
 import { provision } from './operations/provision.ts';
 
 const table = {
@@ -56,6 +57,8 @@ const table = {
   cp: access.copy,
   provision,
   'provision script': access.provision,
+  port: port.findPort,
+  forwards: port.listForwards,
   proxy: access.serveProxy,
   'ssh-config': connections.readSshConfig,
   'ssh-config install': connections.installSshConfig,

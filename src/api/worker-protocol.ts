@@ -20,6 +20,7 @@ export type WorkerOperation =
   | 'purge'
   | 'exec'
   | 'cp'
+  | 'port'
   | 'inventory'
   | `snapshot ${'save' | 'list' | 'restore' | 'delete'}`
   | `network ${'partition' | 'delay' | 'heal'}`;

@@ -1,6 +1,7 @@
 // The list of all CLI commands.
 import type { Command } from './command.ts';
 import { consoleCommand, cpCommand, execCommand, sshCommand } from './commands/access.ts';
+import { portCommand } from './commands/port.ts';
 import { provisionCommand } from './commands/provision.ts';
 import {
   planCommand,
@@ -55,6 +56,7 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
     execCommand,
     consoleCommand,
     cpCommand,
+    portCommand,
     proxyCommand,
     provisionCommand,
     sshConfigCommand,

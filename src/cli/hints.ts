@@ -116,7 +116,6 @@ const synonyms: { readonly [word: string]: readonly string[] } = {
   'box update': ['image update'],
   'box outdated': ['image update'],
   package: ['snapshot save', 'disk export'],
-  port: ['status'],
   upload: ['cp'],
   rsync: ['cp'],
   scp: ['cp'],

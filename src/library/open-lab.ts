@@ -27,6 +27,7 @@ const commands = {
   purge: { accepts: ['yes', 'approve', 'parallel'] },
   exec: { accepts: ['input'], concurrent: true },
   cp: { accepts: ['recursive', 'preserve'], concurrent: true },
+  port: { accepts: ['protocol'], concurrent: true },
   inventory: { accepts: [], readsManifest: true, concurrent: true },
   'snapshot save': { accepts: ['nodes', 'diskOnly', 'parallel'] },
   'snapshot list': { accepts: [], concurrent: true },
@@ -92,6 +93,10 @@ function nodeMethods(session: Session, node: string): Public.LabNode {
         argv: checked('argv', argv),
       });
       return { exitCode: exitStatus, stdout, stderr, truncated };
+    },
+    async port(guestPort, options) {
+      const request = { node, guestPort: String(checked('guestPort', guestPort)) };
+      return (await run(session, 'port', options, request)).hostPort;
     },
     upload: (hostPath, guestPath, options) => copy('to_node', hostPath, guestPath, options),
     download: (guestPath, hostPath, options) => copy('from_node', guestPath, hostPath, options),

@@ -146,6 +146,11 @@ export interface Lab extends AsyncDisposable {
 export interface LabNode {
   /** Runs a program with exactly these arguments. A nonzero exit code is not an error. */
   exec(argv: readonly string[], options?: CallOptions & { readonly input?: string | Uint8Array }): Promise<ExecResult>;
+  /** The host port that is forwarded to a guest port, such as `5432` or `'5353/udp'`. */
+  port(
+    guestPort: number | string,
+    options?: CallOptions & { readonly protocol?: 'tcp' | 'udp' | undefined },
+  ): Promise<number>;
   upload(hostPath: string, guestPath: string, options?: CopyOptions): Promise<void>;
   download(guestPath: string, hostPath: string, options?: CopyOptions): Promise<void>;
 }

@@ -38,6 +38,7 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
   'snapshot list': unchanged,
   exec: unchanged,
   cp: unchanged,
+  port: unchanged,
   inventory: (_operation, _request, { hosts, ...files }) =>
     success({ json: connectionInventory(hosts, files), text: '' }),
   'network partition': unchanged,

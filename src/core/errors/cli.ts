@@ -14,6 +14,13 @@ export interface CliFailures {
   manifest_exists: { readonly path: string };
   working_directory_gone: { readonly wanted: string };
   log_absent: { readonly node: string; readonly source: string };
+  port_not_forwarded: {
+    readonly node: string;
+    readonly guestPort: number;
+    readonly protocol: 'tcp' | 'udp';
+    /** The node forwards this port for the other protocol. */
+    readonly hasOtherProtocol: boolean;
+  };
   /** `code` is the errno name. */
   output_failed: { readonly code: string };
   internal_error: { readonly problem: string };
@@ -85,6 +92,16 @@ export const cliTexts = {
     left: 'nothing',
     message: (f) => `node ${f.node} has no ${f.source} log`,
     explanation: 'The node has not written the requested log.',
+  },
+  port_not_forwarded: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f) =>
+      f.hasOtherProtocol
+        ? `node ${f.node} forwards guest port ${f.guestPort} only as ${f.guestPort}/${f.protocol === 'udp' ? 'tcp' : 'udp'}`
+        : `node ${f.node} does not forward guest port ${f.guestPort}. Add "${f.guestPort}${f.protocol === 'udp' ? '/udp' : ''}" to its vm_ports and run up`,
+    next: (f) => [['port', f.node]],
+    explanation: 'The node has no forward to that guest port and protocol. Add the port to vm_ports and run up.',
   },
   output_failed: {
     class: 'runtime',

@@ -123,7 +123,7 @@ export const hostTexts = {
     left: 'nothing',
     message: (f) =>
       f.problem === 'no such address'
-        ? `port ${f.address}:${f.port}: this host has no address ${f.address}. In vm_ports, use an address of this host, use 0.0.0.0 for all addresses, or omit the address for 127.0.0.1`
+        ? `port ${f.address}:${f.port === 0 ? 'auto' : f.port}: this host has no address ${f.address}. In vm_ports, use an address of this host, use 0.0.0.0 for all addresses, or omit the address for 127.0.0.1`
         : `port ${f.address}:${f.port}: only root may listen on this port. Choose a higher port in vm_ports, such as ${8000 + (f.port % 1000)}, or allow it as root with: sysctl net.ipv4.ip_unprivileged_port_start=${f.port}`,
     explanation:
       'A forward uses a privileged port or an address that this host does not have. Choose a higher port or a local address in vm_ports.',

@@ -3,7 +3,7 @@
 import type { NodeName } from '../base/primitives.ts';
 import { automaticPort, type PortForward } from '../spec/spec.ts';
 import type { AppliedNode, LabState } from './model.ts';
-import { activeForwards, formatForward, formatForwards } from './queries.ts';
+import { activeForwards, formatForward, formatForwards, parseForward } from './queries.ts';
 
 export type HostPorts = NonNullable<AppliedNode['hostPorts']>;
 
@@ -24,9 +24,9 @@ function portsOfLastVm(state: LabState | null, name: NodeName, requested: readon
   if (record === undefined || record.phase === 'destroyed' || !requested.some(isAutomatic)) return {};
   const fixed = new Set(formatForwards([...requested, ...(state?.lab?.applied[name]?.ports ?? [])]));
   const ports: Record<string, number> = {};
-  for (const forward of activeForwards(record)) {
-    const [address, port, ...guest] = forward.split(':');
-    if (!fixed.has(forward)) ports[[address, 'auto', ...guest].join(':')] = Number(port);
+  for (const active of activeForwards(record)) {
+    const forward = parseForward(active);
+    if (!fixed.has(active)) ports[formatForward({ ...forward, hostPort: automaticPort })] = forward.hostPort;
   }
   return ports;
 }

@@ -59,6 +59,19 @@ export function formatForward({ hostAddress, hostPort, guestAddress, guestPort, 
   return `${hostAddress}:${hostPort === automaticPort ? 'auto' : hostPort}:${guest}${protocol === 'udp' ? '/udp' : ''}`;
 }
 
+/** The inverse of `formatForward`. */
+export function parseForward(formatted: string): PortForward {
+  const [, hostAddress = '', host, guestAddress, guest, udp] =
+    /^([^:]*):(\w+):(?:([\d.]+):)?(\d+)(\/udp)?$/u.exec(formatted) ?? [];
+  return {
+    hostAddress,
+    hostPort: host === 'auto' ? automaticPort : Number(host),
+    guestPort: Number(guest),
+    ...(guestAddress !== undefined && { guestAddress }),
+    ...(udp !== undefined && { protocol: 'udp' }),
+  };
+}
+
 /** The host port and protocol of a formatted forward: `8080` or `5353/udp`. */
 export function hostPortKey(formatted: string): string {
   return formatted.replace(/^[^:]*:(\d+):[^/]+/, '$1');

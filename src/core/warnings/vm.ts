@@ -18,6 +18,8 @@ export const vmWarningTexts = {
     `the host port of forward ${f.forward} is in use, so the forward moved to port ${f.to}`,
   forward_moved_in_copy: (f: { forward: string; to: number }) =>
     `forward ${f.forward} moved to host port ${f.to} in this lab`,
+  forwards_not_open: (f: OnNode, run: CommandFormatter) =>
+    `not running, so its port forwards are closed. To open them, run ${run(['start', f.node])}`,
   forwards_closed: (f: OnNode & { forwards: readonly string[] }, run: CommandFormatter) =>
     `${f.forwards.length} of its port forwards accept no connections. To reopen them, run ${run(['up', f.node])}`,
   no_memory_headroom: (f: { output: string }) =>

@@ -12,7 +12,6 @@ test.each([
   ['box add debian/bookworm64', ['paddock image pull', 'paddock image import']],
   ['box remove old', ['paddock image rm']],
   ['package meta', ['paddock snapshot save', 'paddock disk export']],
-  ['port', ['paddock status']],
   ['upload file', ['paddock cp']],
   ['snapshot pop', ['snapshot restore']],
 ])('%s suggests %j', (line, suggested) => {

@@ -1,0 +1,46 @@
+// Operations that look up the host ports of a node's forwards.
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { Protocol } from '../../core/spec/spec.ts';
+import type { ForwardList, GuestPort, PortReport } from '../../engine/commands/port.ts';
+import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
+import { selectNode } from './nodes.ts';
+
+interface NodeRequest {
+  readonly node: string;
+}
+
+interface PortRequest extends NodeRequest {
+  /** `PORT`, `PORT/tcp` or `PORT/udp`. */
+  readonly guestPort: string;
+  /** Applies if `guestPort` names no protocol. */
+  readonly protocol?: Protocol | undefined;
+}
+
+export async function listForwards({ node }: NodeRequest, caller: OperationContext): Promise<Result<ForwardList>> {
+  const context = readingStateOnce(caller);
+  const selected = await selectNode({ name: node, command: 'port' }, context);
+  if (!selected.ok) return selected;
+  const engine = await import('../../engine/commands/port.ts');
+  return withPorts(context, (ports) => engine.listForwards(ports, selected.value));
+}
+
+export async function findPort(
+  { node, guestPort, protocol }: PortRequest,
+  caller: OperationContext,
+): Promise<Result<PortReport>> {
+  const wanted = parseGuestPort(guestPort, protocol);
+  if (!wanted.ok) return wanted;
+  const context = readingStateOnce(caller);
+  const selected = await selectNode({ name: node, command: 'port' }, context);
+  if (!selected.ok) return selected;
+  const engine = await import('../../engine/commands/port.ts');
+  return withPorts(context, (ports) => engine.findPort(ports, selected.value, wanted.value));
+}
+
+function parseGuestPort(text: string, defaultProtocol: Protocol = 'tcp'): Result<GuestPort> {
+  const [, digits, protocol = defaultProtocol] = /^(\d+)(?:\/(tcp|udp))?$/u.exec(text.toLowerCase()) ?? [];
+  const guestPort = Number(digits);
+  if (guestPort >= 1 && guestPort <= 65_535) return ok({ guestPort, protocol: protocol === 'udp' ? 'udp' : 'tcp' });
+  const problem = `invalid guest port ${JSON.stringify(text)}; expected a port from 1 to 65535, such as 5432 or 5353/udp`;
+  return fail(failure('usage_error', { problem }));
+}
