@@ -7,6 +7,7 @@
 #   user NAME
 #   sum COMMAND          prints a checksum of the managed files, given the login user's HOME
 #   seed TEXT            optional; reseeds the random number generator first, and prints `unseeded` if that fails
+#   key LINE             optional; the input of replace_keys, which runs next and prints `rekeyed` if it succeeds
 #   keep STAGE DIGEST    a completed stage, which is copied to the marker
 #   stage STAGE DIGEST   a stage to run; the lines up to the next `stage` are its input
 # Prints `warning STAGE TEXT` and `repair STAGE TEXT` during a stage, and `done STAGE ok|limited DIGEST` after it.
@@ -32,6 +33,7 @@ main() {
       user) user=$value ;;
       sum) checksum_command=$value ;;
       seed) seed=$value ;;
+      key) printf '%s\n' "$value" >>"$WORK_DIR/keys" ;;
       keep) kept_stages="${kept_stages}stage $value ok$NL" ;;
       stage)
         printf '%s\n' "$value" >>"$WORK_DIR/stages"
@@ -42,6 +44,7 @@ main() {
     esac
   done
   [ -z "$seed" ] || reseed_kernel "$seed" || echo unseeded
+  if [ -f "$WORK_DIR/keys" ] && replace_keys "$user" <"$WORK_DIR/keys" >/dev/null 2>&1; then echo rekeyed; fi
   run_stages "$user"
   write_marker "$uuid" "$spec_hash" "$kept_stages$REPLY" "$user" "$checksum_command" 2>"$WORK_DIR/output" || {
     echo "the marker $MARKER_FILE cannot be written ($(last_error))" >&2

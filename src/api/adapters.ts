@@ -9,6 +9,7 @@ import { createLabSwitch } from '../backends/switch/supervisor.ts';
 import { labDirectories } from '../core/state/paths.ts';
 import { createManifestFiles } from '../host/files/inputs.ts';
 import { createScriptFiles } from '../host/files/scripts.ts';
+import { createFrozenFiles } from '../host/images/frozen-files.ts';
 import { createImageStore } from '../host/images/store.ts';
 import { createHostNetwork } from '../host/network/devices.ts';
 import { createStepHost } from '../host/provision/step-host.ts';
@@ -89,6 +90,7 @@ export function createAdapters(
     hostNetwork: createHostNetwork({ programs, platform: host.platform, home: layout.home }),
     lockQueue: createWaitQueue(layout),
     home: createLabDirectory(layout),
+    frozen: createFrozenFiles(layout),
     approver: approver ?? createTerminalApprover({ input: stdin, output: stderr, signal }),
     manifests: createManifestFiles(stdin),
     logs: createLogFiles(),

@@ -3,7 +3,7 @@ import { ok, type Result } from '../core/errors/result.ts';
 import type { SshConfigPorts } from '../engine/commands/access.ts';
 import type { NodeOutput } from '../engine/commands/exec.ts';
 import type { StateStore } from '../ports/state.ts';
-import type { Environment, LabPorts, ReadOnlyPorts } from './environment.ts';
+import { type Environment, type LabPorts, type ReadOnlyPorts, type SelectedLab } from './environment.ts';
 import { lastManifestPath } from './manifest.ts';
 
 /** Ports are built on demand. They carry the caller's event sink, approver and streams. */
@@ -11,6 +11,10 @@ export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'sig
   readonly readOnlyPorts: () => Result<ReadOnlyPorts>;
   readonly sshConfigPorts: () => Result<SshConfigPorts>;
   readonly ports: () => Promise<Result<LabPorts>>;
+  /** The selected lab. Absent if the selection failed. */
+  readonly selected?: SelectedLab | undefined;
+  /** The ports of another lab, for a command that creates it. */
+  readonly portsOf: (lab: SelectedLab) => Promise<Result<LabPorts>>;
   /** Receives the output of a command that runs on several nodes. The result then omits the output. */
   readonly onOutput?: OutputSink;
   /** Called when the proxy accepts connections. */

@@ -18,6 +18,8 @@ export function openContext(choice: Result<LabChoice>, environment: Environment)
     readOnlyPorts: () => (choice.ok ? composeReadOnly(environment) : choice),
     sshConfigPorts: () => (choice.ok ? composeSshConfig(environment) : choice),
     ports: () => (choice.ok ? compose(environment) : Promise.resolve(choice)),
+    selected: environment.selected,
+    portsOf: (selected) => compose({ ...environment, selected }),
   };
 }
 

@@ -4,6 +4,7 @@ import type { OperationContext } from './context.ts';
 import * as access from './operations/access.ts';
 import * as apply from './operations/apply.ts';
 import * as changes from './operations/changes.ts';
+import { clone } from './operations/clone.ts';
 import * as connections from './operations/connections.ts';
 import * as host from './operations/host.ts';
 import * as inspect from './operations/inspect.ts';
@@ -30,6 +31,7 @@ const table = {
   'snapshot list': inspect.listSnapshots,
   'snapshot restore': changes.restoreSnapshot,
   'snapshot delete': changes.deleteSnapshot,
+  clone,
   'disk list': inspect.listDisks,
   'disk export': inspect.exportDisk,
   'disk import': changes.importDisk,

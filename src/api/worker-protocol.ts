@@ -22,6 +22,7 @@ export type WorkerOperation =
   | 'cp'
   | 'port'
   | 'inventory'
+  | 'clone'
   | `snapshot ${'save' | 'list' | 'restore' | 'delete'}`
   | `network ${'partition' | 'delay' | 'heal'}`;
 

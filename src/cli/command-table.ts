@@ -11,6 +11,7 @@ import {
   upCommand,
   validateCommand,
 } from './commands/apply.ts';
+import { cloneCommand } from './commands/clone.ts';
 import { hostsCommand, inventoryCommand, proxyCommand, sshConfigCommand } from './commands/connections.ts';
 import { diskCommands } from './commands/disk.ts';
 import { groupsCommand } from './commands/groups.ts';
@@ -50,7 +51,7 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
     destroyCommand,
     purgeCommand,
   ],
-  'Save and restore a lab': snapshotCommands,
+  'Save, restore and copy a lab': [...snapshotCommands, cloneCommand],
   'Connect to nodes': [
     sshCommand,
     execCommand,

@@ -145,7 +145,9 @@ export async function suggestionOptionsAfter(
 ): Promise<Presentation['commandOptions']> {
   if (outcome.kind !== 'failed') return invocation.commandOptions;
   const readsManifest = command.options.includes(fileOption) && command.ignoresManifest?.(invocation) !== true;
-  return failureOptions(outcome.failures, { ...suggestionContext(invocation), readsManifest });
+  return (
+    outcome.commandOptions ?? failureOptions(outcome.failures, { ...suggestionContext(invocation), readsManifest })
+  );
 }
 
 /** Adds the lab's details, and starts the text of `status`, `plan` and a deletion preview with the lab's name. */

@@ -50,9 +50,11 @@ const rules = {
   setClock: flag,
   shares: flag,
   signal: ['an AbortSignal', (value) => isRecord(value) && 'aborted' in value && 'addEventListener' in value],
+  snapshot: text,
   step: text,
   temporary: flag,
   wait: flag,
+  writableShares: flag,
   yes: flag,
 } satisfies Record<string, Rule>;
 

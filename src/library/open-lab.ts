@@ -31,8 +31,10 @@ const commands = {
   inventory: { accepts: [], readsManifest: true, concurrent: true },
   'snapshot save': { accepts: ['nodes', 'diskOnly', 'parallel'] },
   'snapshot list': { accepts: [], concurrent: true },
-  'snapshot restore': { accepts: ['yes', 'approve', 'keepClock', 'wait', 'parallel'] },
+  'snapshot restore': { accepts: ['nodes', 'yes', 'approve', 'keepClock', 'wait', 'parallel'] },
   'snapshot delete': { accepts: ['yes', 'approve', 'parallel'] },
+  // The lock of the source is held only until its files are linked, so clones start side by side.
+  clone: { accepts: ['snapshot', 'diskOnly', 'keepClock', 'writableShares', 'parallel'], concurrent: true },
   'network partition': { accepts: [] },
   'network delay': { accepts: ['lossPercent'] },
   'network heal': { accepts: ['nodes'] },
@@ -55,7 +57,10 @@ type JsonOf<Name extends WorkerOperation> = Name extends keyof Rendered
 type ContextOptions = Pick<Call, 'signal' | 'onEvent' | 'approve' | 'input'>;
 
 export async function openLab(openOptions: Public.OpenOptions = {}): ReturnType<typeof Public.openLab> {
-  const session = await openSession(openOptions);
+  return labMethods(await openSession(openOptions));
+}
+
+function labMethods(session: Session): Public.Lab {
   return {
     home: session.home,
     plan: (options) => run(session, 'plan', options),
@@ -73,12 +78,24 @@ export async function openLab(openOptions: Public.OpenOptions = {}): ReturnType<
     destroy: (options) => run(session, 'destroy', options),
     purge: (options) => run(session, 'purge', options),
     inventory: (options) => run(session, 'inventory', options),
+    clone: (options) => cloneLab(session, options),
     node: (name) => nodeMethods(session, checked('node', name)),
     snapshots: snapshotMethods(session),
     network: networkMethods(session),
     dispose: () => session.dispose(),
     [Symbol.asyncDispose]: () => session.dispose(),
   };
+}
+
+async function cloneLab(session: Session, options?: ContextOptions): Promise<Public.Lab> {
+  const clone = await session.openTemporary();
+  try {
+    await run(session, 'clone', options, { target: { home: clone.home } });
+    return labMethods(clone);
+  } catch (error) {
+    await clone.dispose().catch(() => undefined);
+    throw error;
+  }
 }
 
 function nodeMethods(session: Session, node: string): Public.LabNode {

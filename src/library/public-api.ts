@@ -100,6 +100,15 @@ export interface ResumeOptions extends NodeOptions, ClockOptions, ParallelOption
   readonly setClock?: boolean | undefined;
 }
 
+export interface CloneOptions extends CallOptions, ParallelOptions, ClockOptions {
+  /** Clones this snapshot instead of the current state. */
+  readonly snapshot?: string | undefined;
+  /** Copies no memory, so the nodes of the clone boot. */
+  readonly diskOnly?: boolean | undefined;
+  /** Lets the clone write to the source's shared directories. */
+  readonly writableShares?: boolean | undefined;
+}
+
 export interface Lab extends AsyncDisposable {
   /** The lab directory, for `paddock --home`. */
   readonly home: string;
@@ -120,11 +129,16 @@ export interface Lab extends AsyncDisposable {
   purge(options?: ApprovalOptions & ParallelOptions): Promise<Operation>;
   /** The Ansible connection variables of each host, as `paddock inventory --json` prints them. */
   inventory(options?: CallOptions): Promise<Inventory>;
+  /** Copies the lab, with its running programs, into a temporary lab. Disposing of the clone deletes it. */
+  clone(options?: CloneOptions): Promise<Lab>;
   node(name: string): LabNode;
   readonly snapshots: {
     save(name: string, options?: NodeOptions & ParallelOptions & { readonly diskOnly?: boolean }): Promise<Operation>;
     list(options?: CallOptions): Promise<readonly Snapshot[]>;
-    restore(name: string, options?: ApprovalOptions & ParallelOptions & ClockOptions & WaitOptions): Promise<Operation>;
+    restore(
+      name: string,
+      options?: NodeOptions & ApprovalOptions & ParallelOptions & ClockOptions & WaitOptions,
+    ): Promise<Operation>;
     delete(name: string, options?: ApprovalOptions & ParallelOptions): Promise<Operation>;
   };
   /** Each method returns all active faults. */

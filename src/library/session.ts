@@ -28,7 +28,7 @@ export async function openSession(options: OpenOptions): Promise<Session> {
   const settings = await readSettings(options);
   const { env, file, temporary } = settings;
   const { cwd } = settings.location;
-  const directory = temporary === true ? await createDirectory(resolve(cwd, env['TMPDIR'] || tmpdir())) : null;
+  const directory = temporary === true ? await createDirectory(cwd, env) : null;
   const location = { ...settings.location, home: directory ?? settings.location.home };
   const { signal = new AbortController().signal } = options;
   try {
@@ -99,6 +99,13 @@ export class Session {
     }
   }
 
+  /** Opens an empty temporary lab with the same manifest, environment and listener. */
+  async openTemporary(): Promise<Session> {
+    const { location, env } = this.#settings;
+    const home = await createDirectory(location.cwd, env);
+    return new Session(home, { ...this.#settings, temporary: true, location: { cwd: location.cwd, home, lab: null } });
+  }
+
   /** Idempotent. After a failed purge the directory remains, and the next call tries again. */
   dispose(): Promise<void> {
     this.#isOpen = false;
@@ -155,7 +162,8 @@ function enqueue(home: string, signal: AbortSignal, run: () => Promise<unknown>)
   return result;
 }
 
-function createDirectory(parent: string): Promise<string> {
+function createDirectory(cwd: string, env: NodeJS.ProcessEnv): Promise<string> {
+  const parent = resolve(cwd, env['TMPDIR'] || tmpdir());
   return attempt('path_unusable', 'cannot create a temporary lab', () => mkdtemp(join(parent, 'paddock-temporary-')));
 }
 

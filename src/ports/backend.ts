@@ -35,7 +35,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   listVms(): readonly ListedVm[];
   /** Reads an image's metadata without locking it. */
   inspectImage(file: string): Promise<Result<ImageInfo>>;
-  /** True if the qcow2 file on the host shows that no data was ever written to it. */
+  /** True if the qcow2 file on the host, and its layer if it has one, show that no data was ever written to it. */
   isBlank(file: string): Promise<Result<boolean>>;
   /**
    * True if the qcow2 tables point past the end of the file, as after an interrupted copy. A QEMU crash never causes
@@ -50,7 +50,10 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   /** Detects a data disk's file system by its signature. Null if it has none, or one that Paddock does not create. */
   fileSystem(file: string): Promise<Result<'ext4' | 'xfs' | null>>;
   /** Creates a qcow2 overlay on a read-only base. Accepts a matching existing overlay and never overwrites a file. */
-  createOverlay(permit: Running<ActionOf<'create_root_disk'>>, overlay: OverlayRequest): Promise<Result<CreatedDisk>>;
+  createOverlay(
+    permit: Running<ActionOf<'create_root_disk' | 'create_data_disk'>>,
+    overlay: OverlayRequest,
+  ): Promise<Result<CreatedDisk>>;
   /** Changes the backing file name of an overlay that no VM has open. `base` must have the same content as before. */
   setBackingFile(
     permit: Running<ActionOf<'start_vm' | 'grow_root_disk'>>,
@@ -304,6 +307,7 @@ export interface RestoredDisk {
 
 interface OverlayRequest {
   readonly file: string;
+  /** Absolute, or relative to the directory of `file`. */
   readonly base: string;
   readonly sizeBytes: number;
 }
@@ -405,6 +409,11 @@ export interface SavedVms<Target> {
    * `saved_memory_unusable` if QEMU rejects the memory.
    */
   loadMemory(permit: Running<Action>, target: Target, request: LoadRequest): Promise<Result<void>>;
+  /**
+   * Copies each saved image into an immutable layer, unless an earlier call did, while the VM may run. The layers are in
+   * the node directory, and are deleted with the saved VM.
+   */
+  freezeVm(permit: Running<ActionOf<'freeze_node'>>, request: FreezeRequest): Promise<Result<FrozenImages>>;
   /** Deletes all data with this tag, online or offline. Resumes a VM that is still paused after a save or load. */
   deleteSavedVm(permit: Running<Action>, target: Target, files: SavedFiles): Promise<Result<void>>;
 }
@@ -440,6 +449,22 @@ export interface LoadRequest extends SavedFiles {
   readonly memory: SavedMemory;
   /** The VM's log, in which QEMU explains a failure. */
   readonly logFile: string;
+}
+
+export interface FreezeRequest extends SavedFiles {
+  /** The saved size of each of `disks`. */
+  readonly sizesBytes: readonly number[];
+  /** The base image. The root layer holds only the differences from it, and names it without a directory. */
+  readonly base: string;
+  /** The file below the root disk: `base`, or the layer of a node that is itself a copy. */
+  readonly rootBacking: string;
+  readonly signal: AbortSignal;
+}
+
+export interface FrozenImages {
+  /** In the order of `SavedFiles.disks`. */
+  readonly layers: readonly string[];
+  readonly firmwareVars: string | null;
 }
 
 export interface SavedVmCondition {

@@ -110,6 +110,10 @@ export interface GuestTarget {
   readonly uuid: Uuid;
   readonly user: string;
   readonly port: number;
+  /** The ID that the guest reports, if that is not `uuid`. */
+  readonly instanceId?: Uuid;
+  /** The login key of a copy's source, relative to the key directory. */
+  readonly inheritedKey?: string;
 }
 
 export interface GuestOutput {

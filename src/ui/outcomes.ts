@@ -39,6 +39,8 @@ export interface FailedOutcome {
   readonly report: FailedReport | null;
   /** The exit status of another program, which overrides the status of the error class. */
   readonly exit?: number;
+  /** Selects the lab for the suggested commands, if that is not the caller's lab. */
+  readonly commandOptions?: InvocationOptions;
   /** A command line to suggest before those of the failures. */
   readonly firstSuggestion?: string;
 }

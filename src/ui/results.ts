@@ -2,6 +2,7 @@
 import type { LabChoice } from '../api/lab-choice.ts';
 import type { Applied, Planned } from '../api/operations/apply.ts';
 import type { Change } from '../api/operations/changes.ts';
+import type { Cloned } from '../api/operations/clone.ts';
 import { formatNotice, type Notice } from '../core/manifest/diagnostics.ts';
 import type { StatusReport } from '../core/report/reports.ts';
 import { formatCommand } from './errors.ts';
@@ -15,7 +16,7 @@ import {
   suggestionOptions,
 } from './outcomes.ts';
 import { planJson, planText } from './plan.ts';
-import { statusJson, statusText } from './status.ts';
+import { statusJson, statusText, operationText } from './status.ts';
 import { suggestedByWarnings } from './warnings.ts';
 
 /** The project that owns the lab, if that is not the caller's. */
@@ -63,6 +64,20 @@ export async function changeOutcome(
   const outcome = await operationOutcome(command, change.report, { ...repeated, savedManifest: change.savedManifest });
   // The notices were also events, so only the JSON needs them.
   return withNotices(outcome, change.notices, []);
+}
+
+/** The clone is whole, so every suggested command selects it, and a retry only starts it. */
+export async function cloneOutcome(lab: string | null, cloned: Cloned, context: SuggestionContext): Promise<Outcome> {
+  const commandOptions = { file: null, lab, home: lab === null ? cloned.home : null };
+  const repeated = { ...context, commandOptions, arguments: [], options: {} };
+  const outcome = await operationOutcome('start', cloned.report, repeated);
+  if (outcome.kind === 'failed') return { ...outcome, commandOptions };
+  const json = Object.assign({ lab, home: cloned.home }, outcome.json);
+  return {
+    ...outcome,
+    json,
+    text: `${operationText('clone', cloned.report, commandOptions)}\nUse the clone with: ${formatCommand(['status'], commandOptions)}`,
+  };
 }
 
 /** Adds the manifest's notices to the JSON, and puts `lines` above the text. */

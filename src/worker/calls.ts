@@ -4,7 +4,7 @@ import { operations, type RequestOf, type ResultOf } from '../api/operations.ts'
 import type { OperationCall, WorkerOperation } from '../api/worker-protocol.ts';
 import { connectionInventory } from '../core/guest/ansible.ts';
 import { type Outcome, success, type SuggestionContext } from '../ui/outcomes.ts';
-import { changeOutcome, type OtherProject, planOutcome, statusOutcome } from '../ui/results.ts';
+import { changeOutcome, type OtherProject, planOutcome, statusOutcome, cloneOutcome } from '../ui/results.ts';
 
 interface View extends SuggestionContext {
   readonly otherProject: OtherProject | undefined;
@@ -35,6 +35,7 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
   'snapshot save': changeOutcome,
   'snapshot restore': changeOutcome,
   'snapshot delete': changeOutcome,
+  clone: (_operation, _request, cloned, view) => cloneOutcome(null, cloned, view),
   'snapshot list': unchanged,
   exec: unchanged,
   cp: unchanged,

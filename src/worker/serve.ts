@@ -83,7 +83,8 @@ async function run(call: OperationCall, request: WorkerRequest, signal: AbortSig
   });
   for (const event of await finishCall(command, context)) await notify(event);
   if (outcome.kind === 'result') return { kind: 'result', json: outcome.json };
-  const options = await failureOptions(outcome.failures, { ...view, readsManifest: needsManifest });
+  const options =
+    outcome.commandOptions ?? (await failureOptions(outcome.failures, { ...view, readsManifest: needsManifest }));
   return { kind: 'failed', error: failedOutcomeJson(outcome, options) };
 }
 

@@ -61,6 +61,7 @@ const changes = {
     revertDisks: true,
     loadMemory: true,
     deleteSavedVm: true,
+    freezeVm: true,
     plugCpus: true,
     setMemory: true,
     growDisk: true,
@@ -76,6 +77,7 @@ const changes = {
     listForwards: false,
     readExitCause: false,
   },
+  frozen: { link: true, write: true, withDirectory: false, read: false, list: false, remove: true },
   labSwitch: { isMulticastInUse: false, inspect: false, connect: true, stopIfUnused: true },
   home: {
     listNodeDirectories: false,

@@ -28,7 +28,7 @@ export function modelGuest(host: ModelHost): Guest {
     const lines = host.guests.get(target.uuid) ?? [];
     const reboots = host.steps.runs.filter((run) => run === `${target.name} reboot`).length;
     return ok({
-      instanceId: target.uuid,
+      instanceId: target.instanceId ?? target.uuid,
       marker: parseMarker(lines.filter((line) => !line.startsWith('# '))),
       mounts: Object.fromEntries(
         lines.flatMap((line) => {
@@ -130,6 +130,7 @@ function ran(host: ModelHost, uuid: Uuid, { script, arguments: words = [], stdin
   );
   const mounted = all('disk').flatMap(([serial = '']) => (host.damaged.has(serial) ? [] : [`mounted ${serial}\n`]));
   const stdout = [
+    ...(all('key').length > 0 ? ['rekeyed\n'] : []),
     ...found,
     ...mounted,
     ...done.map(({ stage, digest, state }) => `done ${stage} ${state} ${digest}\n`),

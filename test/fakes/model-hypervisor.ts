@@ -1,4 +1,4 @@
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { fail, failure, ok } from '../../src/core/errors/result.ts';
 import type { HostFeatures, Hypervisor, VmConfig } from '../../src/ports/backend.ts';
 import type { ImageInfo } from '../../src/core/image/facts.ts';
@@ -108,11 +108,14 @@ function diskMethods(
   const create = (file: string, facts: { readonly sizeBytes: number; readonly base: string | null }) => {
     const failures = recordEffect(host, `create ${file}`);
     if (failures !== null) return Promise.resolve(fail(...failures));
+    const backingFile = facts.base && resolve(dirname(file), facts.base);
     const image: ImageInfo = {
+      // An overlay on a frozen layer shows the layer's contents.
+      ...(backingFile?.includes('/frozen-') && JSON.parse(host.files.get(backingFile))),
       format: 'qcow2',
       virtualSizeBytes: facts.sizeBytes,
       actualSizeBytes: 200_000,
-      backingFile: facts.base,
+      backingFile,
       corrupt: false,
       externalDataFile: null,
       snapshots: [],

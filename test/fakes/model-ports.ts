@@ -10,6 +10,7 @@ import type { Answer, Approver } from '../../src/ports/host.ts';
 import type { LabDirectory, Layout, NodeFiles, NodeDirectory, StateStore } from '../../src/ports/state.ts';
 import { modelImages } from './model-images.ts';
 import { createMemoryLockQueue } from './memory-lock-queue.ts';
+import { modelFrozenFiles } from './model-frozen.ts';
 import { modelGuest } from './model-guest.ts';
 import { recordEffect, type ModelHost, modelIdentity } from './model-host.ts';
 import { modelHypervisor } from './model-hypervisor.ts';
@@ -70,6 +71,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     lockQueue: createMemoryLockQueue(),
     nodeFiles: modelNodeFiles(host),
     home: modelHome(host),
+    frozen: modelFrozenFiles(host, modelLayout.absolute('bases')),
     hypervisor: modelHypervisor(host),
     labSwitch: {
       isMulticastInUse: () =>
@@ -231,6 +233,7 @@ function modelHome(host: ModelHost): LabDirectory {
     listUnknownFiles: () => Promise.resolve([]),
     erase: () => {
       const failures = recordEffect(host, 'erase home');
+      for (const file of host.files.keys()) if (failures === null && file.includes('/bases/')) host.files.delete(file);
       return Promise.resolve(failures === null ? ok(undefined) : fail(...failures));
     },
   };

@@ -63,9 +63,18 @@ export function modelSavedVms(host: ModelHost): SavedVms<VmTarget> {
         Object.assign(vm, { cpus, memoryBytes, awaitsMemory: false }, JSON.parse(host.files.get(memoryFile(request))));
         return ok(undefined);
       }),
+    freezeVm: ({ node }, { directory, disks, tag }) =>
+      effect(`freeze ${node}`, () => {
+        const layers = disks.map((_file, index) => labPaths.savedLayer(directory, tag, index));
+        for (const [index, layer] of layers.entries())
+          host.files.set(layer, JSON.stringify({ contents: snapshotOf(disks[index], tag).contents }));
+        return ok({ layers, firmwareVars: null });
+      }),
     deleteSavedVm: (_running, { name }, files) =>
       effect(`unsave ${name}`, () => {
         host.files.delete(memoryFile(files));
+        for (const index of files.disks.keys())
+          host.files.delete(labPaths.savedLayer(files.directory, files.tag, index));
         for (const file of files.disks.filter((disk) => host.files.has(disk)))
           update(file, { snapshots: otherSnapshots(file, files.tag) });
         return ok(undefined);

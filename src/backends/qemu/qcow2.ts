@@ -1,5 +1,6 @@
 // Pure parsers for disk images: qemu-img's JSON output, qcow2 headers and tables, and file system signatures.
 // The qcow2 format is big-endian and is specified in QEMU's docs/interop/qcow2.txt.
+import { posix } from 'node:path';
 import * as z from 'zod';
 import type { Instant } from '../../core/base/primitives.ts';
 import type { ImageInfo } from '../../core/image/facts.ts';
@@ -30,11 +31,12 @@ export function parseImageInfo(json: string): ImageInfo | string {
   const { data } = parsed;
   if (data.encrypted === true) return 'it is encrypted';
   const specific = data['format-specific']?.data;
+  const backingFile = data['full-backing-filename'] ?? data['backing-filename'];
   return {
     format: data.format,
     virtualSizeBytes: data['virtual-size'],
     actualSizeBytes: data['actual-size'] ?? 0,
-    backingFile: data['full-backing-filename'] ?? data['backing-filename'] ?? null,
+    backingFile: backingFile === undefined ? null : posix.normalize(backingFile),
     corrupt: specific?.corrupt ?? false,
     externalDataFile: specific?.['data-file'] ?? null,
     snapshots: (data.snapshots ?? []).map((snapshot) => ({
@@ -51,12 +53,13 @@ function describeFormat(raw: unknown): string {
 
 /**
  * Parses `qemu-img map --output=json` and returns the file offset of the disk's first byte. Null if that cluster is
- * unallocated or compressed, or if the output is malformed.
+ * unallocated, compressed or in a backing file, or if the output is malformed.
  */
 export function firstDataOffset(json: string): number | null {
   try {
     const [first] = JSON.parse(json) as readonly ({ readonly [key: string]: unknown } | undefined)[];
-    return first?.['start'] === 0 && typeof first['offset'] === 'number' ? first['offset'] : null;
+    const isOwn = first?.['start'] === 0 && (first['depth'] ?? 0) === 0;
+    return isOwn && typeof first['offset'] === 'number' ? first['offset'] : null;
   } catch {
     return null;
   }

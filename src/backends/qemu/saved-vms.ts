@@ -30,6 +30,7 @@ import { errorCode, type QemuHost, readLogTail, syncPath } from './files.ts';
 import { stopWithRelay } from './life-cycle.ts';
 import { cancelMigration, type Monitor, queryRunState, refused, waitForMigration, withMonitor } from './monitor.ts';
 import { emulatedIrqchipAccelerator } from './features.ts';
+import { freezeVm } from './layers.ts';
 import { observeVm } from './observe.ts';
 import { connectSocket, hasReleasedDisks } from './qmp.ts';
 import { parseLoadError } from './replies.ts';
@@ -49,6 +50,7 @@ export function savedVmMethods(host: QemuHost): SavedVms<VmTarget> {
     inspectSavedVm,
     revertDisks: (permit, files) => runIfLockHeld(permit, () => revertDisks(files, host)),
     loadMemory: (permit, target, request) => runIfLockHeld(permit, () => loadMemory(target, request)),
+    freezeVm: (permit, request) => runIfLockHeld(permit, () => freezeVm(request, permit, host)),
     deleteSavedVm: (permit, target, files) => runIfLockHeld(permit, () => deleteSavedVm(target, files, host)),
   };
 }
@@ -184,7 +186,9 @@ async function loadMemory(target: VmTarget, request: LoadRequest): Promise<Resul
 /** Deletes the memory file first, because deleting a snapshot needs free space. */
 async function deleteSavedVm(target: VmTarget, files: SavedFiles, host: QemuHost): Promise<Result<void>> {
   const { tag, directory } = files;
-  for (const path of [labPaths.savedMemory(directory, tag), labPaths.savedVars(directory, tag)]) {
+  const layers = [...files.disks, files.firmwareVars].map((_file, index) => labPaths.savedLayer(directory, tag, index));
+  const saved = [labPaths.savedMemory(directory, tag), labPaths.savedVars(directory, tag)];
+  for (const path of [...saved, ...layers.flatMap((layer) => [layer, `${layer}.new`])]) {
     const code = await rm(path, { force: true }).then(() => null, errorCode);
     if (code !== null) return fail(failure('file_error', { path, doing: 'delete', code }));
   }

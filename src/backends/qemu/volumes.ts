@@ -1,7 +1,7 @@
 // Creates, grows and inspects disk images. Inspection never takes the image lock, so it is safe while a VM runs.
 import { constants } from 'node:fs';
 import { type FileHandle, link, open, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { type ImageInfo, isSameBase } from '../../core/image/facts.ts';
@@ -37,7 +37,7 @@ const maxL2Tables = 512;
 interface NewImage {
   readonly file: string;
   readonly sizeBytes: number;
-  /** The absolute path of a qcow2 or raw backing file, or null for an empty disk. */
+  /** A qcow2 or raw backing file, absolute or relative to the image. Null for an empty disk. */
   readonly base: string | null;
   readonly lock: LockCheck;
 }
@@ -49,18 +49,15 @@ interface NewImage {
 export async function createImage(image: NewImage, host: QemuHost): Promise<Result<CreatedDisk>> {
   const existing = await checkExistingImage(image, host);
   if (existing !== null) return existing;
-  const backing = await backingArgs(image.base);
+  const backing = await backingArgs(image);
   if (!backing.ok) return backing;
-  const create = (tempFile: string) => [
-    'create',
-    '-q',
-    '-f',
-    'qcow2',
-    ...backing.value,
-    tempFile,
-    String(image.sizeBytes),
-  ];
-  const written = await writeImage(image, create, host);
+  const written = await writeImage(image, (tempFile) =>
+    runQemuImg(
+      ['create', '-q', '-f', 'qcow2', ...backing.value, tempFile, String(image.sizeBytes)],
+      createTimeoutMs,
+      host,
+    ),
+  );
   return written.ok ? ok({ virtualSizeBytes: image.sizeBytes }) : written;
 }
 
@@ -95,10 +92,8 @@ export async function convertImage(
 ): Promise<Result<void>> {
   const format = await detectFormat(image.source);
   if (!format.ok) return format;
-  return writeImage(
-    image,
-    (tempFile) => ['convert', '-q', '-f', format.value, '-O', 'qcow2', image.source, tempFile],
-    host,
+  return writeImage(image, (tempFile) =>
+    runQemuImg(['convert', '-q', '-f', format.value, '-O', 'qcow2', image.source, tempFile], createTimeoutMs, host),
   );
 }
 
@@ -107,29 +102,28 @@ export async function setBackingFile(
   { file, base }: { readonly file: string; readonly base: string },
   host: QemuHost,
 ): Promise<Result<void>> {
-  const backing = await backingArgs(base);
+  const backing = await backingArgs({ file, base });
   if (!backing.ok) return backing;
   const args = ['rebase', '-q', '-u', '-t', 'writethrough', '-f', 'qcow2', ...backing.value, lockedImage(file, host)];
   const rebased = await runQemuImg(args, createTimeoutMs, host);
   return rebased.ok ? ok(undefined) : rebased;
 }
 
-async function backingArgs(base: string | null): Promise<Result<readonly string[]>> {
+async function backingArgs({ file, base }: Pick<NewImage, 'file' | 'base'>): Promise<Result<readonly string[]>> {
   if (base === null) return ok([]);
-  const format = await detectFormat(base);
+  const format = await detectFormat(resolve(dirname(file), base));
   return format.ok ? ok(['-b', base, '-F', format.value]) : format;
 }
 
-/** Runs qemu-img to write a temporary file, then publishes that file under its final name. */
-async function writeImage(
+/** Has `write` fill a temporary file, then publishes that file under its final name. */
+export async function writeImage(
   { file, lock }: Pick<NewImage, 'file' | 'lock'>,
-  argumentsFor: (tempFile: string) => readonly string[],
-  host: QemuHost,
+  write: (tempFile: string) => Promise<Result<unknown>>,
 ): Promise<Result<void>> {
   const tempFile = `${file}.new`;
   const created = await runIfLockHeld(lock, () => createPrivateFile(tempFile));
   if (!created.ok) return created;
-  const written = await runQemuImg(argumentsFor(tempFile), createTimeoutMs, host);
+  const written = await write(tempFile);
   if (!written.ok) {
     await rm(tempFile, { force: true });
     return written;
@@ -270,7 +264,10 @@ export async function findFileSystem(file: string, host: QemuHost): Promise<Resu
   const map = await runQemuImg(args, inspectTimeoutMs, host);
   if (!map.ok) return map;
   const offset = firstDataOffset(map.value);
-  if (offset === null) return ok(null);
+  if (offset === null) {
+    const layer = await backingFileOf(file);
+    return layer === null ? ok(null) : findFileSystem(layer, host);
+  }
   return withImageFile(file, async (handle) => {
     const { buffer } = await handle.read(Buffer.alloc(signatureBytes), 0, signatureBytes, offset);
     return ok(fileSystemBySignature(buffer));
@@ -278,10 +275,22 @@ export async function findFileSystem(file: string, host: QemuHost): Promise<Resu
 }
 
 /** True if no data was ever written to the qcow2 image. */
-export function isBlankImage(file: string): Promise<Result<boolean>> {
-  return withQcow2Tables(file, async ({ table, entries, fileBytes }) =>
-    isBlankTable(table, entries, await fileBytes()),
-  );
+export async function isBlankImage(file: string): Promise<Result<boolean>> {
+  const isBlank = (image: string): Promise<Result<boolean>> =>
+    withQcow2Tables(image, async ({ table, entries, fileBytes }) => isBlankTable(table, entries, await fileBytes()));
+  const blank = await isBlank(file);
+  const layer = blank.ok && blank.value ? await backingFileOf(file) : null;
+  return layer === null ? blank : isBlank(layer);
+}
+
+/** Reads the name from the header, which has its offset and length at bytes 8 and 16. */
+async function backingFileOf(file: string): Promise<string | null> {
+  const name = await withQcow2Tables(file, async ({ read }) => {
+    const header = Buffer.from(await read(0, qcow2HeaderBytes));
+    const offset = Number(header.readBigUInt64BE(8));
+    return offset === 0 ? '' : Buffer.from(await read(offset, Math.min(header.readUInt32BE(16), 1023))).toString();
+  });
+  return name.ok && name.value !== '' ? resolve(dirname(file), name.value) : null;
 }
 
 /** True if the qcow2 file is shorter than its tables require. False if it cannot be read. */

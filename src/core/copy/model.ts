@@ -5,22 +5,19 @@ import { flag, type Infer, matching, nodeName, nonNegativeInt, positiveInt, text
 import { sharedPolicySchema } from '../spec/spec.ts';
 import { frozenFileSchema } from '../state/frozen-files.ts';
 import { appliedNodeSchema, labRecordSchema, machineRecordSchema } from '../state/model.ts';
+import { inheritanceSchema } from '../state/origin.ts';
 import { diskMarksSchema } from '../state/outputs.ts';
 import { labPaths } from '../state/paths.ts';
-import { savedMemorySchema } from '../state/saved-vm.ts';
 import { nodeProvisioningSchema } from '../state/step-records.ts';
 
-const publicKey = matching(/^ssh-ed25519 [A-Za-z0-9+/]+=*$/u, 'an Ed25519 public key');
-
 export type FrozenNode = Infer<typeof frozenNodeSchema>;
-const frozenNodeSchema = z.strictObject({
+const frozenNodeSchema = inheritanceSchema.extend({
   /** Has the sizes of the frozen instant. */
   applied: appliedNodeSchema,
   labSettings: sharedPolicySchema,
   machine: machineRecordSchema,
   image: z.strictObject({ selector: text, digest: matching(/^sha256:[0-9a-f]{64}$/u, 'a SHA-256 digest') }),
-  /** The guest keeps this ID, so that cloud-init does not repeat its first boot. */
-  instanceId: uuid,
+
   wasRunning: flag,
   /** The root disk, whose `disk` is null, and every data disk. */
   disks: z.array(
@@ -31,21 +28,7 @@ const frozenNodeSchema = z.strictObject({
       file: frozenFileSchema('layer'),
     }),
   ),
-  firmwareVars: frozenFileSchema('firmwareVars').nullable(),
-  userData: frozenFileSchema('userData').nullable(),
-  /** Null if the copy boots. Otherwise its guest uses the keys of the source until its first setup. */
-  memory: z
-    .strictObject({
-      file: frozenFileSchema('memory'),
-      saved: savedMemorySchema,
-      loginKey: frozenFileSchema('loginKey'),
-      hostKey: publicKey,
-    })
-    .nullable(),
-  /** The public login keys of earlier labs, which the guest may still accept. */
-  revokedKeys: z.array(publicKey),
-  /** The uid that the login user was given. Null if the guest chose it. */
-  loginUid: nonNegativeInt.nullable(),
+
   firstShareTag: nonNegativeInt,
   provisioning: nodeProvisioningSchema.exactOptional(),
 });

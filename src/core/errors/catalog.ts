@@ -11,6 +11,7 @@ import type {
   CommandFormatter,
 } from './classes.ts';
 import { cliTexts } from './cli.ts';
+import { cloneTexts } from './clone.ts';
 import { diskTexts, resizeTexts } from './disk.ts';
 import { engineTexts } from './engine.ts';
 import { guestTexts } from './guest.ts';
@@ -39,6 +40,7 @@ export const failureTexts = {
   ...diskTexts,
   ...resizeTexts,
   ...snapshotTexts,
+  ...cloneTexts,
   ...savedVmTexts,
   ...labTexts,
   ...bridgeTexts,

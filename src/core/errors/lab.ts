@@ -12,7 +12,8 @@ export interface LabFailures {
     readonly directory: string;
     readonly suggestedName: string;
   };
-  lab_not_empty: { readonly name: string };
+  /** `isTarget`: the lab was to become a copy. */
+  lab_not_empty: { readonly name: string; readonly isTarget?: true };
   lab_record_damaged: { readonly name: string; readonly path: string };
   project_moved: { readonly name: string; readonly directory: string };
 }
@@ -48,8 +49,9 @@ export const labTexts = {
   lab_not_empty: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) => `lab ${f.name} is not empty. Only a purged lab can be forgotten`,
-    explanation: 'The lab still has nodes, disks or state. Purge it before you forget it.',
+    message: (f) =>
+      `lab ${f.name} is not empty. ${f.isTarget ? 'Choose another name, or purge that lab first' : 'Only a purged lab can be forgotten'}`,
+    explanation: 'The lab still has nodes, disks or state. Purge it before you forget it or copy a lab into it.',
     commands: ['list'],
   },
   lab_record_damaged: {

@@ -2,6 +2,7 @@
 import type { QemuFailures } from './backend.ts';
 import type { BridgeFailures } from './bridge.ts';
 import type { CliFailures } from './cli.ts';
+import type { CloneFailures } from './clone.ts';
 import type { DiskFailures, ResizeFailures } from './disk.ts';
 import type { EngineFailures } from './engine.ts';
 import type { GuestFailures } from './guest.ts';
@@ -62,6 +63,7 @@ export interface FailureFields
     DiskFailures,
     ResizeFailures,
     SnapshotFailures,
+    CloneFailures,
     SavedVmFailures,
     LabFailures,
     BridgeFailures,

@@ -2,9 +2,10 @@
 import { isMap, isScalar, isSeq, parseDocument } from 'yaml';
 import type { Uuid } from '../base/primitives.ts';
 
-// The core compiles without platform types, so these two pure globals are declared here.
+// The core compiles without platform types, so these pure globals are declared here.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 declare function btoa(binary: string): string;
+declare function atob(base64: string): string;
 
 const utf8 = new TextEncoder();
 
@@ -44,6 +45,8 @@ export interface GuestSeed {
   readonly privateNetwork: { readonly mac: string; readonly address: string };
   /** The contents of the `vm_user_data` file, if any. */
   readonly userData: Uint8Array | null;
+  /** Set for a copy: the login keys of earlier labs. */
+  readonly revokedKeys?: readonly string[];
 }
 
 const cloudConfigHeader = '#cloud-config';
@@ -147,7 +150,8 @@ function networkConfig(seed: GuestSeed): string {
  * A script that cloud-init runs on every boot, before it creates users and before sshd starts. It is delivered as
  * vendor data, so it is never merged with `vm_user_data`.
  */
-function bootHook({ login, managementMac, privateNetwork }: GuestSeed): string {
+function bootHook(seed: GuestSeed): string {
+  const { login, managementMac, privateNetwork } = seed;
   // The login name is validated, so it needs no shell quoting.
   return `#cloud-boothook
 #!/bin/sh
@@ -174,7 +178,25 @@ config=/etc/ssh/sshd_config.d/60-paddock.conf
 if [ -d "\${config%/*}" ] && [ ! -e "$config" ] && sshd -G -o PerSourcePenalties=no >/dev/null 2>&1; then
   echo 'PerSourcePenalties no' >"$config"
 fi
-exit 0
+${ownKeysScript(seed)}exit 0
+`;
+}
+
+/** cloud-init installs keys only for a new instance ID, and a copy keeps that of its source. */
+function ownKeysScript({ login, hostKey, revokedKeys }: GuestSeed): string {
+  if (revokedKeys === undefined) return '';
+  // Keys are base64, so they need no escaping. Files are rewritten in place to keep their owners and SELinux labels.
+  return `
+umask 077
+key=/etc/ssh/ssh_host_ed25519_key
+if ! grep -qsF '${hostKey.publicKey}' $key.pub; then
+  printf '%s' '${hostKey.privateKey}' >$key && sync $key && echo '${hostKey.publicKey}' >$key.pub
+fi
+keys=$(getent passwd ${login.user} | cut -d: -f6)/.ssh/authorized_keys
+if [ -f "$keys" ] && ! grep -qF '${login.publicKey}' "$keys"; then
+  others=$(grep -vF ${[login.publicKey, ...revokedKeys].map((key) => `-e '${key}'`).join(' ')} "$keys")
+  printf '%s\\n' '${login.publicKey}' \${others:+"$others"} >"$keys"
+fi
 `;
 }
 
@@ -220,6 +242,17 @@ export function multipartUserData(file: Uint8Array, generated: GeneratedConfig):
     userPart(file, text),
     utf8.encode(`${generatedParts.join('')}\n--${boundary}--\n`),
   ]);
+}
+
+/** Recovers the user's file from a seed volume, whose files are contiguous. Returns null if it has none. */
+export function userDataOfSeed(volume: Uint8Array): Uint8Array | null {
+  const part =
+    /Content-Type: multipart\/mixed; boundary="(paddock-\d+)"\nMIME-Version: 1\.0\n\n--\1\n([^]*?)\n--\1\n/u.exec(
+      latin1(volume),
+    )?.[2];
+  if (part === undefined) return null;
+  const text = userDataKind(part) === 'multipart' ? part : atob(part.slice(part.indexOf('\n\n')));
+  return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }
 
 /** A MIME message is nested as it is. Any other file is encoded in base64 to preserve its bytes. */

@@ -170,6 +170,7 @@ export const guestScripts = {
     'entropy',
     'set-up-names',
     'set-up-control',
+    'set-up-keys',
     'set-up-look',
     'set-up-mount',
     'set-up-check',

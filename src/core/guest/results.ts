@@ -53,12 +53,13 @@ export const instanceIdFile = '/var/lib/cloud/data/instance-id';
 
 /** Fails unless the guest reported the expected instance id. */
 export function verifyGuestIdentity(
-  expected: { readonly name: NodeName; readonly uuid: Uuid },
+  expected: { readonly name: NodeName; readonly uuid: Uuid; readonly instanceId?: Uuid },
   reportedId: string,
 ): Result<{ readonly instanceId: Uuid }> {
   const id = reportedId.trim().toLowerCase();
-  if (id === expected.uuid) return ok({ instanceId: expected.uuid });
-  const detail = `the guest reports instance ID ${id.slice(0, 64)} instead of ${expected.uuid}`;
+  const { instanceId = expected.uuid } = expected;
+  if (id === instanceId) return ok({ instanceId });
+  const detail = `the guest reports instance ID ${id.slice(0, 64)} instead of ${instanceId}`;
   return fail(failure('guest_identity', { node: expected.name, detail, differs: 'instance id' }));
 }
 
@@ -130,6 +131,8 @@ export interface SetupResult {
   readonly usable: readonly string[];
   /** Present if the guest received a seed, but has no way to make its kernel use it at once. */
   readonly unseeded?: true;
+  /** Present if the guest received its own keys and now uses only those. */
+  readonly rekeyed?: true;
 }
 
 interface StageNote {
@@ -164,6 +167,7 @@ export function parseSetupResult(stdout: string): SetupResult {
     mounted,
     usable,
     ...(lines.some(([keyword]) => keyword === 'unseeded') && { unseeded: true }),
+    ...(lines.some(([keyword]) => keyword === 'rekeyed') && { rekeyed: true }),
   };
 }
 

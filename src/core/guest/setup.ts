@@ -8,6 +8,7 @@ import { diskSerial } from '../spec/devices.ts';
 import { shareTag } from '../spec/shares.ts';
 import { type Envelope, hashSpec, type NodeSpec, type ShareSpec, sizesOf, withSizes } from '../spec/spec.ts';
 import { type GuestRecord, type GuestStage, guestStages, type NodeRecord, type LabState } from '../state/model.ts';
+import { instanceIdOf } from '../state/origin.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import { filesChecksumCommand } from './commands.ts';
@@ -16,6 +17,7 @@ import { isClockOff, type ObservedGuest } from './results.ts';
 
 /** The desired configuration inside one guest. */
 export interface DesiredSetup {
+  /** The guest's instance ID. */
   readonly uuid: Uuid;
   readonly specHash: SpecHash;
   readonly stages: { readonly [S in GuestStage]: DesiredStage };
@@ -61,7 +63,7 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
   };
   const stages = guestStages.map((stage) => [stage, { lines: lines[stage], digest: digest(lines[stage], sha256) }]);
   return {
-    uuid: record.uuid,
+    uuid: instanceIdOf(record),
     specHash: guestSpecHash({ envelope: lab.envelope, node }, sha256),
     stages: Object.fromEntries(stages) as DesiredSetup['stages'],
   };
@@ -209,6 +211,14 @@ interface RuntimeInputs {
   readonly blankDisks: readonly string[];
   /** Fresh entropy for the guest's kernel, if it needs a reseed. */
   readonly seed?: string | undefined;
+  /** Set if the guest is a copy that needs its own keys. */
+  readonly keys?: OwnKeys | undefined;
+}
+
+export interface OwnKeys {
+  readonly loginKey: string;
+  readonly hostKey: { readonly privateBase64: string; readonly publicKey: string };
+  readonly revokedKeys: readonly string[];
 }
 
 interface StageSelection {
@@ -226,6 +236,7 @@ export function renderSetupInput(desired: DesiredSetup, stages: StageSelection, 
     `user ${inputs.user}`,
     `sum ${filesChecksumCommand}`,
     ...(inputs.seed === undefined ? [] : [`seed ${inputs.seed}`]),
+    ...(inputs.keys === undefined ? [] : keyLines(inputs.keys)),
     ...stages.keep.map((stage) => `keep ${stage} ${desired.stages[stage].digest}`),
     ...stages.run.flatMap((stage) => [
       `stage ${stage} ${desired.stages[stage].digest}`,
@@ -233,6 +244,14 @@ export function renderSetupInput(desired: DesiredSetup, stages: StageSelection, 
     ]),
     '',
   ].join('\n');
+}
+
+function keyLines({ loginKey, hostKey, revokedKeys }: OwnKeys): readonly string[] {
+  return [
+    `key login ${loginKey}`,
+    `key host ${hostKey.privateBase64} ${hostKey.publicKey}`,
+    ...revokedKeys.map((key) => `key revoked ${key}`),
+  ];
 }
 
 function stageInput(desired: DesiredSetup, stage: GuestStage, inputs: RuntimeInputs): readonly string[] {

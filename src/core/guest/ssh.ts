@@ -13,6 +13,8 @@ export interface SshConnection {
   readonly uuid: Uuid;
   readonly user: string;
   readonly port: number;
+  /** A second private key to offer, relative to ssh's working directory. */
+  readonly inheritedKey?: string;
   /** The control socket of a reusable connection. Without it, ssh logs in for one session only. */
   readonly control?: { readonly socket: string; readonly mode: 'open' | 'reuse' };
 }
@@ -66,7 +68,8 @@ export function sshArgv(connection: SshConnection, files: SshFiles, session: Ssh
 function connectionArgs(connection: SshConnection, files: SshFiles): readonly string[] {
   const options = sshOptions(connection, files).flatMap(([name, value]) => ['-o', `${name}=${value}`]);
   // OpenSSH uses the first value of each option.
-  return ['-F', 'none', ...controlArgs(connection), ...options];
+  const inherited = connection.inheritedKey === undefined ? [] : ['-o', `IdentityFile=${connection.inheritedKey}`];
+  return ['-F', 'none', ...controlArgs(connection), ...inherited, ...options];
 }
 
 function controlArgs({ control }: Pick<SshConnection, 'control'>): readonly string[] {

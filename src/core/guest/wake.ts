@@ -21,10 +21,21 @@ export function withSetupDue(record: NodeRecord): NodeRecord {
   return withGuestOutputs(record, { setupDue: true });
 }
 
-/** True if a restore or resume left work that must precede a login. */
+/** True for a copy until a setup has confirmed that its guest has its own keys. */
+export function isRekeyDue(record: NodeRecord): boolean {
+  return record.guestSetup.outputs.rekeyDue === true;
+}
+
+/** The keys of the source that a copy's memory may still use, or null. */
+export function inheritedKeys(record: NodeRecord): { readonly loginKey: string; readonly hostKey: string } | null {
+  return isRekeyDue(record) ? (record.origin?.memory ?? null) : null;
+}
+
+/** True if a restore, resume or clone left work that must precede a login. */
 export function hasSkippedWork(record: NodeRecord): boolean {
   const { state, outputs } = record.guestSetup;
-  return isReseedDue(record) || (outputs.setupDue === true && state === 'pending');
+  const isRekeying = isRekeyDue(record) && recordedPower(record) === 'running';
+  return isReseedDue(record) || isRekeying || (outputs.setupDue === true && state === 'pending');
 }
 
 /** Starts or stops keeping the guest's clock. The next setup ties a kept clock to the guest's current boot. */

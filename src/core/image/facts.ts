@@ -1,5 +1,6 @@
 // Disk image metadata, and the checks of backing files and imported base images.
 import type { Instant } from '../base/primitives.ts';
+import { isFrozenFileName } from '../state/frozen-files.ts';
 import { hasText } from './partitions.ts';
 
 /** Metadata from `qemu-img info --output=json`. */
@@ -38,6 +39,13 @@ export function findBackingChainProblem(
   if (externalDataFile !== null) return `keeps its data in ${externalDataFile}`;
   if (isSameBase(backingFile, base)) return null;
   return `has ${backingFile ?? 'no image'} as its backing file instead of ${base ?? 'none'}`;
+}
+
+/** Like `findBackingChainProblem`. The data disk of a copy may refer to a frozen layer in `layerDirectory`. */
+export function findDataChainProblem(info: ImageInfo, layerDirectory: string): string | null {
+  const name = info.backingFile?.split('/').at(-1) ?? '';
+  const isOnLayer = isFrozenFileName(name) && info.backingFile === `${layerDirectory}/${name}`;
+  return findBackingChainProblem(info, isOnLayer ? name : null);
 }
 
 /**

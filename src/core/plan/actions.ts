@@ -27,6 +27,8 @@ export const actionSchema = z.lazy(() =>
     action('create_data_disk', onDisk),
     action('write_seed', onNode),
     action('create_firmware_vars', onNode),
+    // Makes a new copy a suspended node, with the memory of its source.
+    action('attach_memory', onNode),
     // `shares` is the complete list for a stopped VM.
     action('set_shares', { ...onNode, shares: nodeSpecSchema.shape.shares }),
     // Starts one server process per share, before QEMU connects to them.
@@ -62,6 +64,8 @@ export const actionSchema = z.lazy(() =>
     action('continue_vm', onSnapshot),
     action('revert_disks', onSnapshot),
     action('delete_saved_vm', onSnapshot),
+    // Shares the node's part of a snapshot as frozen files.
+    action('freeze_node', onSnapshot),
     action('remove_runtime', onNode),
     action('remove_root_disk', onNode),
     action('remove_data_disk', onDisk),
@@ -133,6 +137,10 @@ export const mutatingCommandSchema = z.enum([
   'snapshot save',
   'snapshot restore',
   'snapshot delete',
+  'clone',
+  'export',
+  'import',
+  'image commit',
 ]);
 
 /** Placeholder for lab-wide actions. It is not a valid node name, so it cannot collide. */

@@ -1,8 +1,10 @@
 // Decides which nodes the `snapshot` commands may change, and builds their actions.
 import { fail, type Failed, failure, type Failure, ok, type Result } from '../errors/result.ts';
+import { isRekeyDue } from '../guest/wake.ts';
 import { finishRecreateCommand } from '../report/history.ts';
 import { unfinishedRestores } from '../state/disks.ts';
 import type { NodeRecord, LabState } from '../state/model.ts';
+import { recordedPower } from '../state/power.ts';
 import { isResizeOpen } from '../state/resize.ts';
 import { type LabSnapshot, type SavedNode, snapshotNamePattern, snapshotTag } from '../state/saved-vm.ts';
 import { findLabSnapshot, labSnapshots, lostNodes, restorableNodes } from '../state/snapshots.ts';
@@ -59,6 +61,9 @@ function saveFailures(record: NodeRecord): readonly Failure[] {
   const restores = unfinishedRestores(record).map((each) => each.failure);
   if (restores.length > 0) return restores;
   if (record.suspended !== undefined) return [failure('node_suspended', { node })];
+  // The inherited key, without which Paddock could not log in to such a memory, is deleted after the setup.
+  if (isRekeyDue(record) && recordedPower(record) !== 'stopped')
+    return [failure('change_unfinished', { node, change: 'start', next: ['start', node] })];
   return isResizeOpen(record) ? [failure('change_unfinished', { node, change: 'resize', next: ['resize', node] })] : [];
 }
 
@@ -94,6 +99,20 @@ export function authorizeRestore(
     return fail(failure('node_protected', { nodes: protectedNodes, command: 'snapshot restore' }));
   const grants = nodes.map((saved) => ({ snapshot: name, record: state.nodes[saved.name], saved }) as RestoreGrant);
   return ok({ snapshot, grants });
+}
+
+/** Authorizes copying the named nodes of a snapshot, or all of them if `scope` is null. The nodes do not change. */
+export function authorizeFreeze(
+  state: LabState,
+  name: string,
+  scope: readonly string[] | null,
+): Result<AuthorizedSnapshot<SnapshotGrant>> {
+  const snapshot = findLabSnapshot(state, name);
+  if (snapshot?.complete !== true) return notFound(state, name);
+  const chosen = selectSavedNodes(state, snapshot, scope);
+  if (!chosen.ok) return chosen;
+  const isChosen = ({ record }: SnapshotGrant): boolean => chosen.value.some(({ uuid }) => uuid === record.uuid);
+  return ok({ snapshot, grants: dataHolders(state, snapshot).filter(isChosen) });
 }
 
 /** The nodes of an unfinished restore are selected together, so that none starts before all are rewound. */
@@ -164,7 +183,7 @@ export function requireUnusedDiskSnapshot(
 type Actions = readonly Authorized<Action>[];
 
 export function snapshotActions(
-  kind: 'pause_vm' | 'continue_vm' | 'save_vm' | 'save_disks' | 'delete_saved_vm',
+  kind: 'pause_vm' | 'continue_vm' | 'save_vm' | 'save_disks' | 'delete_saved_vm' | 'freeze_node',
   grants: readonly SnapshotGrant[],
 ): Actions {
   return authorized(grants.map(({ snapshot, record: { name: node, uuid } }) => ({ kind, node, uuid, snapshot })));

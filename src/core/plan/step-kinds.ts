@@ -80,6 +80,13 @@ const table = {
     label: 'copying the firmware variables',
     milestone: false,
   },
+  attach_memory: {
+    resource: null,
+    effect: 'change',
+    recovery: 'repeatable',
+    label: 'attaching the saved memory',
+    milestone: false,
+  },
   // Has no resource, because it adds or removes the `shares` resource.
   set_shares: {
     resource: null,
@@ -284,6 +291,14 @@ const table = {
     recovery: 'repeatable',
     event: 'snapshot data deleted',
     label: 'deleting snapshot data',
+    milestone: true,
+  },
+  freeze_node: {
+    resource: null,
+    effect: 'change',
+    recovery: 'repeatable',
+    event: 'copied',
+    label: 'freezing the disks',
     milestone: true,
   },
   remove_runtime: {

@@ -13,7 +13,14 @@ export function creationActions(record: NodeRecord, vm: 'running' | 'not_running
   const startIndex = creation.findIndex((action) => action.kind === 'start_vm');
   const before = startIndex === -1 ? creation.length : startIndex;
   const growth = reattachedDiskGrowth(record);
-  return [...creation.slice(0, before), ...growth.images, ...creation.slice(before), ...growth.guest];
+  const preparation = [...growth.images, ...memoryActions(record)];
+  return [...creation.slice(0, before), ...preparation, ...creation.slice(before), ...growth.guest];
+}
+
+/** The memory of a copy's source matches its disks only until a VM has been started on them. */
+function memoryActions(record: NodeRecord): readonly Action[] {
+  const isDue = Boolean(record.origin?.memory) && record.suspended === undefined && wasNeverStarted(record);
+  return isDue ? [{ kind: 'attach_memory', node: record.name, uuid: record.uuid }] : [];
 }
 
 /** Each resource and the step that creates it, in order. */

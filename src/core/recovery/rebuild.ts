@@ -186,7 +186,8 @@ export function rebuildNodeRecord(
     resource.kind === 'data_disk' ? present.disks.has(resource.disk ?? '') : present.kinds.has(resource.kind);
   const observed = mapResources(created, (resource): Resource => {
     if (resource.kind === 'vm') return { ...resource, ...observedVmResource(found, forwards) };
-    if (resource.kind === 'guest') return resource;
+    // Replacing the keys of a copy again is harmless.
+    if (resource.kind === 'guest') return file.origin ? { ...resource, outputs: { rekeyDue: true } } : resource;
     const known: Resource = {
       ...resource,
       state: exists(resource) || isCommitted ? 'complete' : 'pending',
@@ -203,6 +204,8 @@ export function rebuildNodeRecord(
     image: file.image,
     sshPort: file.sshPort,
     ...(file.firstShareTag === undefined ? {} : { firstShareTag: file.firstShareTag }),
+    ...(file.origin && { origin: file.origin }),
+    ...(file.macSeed && { macSeed: file.macSeed }),
     process: vm?.identity ?? null,
     ...(isCommitted && { provisioning: { results: [], isIncomplete: true } }),
     recordFile: { ...observed.recordFile, file: labPaths.nodeRecord(folder) },

@@ -172,13 +172,21 @@ const readsManifest = {
   'snapshot save': false,
   'snapshot restore': false,
   'snapshot delete': false,
+  clone: false,
+  export: false,
+  import: false,
+  'image commit': false,
 } as const satisfies { readonly [C in MutatingCommand]: boolean };
+
+const copyCommands: readonly MutatingCommand[] = ['clone', 'export', 'import', 'image commit'];
 
 /** Names the nodes explicitly, so that nodes added later are not affected. */
 function repeatCommand({ operation, inputs }: ArchivedOperation): readonly string[] | null {
   const { command, scope } = operation;
   // Disk commands are not repeatable: the contents, or the disk at that path, may have changed.
   if (isDiskCommand(command)) return null;
+  // The history of a copy command lacks its other side.
+  if (copyCommands.includes(command)) return null;
   if (command === 'purge') return scope.length === 0 ? null : [command];
   const manifestArgs = readsManifest[command] && inputs !== null ? ['-f', inputs] : [];
   // A scoped recreate is refused if lab-wide settings changed.

@@ -24,11 +24,13 @@ export function multicastGroup(labId: Uuid, sha256: Sha256): MulticastGroup {
   return { multicast: group, port };
 }
 
+export type Nic = 'management' | 'private';
+
 interface NicIdentity {
   readonly labId: Uuid;
   /** Dotted decimal. */
   readonly address: string;
-  readonly nic: 'management' | 'private';
+  readonly nic: Nic;
 }
 
 /**
@@ -43,6 +45,15 @@ export function macAddress(identity: NicIdentity, sha256: Sha256): string {
   return [0x52, 0x54, byteAt(0), byteAt(1), (byteAt(2) & 0xfe) | nicBit, lastOctet]
     .map((byte) => byte.toString(16).padStart(2, '0'))
     .join(':');
+}
+
+/** The MAC address of a node's interface. */
+export function nodeMac(
+  { address, macSeed }: { readonly address: string; readonly macSeed?: Uuid },
+  nic: Nic,
+  { labId, sha256 }: { readonly labId: Uuid; readonly sha256: Sha256 },
+): string {
+  return macAddress({ labId: macSeed ?? labId, address, nic }, sha256);
 }
 
 /** virtio-blk truncates longer serials. */

@@ -27,6 +27,7 @@ import {
   type SharedPolicy,
 } from '../spec/spec.ts';
 import { networkFaultSchema } from './network-faults.ts';
+import type { Origin } from './origin.ts';
 import { type DiskMarks, diskMarksSchema, type DiskOutputs } from './outputs.ts';
 import { type ProcessIdentity, processIdentitySchema } from './process-identity.ts';
 import type { NodeProvisioning } from './step-records.ts';
@@ -189,6 +190,10 @@ export interface NodeRecord extends NodeResources {
   readonly suspended?: Infer<typeof suspensionSchema>;
   /** Absent until the first provisioning step starts. */
   readonly provisioning?: NodeProvisioning;
+  /** Set if the node was copied from another lab. */
+  readonly origin?: Origin;
+  /** Replaces the lab's ID in the MAC addresses. Every node of a copied lab has it, so that the addresses stay. */
+  readonly macSeed?: Uuid;
 }
 
 /**

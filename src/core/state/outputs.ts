@@ -123,6 +123,8 @@ const guestOutputs = {
   peers: text,
   /** Saved memory was loaded, and the kernel's random number generator has not been reseeded since. */
   reseedDue: flag,
+  /** The guest is a copy, and may still have the keys of its source. */
+  rekeyDue: flag,
   /** A restore booted the guest and did not wait for it, so the next login must. */
   setupDue: flag,
   /** The user asked Paddock not to set the guest's clock. */

@@ -10,7 +10,7 @@ export const labDirectories = {
   operations: 'operations',
   nodes: 'nodes',
   disks: 'disks',
-  /** The lab's own hard links or copies of the base images that its nodes use. */
+  /** The lab's own hard links or copies of the base images and frozen files that its nodes use. */
   bases: 'bases',
   keys: 'keys',
   /** The queue of commands that wait for the lock. A ticket does not grant the lock. */
@@ -27,6 +27,8 @@ export const labPaths = {
   rootDisk: (directory: string): string => `${directory}/root.qcow2`,
   /** Shared by all nodes with this base image. The file has the same name as in the cache. */
   baseImage: (digest: string): string => `bases/${digest.replace(':', '-')}.qcow2`,
+  /** An immutable file that the lab shares with its source or its copies. */
+  frozenFile: (name: string): string => `bases/${name}`,
   /** The NoCloud volume. */
   seed: (directory: string): string => `${directory}/seed.img`,
   /** The UEFI variable store. */
@@ -34,6 +36,8 @@ export const labPaths = {
   savedMemory: (directory: string, tag: string): string => `${directory}/${tag}.memory`,
   /** The copy of a raw UEFI variable store that belongs to a saved VM. */
   savedVars: (directory: string, tag: string): string => `${directory}/${tag}.vars`,
+  /** The contents of one image of a saved VM, frozen for its copies. `index` follows `SavedFiles.disks`. */
+  savedLayer: (directory: string, tag: string, index: number): string => `${directory}/${tag}+${index}.layer`,
   serialLog: (directory: string): string => `${directory}/serial.log`,
   /** The output of provisioning steps. */
   provisionLog: (directory: string): string => `${directory}/provision.log`,
@@ -57,7 +61,7 @@ export const labPaths = {
 
 /** True for the files of a saved VM in a node directory, including temporary files. */
 export function isSavedVmFile(name: string): boolean {
-  return /^paddock-[\w.-]+\.(?:memory|vars|vars\.new)$/u.test(name);
+  return /^paddock-[\w.-]+(?:\.memory|\.vars|\+\d+\.layer)(?:\.new|\.[0-9a-f-]{36})?$/u.test(name);
 }
 
 /** Extracts the node name from `<name>-<uuid8>`. Returns null for any other name. */

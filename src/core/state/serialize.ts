@@ -117,6 +117,8 @@ const nodeFileSchema = storedNodeSchema
     image: true,
     sshPort: true,
     firstShareTag: true,
+    origin: true,
+    macSeed: true,
   })
   .extend({
     format: z.literal(1),
@@ -149,6 +151,8 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
     image,
     sshPort,
     ...(record.firstShareTag === undefined ? {} : { firstShareTag: record.firstShareTag }),
+    ...(record.origin && { origin: record.origin }),
+    ...(record.macSeed && { macSeed: record.macSeed }),
     disks: Object.fromEntries(disks.map(({ disk, diskUuid }) => [disk, diskUuid])),
   };
 }

@@ -30,6 +30,7 @@ import {
   retainedDiskSchema,
   stateSchemaVersion,
 } from './model.ts';
+import { originSchema } from './origin.ts';
 import { outputsSchema, type ResourceOutputs } from './outputs.ts';
 import { processIdentitySchema } from './process-identity.ts';
 import {
@@ -86,6 +87,8 @@ export const storedNodeSchema = z.strictObject({
   restoring: snapshotNameSchema.exactOptional(),
   suspended: suspensionSchema.exactOptional(),
   provisioning: nodeProvisioningSchema.exactOptional(),
+  origin: originSchema.exactOptional(),
+  macSeed: uuid.exactOptional(),
 });
 
 type StoredRecreation = Infer<typeof storedRecreationSchema>;

@@ -31,6 +31,7 @@ export async function allocateInstances(
     state,
     needs.flatMap(({ forwards }) => forwards),
   );
+  const macSeed = Object.values(state.nodes).find(({ phase }) => phase !== 'destroyed')?.macSeed;
   for (const { spec } of needs.filter(needsNewInstance).flatMap((node) => node.desired ?? [])) {
     const current = state.nodes[spec.name];
     const currentPort = current === undefined || current.phase === 'destroyed' ? null : current.sshPort;
@@ -50,7 +51,7 @@ export async function allocateInstances(
       diskUuids: Object.fromEntries(spec.disks.map((disk) => [disk.id, ports.identifiers.uuid()])),
       retained: matchRetainedDisks(spec.disks, reattachableDisks(state, spec)).map(({ disk }) => disk),
     });
-    instances.set(spec.name, record);
+    instances.set(spec.name, macSeed === undefined ? record : { ...record, macSeed });
   }
   return ok(instances);
 }

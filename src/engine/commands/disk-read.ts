@@ -2,7 +2,7 @@
 import pLimit from 'p-limit';
 import { describeFailure, markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { findBackingChainProblem, type ImageInfo } from '../../core/image/facts.ts';
+import { findDataChainProblem, type ImageInfo } from '../../core/image/facts.ts';
 import { attachedDisk, findDataDisk, unknownDisk } from '../../core/plan/authorize-disk.ts';
 import { sortedNodeRecords, selectNodes } from '../../core/plan/desired.ts';
 import type { DiskExportReport, DiskListReport } from '../../core/report/schemas.ts';
@@ -82,7 +82,8 @@ async function inspectDisk(
   }
   const { virtualSizeBytes, actualSizeBytes, snapshots } = image.value;
   // The backing file of a root disk is checked when its node starts.
-  const backingProblem = disk.path === null ? null : findBackingChainProblem(image.value, null);
+  const backingProblem =
+    disk.path === null ? null : findDataChainProblem(image.value, layout.absolute(labDirectories.bases));
   const problem = backingProblem === null ? null : `${file} ${backingProblem}`;
   return { ...disk, sizeBytes: virtualSizeBytes, hostBytes: actualSizeBytes, lastWritten, snapshots, problem };
 }

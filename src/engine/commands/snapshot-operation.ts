@@ -1,5 +1,5 @@
-// Runs the operation of a `snapshot` command, whose nodes succeed or fail together.
-import { type Result, ok } from '../../core/errors/result.ts';
+// Runs the operation of a snapshot or copy command, whose nodes succeed or fail together.
+import { type Result, ok, fail, failure } from '../../core/errors/result.ts';
 import type { Authorized, Action } from '../../core/plan/actions.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
 import type { LabState, Operation } from '../../core/state/model.ts';
@@ -18,11 +18,13 @@ export interface SnapshotPhase {
   readonly together?: boolean;
 }
 
-interface SnapshotWork extends Pick<OperationPlan, 'header' | 'inputs' | 'onOpen'> {
+interface SnapshotWork extends Pick<OperationPlan, 'header' | 'inputs' | 'onOpen' | 'additions'> {
   /** A failure or an interrupt skips the later phases on every node. */
   readonly phases: readonly SnapshotPhase[];
-  /** A last phase that runs even after a failure or an interrupt. */
+  /** Follows `phases`, even after a failure or an interrupt. */
   readonly always?: SnapshotPhase;
+  /** Like `phases`, but after `always`. */
+  readonly later?: readonly SnapshotPhase[] | undefined;
   /** Phases that are added if the operation does not complete. Each runs even if an earlier phase fails. */
   readonly rollback?: readonly SnapshotPhase[];
   readonly onClose?: (state: LabState, outcome: Outcome) => LabState;
@@ -36,7 +38,7 @@ export async function executeSnapshotWork(
   work: SnapshotWork,
   options: RunOptions,
 ): Promise<Result<OperationReport>> {
-  const { phases, always = { actions: [] }, rollback = [] } = work;
+  const { phases, always = { actions: [] }, later = [], rollback = [] } = work;
   const everyNode = [...new Set(phases.flatMap(({ actions }) => actions.map(({ node }) => node)))];
   const rollbackPhases = rollback.map(
     (phase): Phase => ({
@@ -57,6 +59,7 @@ export async function executeSnapshotWork(
     phases: [
       ...phases.map((phase) => ({ ...toPhase(phase, null), needs: everyNode })),
       { ...toPhase(always, null), despite: 'interrupt' },
+      ...later.map((phase) => ({ ...toPhase(phase, null), needs: everyNode })),
       ...rollbackPhases,
     ],
     onEnd: (runs) => {
@@ -98,4 +101,11 @@ function snapshotReport(
   }
   const report = operationReport(state, result, nodes);
   return { ...report, status: isUndone && report.status === 'partial' ? 'error' : report.status, retained: [] };
+}
+
+/** Turns the report of an operation that did not complete into its failures. */
+export function requireComplete(command: string, report: Result<OperationReport>): Result<OperationReport> {
+  if (!report.ok || report.value.status === 'complete') return report;
+  const failures = report.value.failures.map((each) => each.failure);
+  return fail(...(failures.length > 0 ? failures : [failure('interrupted', { command })]));
 }

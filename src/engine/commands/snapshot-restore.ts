@@ -121,9 +121,9 @@ function revertedRecord({ identifiers }: EnginePorts, state: LabState, grant: Re
   return detachesShares(grant) ? withShares(unsized, []) : unsized;
 }
 
-async function checkSavedData(
+export async function checkSavedData(
   ports: EnginePorts,
-  { snapshot, saved }: RestoreGrant,
+  { snapshot, saved }: Pick<RestoreGrant, 'snapshot' | 'saved'>,
   record: NodeRecord,
 ): Promise<readonly Failure[]> {
   const problems = await checkNodeFiles(ports, record);

@@ -1,5 +1,7 @@
 // `snapshot save`: pauses the selected nodes, saves each of them, and continues them.
+import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { MutatingCommand } from '../../core/plan/actions.ts';
 import {
   type AuthorizedSave,
   authorizeSave,
@@ -9,14 +11,15 @@ import {
 import { haltFailures } from '../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { diskPath } from '../../core/spec/disks.ts';
-import type { CommandArguments } from '../../core/state/model.ts';
+import { type CommandArguments, type LabState } from '../../core/state/model.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allDisks } from '../../core/state/resources.ts';
 import { type LabSnapshot, type SavedNode, snapshotTag } from '../../core/state/saved-vm.ts';
 import { findLabSnapshot, newSavedNode, setSnapshot, updateSnapshot } from '../../core/state/snapshots.ts';
 import { requireNoDiskLoss } from '../inspect/disks.ts';
-import { checkMemorySavable } from '../preflight/saved-vm.ts';
+import { checkMemorySavable, findMemoryBlockers } from '../preflight/saved-vm.ts';
 import { checkNodeFiles } from '../preflight/storage.ts';
+import type { Freezing } from '../runtime/context.ts';
 import type { StateSession } from '../runtime/lock.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { inspectDisks } from '../steps/disks.ts';
@@ -24,7 +27,6 @@ import { flushGuest } from '../steps/saved-vm.ts';
 import { executeSnapshotWork } from './snapshot-operation.ts';
 import { findPaused, observeVms, runSnapshotCommand } from './snapshot.ts';
 
-const command = 'snapshot save';
 /** Covers the snapshot's tables, and the clusters that the guest copies as soon as it writes again. */
 const bytesPerDisk = 16 * 2 ** 20;
 
@@ -33,18 +35,31 @@ export interface SaveSnapshotRequest extends RunOptions {
   /** Null selects every node. */
   readonly scope: readonly string[] | null;
   readonly diskOnly: boolean;
+  /** Makes the snapshot temporary: it is frozen and then deleted, and never becomes complete. */
+  readonly copying?: Copying;
+}
+
+export interface Copying {
+  readonly command: MutatingCommand;
+  /** Runs under the lock, before any node is paused. */
+  readonly prepare: (session: StateSession, grants: readonly SnapshotGrant[]) => Promise<Result<Freezing>>;
+  /** Receives the state that still lists the snapshot, after every step has completed. */
+  readonly onFrozen: (state: LabState) => void;
 }
 
 interface PreparedSave extends Omit<AuthorizedSave, 'replaced'> {
   readonly nodes: readonly SavedNode[];
   /** The selected nodes that have a VM process. */
   readonly running: readonly SnapshotGrant[];
+  /** The running nodes whose memory is saved. */
+  readonly withMemory: readonly SnapshotGrant[];
   /** The paused nodes, including unselected nodes that an interrupted save of this snapshot left paused. */
   readonly paused: readonly SnapshotGrant[];
 }
 
 /** Saves the nodes at one instant. After a failure or an interrupt, the nodes continue and the partial data is deleted. */
 export function saveSnapshot(ports: EnginePorts, request: SaveSnapshotRequest): Promise<Result<OperationReport>> {
+  const command = request.copying?.command ?? 'snapshot save';
   return runSnapshotCommand<AuthorizedSave, PreparedSave>(ports, {
     command,
     // The steps that continue the nodes must be able to commit after the save has filled the disk.
@@ -59,7 +74,7 @@ export function saveSnapshot(ports: EnginePorts, request: SaveSnapshotRequest): 
 
 async function prepare(
   ports: EnginePorts,
-  { diskOnly }: SaveSnapshotRequest,
+  { diskOnly, copying }: SaveSnapshotRequest,
   { grants, leftovers, replaced }: AuthorizedSave,
 ): Promise<Result<PreparedSave>> {
   const affected = [...grants, ...leftovers];
@@ -76,15 +91,24 @@ async function prepare(
   const failures = inspected.flatMap((each) => (each.ok ? [] : each.failures));
   if (failures.length > 0) return fail(...failures);
   const nodes = inspected.flatMap((each) => (each.ok ? [each.value] : []));
+  // A snapshot refuses a node whose memory cannot be saved. A copy of such a node boots.
+  const candidates = diskOnly ? [] : running;
+  const withMemory = copying === undefined ? candidates : await selectSavable(ports, candidates);
   const savable =
-    diskOnly || running.length === 0
+    withMemory.length === 0
       ? await checkDiskSpace(ports, nodes)
       : await checkMemorySavable(
           ports,
-          running.map(({ record }) => record),
+          withMemory.map(({ record }) => record),
           'snapshot',
         );
-  return savable.ok ? ok({ grants, leftovers, nodes, running, paused: findPaused(affected, evidence.value) }) : savable;
+  if (!savable.ok) return savable;
+  return ok({ grants, leftovers, nodes, running, withMemory, paused: findPaused(affected, evidence.value) });
+}
+
+async function selectSavable(ports: EnginePorts, grants: readonly SnapshotGrant[]): Promise<readonly SnapshotGrant[]> {
+  const blockers = await Promise.all(grants.map(({ record }) => findMemoryBlockers(ports, record)));
+  return grants.filter((_grant, index) => blockers[index]?.ok !== true || blockers[index].value.length === 0);
 }
 
 async function inspectNode(
@@ -128,9 +152,11 @@ async function checkDiskSpace({ resources, layout }: EnginePorts, nodes: readonl
 async function execute(
   ports: EnginePorts,
   session: StateSession,
-  { name, scope: requested, diskOnly, signal, parallel }: SaveSnapshotRequest,
-  { grants, leftovers, nodes, running, paused }: PreparedSave,
+  { name, scope: requested, diskOnly, copying, signal, parallel }: SaveSnapshotRequest,
+  { grants, leftovers, nodes, running, withMemory, paused }: PreparedSave,
 ): Promise<Result<OperationReport>> {
+  const freezing = await copying?.prepare(session, grants);
+  if (freezing?.ok === false) return markNothingChanged(freezing);
   // `disk restore` and `disk export` read the saved disks without the memory that caches recent writes.
   const toFlush = running.filter((grant) => !paused.includes(grant));
   await Promise.all(toFlush.map(({ record }) => flushGuest(ports, record, signal)));
@@ -148,7 +174,7 @@ async function execute(
     together: true,
   };
   const save = (grant: SnapshotGrant) =>
-    snapshotActions(!diskOnly && running.includes(grant) ? 'save_vm' : 'save_disks', [grant]);
+    snapshotActions(withMemory.includes(grant) ? 'save_vm' : 'save_disks', [grant]);
   const asked: CommandArguments = {
     whole: requested === null,
     options: diskOnly ? ['--disk-only'] : [],
@@ -158,19 +184,25 @@ async function execute(
     ports,
     session,
     {
-      header: { command, asked, scope },
+      header: copying === undefined ? { command: 'snapshot save', asked, scope } : { command: copying.command, scope },
+      ...(freezing && { inputs: { freezing: freezing.value } }),
       phases: [
         { actions: snapshotActions('delete_saved_vm', leftovers) },
         { actions: snapshotActions('pause_vm', running), together: true },
         { actions: grants.flatMap(save) },
       ],
       always: continueAll,
+      later:
+        copying &&
+        (['freeze_node', 'delete_saved_vm'] as const).map((kind) => ({ actions: snapshotActions(kind, grants) })),
       // On a full disk, a guest can stall again until the partial data is deleted.
       rollback: [{ actions: snapshotActions('delete_saved_vm', [...grants, ...leftovers]) }, continueAll],
       onOpen: (state) => setSnapshot(state, name, incompleteSnapshot),
       onClose: (state, outcome) => {
         if (outcome === 'unfinished') return state;
-        return outcome === 'complete' ? updateSnapshot(state, name, markComplete) : setSnapshot(state, name, null);
+        if (outcome === 'complete') copying?.onFrozen(state);
+        const isKept = outcome === 'complete' && copying === undefined;
+        return isKept ? updateSnapshot(state, name, markComplete) : setSnapshot(state, name, null);
       },
       reportedAction: 'saved',
     },

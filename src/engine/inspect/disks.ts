@@ -1,12 +1,13 @@
 // Read-only checks for disk files that are missing, truncated or replaced while their VM is running.
 import type { NodeName, Uuid } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { findBackingChainProblem, type ImageInfo } from '../../core/image/facts.ts';
+import { type ImageInfo, findDataChainProblem } from '../../core/image/facts.ts';
 import type { LastWritten } from '../../core/plan/describe.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
 import { diskPath } from '../../core/spec/disks.ts';
 import { unfinishedRestores } from '../../core/state/disks.ts';
 import { isPersistentDisk, type NodeRecord, type Operation, type LabState } from '../../core/state/model.ts';
+import { labDirectories } from '../../core/state/paths.ts';
 import {
   isDiskResource,
   type Resource,
@@ -233,7 +234,7 @@ export async function inspectDataDisk(
   const { node, path } = disk;
   const file = layout.absolute(disk.file);
   const image = await hypervisor.inspectImage(file);
-  const problem = image.ok ? findBackingChainProblem(image.value, null) : null;
+  const problem = image.ok ? findDataChainProblem(image.value, layout.absolute(labDirectories.bases)) : null;
   return problem === null ? image : fail(failure('data_disk_broken', { node, path, file, problem }));
 }
 

@@ -13,7 +13,7 @@ import {
   missingMounts,
   type LabView,
 } from '../../core/guest/setup.ts';
-import { ignoreKeptClock, isClockKept, isReseedDue } from '../../core/guest/wake.ts';
+import { ignoreKeptClock, isClockKept, isReseedDue, inheritedKeys, isRekeyDue } from '../../core/guest/wake.ts';
 import type { GuestAnswer } from '../../core/report/reports.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
@@ -124,13 +124,13 @@ export async function checkGuest(
   const desired = desiredSetup(record, { ...query, sha256: ports.identifiers.sha256 });
   const { marker } = observed.value;
   const knownHashes = [desired.specHash, record.guest?.guestSpecHash];
-  if (marker?.uuid === record.uuid && !knownHashes.some((hash) => hash === marker.specHash)) {
+  if (marker?.uuid === desired.uuid && !knownHashes.some((hash) => hash === marker.specHash)) {
     const { name: node } = record;
     return fail(failure('guest_spec_unexplained', { node, guest: marker.specHash, wanted: desired.specHash }));
   }
   const isStateCurrent = record.guest !== null && pendingGuestUpdates(record, query.state).length === 0;
   const isComplete = isSetupComplete(desired, ignoreKeptClock(record, observed.value));
-  return ok(isStateCurrent && isComplete ? 'nothing' : 'set_up');
+  return ok(isStateCurrent && isComplete && !isRekeyDue(record) ? 'nothing' : 'set_up');
 }
 
 export type GuestProbe = Promise<Result<GuestInfo>>;
@@ -155,12 +155,12 @@ export function prefetchGuestProbes(
   );
 }
 
-/** Returns the SSH host keys to pin, one for each instance that has a key. */
+/** Returns the SSH host keys to pin, one for each instance that has a key. A copy may still use that of its source. */
 export function hostKeyEntries(state: LabState): readonly HostKeyEntry[] {
   return allInstances(state).flatMap((node) => {
     if (node.phase === 'destroyed') return [];
-    const { publicKey } = node.hostKey.outputs;
-    return typeof publicKey === 'string' ? [{ uuid: node.uuid, publicKey }] : [];
+    const keys = [node.hostKey.outputs.publicKey, inheritedKeys(node)?.hostKey];
+    return keys.filter((key) => typeof key === 'string').map((publicKey) => ({ uuid: node.uuid, publicKey }));
   });
 }
 

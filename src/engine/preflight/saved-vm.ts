@@ -17,7 +17,7 @@ export async function checkMemorySavable(
   if (records.length === 0) return ok(undefined);
   const failures: Failure[] = [];
   for (const record of records) {
-    const blockers = await findBlockers(ports, record);
+    const blockers = await findMemoryBlockers(ports, record);
     if (!blockers.ok) failures.push(...blockers.failures);
     else if (blockers.value.length > 0)
       failures.push(failure('memory_not_savable', { node: record.name, problem: blockers.value.join('; '), purpose }));
@@ -33,7 +33,7 @@ export async function checkMemorySavable(
 }
 
 /** Shares are refused even where QEMU could save them, because the host's files do not return to the saved moment. */
-async function findBlockers(ports: EnginePorts, record: NodeRecord): Promise<Result<readonly string[]>> {
+export async function findMemoryBlockers(ports: EnginePorts, record: NodeRecord): Promise<Result<readonly string[]>> {
   const sources = record.spec.shares.map(({ host }) => host);
   if (sources.length > 0) return ok([`it shares ${sources.join(', ')} with the host`]);
   return ports.hypervisor.memoryBlockers(vmTarget(ports.layout, record));

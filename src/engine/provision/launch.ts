@@ -14,7 +14,7 @@ import {
 import type { Step, Variables } from '../../core/provision/model.ts';
 import type { Job, Selection } from '../../core/provision/progress.ts';
 import { findResult } from '../../core/provision/status.ts';
-import { macAddress } from '../../core/spec/devices.ts';
+import { type Nic, nodeMac } from '../../core/spec/devices.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import type { Secrets } from './preflight.ts';
 
@@ -166,9 +166,9 @@ async function findPrivateInterface(context: JobContext, record: NodeRecord): Pr
   return info.ok ? info.value.interfaces?.[macOf(context, record, 'private')] : undefined;
 }
 
-function macOf({ ports, state }: JobContext, { address }: NodeRecord, nic: 'private' | 'management'): string {
+function macOf({ ports, state }: JobContext, record: NodeRecord, nic: Nic): string {
   if (state.lab === null) throw new Error('the state has no lab');
-  return macAddress({ labId: state.lab.id, address, nic }, ports.identifiers.sha256);
+  return nodeMac(record, nic, { labId: state.lab.id, sha256: ports.identifiers.sha256 });
 }
 
 function stepVariables({ run }: JobContext, { name, env }: Step): Variables {

@@ -238,12 +238,12 @@ const fileProbes: { readonly [K in ActionKind]?: FileProbe } = {
   create_root_disk: (context) =>
     probeImage(context, labPaths.rootDisk(nodeDirectory(context)), (record) => ({
       sizeBytes: record.spec.rootDiskBytes,
-      base: record.image?.path ?? null,
+      base: record.origin?.rootLayer ?? record.image?.path ?? null,
     })),
   create_data_disk: (context) =>
     probeImage(context, labPaths.dataDisk(diskUuidOf(context)), (record) => ({
       sizeBytes: record.spec.disks.find((disk) => disk.id === diskIdOf(context))?.sizeBytes ?? 0,
-      base: null,
+      base: record.origin?.dataLayers[diskIdOf(context) ?? ''] ?? null,
     })),
   write_seed: (context) => probeAtomicFile(context, labPaths.seed(nodeDirectory(context))),
   create_firmware_vars: (context) => probeAtomicFile(context, labPaths.firmwareVars(nodeDirectory(context))),

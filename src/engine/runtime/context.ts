@@ -1,9 +1,12 @@
 // The context that each step receives, and helpers that locate a node's state, VM and guest.
 import type { NodeName, Uuid } from '../../core/base/primitives.ts';
+import type { FreezeInputs } from '../../core/copy/freeze.ts';
 import { fail, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { LabView } from '../../core/guest/setup.ts';
+import { inheritedKeys } from '../../core/guest/wake.ts';
 import type { ActionKind, ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
+import { type Nic, nodeMac } from '../../core/spec/devices.ts';
 import { shareSocket } from '../../core/spec/shares.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
@@ -37,6 +40,8 @@ export interface NodeContext {
   readonly portConflicts?: readonly Failure[] | undefined;
   /** The contents of user-data files, by SHA-256. */
   readonly userData: ReadonlyMap<string, Uint8Array>;
+  /** Where `freeze_node` puts its files. */
+  readonly freezing?: Freezing | undefined;
   /** Acts at the same instant as the other nodes, if the phase asks for that. Otherwise acts at once. */
   readonly together: Together;
   readonly signal: AbortSignal;
@@ -49,6 +54,11 @@ export interface StepInputs {
   readonly userData?: NodeContext['userData'];
   readonly forwards?: ReadonlyMap<NodeName, readonly PortForward[]>;
   readonly portConflicts?: ReadonlyMap<NodeName, readonly Failure[]>;
+  readonly freezing?: Freezing;
+}
+
+export interface Freezing extends Pick<FreezeInputs, 'contents' | 'loginKey'> {
+  readonly directory: string;
 }
 
 export interface HostPreflight {
@@ -94,6 +104,10 @@ export function getLab(context: Pick<NodeContext, 'session'>): LabRecord {
   return lab;
 }
 
+export function macOf(context: Pick<NodeContext, 'session' | 'ports'>, record: NodeRecord, nic: Nic): string {
+  return nodeMac(record, nic, { labId: getLab(context).id, sha256: context.ports.identifiers.sha256 });
+}
+
 /**
  * Identifies a node's VM to the backend. The process of a stopped VM is omitted: its exit is already proven, and it
  * could not be checked from another host or PID namespace.
@@ -115,7 +129,15 @@ export function vmTarget(layout: Layout, record: NodeRecord): VmTarget {
 /** Returns a node's SSH endpoint. Fails with `vm_not_running` if the node was never assigned a port. */
 export function guestTarget(record: NodeRecord): Result<GuestTarget> {
   if (record.sshPort === null) return fail(notRunning(null, record, 'recorded'));
-  return ok({ name: record.name, uuid: record.uuid, user: record.labSettings.envelope.user, port: record.sshPort });
+  const inherited = inheritedKeys(record);
+  return ok({
+    name: record.name,
+    uuid: record.uuid,
+    user: record.labSettings.envelope.user,
+    port: record.sshPort,
+    ...(record.origin && { instanceId: record.origin.instanceId }),
+    ...(inherited && { inheritedKey: `../${labPaths.frozenFile(inherited.loginKey)}` }),
+  });
 }
 
 /** Returns the virtiofsd socket of each share, in spec order. */

@@ -3,6 +3,7 @@ import type { Failure, Result } from '../../core/errors/result.ts';
 import type { ActionKind, Authorized, Action } from '../../core/plan/actions.ts';
 import type { Step, Running } from '../../core/state/permits.ts';
 import { claimStep } from '../../core/state/steps.ts';
+import { copyEffects } from '../steps/copy.ts';
 import { createEffects } from '../steps/create.ts';
 import { diskImportEffects } from '../steps/disk-import.ts';
 import { diskEffects } from '../steps/disks.ts';
@@ -27,6 +28,7 @@ const effects = {
   ...suspendEffects,
   ...guestEffects,
   ...snapshotEffects,
+  ...copyEffects,
 } satisfies { readonly [K in ActionKind]: Effect<K> };
 
 export type NodeStep = Step<Authorized<Action>>;

@@ -6,6 +6,7 @@ import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { Provisioning } from '../../core/provision/model.ts';
 import type { LabState } from '../../core/state/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
+import type { FrozenFiles } from '../../ports/frozen.ts';
 import type { Guest } from '../../ports/guest.ts';
 import type { Approver, Clock, EventSink, HostResources, Identifiers, Processes } from '../../ports/host.ts';
 import type { HostNetwork, LabSwitch } from '../../ports/network.ts';
@@ -26,6 +27,7 @@ export interface EnginePorts {
   readonly lockQueue: LockQueue;
   readonly nodeFiles: NodeFiles;
   readonly home: LabDirectory;
+  readonly frozen: FrozenFiles;
   readonly otherLabs: OtherLabs;
   readonly hypervisor: Hypervisor;
   readonly labSwitch: LabSwitch;

@@ -148,6 +148,7 @@ class Scheduler {
       forwards: forwards?.get(name) ?? [],
       plannedForwards: forwards ?? new Map(),
       portConflicts: portConflicts?.get(name),
+      freezing: this.#schedule.inputs.freezing,
       together,
       signal,
     };

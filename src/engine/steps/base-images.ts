@@ -1,8 +1,9 @@
 // Manages the base images that back root disks. A publisher may delete an image and a user may delete the cache, so
 // each lab keeps its own link or copy.
+import { neededFrozenFiles } from '../../core/copy/records.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths } from '../../core/image/records.ts';
-import type { ActionOf } from '../../core/plan/actions.ts';
+import { type ActionOf, type Action } from '../../core/plan/actions.ts';
 import type { ImageRecord, NodeRecord, LabState } from '../../core/state/model.ts';
 import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
@@ -63,36 +64,75 @@ export async function findBaseImage(ports: EnginePorts, image: ImageRecord): Pro
   return (await ports.nodeFiles.probe(labCopy)).kind === 'absent' ? recorded : inLab;
 }
 
-/** Points the root disk of a stopped node at the lab's base image. Precondition: the root disk passed inspection. */
+/** Points the root disk of a stopped node at the lab's base image or layer. Precondition: the root disk passed inspection. */
 export async function attachBaseImage(
   context: NodeContext,
   permit: Running<ActionOf<'start_vm' | 'grow_root_disk'>>,
 ): Promise<Result<void>> {
   const { ports } = context;
-  const { folder, image } = getNodeRecord(context);
+  const record = getNodeRecord(context);
+  const { folder, image } = record;
   if (image === null) return ok(undefined);
   const file = ports.layout.absolute(labPaths.rootDisk(folder));
-  const base = baseImagePath(ports, image.digest);
+  const base = rootBackingPath(ports, record, image);
   const info = await ports.hypervisor.inspectImage(file);
   if (!info.ok) return info;
   return info.value.backingFile === base ? ok(undefined) : ports.hypervisor.setBackingFile(permit, { file, base });
 }
 
-/** Deletes the base images that no other node instance uses. */
+/** Deletes the base images and frozen files that no other node instance uses. */
 export async function releaseBaseImages(
-  { ports, session }: NodeContext,
+  context: NodeContext,
   permit: Running<ActionOf<'remove_node_record' | 'remove_other_life'>>,
 ): Promise<Result<void>> {
-  const recorded = new Set(allInstances(session.state).map(({ folder }) => folder));
-  const directories = await ports.home.listNodeDirectories();
-  // A node that is missing from the state can still be adopted, and may need any of the images.
-  if (!directories.ok || directories.value.some(({ name }) => !recorded.has(`${labDirectories.nodes}/${name}`)))
-    return ok(undefined);
-  const others = allInstances(session.state).filter(({ uuid }) => uuid !== permit.uuid);
-  return ports.home.pruneBases(
+  if (await mayHaveOrphans(context)) return ok(undefined);
+  const released = await releaseFrozenFiles(context, permit);
+  if (!released.ok) return released;
+  const others = allInstances(context.session.state).filter(({ uuid }) => uuid !== permit.uuid);
+  return context.ports.home.pruneBases(
     permit,
     usedImages(others).map(({ digest }) => digest),
   );
+}
+
+/** A node that is missing from the state can still be adopted, and may need any of the files. */
+async function mayHaveOrphans({ ports, session }: NodeContext): Promise<boolean> {
+  const recorded = new Set(allInstances(session.state).map(({ folder }) => folder));
+  const directories = await ports.home.listNodeDirectories();
+  return !directories.ok || directories.value.some(({ name }) => !recorded.has(`${labDirectories.nodes}/${name}`));
+}
+
+/** Deletes the lab's links to the frozen files that it no longer needs. Keeps all of them if a disk cannot be read. */
+export async function releaseFrozenFiles(context: NodeContext, permit: Running<Action>): Promise<Result<void>> {
+  const { frozen, home, hypervisor, layout, nodeFiles } = context.ports;
+  const listed = await frozen.list();
+  const needed = new Set(allInstances(context.session.state).flatMap(neededFrozenFiles));
+  if (!listed.ok || listed.value.every((name) => needed.has(name))) return ok(undefined);
+  const disks = await home.diskFiles();
+  if (!disks.ok || (await mayHaveOrphans(context))) return ok(undefined);
+  // A data disk can pass to another instance or be missing from the state, so the disk itself names its layer.
+  for (const file of disks.value.map((disk) => layout.absolute(disk))) {
+    const image = await hypervisor.inspectImage(file);
+    if (image.ok) needed.add(image.value.backingFile?.split('/').at(-1) ?? '');
+    else if ((await nodeFiles.probe(file)).kind !== 'absent') return ok(undefined);
+  }
+  return frozen.remove(
+    permit,
+    listed.value.filter((name) => !needed.has(name)),
+  );
+}
+
+export function frozenPath({ layout }: Pick<EnginePorts, 'layout'>, name: string): string {
+  return layout.absolute(labPaths.frozenFile(name));
+}
+
+/** The file on which a node's root disk is an overlay. */
+export function rootBackingPath(
+  ports: Pick<EnginePorts, 'layout'>,
+  { origin }: NodeRecord,
+  image: ImageRecord,
+): string {
+  return origin === undefined ? baseImagePath(ports, image.digest) : frozenPath(ports, origin.rootLayer);
 }
 
 export function baseImagePath({ layout }: Pick<EnginePorts, 'layout'>, digest: string): string {

@@ -2,14 +2,15 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cloudInitFiles, type GuestSeed, seedLabel } from '../../core/guest/cloud-init.ts';
 import { buildFat12Volume } from '../../core/guest/fat12.ts';
-import { macAddress } from '../../core/spec/devices.ts';
 import { loginUid } from '../../core/spec/spec.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import { instanceIdOf } from '../../core/state/origin.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { encodeNodeFile } from '../../core/state/serialize.ts';
 import { firmwareMissing } from '../inspect/firmware.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
-import { getLab, type Effect, type NodeContext, getNodeRecord } from '../runtime/context.ts';
-import { baseImagePath } from './base-images.ts';
+import { getLab, type Effect, type NodeContext, getNodeRecord, macOf } from '../runtime/context.ts';
+import { frozenPath, rootBackingPath } from './base-images.ts';
 import { orDiskFull } from './disks.ts';
 
 /** Writes node.json first, so that the node directory can be identified even if the state is lost. */
@@ -28,7 +29,7 @@ const createHostKey: Effect<'create_host_key'> = async (context, permit) => {
   return created.ok ? ok({ outputs: { publicKey: created.value } }) : created;
 };
 
-/** Creates the root disk as an overlay on the verified, read-only base image. */
+/** Creates the root disk as an overlay on the verified, read-only base image, or on the layer of a copy. */
 const createRootDisk: Effect<'create_root_disk'> = async (context, permit) => {
   const record = getNodeRecord(context);
   if (record.image === null) {
@@ -37,18 +38,26 @@ const createRootDisk: Effect<'create_root_disk'> = async (context, permit) => {
     );
   }
   const file = context.ports.layout.absolute(labPaths.rootDisk(record.folder));
-  const base = baseImagePath(context.ports, record.image.digest);
+  const base = rootBackingPath(context.ports, record, record.image);
   const overlay = { file, base, sizeBytes: record.spec.rootDiskBytes };
   const created = await orDiskFull(context, file, await context.ports.hypervisor.createOverlay(permit, overlay));
   return created.ok ? ok({ outputs: { virtualSizeBytes: created.value.virtualSizeBytes } }) : created;
 };
 
 const createDataDisk: Effect<'create_data_disk'> = async (context, permit) => {
-  const spec = getNodeRecord(context).spec.disks.find((disk) => disk.id === permit.disk);
+  const { hypervisor } = context.ports;
+  const record = getNodeRecord(context);
+  const spec = record.spec.disks.find((disk) => disk.id === permit.disk);
   if (spec === undefined) throw new Error(`no disk ${permit.disk} in the spec of ${context.name}`);
   const file = context.ports.layout.absolute(labPaths.dataDisk(permit.diskUuid));
   const disk = { file, sizeBytes: spec.sizeBytes };
-  const created = await orDiskFull(context, file, await context.ports.hypervisor.createDisk(permit, disk));
+  const layer = record.origin?.dataLayers[spec.id];
+  // The name is relative, because nothing points a retained disk at its layer after the lab directory has moved.
+  const result =
+    layer === undefined
+      ? await hypervisor.createDisk(permit, disk)
+      : await hypervisor.createOverlay(permit, { ...disk, base: `../${labPaths.frozenFile(layer)}` });
+  const created = await orDiskFull(context, file, result);
   return created.ok ? ok({ outputs: { virtualSizeBytes: created.value.virtualSizeBytes } }) : created;
 };
 
@@ -69,45 +78,56 @@ const writeSeed: Effect<'write_seed'> = async (context, permit) => {
 };
 
 async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
-  const { layout, nodeFiles, guest, identifiers } = context.ports;
+  const { layout, nodeFiles, guest, resources } = context.ports;
   const record = getNodeRecord(context);
-  const { id } = getLab(context);
+  const { origin } = record;
   const { envelope } = record.labSettings;
   const loginKey = await guest.loginKey();
   if (!loginKey.ok) return loginKey;
   const hostKey = await nodeFiles.readHostKey(layout.absolute(labPaths.hostKey(record.uuid)));
   if (!hostKey.ok) return hostKey;
-  const macOf = (nic: 'management' | 'private') =>
-    macAddress({ labId: id, address: record.address, nic }, identifiers.sha256);
+  const userData = await readUserData(context, record);
+  if (!userData.ok) return userData;
+  const uid = origin === undefined ? loginUid(envelope, resources.uid()) : origin.loginUid;
   return ok({
-    uuid: record.uuid,
+    uuid: instanceIdOf(record),
     hostname: record.name,
-    login: { user: envelope.user, uid: loginUid(envelope, context.ports.resources.uid()), publicKey: loginKey.value },
+    login: { user: envelope.user, uid, publicKey: loginKey.value },
     hostKey: hostKey.value,
-    managementMac: macOf('management'),
-    userData: requireUserData(context, record.spec.userDataSha256),
-    privateNetwork: { mac: macOf('private'), address: record.address },
+    managementMac: macOf(context, record, 'management'),
+    userData: userData.value,
+    privateNetwork: { mac: macOf(context, record, 'private'), address: record.address },
+    ...(origin && { revokedKeys: origin.revokedKeys }),
   });
 }
 
-function requireUserData({ userData, name }: NodeContext, sha256: string | null): Uint8Array | null {
-  if (sha256 === null) return null;
-  const bytes = userData.get(sha256);
-  if (bytes === undefined) throw new Error(`preflight let ${name} pass without its user data`);
-  return bytes;
+async function readUserData(context: NodeContext, { origin, spec }: NodeRecord): Promise<Result<Uint8Array | null>> {
+  if (typeof origin?.userData === 'string')
+    return context.ports.frozen.read(frozenPath(context.ports, origin.userData));
+  if (spec.userDataSha256 === null || origin !== undefined) return ok(null);
+  const bytes = context.userData.get(spec.userDataSha256);
+  if (bytes === undefined) throw new Error(`preflight let ${context.name} pass without its user data`);
+  return ok(bytes);
+}
+
+/** A copy starts with the variables of its source. */
+function varsTemplate({ host, ports }: NodeContext, { origin }: NodeRecord): Result<string> {
+  if (typeof origin?.firmwareVars === 'string') return ok(frozenPath(ports, origin.firmwareVars));
+  if (host === null) throw new Error('a node is created only after preflight');
+  const template = host.features.firmwares[0]?.varsTemplate;
+  return template === undefined ? fail(firmwareMissing(host.features)) : ok(template);
 }
 
 /** Gives the node its own UEFI variable store, in which the guest saves its boot entries. */
 const createFirmwareVars: Effect<'create_firmware_vars'> = async (context, permit) => {
-  if (context.host === null) throw new Error('a node is created only after preflight');
-  const template = context.host.features.firmwares[0]?.varsTemplate;
-  if (template === undefined) return fail(firmwareMissing(context.host.features));
+  const template = varsTemplate(context, getNodeRecord(context));
+  if (!template.ok) return template;
   const file = context.ports.layout.absolute(labPaths.firmwareVars(getNodeRecord(context).folder));
   const existing = await context.ports.nodeFiles.probe(file);
   // The store gets its name only when it is complete, so a retry can use it.
   if (existing.kind === 'file') return ok({});
   if (existing.kind === 'other') return fail(failure('foreign_file', { path: file, kind: existing.what }));
-  const result = await context.ports.hypervisor.createFirmwareVars(permit, file, template);
+  const result = await context.ports.hypervisor.createFirmwareVars(permit, file, template.value);
   const created = await orDiskFull(context, file, result);
   return created.ok ? ok({}) : created;
 };

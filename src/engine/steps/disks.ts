@@ -10,7 +10,7 @@ import {
   type SetupResult,
 } from '../../core/guest/results.ts';
 import { isWarningOf } from '../../core/guest/warnings.ts';
-import { findBackingChainProblem, type ImageInfo } from '../../core/image/facts.ts';
+import { findBackingChainProblem, type ImageInfo, findDataChainProblem } from '../../core/image/facts.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { diskSerial } from '../../core/spec/devices.ts';
 import {
@@ -25,7 +25,7 @@ import {
 import type { DiskSpec } from '../../core/spec/spec.ts';
 import { type NodeRecord, recordEvent } from '../../core/state/model.ts';
 import { updateNode } from '../../core/state/nodes.ts';
-import { labPaths } from '../../core/state/paths.ts';
+import { labPaths, labDirectories } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
 import type { Resource, DataDisk } from '../../core/state/resources.ts';
 import { inspectDataDisk } from '../inspect/disks.ts';
@@ -219,18 +219,19 @@ export async function inspectDisks(context: InspectionContext, record: NodeRecor
   return failures.length === 0 ? ok(undefined) : fail(...failures);
 }
 
-/** Fails with `image_chain_broken` if the root disk is corrupt or refers to any file other than its base image. */
+/** Fails with `image_chain_broken` if the root disk is corrupt or refers to any file other than its base image or layer. */
 export async function inspectRootDisk(
   { name: node, ports }: InspectionContext,
-  { folder, image }: Pick<NodeRecord, 'folder' | 'image'>,
+  { folder, image, origin }: Pick<NodeRecord, 'folder' | 'image' | 'origin'>,
 ): Promise<Result<void>> {
   const info = await ports.hypervisor.inspectImage(ports.layout.absolute(labPaths.rootDisk(folder)));
   if (!info.ok) return info;
-  const problem = info.value.corrupt ? 'is marked corrupt' : findBackingChainProblem(info.value, image?.path ?? null);
+  const base = origin?.rootLayer ?? image?.path ?? null;
+  const problem = info.value.corrupt ? 'is marked corrupt' : findBackingChainProblem(info.value, base);
   return problem === null ? ok(undefined) : fail(failure('image_chain_broken', { node, problem, remedy: null }));
 }
 
-/** A data disk must be standalone and not corrupt. Disks never shrink, so a smaller image means a replaced file. */
+/** A data disk must not be corrupt or refer to a foreign file. Disks never shrink, so a smaller image means a replaced file. */
 async function checkDataDisk(
   { name: node, ports }: InspectionContext,
   { spec }: NodeRecord,
@@ -265,7 +266,7 @@ export async function evaluateGuestDisks(
     if (resource === undefined) return [];
     const image = await hypervisor.inspectImage(layout.absolute(resource.file));
     const problem = image.ok
-      ? findReformatBlocker(resource, proof, image.value)
+      ? findReformatBlocker(context, resource, proof, image.value)
       : 'its image on the host cannot be read';
     return [{ disk: resource.disk, proof: problem === null ? proof : null, problem }];
   });
@@ -273,8 +274,13 @@ export async function evaluateGuestDisks(
   return { findings: (await Promise.all(findings)).flat(), mounted };
 }
 
-function findReformatBlocker(resource: Resource, proof: string, info: ImageInfo): string | null {
-  const problem = findBackingChainProblem(info, null);
+function findReformatBlocker(
+  { ports }: NodeContext,
+  resource: Resource,
+  proof: string,
+  info: ImageInfo,
+): string | null {
+  const problem = findDataChainProblem(info, ports.layout.absolute(labDirectories.bases));
   return problem === null ? reformatBlocker(resource, proof, info.snapshots) : `its image on the host ${problem}`;
 }
 

@@ -19,10 +19,10 @@ import {
   setupOutputs,
   unfinishedStages,
   fileOnlyStages,
+  type OwnKeys,
 } from '../../core/guest/setup.ts';
 import { ignoreKeptClock, isReseedDue, keptClockOutputs } from '../../core/guest/wake.ts';
 import { isWarningOf, storedWarning } from '../../core/guest/warnings.ts';
-import { macAddress } from '../../core/spec/devices.ts';
 import {
   type GuestRecord,
   type GuestStage,
@@ -37,10 +37,11 @@ import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, Scrip
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { shareServerWarnings } from '../inspect/shares.ts';
 import { observeNodes } from '../inspect/vms.ts';
-import { getLab, type Effect, guestTarget, type NodeContext, getNodeRecord } from '../runtime/context.ts';
+import { getLab, type Effect, guestTarget, type NodeContext, getNodeRecord, macOf } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
 import { evaluateGuestDisks } from './disks.ts';
 import { waitForGuestWithWatchdog } from './guest-session.ts';
+import { finishRekey, loadOwnKeys } from './rekey.ts';
 
 /** The stages that give the control node the names, addresses and host keys of its peers. */
 const peerStages: readonly GuestStage[] = ['names', 'control'];
@@ -61,6 +62,7 @@ interface SetupOutcome {
   readonly stages: { readonly [S in GuestStage]?: 'ok' | 'limited' };
   /** False if the guest's marker file could not be updated. */
   readonly markerWritten: boolean;
+  readonly rekeyed?: boolean;
   readonly warnings: readonly string[];
   /** The mount points that were mounted despite a warning. */
   readonly usable?: readonly string[];
@@ -79,18 +81,22 @@ interface SetupResult {
  * Waits until the guest responds over SSH with the pinned host key and the expected instance ID, then runs setup. A
  * failed stage only warns, because a reachable guest is usable.
  */
-const setUpGuest: Effect<'set_up_guest'> = async (context) => {
+const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate) => {
   const pinned = await context.ports.guest.pinHostKeys(hostKeyEntries(context.session.state));
   if (!pinned.ok) return pinned;
   const record = getNodeRecord(context);
   const target = guestTarget(record);
   if (!target.ok) return target;
-  const job = createSetupJob(context, target.value.user);
+  const keys = await loadOwnKeys(context);
+  if (!keys.ok) return keys;
+  const job = createSetupJob(context, target.value.user, keys.value);
   const ready = await waitAndRunSetup(context, target.value, job.work);
   if (!ready.ok) return ready;
   const result = await job.finish(ready.value);
   if (!result.ok) return result;
   const { desired, outcome } = result.value;
+  const rekeyed = await finishRekey(context, permit, recordUpdate, outcome);
+  if (!rekeyed.ok) return rekeyed;
   // The script reseeds first. If it did not run to its end, the reseed stays due.
   const isSeedDelivered = isReseedDue(record) && ready.value.scriptResult?.ok === true;
   const { instanceId, possibleCpus, hasMemoryDriver, kernel, login } = ready.value.info;
@@ -112,8 +118,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context) => {
 };
 
 function interfaceOutputs(context: NodeContext, { interfaces }: GuestInfo): { readonly privateInterface?: string } {
-  const nic = { labId: getLab(context).id, address: getNodeRecord(context).address, nic: 'private' } as const;
-  const privateInterface = interfaces?.[macAddress(nic, context.ports.identifiers.sha256)];
+  const privateInterface = interfaces?.[macOf(context, getNodeRecord(context), 'private')];
   return privateInterface === undefined ? {} : { privateInterface };
 }
 
@@ -159,7 +164,7 @@ interface SetupJob {
  * Runs setup in the SSH session that detects readiness. The script input is built only at that point, so that it
  * includes any peer host keys created during the wait.
  */
-function createSetupJob(context: NodeContext, user: string): SetupJob {
+function createSetupJob(context: NodeContext, user: string, keys: OwnKeys | undefined): SetupJob {
   const { clock, identifiers } = context.ports;
   const record = getNodeRecord(context);
   let prepared: (PreparedSetup & Omit<SetupResult, 'outcome'>) | null = null;
@@ -176,7 +181,7 @@ function createSetupJob(context: NodeContext, user: string): SetupJob {
         prepared = {
           readyAt,
           desired,
-          ...(await prepareSetup(context, user, { desired, guestInfo, seed }, guestStages)),
+          ...(await prepareSetup(context, user, { desired, guestInfo, seed, keys }, guestStages)),
         };
         return prepared.input;
       },
@@ -200,15 +205,16 @@ interface PreparedSetup {
 interface SetupRequest {
   readonly desired: DesiredSetup;
   readonly guestInfo: GuestInfo;
-  /** With a seed, the script runs even if no stage is unfinished. */
+  /** With a seed or keys, the script runs even if no stage is unfinished. */
   readonly seed?: string | undefined;
+  readonly keys?: OwnKeys | undefined;
 }
 
 /** Builds the script input for the requested stages that are unfinished according to the guest's status. */
 async function prepareSetup(
   context: NodeContext,
   user: string,
-  { desired, guestInfo, seed }: SetupRequest,
+  { desired, guestInfo, seed, keys }: SetupRequest,
   requested: readonly GuestStage[],
 ): Promise<PreparedSetup> {
   const observed = ignoreKeptClock(getNodeRecord(context), guestInfo);
@@ -217,7 +223,7 @@ async function prepareSetup(
   const completedStages: SetupOutcome['stages'] = Object.fromEntries(done.map((stage) => [stage, 'ok'] as const));
   const unchanged = { stages: completedStages, markerWritten: true, warnings: [], repairs: [], disks: null };
   const pending = unfinished.filter((stage) => requested.includes(stage));
-  if (pending.length === 0 && seed === undefined && guestInfo.marker?.specHash === desired.specHash)
+  if (pending.length === 0 && (seed ?? keys) === undefined && guestInfo.marker?.specHash === desired.specHash)
     return { input: null, baseline: unchanged };
   const key = await loadControlKey(context, desired);
   // Accessing a share whose server has exited blocks forever, so skip that stage until the VM is restarted.
@@ -233,6 +239,7 @@ async function prepareSetup(
     {
       user,
       seed,
+      keys,
       clockAheadSeconds: observed.clockAheadSeconds,
       controlKey: key.kind === 'loaded' ? encodeKey(key.key) : null,
       blankDisks: run.includes('disks') ? await findBlankDisks(context) : [],
@@ -312,6 +319,7 @@ async function parseOutcome(
       ...(output.unseeded ? [unseededWarning] : []),
     ],
     usable: output.usable,
+    rekeyed: output.rekeyed === true,
     repairs: [...(filesRewritten ? expectedRepairs : []), ...repairs.map(({ stage, text }) => `${stage}: ${text}`)],
     disks: stages.disks === undefined ? null : await evaluateGuestDisks(context, output),
   });
@@ -328,7 +336,7 @@ function recordSetup(context: NodeContext, { readyAt, desired, outcome }: SetupR
   return (record: NodeRecord): NodeRecord => ({
     ...(outcome.disks === null ? record : recordDiskObservations(record, outcome.disks)),
     guest: {
-      instanceId: record.uuid,
+      instanceId: desired.uuid,
       readyAt,
       guestSpecHash: outcome.markerWritten ? desired.specHash : (record.guest?.guestSpecHash ?? desired.specHash),
       stages: outcome.stages,
@@ -394,7 +402,7 @@ async function updateControlNode(context: NodeContext, record: NodeRecord): Prom
   const { info: observed } = ready.value;
   const { state } = context.session;
   const wanted = desiredSetup(record, { state, lab: appliedLab(state), sha256: identifiers.sha256 });
-  const specHash = observed.marker?.uuid === record.uuid ? observed.marker.specHash : null;
+  const specHash = observed.marker?.uuid === wanted.uuid ? observed.marker.specHash : null;
   if (specHash === null) return warnKeysNotSent(context, 'the guest is not set up');
   // Only some stages run, so the marker must keep its spec hash.
   const desired = { ...wanted, specHash: specHash as typeof wanted.specHash };

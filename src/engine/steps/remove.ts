@@ -9,7 +9,7 @@ import type { Running } from '../../core/state/permits.ts';
 import type { RemoveFileAction } from '../../ports/state.ts';
 import { type Effect, type NodeContext, getNodeRecord, shareSockets } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
-import { releaseBaseImages } from './base-images.ts';
+import { releaseBaseImages, releaseFrozenFiles } from './base-images.ts';
 import { releaseHostResources } from './power.ts';
 
 const done: Result<StepUpdate> = ok({});
@@ -68,7 +68,8 @@ const retainDataDisk: Effect<'retain_data_disk'> = async (context, permit, recor
 
 const removeRetainedDisk: Effect<'remove_retained_disk'> = async (context, permit) => {
   const removed = await removeFiles(context, permit, [labPaths.dataDisk(permit.diskUuid)]);
-  return removed.ok ? ok({ change: (state) => applyRemoval(state, permit) }) : removed;
+  const released = removed.ok ? await releaseFrozenFiles(context, permit) : removed;
+  return released.ok ? ok({ change: (state) => applyRemoval(state, permit) }) : released;
 };
 
 const eraseLabDirectory: Effect<'erase_home'> = async (context, permit) => {

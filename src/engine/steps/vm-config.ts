@@ -1,7 +1,7 @@
 // Builds the VM configuration that the backend launches.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { tapName } from '../../core/network/bridge.ts';
-import { diskSerial, macAddress, multicastGroup } from '../../core/spec/devices.ts';
+import { diskSerial, multicastGroup } from '../../core/spec/devices.ts';
 import { shareTag, recordedShareTransport } from '../../core/spec/shares.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -9,7 +9,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import { requestedSpec } from '../../core/state/resize.ts';
 import type { PrivateTransport, VmConfig } from '../../ports/backend.ts';
 import { selectFirmware } from '../inspect/firmware.ts';
-import { getLab, type NodeContext, shareSockets } from '../runtime/context.ts';
+import { getLab, type NodeContext, shareSockets, macOf } from '../runtime/context.ts';
 
 /** Combines a node's state with the preflight results. */
 export async function buildVmConfig(context: NodeContext, record: NodeRecord): Promise<Result<VmConfig>> {
@@ -22,14 +22,12 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
   }
   const { features } = context.host;
   const accelerator = selectAccelerator(context, record) ?? context.host.accelerator;
-  const { layout, identifiers, hypervisor, resources } = context.ports;
+  const { layout, hypervisor, resources } = context.ports;
   const spec = requestedSpec(record);
   const hostSize = { hostCpus: resources.cpus(), hostMemoryBytes: resources.memory().totalBytes };
   const firmware = await selectFirmware(context.ports, record, features);
   if (!firmware.ok) return firmware;
-  const labId = getLab(context).id;
-  const macOf = (nic: 'management' | 'private') =>
-    macAddress({ labId, address: record.address, nic }, identifiers.sha256);
+
   return ok({
     ...spec,
     ...hypervisor.hotplugLimits({ ...spec, ...hostSize, arch: machine.arch, features }),
@@ -43,9 +41,9 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
     shares: buildShares(context, record),
     seed: layout.absolute(labPaths.seed(record.folder)),
     firmware: firmware.value,
-    management: { mac: macOf('management'), sshPort, forwards: context.forwards },
+    management: { mac: macOf(context, record, 'management'), sshPort, forwards: context.forwards },
     privateNetwork: {
-      mac: macOf('private'),
+      mac: macOf(context, record, 'private'),
       ...buildTransport(
         context,
         record,

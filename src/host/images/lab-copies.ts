@@ -21,7 +21,11 @@ export function isBaseImageName(name: string): boolean {
 export async function storeBase(layout: LabLayout, digest: string, source: string): Promise<Result<void>> {
   const file = layout.absolute(labPaths.baseImage(digest));
   const created = await ensureDirectory(dirname(file), { within: layout.absolute('.') });
-  if (!created.ok) return created;
+  return created.ok ? linkImmutable(layout.cache, source, file) : created;
+}
+
+/** Atomically makes `file` a hard link to `source`, or else a copy. Its directory must exist. */
+export async function linkImmutable(cache: string, source: string, file: string): Promise<Result<void>> {
   const tempFile = `${file}.${randomUUID()}`;
   try {
     // A hard link to a symlink would not keep the data.
@@ -30,11 +34,11 @@ export async function storeBase(layout: LabLayout, digest: string, source: strin
       await link(real, tempFile).catch(() => copyDurably(real, tempFile));
       await rename(tempFile, file);
     };
-    await keepVerified(layout.cache, digest, store);
+    await changeLinks(cache, file, store);
     await syncDirectory(dirname(file));
     return ok(undefined);
   } catch (error) {
-    return fail(fileFailure(error, { path: file, doing: `copy the base image from ${source}` }));
+    return fail(fileFailure(error, { path: file, doing: `copy it from ${source}` }));
   } finally {
     await rm(tempFile, { force: true }).catch(() => undefined);
   }
@@ -50,13 +54,23 @@ export async function pruneBases(layout: LabLayout, usedDigests: readonly string
   const used = new Set(usedDigests.map((digest) => layout.absolute(labPaths.baseImage(digest))));
   for (const path of names.value.filter(isBaseImageName).map((name) => join(directory, name))) {
     try {
-      if (!used.has(path)) await keepVerified(layout.cache, digestOf(path), () => rm(path, { force: true }));
+      if (!used.has(path)) await unlinkImmutable(layout.cache, path);
     } catch (error) {
       return fail(fileFailure(error, { path, doing: 'delete it' }));
     }
   }
   await rmdir(directory).catch(() => undefined);
   return ok(undefined);
+}
+
+/** Throws the system error. */
+export function unlinkImmutable(cache: string, file: string): Promise<void> {
+  return changeLinks(cache, file, () => rm(file, { force: true }));
+}
+
+/** A changed link count would otherwise make the cache hash its image again. */
+function changeLinks(cache: string, file: string, change: () => Promise<void>): Promise<void> {
+  return isBaseImageName(basename(file)) ? keepVerified(cache, digestOf(file), change) : change();
 }
 
 function digestOf(baseImage: string): string {

@@ -20,6 +20,7 @@ import {
   refuseSymlinks,
   removeKnownDirectory,
 } from '../files/fs.ts';
+import { isFrozenEntry, listFrozenFiles, removeFrozenFiles } from '../images/frozen-files.ts';
 import { isBaseImageName, storeBase, pruneBases } from '../images/lab-copies.ts';
 import { ignoreFileName } from './git-ignore.ts';
 import { truncateLog } from './logs.ts';
@@ -197,7 +198,9 @@ async function eraseLabDirectory(layout: Pick<Layout, 'absolute' | 'cache'>, soc
     const removed = await removeKnownDirectory(directory, isKnown);
     if (!removed.ok) return removed;
   }
-  const pruned = await pruneBases(layout, []);
+  const frozen = await listFrozenFiles(layout);
+  const released = frozen.ok ? await removeFrozenFiles(layout, frozen.value) : frozen;
+  const pruned = released.ok ? await pruneBases(layout, []) : released;
   if (!pruned.ok) return pruned;
   await rmdir(sockets).catch(() => undefined);
   await removeWaitQueue(layout.absolute(labDirectories.waiting));
@@ -245,7 +248,7 @@ function isKeyFile(name: string): boolean {
 const directoriesAllowingUnknownFiles: readonly ErasableDirectory[] = [
   { directory: '', isKnown: (name) => name === ignoreFileName || Object.values<string>(labDirectories).includes(name) },
   { directory: labDirectories.state, isKnown: (name) => isVersionFile(name) || isAuxiliaryStateFile(name) },
-  { directory: labDirectories.bases, isKnown: isBaseImageName },
+  { directory: labDirectories.bases, isKnown: (name) => isBaseImageName(name) || isFrozenEntry(name) },
   { directory: labDirectories.waiting, isKnown: isTicketName },
 ];
 

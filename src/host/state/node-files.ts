@@ -1,7 +1,7 @@
 // Creates, inspects and deletes a node's host files: metadata, host key, seed and sockets. Also checks share sources.
 import type { BigIntStats } from 'node:fs';
-import { lstat } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
+import { lstat, unlink } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import type { Instant } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionKind } from '../../core/plan/actions.ts';
@@ -19,6 +19,7 @@ import {
   refuseSymlinks,
   removeKnownDirectory,
   removeIfKind,
+  listDirectory,
 } from '../files/fs.ts';
 import { ensureKeyPair } from '../ssh/keys.ts';
 
@@ -119,9 +120,24 @@ async function removeWithCompanions(layout: Layout, file: string, kind: ActionKi
 
 async function removeNodeDirectory(layout: Layout, directory: string): Promise<Result<void>> {
   const checked = await refuseSymlinks(layout.home, [directory]);
-  return checked.ok
+  const unlinked = checked.ok ? await unlinkSharedFiles(directory) : checked;
+  return unlinked.ok
     ? removeKnownDirectory(directory, (name) => disposableNames.includes(name) || isSavedVmFile(name))
-    : checked;
+    : unlinked;
+}
+
+/** Copies of the node link to its saved files. Any other file with a second link is foreign. */
+async function unlinkSharedFiles(directory: string): Promise<Result<void>> {
+  const names = await listDirectory(directory);
+  if (!names.ok) return names;
+  for (const path of names.value.filter(isSavedVmFile).map((name) => join(directory, name))) {
+    try {
+      if ((await lstat(path)).isFile()) await unlink(path);
+    } catch (error) {
+      return fail(fileFailure(error, { path, doing: 'delete it' }));
+    }
+  }
+  return ok(undefined);
 }
 
 /** Keeps the socket directory, because another VM of the lab may be about to use it. */

@@ -9,6 +9,7 @@ import { deleteSnapshot } from '../../../src/engine/commands/snapshot.ts';
 import { restoreSnapshot } from '../../../src/engine/commands/snapshot-restore.ts';
 import { saveSnapshot } from '../../../src/engine/commands/snapshot-save.ts';
 import { modelFeatures } from '../../fakes/model-hypervisor.ts';
+import { copyInto, freeze, otherLab, sendFrozen } from '../../unit/engine/copy.ts';
 import { bringUp, type Lab, oneNode, stateRequest, twoNodes, upRequest, valueOf } from '../../unit/engine/lab.ts';
 
 /** A command to kill on the model host. Each mutating command needs one entry. */
@@ -34,6 +35,20 @@ const nothing = () => Promise.resolve();
 
 const labSnapshot = { ...stateRequest(), name: 'base', diskOnly: false };
 
+const complete = async (running) => {
+  const result = await running;
+  return result.ok ? ok({ status: 'complete' }) : result;
+};
+
+/** The model cases share this description, because the source is always the same. */
+let frozenSource;
+
+async function receiveFrozen(it: Lab): Promise<void> {
+  const source = otherLab();
+  await bringUp(source, twoNodes);
+  frozenSource = await sendFrozen(source, it);
+}
+
 export const modelCases: readonly ModelCase[] = [
   { name: 'up', before: nothing, run: (ports) => converge(ports, upRequest(twoNodes)) },
   {
@@ -41,6 +56,24 @@ export const modelCases: readonly ModelCase[] = [
     before: async (it) => {
       await bringUp(it, twoNodes);
       await stop(it.ports, stateRequest());
+    },
+    run: (ports) => start(ports, stateRequest()),
+  },
+  { name: 'freeze', before: (it) => bringUp(it, twoNodes), run: (ports) => complete(freeze(ports)) },
+  {
+    name: 'freeze a snapshot',
+    before: async (it) => {
+      await bringUp(it, twoNodes);
+      await saveSnapshot(it.ports, labSnapshot);
+    },
+    run: (ports) => complete(freeze(ports, { snapshot: 'base' })),
+  },
+  { name: 'copy', before: receiveFrozen, run: (ports) => copyInto(ports, frozenSource), finished: ['lab_not_empty'] },
+  {
+    name: 'first start of a copy',
+    before: async (it) => {
+      await receiveFrozen(it);
+      valueOf(await copyInto(it.ports, frozenSource));
     },
     run: (ports) => start(ports, stateRequest()),
   },

@@ -1,0 +1,78 @@
+# shellcheck shell=dash
+# Gives a copied guest its own host key and login key. Safe to repeat: the host accepts either set until this succeeds.
+
+# replace_keys USER. Input lines:
+#   login TYPE KEY           the login key to authorize
+#   host BASE64 TYPE KEY     the private and the public host key
+#   revoked TYPE KEY         a login key of an earlier lab
+replace_keys() {
+  local user="$1" keyword value login_key='' host_key='' revoked_keys=''
+  while read -r keyword value; do
+    case $keyword in
+      login) login_key=$value ;;
+      host) host_key=$value ;;
+      revoked) revoked_keys=$revoked_keys${value#* }$NL ;;
+    esac
+  done
+  replace_host_key "${host_key%% *}" "${host_key#* }" && replace_login_key "$user" "$login_key" "$revoked_keys"
+}
+
+replace_login_key() {
+  local user="$1" login_key="$2" revoked_keys="$3" owner file other_keys='' line word
+  find_account "$user"
+  owner=${REPLY%% *} file=${REPLY#* }/.ssh/authorized_keys
+  [ -f "$file" ] || return 1
+  while IFS= read -r line || [ -n "$line" ]; do
+    set -f
+    for word in ${line%"$CR"}; do
+      case $NL$revoked_keys${login_key#* }$NL in *"$NL$word$NL"*) line='' ;; esac
+    done
+    set +f
+    [ -z "$line" ] || other_keys=$other_keys$line$NL
+  done <"$file"
+  write_file "$file" 600 "$owner" "$login_key$NL$other_keys"
+}
+
+# replace_host_key PRIVATE_BASE64 PUBLIC_KEY. A guest that has booted from its own seed has the key already.
+replace_host_key() {
+  local file=/etc/ssh/ssh_host_ed25519_key private_key type='' key=''
+  private_key=$(printf '%s\n' "$1" | base64 -d) || return 1
+  if [ -f /etc/dropbear/seed_key ]; then
+    replace_dropbear_key "$private_key$NL"
+    return
+  fi
+  [ ! -f "$file.pub" ] || read -r type key _ <"$file.pub"
+  [ "$type $key" != "$2" ] || return 0
+  # The public key is last, because it shows that the work is done.
+  write_file "$file" 600 0:0 "$private_key$NL" && reload_sshd && write_file "$file.pub" 644 0:0 "$2$NL"
+}
+
+# Before OpenSSH 9.8, which added sshd-session, the server reads its keys for each connection.
+reload_sshd() {
+  [ -e /usr/lib/openssh/sshd-session ] || [ -e /usr/libexec/openssh/sshd-session ] || [ -e /usr/lib/ssh/sshd-session ] || return 0
+  restart_server HUP /run/sshd.pid
+}
+
+# The mini image converts the key of its seed for Dropbear, which since 2022.82 reads it for each connection.
+replace_dropbear_key() {
+  local directory=/etc/dropbear
+  ! has_text $directory/seed_key "$1" || return 0
+  write_file "$WORK_DIR/host_key" 600 0:0 "$1" &&
+    (umask 077 && dropbearconvert openssh dropbear "$WORK_DIR/host_key" $directory/host_key.new) &&
+    mv -f $directory/host_key.new $directory/host_key || return 1
+  case $(dropbear -V 2>&1) in *v201* | *v2020*) restart_server TERM /run/dropbear.pid || return 1 ;; esac
+  write_file $directory/seed_key 600 0:0 "$1"
+}
+
+# restart_server SIGNAL PID_FILE: waits up to 30 s until the server listens again, which it shows by writing the file.
+restart_server() {
+  local signal="$1" pid_file="$2" pid attempts=300
+  # Without a listening server, each connection starts a new one.
+  [ -f "$pid_file" ] || return 0
+  read -r pid <"$pid_file" && rm -f "$pid_file" && kill -"$signal" "$pid" || return 1
+  until [ -s "$pid_file" ]; do
+    attempts=$((attempts - 1))
+    [ "$attempts" -gt 0 ] || return 1
+    sleep 0.1
+  done
+}

@@ -1,0 +1,90 @@
+// Describes the saved nodes of a snapshot as a frozen lab.
+import type { Sha256, Uuid } from '../base/primitives.ts';
+import { type FrozenKind, frozenFileName } from '../state/frozen-files.ts';
+import type { LabState } from '../state/model.ts';
+import { instanceIdOf } from '../state/origin.ts';
+import type { LabSnapshot, SavedNode } from '../state/saved-vm.ts';
+import { revertNode } from '../state/snapshots.ts';
+import type { NodeProvisioning } from '../state/step-records.ts';
+import type { FrozenLab, FrozenNode } from './model.ts';
+
+export interface FreezeInputs {
+  readonly state: LabState;
+  readonly snapshot: LabSnapshot;
+  /** With `disks`, saved memory is left out. */
+  readonly contents: 'memory' | 'disks';
+  /** The public login key of the lab. */
+  readonly loginKey: string;
+  readonly sha256: Sha256;
+}
+
+/** Describes the instances with these UUIDs, which must be part of the snapshot. */
+export function describeFrozenLab(inputs: FreezeInputs, uuids: readonly Uuid[]): FrozenLab {
+  const { lab } = inputs.state;
+  if (lab === null) throw new Error('the state has no lab');
+  const saved = inputs.snapshot.nodes.filter(({ uuid }) => uuids.includes(uuid));
+  const isCopied = (node: string | null): boolean => saved.some(({ name }) => name === node);
+  const macSeed = saved.map(({ name }) => inputs.state.nodes[name]?.macSeed).find((seed) => seed !== undefined);
+  return {
+    envelope: lab.envelope,
+    runtime: lab.runtime,
+    control: isCopied(lab.control) ? lab.control : null,
+    ...(lab.groups && { groups: lab.groups.map(({ name, nodes }) => ({ name, nodes: nodes.filter(isCopied) })) }),
+    macSeed: macSeed ?? lab.id,
+    nodes: saved.map((node) => describeFrozenNode(inputs, node)),
+  };
+}
+
+export function describeFrozenNode(inputs: FreezeInputs, saved: SavedNode): FrozenNode {
+  const { snapshot, loginKey, sha256 } = inputs;
+  const reverted = revertNode(inputs.state, saved, sha256);
+  const record = reverted.nodes[saved.name];
+  const applied = reverted.lab?.applied[saved.name];
+  if (record?.uuid !== saved.uuid || applied === undefined || record.machine === null || record.image === null)
+    throw new Error(`${saved.name} cannot be frozen`);
+  const name = (kind: FrozenKind, part = ''): string =>
+    frozenFileName(kind, sha256([saved.uuid, snapshot.name, snapshot.createdAt, part].join(' ')));
+  const hostKey = record.hostKey.outputs.publicKey;
+  // Memory loads only into the hardware that it was saved with, which had no shares.
+  const memory = inputs.contents === 'memory' && record.spec.shares.length === 0 ? saved.memory : null;
+  return {
+    applied,
+    labSettings: record.labSettings,
+    machine: record.machine,
+    image: { selector: record.image.selector, digest: record.image.digest },
+    instanceId: instanceIdOf(record),
+    wasRunning: saved.wasRunning,
+    // A layer has no internal snapshots.
+    disks: saved.disks.map(({ disk, sizeBytes, marks: { resetSnapshot: _, ...marks } }) => ({
+      disk,
+      sizeBytes,
+      marks,
+      file: name('layer', disk ?? '/'),
+    })),
+    firmwareVars: record.machine.firmware === 'uefi' ? name('firmwareVars') : null,
+    userData: record.spec.userDataSha256 === null ? null : name('userData'),
+    memory:
+      memory === null || typeof hostKey !== 'string'
+        ? null
+        : { file: name('memory'), saved: memory, loginKey: name('loginKey'), hostKey },
+    revokedKeys: [...new Set([...(record.origin?.revokedKeys ?? []), withoutComment(loginKey)])].slice(-maxRevokedKeys),
+    loginUid: record.seed.outputs.loginUid ?? null,
+    firstShareTag: record.firstShareTag ?? 0,
+    ...(record.provisioning && { provisioning: withoutAttempt(record.provisioning, snapshot) }),
+  };
+}
+
+/** A guest accepts an older key only if this many copies in a row were never started. */
+const maxRevokedKeys = 16;
+
+function withoutComment(key: string): string {
+  return key.split(' ').slice(0, 2).join(' ');
+}
+
+/** An open attempt belongs to a command of the source, so the copy cannot learn how the step ended. */
+function withoutAttempt({ attempt, ...rest }: NodeProvisioning, { createdAt }: LabSnapshot): NodeProvisioning {
+  if (attempt === undefined) return rest;
+  const { step, digest } = attempt;
+  const others = rest.results.filter((result) => result.step !== step);
+  return { ...rest, results: [...others, { step, digest, status: 'unknown', at: createdAt }] };
+}

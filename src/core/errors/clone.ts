@@ -1,0 +1,41 @@
+// Errors in cloning a lab.
+import type { NodeName } from '../base/primitives.ts';
+import type { FailureTexts } from './classes.ts';
+
+export interface CloneFailures {
+  clone_shares_writable: { readonly directories: readonly string[] };
+  clone_on_bridge: Record<never, never>;
+  keys_not_replaced: { readonly node: NodeName; readonly warnings: readonly string[] };
+}
+
+export const cloneTexts = {
+  clone_shares_writable: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f) =>
+      `the clone would write to the same host directories as its source: ${f.directories.join(', ')}. Add --writable-shares to allow that`,
+    explanation:
+      'A clone does not copy shared directories, so both labs would change the same files. Allow that, or make the shares read-only first.',
+    commands: ['clone <name> --writable-shares'],
+  },
+  clone_on_bridge: {
+    class: 'conflict',
+    left: 'nothing',
+    message: () =>
+      "a lab with vm_network: bridge cannot be cloned, because both labs would have the same addresses on the host's bridge",
+    explanation: 'A clone keeps the addresses of its source, so it needs the private network of vm_network: user.',
+  },
+  keys_not_replaced: {
+    class: 'integrity',
+    left: 'known',
+    message: (f) =>
+      `node ${f.node}: its SSH keys could not be replaced, so it may still accept those of its source${f.warnings.map((text) => ` (${text})`).join('')}. Check that its root file system is writable and has free space`,
+    next: (f) => [
+      ['ssh', f.node],
+      ['start', f.node],
+    ],
+    explanation:
+      "A copied guest could not write its own host key or the login user's authorized_keys. Repair it over SSH, then start it again.",
+    commands: ['ssh <node>', 'start <node>'],
+  },
+} satisfies FailureTexts<CloneFailures>;

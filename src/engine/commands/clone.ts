@@ -1,0 +1,82 @@
+// `clone`: freezes one lab, and makes another lab a running copy of it.
+import type { FrozenLab } from '../../core/copy/model.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { OperationReport } from '../../core/report/reports.ts';
+import type { LabState } from '../../core/state/model.ts';
+import { requireState } from '../runtime/mutation.ts';
+import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
+import { createCopy, startCopy } from './copy.ts';
+import { freezeLab } from './freeze.ts';
+
+const command = 'clone';
+
+export interface CloneRequest extends RunOptions {
+  /** Null clones the lab as it is now. */
+  readonly snapshot: string | null;
+  readonly diskOnly: boolean;
+  readonly keepClock: boolean;
+  /** Lets the clone write to the host directories that the source writes to. */
+  readonly writableShares: boolean;
+}
+
+/** A failure before the start leaves no nodes in `target`. After a failure to start, the clone is whole. */
+export async function cloneLab(
+  source: EnginePorts,
+  target: EnginePorts,
+  request: CloneRequest,
+): Promise<Result<OperationReport>> {
+  const { snapshot, diskOnly, keepClock, signal, parallel } = request;
+  const state = await requireState(source, command);
+  const allowed = state.ok ? requireClonable(state.value, request) : state;
+  if (!allowed.ok) return allowed;
+  const options = { command, signal, parallel } as const;
+  const copied = await target.frozen.withDirectory(target.layout.home, async (directory) => {
+    const contents = diskOnly ? 'disks' : 'memory';
+    const frozen = await freezeLab(source, { ...options, snapshot, scope: null, contents, directory });
+    if (!frozen.ok) return frozen;
+    const copy = { ...options, frozen: frozen.value, directory, keepClock };
+    const created = await createCopy(target, { ...copy, fixedPorts: 'move' });
+    return created.ok ? ok({ frozen: frozen.value, created: created.value }) : created;
+  });
+  if (!copied.ok) return copied;
+  const { frozen, created } = copied.value;
+  if (!diskOnly) noteBootingNodes(target, frozen);
+  const started = await startCopy(target, frozen, { signal, parallel });
+  if (started.ok && (started.value?.status ?? 'complete') === 'complete')
+    return ok(mergeReports(created, started.value));
+  target.events.emit({ kind: 'note', text: 'the clone was created, but not all of its nodes have started' });
+  if (started.ok) return ok(mergeReports(created, started.value));
+  const failures = started.failures.map((each) => ({
+    node: null,
+    stage: 'preflight',
+    failure: { ...each, left: 'known' as const },
+  }));
+  return ok({ ...created, status: 'error', failures });
+}
+
+function requireClonable({ lab }: LabState, { writableShares }: CloneRequest): Result<void> {
+  if (lab === null) return fail(failure('no_deployment', { command }));
+  if (lab.runtime.network === 'bridge') return fail(failure('clone_on_bridge', {}));
+  const shares = Object.values(lab.applied).flatMap(({ spec }) => spec.shares);
+  const directories = [...new Set(shares.filter(({ readonly }) => !readonly).map(({ host }) => host))];
+  if (directories.length === 0 || writableShares) return ok(undefined);
+  return fail(failure('clone_shares_writable', { directories }));
+}
+
+function noteBootingNodes({ events }: EnginePorts, { nodes }: FrozenLab): void {
+  for (const { applied, wasRunning, memory } of nodes) {
+    if (!wasRunning || memory !== null) continue;
+    const cause = applied.spec.shares.length > 0 ? 'it has shares' : 'its memory was not saved';
+    events.emit({ kind: 'note', text: `${applied.spec.name}: boots from its disks, because ${cause}` });
+  }
+}
+
+/** Lists every node as created, including the nodes that stay stopped. */
+function mergeReports(created: OperationReport, started: OperationReport | null): OperationReport {
+  if (started === null) return created;
+  const nodes = created.nodes.map((node) => ({
+    ...(started.nodes.find(({ name }) => name === node.name) ?? node),
+    action: node.action,
+  }));
+  return { ...started, nodes, steps: [...created.steps, ...started.steps] };
+}

@@ -1,0 +1,100 @@
+// Links, writes and deletes frozen files.
+import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { isFrozenFileName } from '../../core/state/frozen-files.ts';
+import { labDirectories } from '../../core/state/paths.ts';
+import { runIfLockHeld } from '../../core/state/permits.ts';
+import type { FrozenFiles } from '../../ports/frozen.ts';
+import type { Layout } from '../../ports/state.ts';
+import { ensureDirectory, writeFileAtomic } from '../files/atomic-write.ts';
+import { fileFailure, listDirectory, readBounded, refuseSymlinks, errorCode } from '../files/fs.ts';
+import { linkImmutable, isBaseImageName, unlinkImmutable } from './lab-copies.ts';
+
+type LabLayout = Pick<Layout, 'absolute' | 'cache'>;
+
+/** The largest seed volume. */
+const maxReadBytes = 8 * 2 ** 20;
+
+export function createFrozenFiles(layout: LabLayout): FrozenFiles {
+  return {
+    link: (source, target) => inOwnDirectory(target, () => linkImmutable(layout.cache, source, target)),
+    write: (target, bytes) => inOwnDirectory(target, () => writeFileAtomic(target, bytes, { existing: 'replace' })),
+    withDirectory: (prefix, use) => withDirectory(layout.cache, prefix, use),
+    read,
+    list: () => listFrozenFiles(layout),
+    remove: (permit, names) => runIfLockHeld(permit, () => removeFrozenFiles(layout, names)),
+  };
+}
+
+/** Also accepts the temporary name of an interrupted link or write. */
+export function isFrozenEntry(name: string): boolean {
+  return isFrozenFileName(name.replace(/\.(?:new|[0-9a-f-]{36})$/u, ''));
+}
+
+async function inOwnDirectory(target: string, create: () => Promise<Result<void>>): Promise<Result<void>> {
+  const created = await ensureDirectory(dirname(target), { within: dirname(target) });
+  return created.ok ? create() : created;
+}
+
+async function withDirectory<T>(cache: string, prefix: string, use: (directory: string) => Promise<T>): Promise<T> {
+  const parent = dirname(prefix);
+  for (const name of await readdir(parent).catch(() => [])) {
+    const pid = /\.paddock-part-(\d+)$/u.exec(name)?.[1];
+    if (pid !== undefined && !isAlive(Number(pid))) await removeFrozenDirectory(cache, join(parent, name));
+  }
+  const directory = `${prefix}.paddock-part-${process.pid}`;
+  try {
+    return await use(directory);
+  } finally {
+    await removeFrozenDirectory(cache, directory);
+  }
+}
+
+/** Best effort. Deletes only this user's frozen files and base images, and then the directory if it is empty. */
+export async function removeFrozenDirectory(cache: string, directory: string): Promise<void> {
+  const stats = await lstat(directory).catch(() => null);
+  if (stats?.isDirectory() !== true || stats.uid !== process.getuid?.()) return;
+  for (const name of await readdir(directory).catch(() => [])) {
+    if (isFrozenEntry(name) || isBaseImageName(name))
+      await unlinkImmutable(cache, join(directory, name)).catch(() => undefined);
+  }
+  await rmdir(directory).catch(() => undefined);
+}
+
+function isAlive(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return errorCode(error) !== 'ESRCH';
+  }
+}
+
+async function read(path: string): Promise<Result<Uint8Array>> {
+  const file = await readBounded(path, maxReadBytes);
+  if (file.kind === 'read') return ok(file.bytes);
+  if (file.kind === 'not_regular') return fail(failure('foreign_file', { path, kind: file.what }));
+  const code = file.kind === 'unreadable' ? file.code : 'EFBIG';
+  return fail(failure('file_error', { path, doing: `read ${basename(path)}`, code }));
+}
+
+export async function listFrozenFiles(layout: LabLayout): Promise<Result<readonly string[]>> {
+  const names = await listDirectory(layout.absolute(labDirectories.bases));
+  return names.ok ? ok(names.value.filter(isFrozenEntry)) : names;
+}
+
+/** Also deletes the directory once it is empty. */
+export async function removeFrozenFiles(layout: LabLayout, names: readonly string[]): Promise<Result<void>> {
+  const directory = layout.absolute(labDirectories.bases);
+  const checked = await refuseSymlinks(layout.absolute('.'), [directory]);
+  if (!checked.ok) return checked;
+  for (const path of names.map((name) => join(directory, name))) {
+    try {
+      await rm(path, { force: true });
+    } catch (error) {
+      return fail(fileFailure(error, { path, doing: 'delete it' }));
+    }
+  }
+  await rmdir(directory).catch(() => undefined);
+  return ok(undefined);
+}
