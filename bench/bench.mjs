@@ -24,7 +24,7 @@ const suites = [
   { groups: ['memory'], measure: memoryRows },
   { groups: ['simulation'], measure: simulationRows },
   { groups: ['up', 'noop-up'], measure: upRows, bootsGuests: true },
-  { groups: ['exec', 'restore', 'resume', 'vagrant'], measure: debianRows, bootsGuests: true },
+  { groups: ['exec', 'restore', 'resume', 'clone', 'vagrant'], measure: debianRows, bootsGuests: true },
   { groups: ['restore-scale'], measure: restoreScaleRows, bootsGuests: true },
   { groups: ['provision'], measure: provisionRows, bootsGuests: true },
   { groups: ['network'], measure: networkRows, bootsGuests: true },
@@ -99,7 +99,8 @@ async function debianRows(groups) {
   if (groups.includes('exec')) {
     rows.push(ratioRow('repeated exec true', { samples: paddock.exec, baseline: logins, target: targets.exec }));
   }
-  if (groups.includes('restore') || groups.includes('resume')) rows.push(timeRow('first up, Debian', paddock.firstUp));
+  if (['restore', 'resume', 'clone'].some((group) => groups.includes(group)))
+    rows.push(timeRow('first up, Debian', paddock.firstUp));
   if (groups.includes('restore')) {
     rows.push(
       firstUpRow('restore until answer', paddock.restore, paddock.firstUp),
@@ -109,14 +110,22 @@ async function debianRows(groups) {
     );
   }
   if (groups.includes('resume')) rows.push(firstUpRow('resume until answer', paddock.resume, paddock.firstUp));
+  if (groups.includes('clone')) {
+    const second = { samples: paddock.secondCloneWritten, baseline: paddock.secondClone, target: targets.secondClone };
+    rows.push(
+      firstUpRow('clone until answer', paddock.clone, paddock.firstUp, targets.clone),
+      timeRow('first clone, 2 GiB written', paddock.firstCloneWritten),
+      ratioRow('second clone, 2 GiB written', second),
+    );
+  }
   if (skipReason !== null) print(`skipped Vagrant: ${skipReason}`);
   else if (groups.includes('vagrant')) rows.push(...vagrantRows(paddock, vagrant));
   return rows;
 }
 
 /** The boots precede all rounds, so every round has their median as its baseline. */
-function firstUpRow(name, samples, firstUps) {
-  return ratioRow(name, { samples, baseline: samples.map(() => median(firstUps)), target: targets.restoreOrResume });
+function firstUpRow(name, samples, firstUps, target = targets.restoreOrResume) {
+  return ratioRow(name, { samples, baseline: samples.map(() => median(firstUps)), target });
 }
 
 function vagrantRows(paddock, vagrant) {

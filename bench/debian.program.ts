@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { prepareDebianImage } from '../test/lab/debian-image.ts';
 import { type Lab, openLab } from '../test/lab/open-lab.ts';
 import { baselineVm, timed } from './baseline.ts';
@@ -5,8 +6,8 @@ import { type Runner, run, warmMemory } from './labs.ts';
 import { openVagrant, type VagrantPeer, vagrantSkipReason } from './vagrant/peer.ts';
 
 /**
- * Measures the `exec`, `restore`, `resume` and `vagrant` groups. Each boot of a new Debian node is a sample of the first
- * `up`, and the last node serves all other measurements. The arguments are the number of rounds, the number of boots and
+ * Measures the `exec`, `restore`, `resume`, `clone` and `vagrant` groups. Each boot of a new Debian node is a sample of the
+ * first `up`, and the last node serves all other measurements. The arguments are the number of rounds, the number of boots and
  * the selected groups. Prints the times as JSON.
  */
 const rounds = Number(process.argv[2]);
@@ -34,7 +35,7 @@ interface Tool extends Runner {
 const skipReason = selected.has('vagrant') ? vagrantSkipReason() : null;
 if (skipReason !== null) selected.delete('vagrant');
 const results = { paddock: {}, vagrant: {}, logins: [] as number[], skipReason };
-if (['restore', 'resume', 'vagrant'].some((group) => selected.has(group))) {
+if (['restore', 'resume', 'clone', 'vagrant'].some((group) => selected.has(group))) {
   for (let boot = 1; boot < boots; boot += 1) await withNewGuests();
 }
 if (selected.size > 0) await withNewGuests(measureSelected);
@@ -90,6 +91,7 @@ async function measureSelected(lab: Lab, tools: readonly Tool[]): Promise<void> 
   if (selected.has('vagrant')) await measureShortCommands(tools);
   if (selected.has('vagrant') || selected.has('restore')) await measureRestores(tools);
   if (selected.has('resume')) await measureResume(paddock);
+  if (selected.has('clone')) await measureClones(lab, paddock);
 }
 
 async function measureFirstUp(tool: Tool): Promise<void> {
@@ -130,6 +132,39 @@ async function measureResume(tool: Tool): Promise<void> {
     await runInGuest(tool, `sudo touch ${marker}`);
     await run(tool, ['suspend']);
     await measureUntilAnswer(tool, 'resume', ['resume']);
+  }
+}
+
+/** The first clone of a snapshot also freezes its disk, so each of those samples has a new snapshot. */
+async function measureClones(lab: Lab, source: Tool): Promise<void> {
+  const env = { PADDOCK_HOME: join(lab.folder, '.paddock-labs', 'copy') };
+  const copy = { ...source, run: (args, options) => lab.run(args, { ...options, env }) };
+  const measureClone = async (name: string, snapshot: string): Promise<void> => {
+    warmMemory(warmMiB);
+    const elapsedMs = await timed(async () => {
+      await run(source, ['clone', 'copy', '--snapshot', snapshot]);
+      await runInGuest(copy, 'true');
+    });
+    record(source, name, elapsedMs);
+    await runInGuest(copy, `sudo rm ${marker}`);
+    await run(copy, ['stop', '--force']);
+    await run(copy, ['purge', '--yes']);
+  };
+  await runInGuest(source, `sudo touch ${marker}`);
+  for (let round = 0; round < rounds; round += 1) {
+    if (round > 0) await run(source, ['snapshot', 'delete', 'unwritten', '--yes']);
+    await run(source, ['snapshot', 'save', 'unwritten']);
+    await measureClone('clone', 'unwritten');
+  }
+  // Direct writes keep the data out of the guest's memory, so that only the disk differs.
+  const write =
+    'head -c 16M /dev/urandom >/run/part; for i in $(seq 0 127); do dd if=/run/part of=/var/large bs=16M seek=$i oflag=direct status=none; done; rm /run/part';
+  await run(source, ['exec', 'meta', '--', 'sudo', 'sh', '-ec', write]);
+  await run(source, ['snapshot', 'save', 'written']);
+  await measureClone('firstCloneWritten', 'written');
+  for (let round = 0; round < rounds; round += 1) {
+    await measureClone('secondClone', 'unwritten');
+    await measureClone('secondCloneWritten', 'written');
   }
 }
 

@@ -12,6 +12,8 @@ export const targets = {
   noopUp: { goal: 0.9, limit: 1.25 },
   exec: { goal: 0.25, limit: 0.5 },
   restoreOrResume: { goal: 0.05, limit: 0.12 },
+  clone: { goal: 0.05, limit: 0.12 },
+  secondClone: { goal: 1.1, limit: 1.5 },
   restoreAgainstVagrant: { goal: 0.6, limit: 1 },
   noWaitAgainstVagrant: { goal: 0.35, limit: 1 },
   restoreScale: { goal: 8, limit: 12 },
