@@ -1,54 +1,63 @@
-// Tests a replicated service on three VMs. The lab boots once, and each test starts from the same snapshot.
+// Tests a replicated service on three VMs. The lab boots once, and the tests run side by side on their own clones.
 import { type Lab, openLab } from 'paddock';
-import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test as baseTest, vi } from 'vitest';
 
 vi.setConfig({ hookTimeout: 300_000, testTimeout: 300_000 });
 
 const replicas = ['db-1', 'db-2', 'db-3'];
-let lab: Lab;
+let source: Lab;
 
 beforeAll(async () => {
-  lab = await openLab({ cwd: import.meta.dirname, file: 'paddock.yml', temporary: true });
-  await lab.up();
+  source = await openLab({ cwd: import.meta.dirname, file: 'paddock.yml', temporary: true });
+  await source.up();
   for (const name of replicas) {
-    await lab.node(name).upload('register.sh', '/tmp/register.sh');
-    expect(await register(name, 'start')).toMatchObject({ exitCode: 0, stderr: '' });
+    await source.node(name).upload('register.sh', '/tmp/register.sh');
+    expect(await register(source, name, 'start')).toMatchObject({ exitCode: 0, stderr: '' });
   }
-  await expectAnswers('leader', ['db-1', 'db-1', 'db-1']);
-  await lab.snapshots.save('clean');
+  await expectAnswers(source, 'leader', ['db-1', 'db-1', 'db-1']);
+  await source.snapshots.save('clean');
+  // Clones need only the snapshot.
+  await source.stop({ force: true });
 });
 
-beforeEach(async () => {
-  await lab.network.heal();
-  await lab.snapshots.restore('clean', { yes: true });
-  await expectAnswers('leader', ['db-1', 'db-1', 'db-1']);
+afterAll(() => source?.dispose());
+
+/** Gives each test a running copy of the cluster, and deletes it afterwards. */
+const test = baseTest.extend<{ lab: Lab }>({
+  lab: async ({ signal }, use) => {
+    const lab = await source.clone({ snapshot: 'clean', signal });
+    try {
+      await expectAnswers(lab, 'leader', ['db-1', 'db-1', 'db-1']);
+      await use(lab);
+    } finally {
+      await lab.dispose();
+    }
+  },
 });
 
-afterAll(() => lab?.dispose());
-
-test('the majority elects a new leader, and the old leader catches up', async () => {
+test.concurrent('the majority elects a new leader, and the old leader catches up', async ({ lab }) => {
   await lab.network.partition(['db-1']);
-  await expectAnswers('leader', ['none', 'db-2', 'db-2']);
-  expect(await register('db-1', 'put', 'lost')).toMatchObject({ exitCode: 1, stderr: 'not the leader\n' });
-  expect(await register('db-2', 'put', 'kept')).toMatchObject({ exitCode: 0 });
-  await expectAnswers('get', ['empty', 'kept', 'kept']);
+  await expectAnswers(lab, 'leader', ['none', 'db-2', 'db-2']);
+  expect(await register(lab, 'db-1', 'put', 'lost')).toMatchObject({ exitCode: 1, stderr: 'not the leader\n' });
+  expect(await register(lab, 'db-2', 'put', 'kept')).toMatchObject({ exitCode: 0 });
+  await expectAnswers(lab, 'get', ['empty', 'kept', 'kept']);
 
   await lab.network.heal();
-  await expectAnswers('get', ['kept', 'kept', 'kept']);
+  await expectAnswers(lab, 'get', ['kept', 'kept', 'kept']);
 });
 
-test('a write reaches every replica', async () => {
-  await expectAnswers('get', ['empty', 'empty', 'empty']);
-  expect(await register('db-1', 'put', 'hello')).toMatchObject({ exitCode: 0 });
-  await expectAnswers('get', ['hello', 'hello', 'hello']);
+test.concurrent('a write reaches every replica', async ({ lab }) => {
+  await expectAnswers(lab, 'get', ['empty', 'empty', 'empty']);
+  expect(await register(lab, 'db-1', 'put', 'hello')).toMatchObject({ exitCode: 0 });
+  await expectAnswers(lab, 'get', ['hello', 'hello', 'hello']);
 });
 
-function register(node: string, ...args: string[]) {
+function register(lab: Lab, node: string, ...args: string[]) {
   return lab.node(node).exec(['sh', '/tmp/register.sh', ...args]);
 }
 
 /** Waits until the three replicas give these answers. */
-async function expectAnswers(query: string, answers: string[]) {
-  const ask = () => Promise.all(replicas.map(async (name) => (await register(name, query)).stdout.trim()));
+async function expectAnswers(lab: Lab, query: string, answers: string[]) {
+  const ask = () => Promise.all(replicas.map(async (name) => (await register(lab, name, query)).stdout.trim()));
   await vi.waitFor(async () => expect(await ask()).toEqual(answers), { timeout: 60_000, interval: 1000 });
 }
