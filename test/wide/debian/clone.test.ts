@@ -1,0 +1,66 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { acceptsKeyOf, labClient } from '../../lab/clones.ts';
+import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { stockImage } from '../../lab/stock-image.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+
+const timeout = 60 * 60_000;
+const manifest = (image: string) => `all:
+  vars: { vm_image: ${image}, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB }
+  hosts:
+    10.10.10.10: { nodename: meta, vm_user_data: user-data, vm_disks: [{ path: /data, size: 1GiB }] }
+`;
+const userData = `#cloud-config
+bootcmd: ["echo boot >>/var/boots"]
+runcmd: ["echo first >>/var/firsts"]
+`;
+
+withRealQemu(() => {
+  if (debianSkipReason !== null) {
+    test.skip(debianSkipReason, () => undefined);
+    return;
+  }
+
+  // Debian 13's SSH server has to be told about a new host key.
+  test.each(['local-debian', 'local-stock'])(
+    'clones of %s get their own keys, and cloud-init repeats no first boot',
+    { timeout },
+    async (image) => {
+      const lab = openLab({ manifest: manifest(image), cache: prepareDebianImage(), isolateNetwork: true });
+      onTestFinished(() => lab.close());
+      writeFileSync(join(lab.folder, 'user-data'), userData);
+      const env = image === 'local-stock' ? { PADDOCK_CACHE: join(lab.folder, 'cache') } : {};
+      const [source, warm, cold] = [null, 'warm', 'cold'].map((name) =>
+        labClient(lab, name, { env, timeoutMs: timeout }),
+      );
+      if (image === 'local-stock')
+        await source.run('image', 'import', stockImage(), '--name', 'stock', '--boot', 'uefi');
+      await source.run('up');
+      await source.guest('meta', 'echo kept >/data/kept');
+      const facts = 'cloud-init status --wait >/dev/null; cat /data/kept /var/firsts; wc -l </var/boots';
+      const hostKey = 'ssh-keygen -y -f /etc/ssh/ssh_host_ed25519_key';
+      const hostKeys = [await source.guest('meta', hostKey)];
+
+      await source.run('snapshot', 'save', 'ready');
+      await source.run('stop');
+      const { nodes } = await source.json('clone', 'warm', '--snapshot', 'ready');
+      expect(nodes).toMatchObject([{ ready: true, warnings: [] }]);
+      expect(await warm.guest('meta', facts)).toBe('kept\nfirst\n1');
+      expect(await acceptsKeyOf(lab, warm, source)).toBe(false);
+      await warm.run('restart');
+      expect(await warm.guest('meta', facts)).toBe('kept\nfirst\n2');
+      expect(await acceptsKeyOf(lab, warm, source)).toBe(false);
+      hostKeys.push(await warm.guest('meta', hostKey));
+
+      await warm.run('stop');
+      await warm.run('clone', 'cold');
+      expect((await cold.json('up')).nodes).toMatchObject([{ ready: true, warnings: [] }]);
+      expect(await cold.guest('meta', facts)).toBe('kept\nfirst\n3');
+      expect(await acceptsKeyOf(lab, cold, warm)).toBe(false);
+      expect(new Set([...hostKeys, await cold.guest('meta', hostKey)]).size).toBe(3);
+    },
+  );
+});
