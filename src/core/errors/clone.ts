@@ -4,7 +4,7 @@ import type { FailureTexts } from './classes.ts';
 
 export interface CloneFailures {
   clone_shares_writable: { readonly directories: readonly string[] };
-  clone_on_bridge: Record<never, never>;
+  clone_on_bridge: { readonly subnet: string };
   keys_not_replaced: { readonly node: NodeName; readonly warnings: readonly string[] };
 }
 
@@ -21,8 +21,8 @@ export const cloneTexts = {
   clone_on_bridge: {
     class: 'conflict',
     left: 'nothing',
-    message: () =>
-      "a lab with vm_network: bridge cannot be cloned, because both labs would have the same addresses on the host's bridge",
+    message: (f) =>
+      `a lab with vm_network: bridge cannot be cloned, because both labs would use ${f.subnet} on the host's bridge`,
     explanation: 'A clone keeps the addresses of its source, so it needs the private network of vm_network: user.',
   },
   keys_not_replaced: {

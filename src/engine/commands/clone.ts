@@ -56,7 +56,7 @@ export async function cloneLab(
 
 function requireClonable({ lab }: LabState, { writableShares }: CloneRequest): Result<void> {
   if (lab === null) return fail(failure('no_deployment', { command }));
-  if (lab.runtime.network === 'bridge') return fail(failure('clone_on_bridge', {}));
+  if (lab.runtime.network === 'bridge') return fail(failure('clone_on_bridge', { subnet: lab.envelope.subnet }));
   const shares = Object.values(lab.applied).flatMap(({ spec }) => spec.shares);
   const directories = [...new Set(shares.filter(({ readonly }) => !readonly).map(({ host }) => host))];
   if (directories.length === 0 || writableShares) return ok(undefined);

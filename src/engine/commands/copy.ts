@@ -1,4 +1,5 @@
 // Turns an empty lab into a copy of a frozen lab.
+import type { Uuid } from '../../core/base/primitives.ts';
 import { type FrozenLab, frozenFiles } from '../../core/copy/model.ts';
 import { copiedNodeRecord } from '../../core/copy/records.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
@@ -153,7 +154,7 @@ async function allocate(
   ports: EnginePorts,
   { frozen, fixedPorts, keepClock = false }: CopyRequest,
 ): Promise<Result<{ readonly lab: LabRecord; readonly created: readonly NodeRecord[] }>> {
-  const { uuid: newUuid } = ports.identifiers;
+  const newUuid = (): Uuid => ports.identifiers.uuid();
   const { nodes, macSeed, ...settings } = frozen;
   const createdAt = ports.clock.now();
   const reserved = nodes.flatMap((node) => node.applied.ports.map(({ hostPort }) => hostPort));
