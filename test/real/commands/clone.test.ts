@@ -72,7 +72,7 @@ withRealQemu(() => {
   test.each(['source', 'clone'])('a full disk under the %s leaves no clone', { timeout }, async (side) => {
     const lab = openLab({ manifest: manifest() });
     const [source, copy] = [null, 'copy'].map((name) => labClient(lab, name));
-    const disk = mountSmallDisk(side === 'source' ? lab.home : join(lab.folder, '.paddock-labs'), '1G');
+    const disk = mountSmallDisk(side === 'source' ? lab.home : join(lab.folder, '.paddock-labs'), '2G');
     onTestFinished(() => lab.close(disk.unmount));
     await source.run('up');
     await source.guest('meta', `${write}; dd if=/dev/urandom of=/data/large bs=1M count=20 2>/dev/null`);
@@ -80,7 +80,7 @@ withRealQemu(() => {
     disk.leave(16 * 2 ** 20);
     expect(await source.failure('clone', 'copy', '--snapshot', 'ready')).toMatchObject({ reason: 'disk_full' });
     expect(readdirSync(join(lab.folder, '.paddock-labs')).filter((name) => name.startsWith('copy'))).toEqual([]);
-    disk.remount('size=2G');
+    disk.remount('size=3G');
     await source.run('clone', 'copy', '--snapshot', 'ready');
     for (const each of [source, copy]) expect(await each.guest('meta', read)).toBe('memory\ndisk');
   });
