@@ -5,6 +5,7 @@
 #   uuid UUID
 #   spec-hash HASH
 #   user NAME
+#   inherited LOGIN_KEY  optional; the root disk came from another node, whose keys and mounts are removed first
 #   sum COMMAND          prints a checksum of the managed files, given the login user's HOME
 #   seed TEXT            optional; reseeds the random number generator first, and prints `unseeded` if that fails
 #   key LINE             optional; the input of replace_keys, which runs next and prints `rekeyed` if it succeeds
@@ -31,6 +32,7 @@ main() {
       uuid) uuid=$value ;;
       spec-hash) spec_hash=$value ;;
       user) user=$value ;;
+      inherited) disown_in_setup "$uuid" "$user" "$value" </dev/null || return 1 ;;
       sum) checksum_command=$value ;;
       seed) seed=$value ;;
       key) printf '%s\n' "$value" >>"$WORK_DIR/keys" ;;

@@ -61,7 +61,7 @@ export function changesLab(command: string): boolean {
 /** Selects the lab. For `up`, also creates it or offers a separate lab. */
 export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>> {
   const { command, env, cwd, file, needsManifest, home } = request;
-  const allowNew = newLabCommands.has(command.split(' ')[0] ?? '');
+  const allowNew = newLabCommands.has(command.split(' ')[0] ?? '') && command !== 'image commit';
   const query = { env, cwd, file, allowNew, needsManifest, home, lab: request.lab };
   const selected = await selectLab(query);
   if (!selected.ok) return selected;

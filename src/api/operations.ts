@@ -38,6 +38,7 @@ const table = {
   'disk restore': changes.diskOperation('disk restore', 'restoreDisk'),
   'disk delete-snapshot': changes.diskOperation('disk delete-snapshot', 'deleteDiskSnapshot'),
   'disk delete': changes.diskOperation('disk delete', 'deleteRetainedDisk'),
+  'image commit': changes.commitImage,
   'network partition': changes.partition,
   'network delay': changes.delay,
   'network heal': changes.heal,

@@ -66,6 +66,8 @@ export interface Guest {
   proxy(target: GuestTarget, request: ProxyRequest): Promise<Result<void>>;
   /** Reports `tool_missing` for each required SSH program that is not installed. Starts no process. */
   requireTools(): Result<void>;
+  /** Returns the text of a bundled script. */
+  readScript(script: GuestScript): Promise<string>;
   /** Returns the lab's public login key, generating the pair on first use. */
   loginKey(): Promise<Result<string>>;
   /** Returns the named control key, generating it on first use. Deletes earlier control keys, which are obsolete. */

@@ -29,6 +29,11 @@ export interface ImageStore {
    * structure is unacceptable, and with `image_exists` if a different image has the name.
    */
   importFile(request: ImportRequest): Promise<Result<StoredImage>>;
+  /**
+   * Adds the qcow2 file that `write` creates in a temporary directory, as `local-<name>`. Fails with `image_exists` if
+   * the name is in use. The directory is deleted afterwards or, after a crash, by the next command that adds an image.
+   */
+  create(image: NewLocalImage, write: (directory: string) => Promise<Result<string>>): Promise<Result<StoredImage>>;
   /** Describes a user's file. Fails with `image_refused` unless it is an intact, self-contained qcow2 or raw disk. */
   inspectFile(file: string): Promise<Result<DiskFileInfo>>;
   /**
@@ -57,6 +62,10 @@ export interface ImportRequest {
   readonly arch: 'amd64' | 'arm64';
   /** Defaults to `uefi` for a disk with an EFI system partition, and otherwise to `both`. */
   readonly boot: 'bios' | 'uefi' | 'both' | undefined;
+}
+
+export interface NewLocalImage extends Pick<StoredImage, 'arch' | 'boot' | 'origin'> {
+  readonly name: string;
 }
 
 export interface UrlImportRequest extends Omit<ImportRequest, 'file'>, FetchRequest {

@@ -108,6 +108,7 @@ const changes = {
     disconnect: false,
     pinHostKeys: true,
     requireTools: false,
+    readScript: false,
     loginKey: true,
     controlKey: true,
   },

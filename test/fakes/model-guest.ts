@@ -87,6 +87,7 @@ export function modelGuest(host: ModelHost): Guest {
     },
     disconnect: () => Promise.resolve(),
     requireTools: () => ok(undefined),
+    readScript: () => Promise.resolve(''),
     loginKey: () => Promise.resolve(ok('ssh-ed25519 login')),
     controlKey: (name) => Promise.resolve(ok({ privateKey: `private ${name}\n`, publicKey: `ssh-ed25519 ${name}` })),
   };

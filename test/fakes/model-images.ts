@@ -18,6 +18,7 @@ const mini: StoredImage = {
 /** An image cache in memory. It starts with two images, can build `local-debian` and can download the catalog. */
 export function modelImages(): ImageStore {
   const cached = new Set(['local-mini', 'local-other']);
+  let stagings = 0;
   const availability = (selector) => {
     const listed = findCatalogImage(selector);
     const alias = listed?.alias ?? selector;
@@ -46,6 +47,14 @@ export function modelImages(): ImageStore {
     verify: async () => ok(undefined),
     inspectFile: async () =>
       ok({ format: 'qcow2', virtualSizeBytes: 2 ** 29, hasBootRecord: true, hasEfiSystemPartition: false }),
+    async create({ name, ...description }, write) {
+      const alias = `local-${name}`;
+      if (cached.has(alias)) return fail({ reason: 'image_exists', alias, digest: mini.digest, other: null });
+      const file = await write(`/home/u/.cache/paddock/images/.incoming-${(stagings += 1)}`);
+      if (!file.ok) return file;
+      cached.add(alias);
+      return ok({ ...mini, ...description, alias, file: file.value });
+    },
     importFile: async () => ok(mini),
     build: async () => ok(mini),
   };

@@ -92,6 +92,7 @@ describe.skipIf(!present)('the mini guest', () => {
       hostname: 'node-1',
       login: { user: 'dba', uid: 88, publicKey: login.value },
       hostKey: host.value,
+      disownScript: '',
       managementMac: macs[0],
       privateNetwork: { mac: macs[1], address: '10.10.10.11' },
       userData: null,

@@ -1,5 +1,6 @@
 // The `image` subcommands, which manage the image cache.
 import { basename, isAbsolute, resolve } from 'node:path';
+import { operations } from '../../api/operations.ts';
 import { fail, failure, type Failure, type Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import type { FetchRequest, ImageStore, ImageUpdate } from '../../ports/images.ts';
@@ -15,7 +16,7 @@ import {
 } from '../../ui/images.ts';
 import { type Output, success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
-import { requestedArch } from '../options.ts';
+import { nodeArgument, requestedArch, textOption } from '../options.ts';
 
 interface ImageInvocation extends Invocation {
   readonly images: ImageStore;
@@ -169,6 +170,21 @@ const importCommand: Command = {
   run: withImages(async (invocation) => imageOutcome(await importImage(invocation), invocation.hostArch)),
 };
 
+const commit: Command = {
+  name: 'image commit',
+  summary: "Save a node's root disk as the image local-NAME",
+  details: 'The node does not change. A node that is made from the image gets its own machine ID and keys.',
+  arguments: [nodeArgument, { name: 'name', required: true, variadic: false, description: 'Name after local-' }],
+  options: [{ flags: '--snapshot <name>', description: 'Save the disk as it is in this lab snapshot' }],
+  examples: ['paddock image commit meta postgres', 'paddock image commit meta base --snapshot installed'],
+  showsProgress: true,
+  run: withImages(async (invocation) => {
+    const [node = '', name = ''] = invocation.arguments;
+    const request = { node, name, snapshot: textOption(invocation, 'snapshot') };
+    return imageOutcome(await operations['image commit'](request, invocation), invocation.hostArch);
+  }),
+};
+
 const remove: Command = {
   name: 'image rm',
   summary: 'Remove images from the cache; labs keep the images they use',
@@ -207,6 +223,7 @@ export const imageCommands: readonly Command[] = [
   update,
   build,
   importCommand,
+  commit,
   remove,
   prune,
   {

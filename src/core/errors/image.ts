@@ -27,7 +27,9 @@ export interface ImageFailures {
     readonly proxyVariable: string | null;
   };
   checksum_mismatch: { readonly url: string; readonly expected: string; readonly actual: string };
-  image_exists: { readonly alias: string; readonly digest: string; readonly other: string };
+  /** `other` is the digest of the new image, or null if it has not been written. */
+  image_exists: { readonly alias: string; readonly digest: string; readonly other: string | null };
+  guest_never_set_up: { readonly node: string };
   image_damaged: ForeignArch & {
     readonly alias: string;
     readonly file: string;
@@ -118,10 +120,20 @@ export const imageTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `image ${f.alias}: a different image already has this name (existing ${f.digest}, new ${f.other}). Import it under another name`,
+      f.other === null
+        ? `image ${f.alias} already exists. Choose another name, or remove it first with image rm`
+        : `image ${f.alias}: a different image already has this name (existing ${f.digest}, new ${f.other}). Import it under another name`,
     next: () => [['image', 'list']],
     explanation: 'A different image already has that name. Import under another name.',
     commands: ['image list'],
+  },
+  guest_never_set_up: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f) => `node ${f.node}: its guest has never been set up, so it cannot become an image yet. Run up first`,
+    next: (f) => [['up', f.node]],
+    explanation: 'A node can be committed as an image only after its first complete start.',
+    commands: ['up <node>'],
   },
   image_damaged: {
     class: 'integrity',

@@ -41,6 +41,8 @@ export interface GuestSeed {
     readonly privateKey: string;
     readonly publicKey: string;
   };
+  /** The guest script `disown`. */
+  readonly disownScript: string;
   readonly managementMac: string;
   readonly privateNetwork: { readonly mac: string; readonly address: string };
   /** The contents of the `vm_user_data` file, if any. */
@@ -151,7 +153,7 @@ function networkConfig(seed: GuestSeed): string {
  * vendor data, so it is never merged with `vm_user_data`.
  */
 function bootHook(seed: GuestSeed): string {
-  const { login, managementMac, privateNetwork } = seed;
+  const { uuid, disownScript, login, managementMac, privateNetwork } = seed;
   // The login name is validated, so it needs no shell quoting.
   return `#cloud-boothook
 #!/bin/sh
@@ -159,6 +161,11 @@ PATH=$PATH:/usr/sbin:/sbin
 
 # Also in bootcmd: user data can disable either place, and without the group there is no login user.
 ${createGroupCommand(login.user)}
+
+(
+${disownScript}
+disown_at_boot ${uuid} ${login.user} '${login.uid ?? ''}'
+)
 
 # Unlike a rename, an alternative name can be added to an interface that is up.
 for interface in /sys/class/net/*; do
@@ -182,9 +189,11 @@ ${ownKeysScript(seed)}exit 0
 `;
 }
 
-/** cloud-init installs keys only for a new instance ID, and a copy keeps that of its source. */
-function ownKeysScript({ login, hostKey, revokedKeys }: GuestSeed): string {
-  if (revokedKeys === undefined) return '';
+/**
+ * cloud-init installs keys only for a new instance ID. A copy keeps that of its source, and the source can import the
+ * root disk of a copy.
+ */
+function ownKeysScript({ login, hostKey, revokedKeys = [] }: GuestSeed): string {
   // Keys are base64, so they need no escaping. Files are rewritten in place to keep their owners and SELinux labels.
   return `
 umask 077

@@ -171,6 +171,7 @@ export const guestScripts = {
     'set-up-names',
     'set-up-control',
     'set-up-keys',
+    'set-up-disown',
     'set-up-look',
     'set-up-mount',
     'set-up-check',
@@ -179,6 +180,8 @@ export const guestScripts = {
     'set-up-user-data',
     'set-up',
   ],
+  // Only functions, for the boot hook.
+  disown: ['set-up-report', 'set-up-control', 'set-up-disown'],
   'reset-disk': ['set-up-report', 'set-up-look', 'set-up-mount', 'set-up-check', 'set-up-disks', 'reset-disk'],
 } as const satisfies { readonly [script: string]: readonly string[] };
 

@@ -209,6 +209,8 @@ interface RuntimeInputs {
   readonly controlKey: { readonly privateBase64: string; readonly publicKey: string } | null;
   /** Mount points of data disks that have never been written to. */
   readonly blankDisks: readonly string[];
+  /** Set if the root disk came from another node: the only login key that the guest keeps. */
+  readonly loginKey?: string | undefined;
   /** Fresh entropy for the guest's kernel, if it needs a reseed. */
   readonly seed?: string | undefined;
   /** Set if the guest is a copy that needs its own keys. */
@@ -234,6 +236,7 @@ export function renderSetupInput(desired: DesiredSetup, stages: StageSelection, 
     `uuid ${desired.uuid}`,
     `spec-hash ${desired.specHash}`,
     `user ${inputs.user}`,
+    ...(inputs.loginKey === undefined ? [] : [`inherited ${inputs.loginKey}`]),
     `sum ${filesChecksumCommand}`,
     ...(inputs.seed === undefined ? [] : [`seed ${inputs.seed}`]),
     ...(inputs.keys === undefined ? [] : keyLines(inputs.keys)),

@@ -94,6 +94,7 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
     hostname: record.name,
     login: { user: envelope.user, uid, publicKey: loginKey.value },
     hostKey: hostKey.value,
+    disownScript: await guest.readScript('disown'),
     managementMac: macOf(context, record, 'management'),
     userData: userData.value,
     privateNetwork: { mac: macOf(context, record, 'private'), address: record.address },

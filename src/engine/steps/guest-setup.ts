@@ -40,6 +40,7 @@ import { observeNodes } from '../inspect/vms.ts';
 import { getLab, type Effect, guestTarget, type NodeContext, getNodeRecord, macOf } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
 import { evaluateGuestDisks } from './disks.ts';
+import { loginKeyIfInherited, withInheritedSettings } from './disown.ts';
 import { waitForGuestWithWatchdog } from './guest-session.ts';
 import { finishRekey, loadOwnKeys } from './rekey.ts';
 
@@ -99,6 +100,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   if (!rekeyed.ok) return rekeyed;
   // The script reseeds first. If it did not run to its end, the reseed stays due.
   const isSeedDelivered = isReseedDue(record) && ready.value.scriptResult?.ok === true;
+  const recordOutcome = recordSetup(context, result.value);
   const { instanceId, possibleCpus, hasMemoryDriver, kernel, login } = ready.value.info;
   return ok({
     outputs: {
@@ -113,7 +115,9 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
       ...(isSeedDelivered && { reseedDue: null }),
       ...(record.guestSetup.outputs.setupDue === true && { setupDue: null }),
     },
-    change: updateNode(context.name, recordSetup(context, result.value)),
+    change: updateNode(context.name, (node) =>
+      recordOutcome(withInheritedSettings(node, ready.value, result.value.readyAt)),
+    ),
   });
 };
 
@@ -231,8 +235,13 @@ async function prepareSetup(
   const run = pending.filter(
     (stage) => (stage !== 'control' || key.kind !== 'pending') && (stage !== 'shares' || sharesAvailable),
   );
-  if (key.kind === 'failed')
-    return { input: null, baseline: { ...unchanged, markerWritten: false, warnings: key.failures.map(formatWarning) } };
+  const loginKey =
+    key.kind === 'failed' ? fail(...key.failures) : await loginKeyIfInherited(context, desired, guestInfo);
+  if (!loginKey.ok)
+    return {
+      input: null,
+      baseline: { ...unchanged, markerWritten: false, warnings: loginKey.failures.map(formatWarning) },
+    };
   const input = renderSetupInput(
     desired,
     { run, keep: done },
@@ -240,6 +249,7 @@ async function prepareSetup(
       user,
       seed,
       keys,
+      loginKey: loginKey.value,
       clockAheadSeconds: observed.clockAheadSeconds,
       controlKey: key.kind === 'loaded' ? encodeKey(key.key) : null,
       blankDisks: run.includes('disks') ? await findBlankDisks(context) : [],

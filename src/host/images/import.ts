@@ -15,7 +15,7 @@ import {
 import { hasEfiSystemPartition, hasText, partitionTableBytes } from '../../core/image/partitions.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
-import type { ImportRequest } from '../../ports/images.ts';
+import type { ImportRequest, NewLocalImage } from '../../ports/images.ts';
 import { ensureDirectory, replacePrivateFile, createPrivateFile } from '../files/atomic-write.ts';
 import { errorCode, fileFailure, syncDirectory } from '../files/fs.ts';
 import { decodeProcessIdentity, encodeProcessIdentity, processIdentityPattern } from '../system/process-identity.ts';
@@ -70,6 +70,27 @@ export async function importDownload(
       source,
     };
     return registerImage(cache, { ...description, stagedFile: image.value.file, onConflict: 'refuse' });
+  });
+}
+
+/** `ImageStore.create`. */
+export async function createImage(
+  cache: ImageCache,
+  { name, ...description }: NewLocalImage,
+  write: (directory: string) => Promise<Result<string>>,
+): Promise<Result<ImageRecord>> {
+  const valid = checkImageName(name);
+  if (!valid.ok) return valid;
+  const alias = `local-${name}`;
+  // Fails before the slow part. Registration checks the name again.
+  const existing = await readRecordFile(join(cache.folder, cachePaths.record(alias, description.arch)));
+  if (!existing.ok) return existing;
+  if (existing.value !== null)
+    return fail(failure('image_exists', { alias, digest: existing.value.digest, other: null }));
+  return withStagingDirectory(cache, async (folder) => {
+    const file = await write(folder);
+    if (!file.ok) return file;
+    return registerImage(cache, { ...description, alias, stagedFile: file.value, recipe: null, onConflict: 'refuse' });
   });
 }
 

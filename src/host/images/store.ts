@@ -6,7 +6,7 @@ import type { ImageStore } from '../../ports/images.ts';
 import { buildImage } from './build.ts';
 import { type ImageCache, readImageRecords, verifyImage } from './cache.ts';
 import { pruneImages, removeImages } from './cleanup.ts';
-import { importImage, inspectFile } from './import.ts';
+import { createImage, importImage, inspectFile } from './import.ts';
 import { imageAvailability, resolveImage, toStoredImage } from './lookup.ts';
 import { ensureImage, importUrl, updateImage } from './pull.ts';
 
@@ -27,6 +27,7 @@ export function createImageStore(cache: ImageCache): ImageStore {
     update: (selector, arch, request) => updateImage(cache, { ...request, selector, arch }),
     verify: (image) => verifyImage(cache, image),
     importFile: async (request) => asImage(await importImage(cache, request)),
+    create: async (image, write) => asImage(await createImage(cache, image, write)),
     inspectFile: (file) => inspectFile(cache, file),
     importUrl: async (request) => asImage(await importUrl(cache, request)),
     build: async (recipe, request) => asImage(await buildImage(cache, { ...request, recipe })),

@@ -178,8 +178,7 @@ export async function buildScriptPayload(
   deps: GuestDependencies,
   run: { readonly script: GuestScript; readonly stdin?: string; readonly timeoutMs: number },
 ): Promise<Uint8Array> {
-  const files = await Promise.all(guestScripts[run.script].map((name) => readGuestScript(deps, name)));
-  const script = Buffer.from([...files, scriptEnd].join(''));
+  const script = Buffer.from((await assembleScript(deps, run.script)) + scriptEnd);
   const bytes = Buffer.concat([script, Buffer.from(run.stdin ?? '')]);
   const header = scriptHeader({
     limitSeconds: Math.max(1, Math.ceil(run.timeoutMs / 1000)),
@@ -187,6 +186,10 @@ export async function buildScriptPayload(
     sha256: createHash('sha256').update(bytes).digest('hex'),
   });
   return Buffer.concat([Buffer.from(header), bytes]);
+}
+
+export async function assembleScript(deps: GuestDependencies, script: GuestScript): Promise<string> {
+  return (await Promise.all(guestScripts[script].map((name) => readGuestScript(deps, name)))).join('');
 }
 
 /** Reads a bundled guest script. A missing script is a packaging bug and throws. */

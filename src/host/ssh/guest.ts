@@ -5,7 +5,7 @@ import type { Guest, GuestTarget } from '../../ports/guest.ts';
 import { searchPath } from '../system/exec.ts';
 import { checkPooled, type ConnectionDependencies, disconnect, runPooled } from './connections.ts';
 import { copyFiles } from './copy.ts';
-import { captureInGuest, checkGuestTools, provisionGuest, runGuestScript, runInGuest } from './exec.ts';
+import { assembleScript, captureInGuest, checkGuestTools, provisionGuest, runGuestScript, runInGuest } from './exec.ts';
 import { ensureControlKey, ensureLoginKey, pinHostKeys } from './keys.ts';
 import { proxyThroughGuest } from './proxy.ts';
 import { waitForGuest } from './readiness.ts';
@@ -48,6 +48,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
     copy: (target, options) => copyFiles(deps, target, options),
     pinHostKeys: (entries) => pinHostKeys(deps.keysDirectory, entries),
     requireTools: () => checkGuestTools(searchPath(process.env['PATH'])),
+    readScript: (script) => assembleScript(deps, script),
     loginKey: () => ensureLoginKey(deps),
     controlKey: (name) => ensureControlKey(deps, name),
   };

@@ -11,6 +11,7 @@ const seed: GuestSeed = {
     privateKey: '-----BEGIN OPENSSH PRIVATE KEY-----\nb3Bl\nbnNz\n-----END OPENSSH PRIVATE KEY-----\n',
     publicKey: 'ssh-ed25519 AAAAHOST',
   },
+  disownScript: '',
   managementMac: '52:54:00:00:00:01',
   privateNetwork: { mac: '52:54:00:00:00:02', address: '10.10.10.11' },
   userData: null,

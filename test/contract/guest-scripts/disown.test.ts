@@ -1,0 +1,72 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { guestScripts } from '../../../src/core/guest/commands.ts';
+import { shippedScripts } from './script-fixture.ts';
+
+const ids = `${process.getuid()}:${process.getgid()}`;
+const userKeys = 'ssh-ed25519 MINE me@laptop\nssh-rsa RSA\nfrom="10.0.0.1" ssh-ed25519 LIMITED\n';
+let root;
+const read = (path) => readFileSync(join(root, path), 'utf8');
+
+/** Runs a function on a directory that simulates the guest root. The programs that would change the host only print. */
+function run(call) {
+  const text = guestScripts.disown.map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8')).join('');
+  const moved = text.replaceAll(/\/(?:etc|var\/lib)\//gu, `${root}$&`).replaceAll(' 0:0', ` ${ids}`);
+  const stubs = ['reboot', 'umount', 'useradd'].map((name) => `${name}() { echo "${name} $*"; }\n`).join('');
+  const { status, stdout, stderr } = spawnSync('sh', ['-uc', `${moved}${stubs}sync() { :; }\n${call}`], {
+    encoding: 'utf8',
+  });
+  expect([status, stderr]).toEqual([0, '']);
+  return stdout;
+}
+
+describe.skipIf(process.platform !== 'linux')('a root disk of the instance `old`', () => {
+  beforeEach(() => {
+    root = mkdtempSync(join(tmpdir(), 'paddock-disown-'));
+    const files = {
+      'etc/passwd': `dba:x:${ids}::${root}/home:/bin/sh\n`,
+      'etc/group': 'dba:x:1000:\n',
+      'etc/machine-id': 'old\n',
+      'etc/hosts': '127.0.0.1 localhost\n# paddock begin\n10.10.10.10 meta\n# paddock end\n',
+      'etc/fstab':
+        'LABEL=root / ext4 rw 0 1\n# paddock shares begin\npaddock-share-0 /my\\040src virtiofs rw,nofail 0 0\n# paddock shares end\n',
+      'home/.ssh/authorized_keys': `ssh-ed25519 OLD\n${userKeys}ssh-ed25519 C paddock-control\nssh-ed25519 NEW\n`,
+      'home/.ssh/paddock_control': 'private\n',
+      'var/lib/paddock/ready': 'paddock-marker 1\nuuid old\nend\n',
+      'var/lib/paddock/steps/key': 'attempt\n',
+      'var/lib/cloud/instances/old/user-data.txt': 'private\n',
+      'var/lib/cloud/instances/new/user-data.txt': 'private\n',
+    };
+    for (const [path, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(root, path)), { recursive: true });
+      writeFileSync(join(root, path), text);
+    }
+  });
+  afterEach(() => rmSync(root, { recursive: true, force: true }));
+
+  it('is left alone under the same instance ID, as in a clone', () => {
+    expect(run("disown_at_boot old dba 88; disown_in_setup old dba 'ssh-ed25519 NEW'")).toBe('');
+    expect([read('etc/machine-id'), read('home/.ssh/paddock_control')]).toEqual(['old\n', 'private\n']);
+  });
+
+  it("loses Paddock's keys and records in setup, and keeps the user's", () => {
+    expect(run("disown_in_setup new dba 'ssh-ed25519 NEW'")).toBe('umount /my src\n');
+    expect(read('home/.ssh/authorized_keys')).toBe(`${userKeys}ssh-ed25519 NEW\n`);
+    expect(readdirSync(join(root, 'home/.ssh'))).toEqual(['authorized_keys']);
+    expect(readdirSync(join(root, 'var/lib/cloud/instances'))).toEqual(['new']);
+    expect([read('etc/hosts'), read('etc/fstab')]).toEqual(['127.0.0.1 localhost\n', 'LABEL=root / ext4 rw 0 1\n']);
+    expect(read('etc/machine-id')).toMatch(/^[0-9a-f]{32}\n$/u);
+    expect(existsSync(join(root, 'var/lib/paddock/steps'))).toBe(false);
+  });
+
+  it('reboots only once, and creates a login user whose uid may be taken', () => {
+    expect(run('disown_at_boot new alice 1000')).toMatch(/^useradd -o -u 1000 .* alice\numount .*\nreboot -f\n$/u);
+    expect(read('home/.ssh/authorized_keys')).toBe(userKeys);
+    const machineId = read('etc/machine-id');
+    expect(run("disown_at_boot new alice 1000; disown_in_setup new alice 'ssh-ed25519 NEW'")).toBe('');
+    expect(read('etc/machine-id')).toBe(machineId);
+  });
+});

@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest';
+import { runningLab, savedLab, succeed, vmStates } from '../unit/cli/snapshot-lab.ts';
+
+const inLab = ({ host }) => [...host.files].filter(([file]) => !file.includes('/.incoming-'));
+const labels = (files) =>
+  files.filter(([file]) => /(?:root|disks\/.*)\.qcow2$/u.test(file)).map(([, text]) => JSON.parse(text).contents);
+
+test.each([
+  ['image commit meta golden', runningLab, []],
+  ['image commit meta golden --snapshot base', savedLab, ['base']],
+])(
+  'a killed "%s" leaves the source intact, and can be repeated',
+  async (line, open, snapshots) => {
+    for (let at = 1; ; at += 1) {
+      const cli = await open();
+      const before = labels(inLab(cli));
+      const point = await cli.killedAt(line, at);
+      if (point === null) return expect(at).toBeGreaterThan(10);
+      const { image } = await succeed(cli, line);
+      expect(image, point).toMatchObject({ alias: 'local-golden', arch: 'amd64', boot: 'bios' });
+      const written = [...cli.host.files].filter(([file]) => file.endsWith('/image.qcow2'));
+      expect(
+        written.map(([, text]) => JSON.parse(text).contents),
+        point,
+      ).toEqual(['saved']);
+      expect([vmStates(cli), labels(inLab(cli))], point).toEqual([['running', 'running'], before]);
+      const listed = await succeed(cli, 'snapshot list');
+      expect([listed.snapshots.map(({ name }) => name), listed.incomplete], point).toEqual([snapshots, []]);
+    }
+  },
+  120_000,
+);

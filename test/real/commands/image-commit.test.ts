@@ -1,0 +1,126 @@
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFinished, test } from 'vitest';
+import { openImageLab, privateCache } from '../../lab/committed-image.ts';
+import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+
+const sizes = 'vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB';
+const steps = 'vm_provision: [{ name: count, run: "echo run | sudo tee -a /runs" }]';
+const sourceManifest = `all:
+  vars: { vm_image: local-mini, ${sizes}, vm_disks: [], vm_mtu: 9000, node_admin_username: bob, ${steps} }
+  hosts:
+    10.10.10.10:
+      nodename: meta
+      vm_disks: [{ path: /data, size: 128MiB, fs: ext4 }]
+      vm_shares: [{ host: old, guest: /old }]
+    10.10.10.11: { nodename: peer }
+`;
+/** The mini image gives both login users the same uid. */
+const copyManifest = `all:
+  vars: { vm_image: local-golden, ${sizes}, vm_disks: [], node_admin_username: alice, ${steps} }
+  hosts:
+    10.20.30.40: { nodename: web, vm_shares: [{ host: new, guest: /new }] }
+    10.20.30.41: { nodename: db }
+`;
+const oneNode = (image) => `all:
+  vars: { vm_image: ${image}, ${sizes}, vm_disks: [] }
+  hosts:
+    10.10.10.10: { nodename: meta }
+`;
+const machineId = '0123456789abcdef0123456789abcdef';
+const ownKey = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl me@laptop';
+const reasonOf = async (lab, ...words) => JSON.parse((await lab.run([...words, '--json'])).stdout).reason;
+const aliases = async (lab) =>
+  JSON.parse(await lab.paddock('image', 'list', '--json')).images.map(({ alias }) => alias);
+
+withRealQemu(() => {
+  test('a node made from a committed image keeps its files and nothing of its identity', async () => {
+    const cache = privateCache(prepareMiniImage(), 'local-mini');
+    const source = openImageLab(cache, sourceManifest);
+    await source.paddock('up');
+    await source.shell('meta', `echo ${machineId} | sudo tee /etc/machine-id; echo '${ownKey}' >>.ssh/authorized_keys`);
+    const identity = 'cat /proc/sys/kernel/random/boot_id /etc/machine-id /etc/fstab /etc/hosts .ssh/*';
+    const before = await source.shell('meta', identity);
+    const { image } = JSON.parse(await source.paddock('image', 'commit', 'meta', 'golden', '--json'));
+    expect(image).toMatchObject({ alias: 'local-golden', arch: 'amd64', boot: 'bios' });
+    expect(await reasonOf(source, 'image', 'commit', 'peer', 'local-golden')).toBe('image_exists');
+    expect(await source.shell('meta', identity)).toBe(before);
+    expect(JSON.parse(await source.paddock('snapshot', 'list', '--json')).snapshots).toEqual([]);
+    await source.paddock('plan', '--exit-code');
+    await source.paddock('stop');
+
+    const copy = openImageLab(cache, copyManifest);
+    expect(JSON.parse(await copy.paddock('up', '--json')).nodes).toMatchObject(Array(2).fill({ warnings: [] }));
+    const ids = [await copy.shell('web', 'cat /etc/machine-id'), await copy.shell('db', 'cat /etc/machine-id')];
+    expect(new Set([machineId, ...ids]).size).toBe(3);
+    expect(copy.accepts('db', 'alice', copy.loginKey)).toBe(true);
+    for (const user of ['bob', 'alice'])
+      for (const key of [source.loginKey, source.controlKey()]) expect(copy.accepts('db', user, key)).toBe(false);
+    expect(await copy.shell('db', 'sudo sh -c "cat /home/bob/.ssh/*"')).toBe(ownKey);
+    expect(await copy.shell('web', 'id -un; id -gn; ssh db hostname; cat /new/file /runs')).toBe(
+      'alice\nalice\ndb\nnew\nrun\nrun',
+    );
+    expect(await copy.shell('web', 'cat /etc/hosts /etc/fstab /proc/mounts')).not.toMatch(/10\.10\.10|\/old|\/data/u);
+    await copy.paddock('restart', 'db');
+    expect(await copy.shell('db', 'cat /etc/machine-id /sys/class/net/private0/mtu')).toBe(`${ids[1]}\n1500`);
+    await copy.paddock('plan', '--exit-code');
+  });
+
+  test('a stopped node and a snapshot can be committed, and a node must have been set up', async () => {
+    const cache = privateCache(prepareMiniImage(), 'local-mini');
+    const source = openImageLab(cache, oneNode('local-mini'));
+    await source.paddock('up', '--no-wait');
+    expect(await reasonOf(source, 'image', 'commit', 'meta', 'early')).toBe('guest_never_set_up');
+    await source.paddock('up');
+    await source.shell('meta', 'echo saved >mark');
+    await source.paddock('snapshot', 'save', 'installed');
+    await source.shell('meta', 'echo stopped >mark');
+    await source.paddock('stop');
+    expect(await reasonOf(source, 'image', 'commit', 'meta', 'Bad/Name')).toBe('image_name_wrong');
+    expect(await reasonOf(source, 'image', 'commit', 'meta', 'x', '--snapshot', 'no')).toBe('snapshot_not_found');
+    await source.paddock('image', 'commit', 'meta', 'saved', '--snapshot', 'installed');
+    await source.paddock('image', 'commit', 'meta', 'local-stopped');
+    await source.paddock('purge', '--yes');
+    await source.paddock('image', 'rm', 'local-mini');
+    for (const name of ['saved', 'stopped']) {
+      const copy = openImageLab(cache, oneNode(`local-${name}`));
+      await copy.paddock('up');
+      expect(await copy.shell('meta', 'cat mark')).toBe(name);
+      await copy.paddock('purge', '--yes');
+    }
+  });
+
+  test('a full cache or a kill leaves a whole image or none', async () => {
+    const cache = privateCache(prepareMiniImage(), 'local-mini');
+    const small = mountSmallDisk(cache, '1G');
+    onTestFinished(small.unmount);
+    copyMiniImages(prepareMiniImage(), cache);
+    const lab = openImageLab(cache, oneNode('local-mini'));
+    await lab.paddock('up');
+    const bootId = await lab.shell('meta', 'cat /proc/sys/kernel/random/boot_id');
+    const leftovers = () => readdirSync(join(cache, 'images')).filter((name) => name.startsWith('.incoming'));
+    small.leave(2 ** 24);
+    expect(await reasonOf(lab, 'image', 'commit', 'meta', 'full')).toBe('disk_full');
+    expect([await aliases(lab), leftovers()]).toEqual([['local-mini'], []]);
+    small.remount('size=1G');
+
+    const startedMs = performance.now();
+    await lab.paddock('image', 'commit', 'meta', 'timed');
+    const durationMs = performance.now() - startedMs;
+    for (const fraction of [0.3, 0.5, 0.7, 0.9]) {
+      const name = `killed-${fraction}`;
+      const command = lab.start(['image', 'commit', 'meta', name]);
+      await sleep(durationMs * fraction);
+      command.child.kill('SIGKILL');
+      await command.finished;
+      if (!(await aliases(lab)).includes(`local-${name}`)) await lab.paddock('image', 'commit', 'meta', name);
+    }
+    await lab.paddock('image', 'commit', 'meta', 'last');
+    const { images } = JSON.parse(await lab.paddock('image', 'list', '--json'));
+    expect([images.map(({ problem }) => problem), leftovers()]).toEqual([Array(7).fill(null), []]);
+    expect(await lab.shell('meta', 'cat /proc/sys/kernel/random/boot_id')).toBe(bootId);
+  });
+});
