@@ -1,7 +1,8 @@
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
+import { labClient } from '../../lab/clones.ts';
 import { openImageLab, privateCache } from '../../lab/committed-image.ts';
 import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
@@ -91,6 +92,35 @@ withRealQemu(() => {
       expect(await copy.shell('meta', 'cat mark')).toBe(name);
       await copy.paddock('purge', '--yes');
     }
+  });
+
+  test('the disks of a clone can be committed, exported and replaced', async () => {
+    const cache = privateCache(prepareMiniImage(), 'local-mini');
+    const manifest = oneNode('local-mini').replace('[]', '[{ path: /data, size: 128MiB, fs: ext4 }]');
+    const lab = openImageLab(cache, manifest);
+    const [source, clone] = [null, 'copy'].map((name) => labClient(lab, name));
+    const mark = (client, text) => client.guest('meta', `echo ${text} | tee /mark >/data/mark; sync`);
+    const marks = (client) => client.guest('meta', 'cat /mark /data/mark');
+    await source.run('up');
+    await mark(source, 'cloned');
+    await source.run('clone', 'copy');
+    await mark(source, 'source');
+    for (const client of [source, clone]) await client.run('stop');
+    await clone.run('image', 'commit', 'meta', 'golden');
+    await clone.run('disk', 'export', 'meta', '/', 'root.qcow2');
+    await source.run('disk', 'export', 'meta', '/data', 'data.qcow2');
+    await source.run('disk', 'import', 'meta', '/', 'root.qcow2', '--yes');
+    await clone.run('disk', 'import', 'meta', '/data', 'data.qcow2', '--yes');
+    for (const client of [source, clone]) {
+      await client.run('start');
+      expect(await marks(client)).toBe('cloned\nsource');
+      await client.run('purge', '--yes');
+    }
+    const copy = openImageLab(cache, oneNode('local-golden'));
+    await copy.paddock('up');
+    expect(await copy.shell('meta', 'cat /mark .ssh/authorized_keys')).toBe(
+      `cloned\n${readFileSync(`${copy.loginKey}.pub`, 'utf8').trim()}`,
+    );
   });
 
   test('a full cache or a kill leaves a whole image or none', async () => {
