@@ -122,6 +122,7 @@ async function build() {
     'node:dgram': ['createSocket'],
     'node:net': ['connect', 'createServer'],
     'node:v8': ['setFlagsFromString'],
+    'node:zlib': ['createGunzip', 'createGzip'],
   };
   const lazyBuiltins = {
     name: 'lazy-builtins',

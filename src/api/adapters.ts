@@ -7,6 +7,7 @@ import { qemuConsole } from '../backends/qemu/console.ts';
 import { ensureSocketDirectory } from '../backends/qemu/files.ts';
 import { createLabSwitch } from '../backends/switch/supervisor.ts';
 import { labDirectories } from '../core/state/paths.ts';
+import { createArchives } from '../host/archive/archives.ts';
 import { createManifestFiles } from '../host/files/inputs.ts';
 import { createScriptFiles } from '../host/files/scripts.ts';
 import { createFrozenFiles } from '../host/images/frozen-files.ts';
@@ -93,6 +94,7 @@ export function createAdapters(
     frozen: createFrozenFiles(layout),
     approver: approver ?? createTerminalApprover({ input: stdin, output: stderr, signal }),
     manifests: createManifestFiles(stdin),
+    archives: createArchives({ programs, processes }),
     logs: createLogFiles(),
     scripts: createScriptFiles(stdin),
     console: qemuConsole({ input: stdin, output: stdout }),

@@ -10,6 +10,7 @@ import type { ImageLookup } from '../engine/preflight/images.ts';
 import type { TransportPorts } from '../engine/preflight/share-transport.ts';
 import type { DiskScanPorts } from '../engine/recovery/scan.ts';
 import type { EnginePorts } from '../engine/runtime/ports.ts';
+import type { Archives } from '../ports/archives.ts';
 import type { Console, Hypervisor } from '../ports/backend.ts';
 import type { HostPackages, Identifiers, LogFiles, ManifestFiles, Processes, ScriptFiles } from '../ports/host.ts';
 import type { StateStore } from '../ports/state.ts';
@@ -66,6 +67,7 @@ export interface LabPorts extends EnginePorts {
   readonly console: Console;
   readonly scripts: ScriptFiles;
   readonly packages: HostPackages;
+  readonly archives: Archives;
 }
 
 /** The ports for commands such as `validate` and `plan`, which never lock or write the state. */

@@ -29,6 +29,7 @@ export interface LabChoice {
 /** The first words of the commands that work before their lab exists. */
 const newLabCommands: ReadonlySet<string> = new Set([
   'up',
+  'import',
   'plan',
   'validate',
   'doctor',
@@ -51,6 +52,7 @@ const changingCommands: ReadonlySet<string> = new Set([
   'destroy',
   'purge',
   'snapshot restore',
+  'import',
 ]);
 
 /** Whether the command may change the nodes or their addresses. */

@@ -3,6 +3,7 @@ import type { Result } from '../core/errors/result.ts';
 import type { OperationContext } from './context.ts';
 import * as access from './operations/access.ts';
 import * as apply from './operations/apply.ts';
+import * as archive from './operations/archive.ts';
 import * as changes from './operations/changes.ts';
 import { clone } from './operations/clone.ts';
 import * as connections from './operations/connections.ts';
@@ -32,6 +33,8 @@ const table = {
   'snapshot restore': changes.restoreSnapshot,
   'snapshot delete': changes.deleteSnapshot,
   clone,
+  export: archive.exportLab,
+  import: archive.importLab,
   'disk list': inspect.listDisks,
   'disk export': inspect.exportDisk,
   'disk import': changes.importDisk,

@@ -11,6 +11,7 @@ import {
   upCommand,
   validateCommand,
 } from './commands/apply.ts';
+import { archiveCommands } from './commands/archive.ts';
 import { cloneCommand } from './commands/clone.ts';
 import { hostsCommand, inventoryCommand, proxyCommand, sshConfigCommand } from './commands/connections.ts';
 import { diskCommands } from './commands/disk.ts';
@@ -51,7 +52,7 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
     destroyCommand,
     purgeCommand,
   ],
-  'Save, restore and copy a lab': [...snapshotCommands, cloneCommand],
+  'Save, restore and copy a lab': [...snapshotCommands, cloneCommand, ...archiveCommands],
   'Connect to nodes': [
     sshCommand,
     execCommand,

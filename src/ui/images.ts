@@ -154,9 +154,9 @@ function shortDigest(digest: string): string {
 
 /** One line with the amount, rate and time left. A `barWidth` of 0 omits the bar. */
 export function downloadLine(progress: DownloadProgress, barWidth = 0): string {
-  const { image, receivedBytes, totalBytes, bytesPerSecond, ended } = progress;
+  const { image, receivedBytes, totalBytes, bytesPerSecond, ended, verb = 'received' } = progress;
   const rate = bytesPerSecond > 0 ? `, ${displaySize(Math.round(bytesPerSecond))}/s` : '';
-  if (ended) return `${image}: received ${displaySize(receivedBytes)}${rate}`;
+  if (ended) return `${image}: ${verb} ${displaySize(receivedBytes)}${rate}`;
   if (totalBytes === null || totalBytes === 0) return `${image}: ${displaySize(receivedBytes)}${rate}`;
   const fraction = Math.min(1, receivedBytes / totalBytes);
   const bar = barWidth === 0 ? '' : `${'█'.repeat(Math.floor(fraction * barWidth)).padEnd(barWidth, '░')} `;

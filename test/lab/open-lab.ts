@@ -5,7 +5,7 @@ import type { LabState } from '../../src/core/state/model.ts';
 import { prepareMiniImage } from './mini-image.ts';
 import { openNetworkNamespace } from './network-namespace.ts';
 import { type Finished, type RunningCommand, spawnCommand } from './run-command.ts';
-import { asOrdinaryUser, type HostOptions, prepareTestHost, withPrivateHostFiles } from './test-host.ts';
+import { asUser, type HostOptions, prepareTestHost, withPrivateHostFiles } from './test-host.ts';
 import { type VmProcess, vmProcesses } from './vm-processes.ts';
 import { parseState } from './parse-state.ts';
 
@@ -74,7 +74,7 @@ export function openLab(options: LabOptions): Lab {
   const host = prepareTestHost(folder, sourceCache, options);
   const { cache, uid } = host;
   const enterAsRoot = [...host.enter, ...(options.isolateHostFiles === true ? withPrivateHostFiles(folder) : [])];
-  const enterHost = [...enterAsRoot, ...(options.ordinaryUser === true ? asOrdinaryUser : [])];
+  const enterHost = [...enterAsRoot, ...(options.ordinaryUser === true ? asUser(uid) : [])];
   const children: RunningCommand[] = [];
   const usual = labEnvironment({ folder, home, cache });
   const network = options.isolateNetwork === true ? openNetworkNamespace(folder) : null;

@@ -9,23 +9,27 @@ import { copyMiniImages, imageCache } from './mini-image.ts';
 export interface HostOptions {
   /** Runs commands as a user who has subordinate IDs, owns the test directory and has a cache with the mini images. */
   readonly ordinaryUser?: boolean;
+  /** The uid and gid of the ordinary user. */
+  readonly userId?: number;
   /** Replaces /usr and /etc with those of Debian 13, which has QEMU 10 and virtiofsd 1.13. */
   readonly qemu10?: boolean;
 }
 
-/** The uid and gid of the ordinary user. */
-const userId = '1700';
+const defaultUserId = 1700;
 const accountFiles = {
-  passwd: (home: string) => `tester:x:${userId}:${userId}::${home}:/bin/sh`,
-  group: () => `tester:x:${userId}:`,
+  passwd: (userId: number, home: string) => `tester:x:${userId}:${userId}::${home}:/bin/sh`,
+  group: (userId: number) => `tester:x:${userId}:`,
   subuid: () => 'tester:1700000:65536',
   subgid: () => 'tester:1700000:65536',
 };
 
-export const asOrdinaryUser = ['setpriv', '--reuid', userId, '--regid', userId, '--clear-groups', '--'];
+export function asUser(userId: number) {
+  return ['setpriv', '--reuid', String(userId), '--regid', String(userId), '--clear-groups', '--'];
+}
 
 /** Prepares the host in the test directory. `enter` is the command prefix that runs a program on it. */
-export function prepareTestHost(folder: string, cache: string, { ordinaryUser = false, qemu10 = false }: HostOptions) {
+export function prepareTestHost(folder: string, cache: string, options: HostOptions) {
+  const { ordinaryUser = false, userId = defaultUserId, qemu10 = false } = options;
   const current = { enter: [] as string[], node: process.execPath, checkout, cache, uid: process.getuid?.() ?? 0 };
   if (!ordinaryUser && !qemu10) return current;
   const directory = join(folder, '.host');
@@ -37,7 +41,7 @@ export function prepareTestHost(folder: string, cache: string, { ordinaryUser = 
   if (!ordinaryUser) return { ...current, node, enter: withMounts(mounts) };
 
   for (const [name, line] of Object.entries(accountFiles)) {
-    writeFileSync(join(directory, name), `${line(folder)}\n${readFileSync(join(root, 'etc', name), 'utf8')}`);
+    writeFileSync(join(directory, name), `${line(userId, folder)}\n${readFileSync(join(root, 'etc', name), 'utf8')}`);
     mounts.push(join(directory, name), `/etc/${name}`);
   }
   // The user may be unable to read the checkout.
@@ -48,7 +52,7 @@ export function prepareTestHost(folder: string, cache: string, { ordinaryUser = 
   execFileSync('chown', ['-R', `${userId}:${userId}`, folder]);
   chmodSync(folder, 0o755);
   const enter = withMounts(mounts);
-  return { enter, node, checkout: directory, cache: join(directory, 'cache'), uid: Number(userId) };
+  return { enter, node, checkout: directory, cache: join(directory, 'cache'), uid: userId };
 }
 
 /** The command prefix that provides a private /etc/hosts, and a private /dev/net/tun with its usual mode. */

@@ -1,5 +1,6 @@
 // The table of all reason codes, and the conversion of a failure into its message and suggested commands.
 import { oneLine, shellQuote } from '../base/text.ts';
+import { archiveTexts } from './archive.ts';
 import { qemuTexts } from './backend.ts';
 import { bridgeTexts } from './bridge.ts';
 import type {
@@ -44,6 +45,7 @@ export const failureTexts = {
   ...savedVmTexts,
   ...labTexts,
   ...bridgeTexts,
+  ...archiveTexts,
   ...cliTexts,
 } satisfies FailureTexts<FailureFields>;
 

@@ -1,4 +1,5 @@
 // Expected failures are values: a reason code with typed fields, returned in a Result. Only bugs throw.
+import type { ArchiveFailures } from './archive.ts';
 import type { QemuFailures } from './backend.ts';
 import type { BridgeFailures } from './bridge.ts';
 import type { CliFailures } from './cli.ts';
@@ -67,6 +68,7 @@ export interface FailureFields
     SavedVmFailures,
     LabFailures,
     BridgeFailures,
+    ArchiveFailures,
     CliFailures {}
 
 export type Reason = keyof FailureFields;

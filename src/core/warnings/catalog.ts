@@ -1,5 +1,6 @@
 // Warnings are values, as failures are: a reason code with typed fields. Only the user interface turns them into text.
 import type { CommandFormatter } from '../errors/classes.ts';
+import { archiveWarningTexts } from './archive.ts';
 import { diskWarningTexts } from './disks.ts';
 import { guestWarningTexts } from './guest.ts';
 import { labWarningTexts } from './lab.ts';
@@ -14,6 +15,7 @@ const warningTexts = {
   ...labWarningTexts,
   ...vmWarningTexts,
   ...diskWarningTexts,
+  ...archiveWarningTexts,
   ...shareWarningTexts,
   ...guestWarningTexts,
 };

@@ -25,7 +25,7 @@ export const manifestNames = [
 /** For comparison, a 200-node manifest is about 40 KiB. */
 export const maxManifestBytes = 4 * 1024 * 1024;
 const maxTotalVarsBytes = 8 * maxManifestBytes;
-const maxUserDataBytes = 1024 * 1024;
+export const maxUserDataBytes = 1024 * 1024;
 
 /** In Ansible's lookup order. Only the first match for a name is read. */
 const varsExtensions = ['', '.yml', '.yaml', '.json'];

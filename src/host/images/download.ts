@@ -136,7 +136,7 @@ function rejectWebPage(start: Buffer): void {
   );
 }
 
-function checkFreeSpace(file: string, remainingBytes: number): Result<void> {
+export function checkFreeSpace(file: string, remainingBytes: number): Result<void> {
   const { bavail, bsize } = statfsSync(file);
   const freeBytes = bavail * bsize;
   const neededBytes = remainingBytes + reserveBytes;

@@ -1,7 +1,7 @@
 // Adds images to the cache: validates a file, converts it to qcow2 and registers it under a name.
-import { randomBytes, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { constants, existsSync } from 'node:fs';
-import { chmod, copyFile, link, mkdir, open, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, copyFile, link, open, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ImageRecord, serializeImageRecord, type ImageSource } from '../../core/image/records.ts';
@@ -18,7 +18,7 @@ import type { Processes } from '../../ports/host.ts';
 import type { ImportRequest, NewLocalImage } from '../../ports/images.ts';
 import { ensureDirectory, replacePrivateFile, createPrivateFile } from '../files/atomic-write.ts';
 import { errorCode, fileFailure, syncDirectory } from '../files/fs.ts';
-import { decodeProcessIdentity, encodeProcessIdentity, processIdentityPattern } from '../system/process-identity.ts';
+import { withScratchDirectory } from '../files/scratch-directory.ts';
 import { digestFile, type ImageCache, readImageRecords, readRecordFile } from './cache.ts';
 import { readQcow2Start, readRawStart } from './disk-start.ts';
 
@@ -117,7 +117,7 @@ export function checkImageName(name: string): Result<void> {
 
 /** Detects truncation and corruption. The image must have passed `checkImport`, or qemu-img would open other files. */
 export async function checkQcow2Tables(
-  cache: ImageCache,
+  cache: Pick<ImageCache, 'programs'>,
   file: string,
   displayPath: string = file,
 ): Promise<Result<void>> {
@@ -329,46 +329,19 @@ async function syncFile(file: string): Promise<void> {
   }
 }
 
-const prefix = basename(cachePaths.incoming(''));
-const ownerPattern = new RegExp(`^${processIdentityPattern}-[0-9a-f]+$`, 'u');
-
 interface StagingContext {
   /** PADDOCK_CACHE, absolute. */
   readonly folder: string;
   readonly processes: Pick<Processes, 'self' | 'checkLiveness'>;
 }
 
-/**
- * Runs `work` in a temporary directory on the cache's file system. The directory name identifies its process, so
- * leftovers are deleted when their process is known to have exited, never by age.
- */
+/** Runs `work` in a temporary directory on the cache's file system. */
 export async function withStagingDirectory<T>(
   { folder: cacheDirectory, processes }: StagingContext,
   work: (folder: string) => Promise<Result<T>>,
 ): Promise<Result<T>> {
-  const images = join(cacheDirectory, cachePaths.images);
-  const created = await ensureDirectory(images);
-  if (!created.ok) return created;
-  const token = `${encodeProcessIdentity(processes.self())}-${randomBytes(4).toString('hex')}`;
-  const folder = join(cacheDirectory, cachePaths.incoming(token));
-  try {
-    await removeLeftovers(images, processes);
-    await mkdir(folder, { mode: 0o700 });
-  } catch (error) {
-    return fail(fileFailure(error, { path: folder, doing: 'create the directory' }));
-  }
-  try {
-    return await work(folder);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
-}
-
-async function removeLeftovers(images: string, processes: StagingContext['processes']): Promise<void> {
-  for (const name of (await readdir(images)).filter((each) => each.startsWith(prefix))) {
-    const [, ...owner] = ownerPattern.exec(name.slice(prefix.length)) ?? [];
-    if (owner.length === 0 || processes.checkLiveness(decodeProcessIdentity(owner)) !== 'gone') continue;
-    // A child of the exited process may still be writing here. If deletion fails, a later call retries.
-    await rm(join(images, name), { recursive: true, force: true }).catch(() => undefined);
-  }
+  const parent = join(cacheDirectory, cachePaths.images);
+  const created = await ensureDirectory(parent);
+  const prefix = basename(cachePaths.incoming(''));
+  return created.ok ? withScratchDirectory({ parent, prefix, processes }, work) : created;
 }

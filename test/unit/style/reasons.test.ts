@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { archiveTexts } from '../../../src/core/errors/archive.ts';
 import { bridgeTexts } from '../../../src/core/errors/bridge.ts';
 import { failureTexts } from '../../../src/core/errors/catalog.ts';
 import { cliTexts } from '../../../src/core/errors/cli.ts';
@@ -26,6 +27,7 @@ const stages = [
   imageTexts,
   labTexts,
   bridgeTexts,
+  archiveTexts,
   manifestTexts,
   planTexts,
   qemuTexts,

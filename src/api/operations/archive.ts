@@ -1,0 +1,42 @@
+// The operations that write a lab to an archive, and create the selected lab from an archive.
+import { dirname } from 'node:path';
+import type { Result } from '../../core/errors/result.ts';
+import type { ExportReport } from '../../engine/commands/export.ts';
+import type { ImportReport } from '../../engine/commands/import.ts';
+import { directories } from '../compose.ts';
+import { type OperationContext, withPorts } from '../context.ts';
+import type { ChangeRequest } from './changes.ts';
+
+interface ArchiveRequest extends Pick<ChangeRequest, 'parallel'> {
+  /** Absolute. */
+  readonly file: string;
+}
+
+export type { ImportReport };
+
+export async function exportLab(
+  request: ArchiveRequest & { readonly snapshot: string | null },
+  context: OperationContext,
+): Promise<Result<ExportReport>> {
+  const engine = await import('../../engine/commands/export.ts');
+  return withPorts(context, (ports) => engine.exportLab(ports, { ...request, signal: context.signal }));
+}
+
+export async function importLab(
+  request: ArchiveRequest & { readonly start: boolean; readonly allowsBridge: boolean },
+  context: OperationContext,
+): Promise<Result<ImportReport>> {
+  const engine = await import('../../engine/commands/import.ts');
+  const withLab = <T>(create: () => Promise<Result<T>>): Promise<Result<T>> => register(context, create);
+  return withPorts(context, (ports) => engine.importLab(ports, { ...request, withLab, signal: context.signal }));
+}
+
+/** As with `up`, a lab without a project joins the project of the manifest that the working directory has. */
+async function register<T>(context: OperationContext, create: () => Promise<Result<T>>): Promise<Result<T>> {
+  const { selected } = context;
+  if (selected === undefined || selected.name === null || selected.selectedBy === 'home') return create();
+  const { name, manifest } = selected;
+  const project = selected.project ?? (manifest === null ? null : directories.realPath(dirname(manifest)));
+  const { withNewLab } = await import('../new-lab.ts');
+  return withNewLab(context, { name, project }, create);
+}

@@ -1,0 +1,41 @@
+// Errors in reading and writing the archive of a lab.
+import type { FailureTexts } from './classes.ts';
+
+export interface ArchiveFailures {
+  /** The bytes are not those that were exported. */
+  archive_damaged: { readonly file: string; readonly problem: string };
+  /** The file is intact, but is no archive or has unacceptable contents. */
+  archive_refused: { readonly file: string; readonly problem: string };
+  archive_newer: { readonly file: string; readonly version: number; readonly writtenBy: string };
+  lab_not_exportable: { readonly problem: string };
+}
+
+export const archiveTexts = {
+  archive_damaged: {
+    class: 'integrity',
+    left: 'nothing',
+    message: (f) => `${f.file}: the archive is damaged: ${f.problem}. Copy it again, or ask for a new export`,
+    explanation: 'The archive is truncated or was changed after its export. Copy it again, or ask for a new export.',
+  },
+  archive_refused: {
+    class: 'integrity',
+    left: 'nothing',
+    message: (f) => `${f.file}: cannot import it: ${f.problem}. Use an unchanged file from paddock export`,
+    explanation: 'The file is not the archive of a lab, or contains something that paddock export never writes.',
+  },
+  archive_newer: {
+    class: 'capability',
+    left: 'nothing',
+    message: (f) =>
+      `${f.file}: has archive format ${f.version}, which this version cannot read. Install Paddock ${f.writtenBy} or newer`,
+    explanation: 'A newer version of Paddock wrote the archive. Upgrade Paddock.',
+  },
+  lab_not_exportable: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f) => `the lab could not be imported from an archive: ${f.problem}. Finish its pending changes first`,
+    next: () => [['plan']],
+    explanation: 'The nodes do not form one valid lab, for example during a change of the subnet. Finish that change.',
+    commands: ['plan'],
+  },
+} satisfies FailureTexts<ArchiveFailures>;

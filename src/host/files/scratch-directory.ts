@@ -1,0 +1,51 @@
+// Temporary directories that survive neither their command nor, after a kill, the next command.
+import { randomBytes } from 'node:crypto';
+import { mkdir, readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fail, type Result } from '../../core/errors/result.ts';
+import type { Processes } from '../../ports/host.ts';
+import { decodeProcessIdentity, encodeProcessIdentity, processIdentityPattern } from '../system/process-identity.ts';
+import { fileFailure } from './fs.ts';
+
+const ownerPattern = new RegExp(`^${processIdentityPattern}-[0-9a-f]+$`, 'u');
+
+interface ScratchLocation {
+  /** An existing directory. */
+  readonly parent: string;
+  /** The start of the name. */
+  readonly prefix: string;
+  readonly processes: Pick<Processes, 'self' | 'checkLiveness'>;
+}
+
+/**
+ * Runs `work` in a new private directory. Its name identifies its process, so leftovers are deleted when their process is
+ * known to have exited, never by age.
+ */
+export async function withScratchDirectory<T>(
+  location: ScratchLocation,
+  work: (directory: string) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  const { parent, prefix, processes } = location;
+  const token = `${encodeProcessIdentity(processes.self())}-${randomBytes(4).toString('hex')}`;
+  const directory = join(parent, `${prefix}${token}`);
+  try {
+    await removeLeftovers(location);
+    await mkdir(directory, { mode: 0o700 });
+  } catch (error) {
+    return fail(fileFailure(error, { path: directory, doing: 'create the directory' }));
+  }
+  try {
+    return await work(directory);
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+}
+
+async function removeLeftovers({ parent, prefix, processes }: ScratchLocation): Promise<void> {
+  for (const name of (await readdir(parent)).filter((each) => each.startsWith(prefix))) {
+    const [, ...owner] = ownerPattern.exec(name.slice(prefix.length)) ?? [];
+    if (owner.length === 0 || processes.checkLiveness(decodeProcessIdentity(owner)) !== 'gone') continue;
+    // A child of the exited process may still be writing here. If deletion fails, a later call retries.
+    await rm(join(parent, name), { recursive: true, force: true }).catch(() => undefined);
+  }
+}

@@ -1,0 +1,121 @@
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { buildCrashCli } from '../../crash/crash-build.ts';
+import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { twoNodes } from '../../lab/two-nodes.ts';
+import { until } from '../../lab/until.ts';
+import { isFull, seed } from '../../setup/sampling.ts';
+
+const timeoutMs = 5 * 60_000;
+const stride = isFull ? 1 : 9;
+let lab: Lab;
+let archive: string;
+
+async function run(words: string[], options = {}) {
+  const { exit, stdout, stderr } = await lab.run(words, { timeoutMs, ...options });
+  expect(exit, `${words.join(' ')}, ${lastKill}: ${stdout}${stderr}`).toBe(0);
+  return stdout;
+}
+
+const temporaryFiles = (directory = lab.folder) =>
+  readdirSync(directory).filter((name) => /\.paddock-(?:part|export)-/u.test(name));
+const inHome = (home: string, words: string[]) => ['--home', join(lab.folder, home), ...words];
+const markers = () => run(['exec', '--all', '--', 'cat', 'marker']);
+let lastKill = 'not killed';
+
+/** Yields after each run that was killed at a commit or an effect, until a run finishes. */
+async function* kills(words: string[]) {
+  const log = join(lab.folder, 'points');
+  for (let point = 1 + (seed % stride); ; point += stride) {
+    const env = { PADDOCK_CRASH_AT: String(point), PADDOCK_CRASH_LOG: log };
+    const { signal, exit, stderr } = await lab.run(words, { env, timeoutMs });
+    if (signal !== 'SIGKILL') {
+      expect([exit, point > 30], stderr).toEqual([0, true]);
+      return;
+    }
+    lastKill = `killed at ${point}, ${readFileSync(log, 'utf8').trim().split('\n').at(-1)}`;
+    yield;
+  }
+}
+
+async function killWhen(words: string[], condition: () => boolean) {
+  const command = lab.start(words, { timeoutMs });
+  await until('the temporary file', condition);
+  command.child.kill('SIGKILL');
+  expect((await command.finished).signal).toBe('SIGKILL');
+}
+
+beforeAll(async () => {
+  lab = openLab({ manifest: twoNodes, script: (await buildCrashCli()).path });
+  archive = join(lab.folder, 'lab.tar.gz');
+  await run(['up']);
+  await run(['exec', '--all', '--', 'sh', '-c', 'hostname > marker; sync']);
+  await run(['export', archive]);
+});
+
+afterAll(() => lab.close());
+
+test('a killed export leaves no archive, and the next export continues the same VMs', {
+  timeout: 3_600_000,
+}, async () => {
+  const file = join(lab.folder, 'killed.tar.gz');
+  const [pids, before] = [lab.vms().map(({ pid }) => pid), await markers()];
+  const finish = async () => {
+    expect(existsSync(file), lastKill).toBe(false);
+    await run(['export', file]);
+    rmSync(file);
+    expect(temporaryFiles(), lastKill).toEqual([]);
+    expect(
+      lab.vms().map(({ pid }) => pid),
+      lastKill,
+    ).toEqual(pids);
+    expect(lab.state().lab.snapshots ?? [], lastKill).toEqual([]);
+  };
+  await killWhen(['export', file], () => temporaryFiles().some((name) => name.startsWith('.paddock-export-')));
+  await finish();
+  for await (const _ of kills(['export', file])) await finish();
+  expect((await markers()).split('\n').sort()).toEqual(before.split('\n').sort());
+  expect(await run(['exec', 'meta', '--', 'ssh', 'node-1', 'hostname'])).toBe('node-1\n');
+});
+
+test('a killed import leaves all nodes or none, and the next import finishes', { timeout: 3_600_000 }, async () => {
+  const words = inHome('copy', ['import', archive, '--no-start', '--json']);
+  const finish = async () => {
+    const again = await lab.run(words, { timeoutMs });
+    if (again.exit !== 0) expect(JSON.parse(again.stdout).reason, `${lastKill}: ${again.stdout}`).toBe('lab_not_empty');
+    const { nodes } = JSON.parse(await run(inHome('copy', ['status', '--json'])));
+    expect(nodes, lastKill).toMatchObject([{ state: 'stopped' }, { state: 'stopped' }]);
+    expect(temporaryFiles(), lastKill).toEqual([]);
+    await run(inHome('copy', ['purge', '--yes']));
+    expect(existsSync(join(lab.folder, 'copy')), lastKill).toBe(false);
+  };
+  await killWhen(words, () => temporaryFiles().length > 0);
+  await finish();
+  for await (const _ of kills(words)) await finish();
+  await run(inHome('copy', ['start', 'meta']));
+  expect(await run(inHome('copy', ['exec', 'meta', '--', 'cat', 'marker']))).toBe('meta\n');
+  await run(inHome('copy', ['purge', '--yes']));
+});
+
+test('neither command leaves anything on a full disk', async () => {
+  const disk = mountSmallDisk(join(lab.folder, 'small'), '70M');
+  onTestFinished(disk.unmount);
+  const importing = inHome('small/copy', ['import', archive, '--json']);
+  for (const words of [['export', join(disk.folder, 'lab.tar.gz'), '--json'], importing]) {
+    const { exit, stdout } = await lab.run(words, { timeoutMs });
+    expect([exit, JSON.parse(stdout).reason]).toEqual([6, 'disk_space_short']);
+    expect(readdirSync(disk.folder)).toEqual([]);
+  }
+
+  // Another program fills the disk after the check of the free space.
+  disk.remount('size=200M');
+  const command = lab.start(importing, { timeoutMs });
+  await until('the extraction', () => temporaryFiles(disk.folder).length > 0);
+  disk.remount('size=40M');
+  const { exit, stdout } = await command.finished;
+  expect([exit, JSON.parse(stdout).reason]).toEqual([6, 'disk_full']);
+  expect(readdirSync(disk.folder)).toEqual([]);
+  expect(await markers()).toContain('node-1');
+});
