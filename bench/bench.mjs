@@ -27,6 +27,7 @@ const suites = [
   { groups: ['exec', 'restore', 'resume', 'clone', 'vagrant'], measure: debianRows, bootsGuests: true },
   { groups: ['restore-scale'], measure: restoreScaleRows, bootsGuests: true },
   { groups: ['provision'], measure: provisionRows, bootsGuests: true },
+  { groups: ['cache'], measure: cacheRows, bootsGuests: true },
   { groups: ['network'], measure: networkRows, bootsGuests: true },
 ];
 const allGroups = suites.flatMap((suite) => suite.groups);
@@ -164,6 +165,15 @@ async function provisionRows() {
   return [
     ratioRow(`10 short steps, ${guests} nodes`, { samples: steps, baseline: logins, target: targets.steps }),
     ratioRow('up with 10 finished steps', { samples: finished, baseline: noSteps, target: targets.finishedSteps }),
+  ];
+}
+
+async function cacheRows() {
+  const { firstUp, cold, warm } = await runProgram('cache', guestRounds);
+  const baseline = warm.map(() => firstUp);
+  return [
+    timeRow('up --cache of examples/postgres, cold', [cold]),
+    ratioRow('up --cache of examples/postgres, warm', { samples: warm, baseline, target: targets.warmCache }),
   ];
 }
 

@@ -12,6 +12,7 @@ import { createManifestFiles } from '../host/files/inputs.ts';
 import { createScriptFiles } from '../host/files/scripts.ts';
 import { createFrozenFiles } from '../host/images/frozen-files.ts';
 import { createImageStore } from '../host/images/store.ts';
+import { createTemplateStore } from '../host/images/templates.ts';
 import { createHostNetwork } from '../host/network/devices.ts';
 import { createStepHost } from '../host/provision/step-host.ts';
 import { createGuest } from '../host/ssh/guest.ts';
@@ -67,6 +68,7 @@ export function createAdapters(
       processes,
       inspect: (file) => hypervisor.inspectImage(file),
     }),
+    templates: createTemplateStore({ folder: layout.cache, processes }),
     guest: createGuest({
       programs,
       clock,

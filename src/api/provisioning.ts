@@ -1,9 +1,11 @@
 // Reads the files that the steps and guest settings of a manifest name. Executes nothing.
-import { isAbsolute, relative } from 'node:path';
-import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
+import { dirname, isAbsolute, relative } from 'node:path';
+import type { PlaybookInputs } from '../core/copy/template-key.ts';
+import { all, fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { Provisioning } from '../core/provision/model.ts';
 import { prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
+import type { StepFiles } from '../engine/commands/cached-up.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import type { AppliedSpecs, LoadedManifest } from './manifest.ts';
 
@@ -27,6 +29,38 @@ export async function loadProvisioning(
   return ok(
     prepareProvisioning(desired, { files: files.value, certificates: certificates.value, inventory, env, sha256 }),
   );
+}
+
+/** Ansible reads these by itself, beside the inventory or the playbook. */
+const ansibleFiles = ['ansible.cfg', 'group_vars', 'host_vars'];
+
+/** Reads everything that the key of a template covers: the files of the steps, and the inputs of the playbooks. */
+export async function readSteps(
+  ports: Ports,
+  manifest: LoadedManifest | AppliedSpecs,
+  env: HostEnvironment,
+): Promise<Result<StepFiles>> {
+  const provisioning = await loadProvisioning(ports, manifest, env);
+  if (!provisioning.ok) return provisioning;
+  if (provisioning.value === undefined) throw new Error('a template needs a manifest');
+  const { manifests } = ports;
+  const { steps, inventory } = provisioning.value;
+  const playbooks = new Map<string, PlaybookInputs>();
+  for (const { name, action, inputs } of steps) {
+    if (action.kind !== 'playbook' || inputs === undefined) continue;
+    const inspect = async (written: string, base: string): Promise<Result<string>> => {
+      const path = (await manifests.expandPath(written, base)) ?? written;
+      const file = await manifests.inspectStepFile({ subject: `step ${name}`, path }, 'copy');
+      return file.ok ? ok(file.value.digest) : file;
+    };
+    const declared = all(await Promise.all(inputs.map((path) => inspect(path, inventory.directory))));
+    if (!declared.ok) return declared;
+    const directories = [inventory.directory, dirname(action.path)];
+    const implicit = await Promise.all(directories.flatMap((base) => ansibleFiles.map((path) => inspect(path, base))));
+    const digests = implicit.map((each) => (each.ok ? each.value : null));
+    playbooks.set(name, { declared: declared.value, inventory: JSON.stringify([inventory.text, digests]) });
+  }
+  return ok({ provisioning: provisioning.value, playbooks });
 }
 
 async function readStepFiles(

@@ -17,6 +17,7 @@ const list: Rule = [
 const rules = {
   approve: callback,
   argv: list,
+  cache: flag,
   cwd: text,
   delayMs: amount,
   diskOnly: flag,

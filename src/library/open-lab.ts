@@ -13,7 +13,7 @@ export { PaddockError } from './error.ts';
 const commands = {
   plan: { accepts: ['nodes'], readsManifest: true, concurrent: true },
   status: { accepts: ['nodes'], concurrent: true },
-  up: { accepts: ['nodes', 'provision', 'expectPlan', 'parallel'], readsManifest: true },
+  up: { accepts: ['nodes', 'provision', 'cache', 'expectPlan', 'parallel'], readsManifest: true },
   resize: { accepts: ['nodes', 'expectPlan', 'restart', 'parallel'], readsManifest: true },
   reload: { accepts: ['nodes', 'provision', 'expectPlan', 'shares', 'parallel'], readsManifest: true },
   provision: { accepts: ['nodes', 'step', 'markDone', 'parallel'], readsManifest: true },

@@ -74,6 +74,11 @@ export interface StepOptions {
   readonly provision?: boolean | undefined;
 }
 
+export interface CacheOptions {
+  /** Creates an empty lab from a saved template if one fits. Otherwise saves the provisioned lab as a template. */
+  readonly cache?: boolean | undefined;
+}
+
 export interface ProvisionOptions extends NodeOptions, ParallelOptions {
   /** Runs only this step, even if it has run before. */
   readonly step?: string | undefined;
@@ -114,7 +119,7 @@ export interface Lab extends AsyncDisposable {
   readonly home: string;
   plan(options?: NodeOptions): Promise<Plan>;
   status(options?: NodeOptions): Promise<Status>;
-  up(options?: ApplyOptions & StepOptions): Promise<Operation>;
+  up(options?: ApplyOptions & StepOptions & CacheOptions): Promise<Operation>;
   resize(options?: ApplyOptions & { readonly restart?: boolean }): Promise<Operation>;
   reload(options?: ApplyOptions & StepOptions & { readonly shares?: boolean }): Promise<Operation>;
   recreate(options?: ApplyOptions & StepOptions & ApprovalOptions): Promise<Operation>;
@@ -236,6 +241,22 @@ export interface Operation {
   }[];
   /** Absent if no step concerns the nodes. */
   readonly provisioning?: { readonly steps: readonly Step[] } | undefined;
+  /** Present after `up({ cache: true })`. */
+  readonly cache?: CacheResult | undefined;
+}
+
+export interface CacheResult {
+  /** `prefix`: the template lacked the later steps, which then ran. */
+  readonly result: 'hit' | 'prefix' | 'miss' | 'skipped';
+  /** The ID of the template that the lab was made from. */
+  readonly template: string | null;
+  /** Why no template was used, for example `step_changed`. */
+  readonly reason: string | null;
+  readonly message: string;
+  /** The ID of the template that the call saved. */
+  readonly saved: string | null;
+  /** Why the new lab was not saved, for example `undeclared_inputs`. */
+  readonly notSaved: string | null;
 }
 
 export interface Inventory {

@@ -47,7 +47,7 @@ export interface ImageStore {
   update(selector: string, arch: 'amd64' | 'arm64', request: FetchRequest): Promise<Result<ImageUpdate>>;
   /** Removes names, and deletes their files unless a lab or another name may use them. */
   remove(request: RemoveRequest): Promise<Result<CacheCleanup>>;
-  /** Deletes abandoned downloads, and image files that have no name and that no lab uses. */
+  /** Deletes templates, abandoned downloads, and image files that have no name and that no lab uses. */
   prune(request: PruneRequest): Promise<Result<CacheCleanup>>;
 }
 

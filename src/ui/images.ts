@@ -16,7 +16,7 @@ import { formatTable } from './format.ts';
 const cacheHeader = ['IMAGE', 'ARCH', 'SIZE', 'BOOT', 'ADDED', 'DIGEST', 'ORIGIN'];
 
 /** Renders the cached images, followed by the catalog. */
-export function imageListText({ images, damagedRecords }: ImageListing): string {
+export function imageListText({ images, damagedRecords, templates }: ImageListing): string {
   const damaged = damagedRecords.map(
     (file) => `warning: ${file}: image metadata is damaged or has an unsupported format`,
   );
@@ -51,7 +51,24 @@ export function imageListText({ images, damagedRecords }: ImageListing): string 
     'local-mini    paddock image build mini',
     'local-debian  paddock image build debian',
   ];
-  return [...table, ...problems, ...damaged, ...available].join('\n');
+  return [...table, ...problems, ...damaged, ...templateLines(templates), ...available].join('\n');
+}
+
+function templateLines(templates: ImageListing['templates']): readonly string[] {
+  if (templates.length === 0) return [];
+  const rows = templates.map(({ id, bytes, createdAt, nodes, steps }) => [
+    id,
+    displaySize(bytes),
+    createdAt?.slice(0, 10) ?? '-',
+    String(steps.length),
+    nodes.length > namedNodeLimit ? `${nodes.length} nodes` : nodes.join(', '),
+  ]);
+  return [
+    '',
+    'Saved by paddock up --cache:',
+    ...formatTable(['TEMPLATE', 'SIZE', 'ADDED', 'STEPS', 'NODES'], rows),
+    ...templates.flatMap(({ id, problem }) => (problem === null ? [] : [`warning: template ${id}: ${problem}`])),
+  ];
 }
 
 /** The public fields of a cached image, for JSON output. */
@@ -129,22 +146,25 @@ export function imageInfoText(info: ImageInfo): string {
 }
 
 const keptReasons = {
-  in_use: 'a lab uses it',
+  in_use: 'a lab or a template uses it',
   other_name: 'another image name refers to it',
   untracked:
     'a lab created by Paddock 0.1 may need it; run paddock up in each such lab, then paddock image prune --force',
 } satisfies Record<KeptFile['reason'], string>;
 
 export function cleanupText(
-  { removed, deleted, kept }: CacheCleanup,
+  { removed, deleted, kept, templates = [] }: CacheCleanup,
   { dryRun }: { readonly dryRun: boolean },
 ): string {
-  const total = displaySize(deleted.reduce((sum, { bytes }) => sum + bytes, 0));
+  const total = displaySize([...templates, ...deleted].reduce((sum, { bytes }) => sum + bytes, 0));
   return [
+    ...templates.map(
+      ({ id, bytes }) => `${dryRun ? 'would delete' : 'deleted'} template ${id} (${displaySize(bytes)})`,
+    ),
     ...removed.map(({ alias, arch }) => `${dryRun ? 'would remove' : 'removed'} ${alias} (${arch})`),
     ...deleted.map(({ file, bytes }) => `${dryRun ? 'would delete' : 'deleted'} ${file} (${displaySize(bytes)})`),
     ...kept.map(({ file, reason }) => `${dryRun ? 'would keep' : 'kept'} ${file}: ${keptReasons[reason]}`),
-    deleted.length === 0 ? 'no files to delete' : `${dryRun ? 'would free' : 'freed'} ${total}`,
+    deleted.length + templates.length === 0 ? 'no files to delete' : `${dryRun ? 'would free' : 'freed'} ${total}`,
   ].join('\n');
 }
 

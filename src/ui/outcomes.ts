@@ -71,6 +71,7 @@ const retryFlags = {
   force: '--force',
   restart: '--restart',
   rollback: '--rollback',
+  cache: '--cache',
   shares: '--shares',
   deletePersistent: '--delete-persistent',
   diskOnly: '--disk-only',

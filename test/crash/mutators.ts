@@ -78,6 +78,7 @@ const changes = {
     readExitCause: false,
   },
   frozen: { link: true, write: true, withDirectory: false, read: false, list: false, remove: true },
+  templates: { list: false, stage: true, publish: true, remove: true, digestSecret: false },
   labSwitch: { isMulticastInUse: false, inspect: false, connect: true, stopIfUnused: true },
   home: {
     listNodeDirectories: false,

@@ -29,7 +29,7 @@ export function modelImages(): ImageStore {
     return { kind: 'unknown', nearest: nearestImageName(selector, [...cached]) };
   };
   return {
-    list: async () => ok({ images: [{ ...mini, problem: null }], damagedRecords: [] }),
+    list: async () => ok({ images: [{ ...mini, problem: null }], damagedRecords: [], templates: [] }),
     availability: async (selector) => ok(availability(selector)),
     async resolve(selector) {
       const { image } = availability(selector);

@@ -15,6 +15,7 @@ import { modelGuest } from './model-guest.ts';
 import { recordEffect, type ModelHost, modelIdentity } from './model-host.ts';
 import { modelHypervisor } from './model-hypervisor.ts';
 import { modelStepHost } from './model-steps.ts';
+import { modelTemplates } from './model-templates.ts';
 
 export interface ModelPorts extends EnginePorts {
   readonly seen: Event[];
@@ -92,6 +93,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     guest: modelGuest(host),
     stepHost: modelStepHost(host),
     images: modelImages(),
+    templates: modelTemplates(host),
     events: { emit: (event) => void seen.push(event) },
     approver: modelApprover(options.answer ?? { kind: 'approved' }),
     discardGuard: () => Promise.resolve({ ok: true, value: undefined }),

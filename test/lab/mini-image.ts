@@ -23,10 +23,14 @@ export function prepareMiniImage(): string {
   return imageCache;
 }
 
-/** Copying the whole cache would race with the temporary files of other tests. */
 export function copyMiniImages(fromCache: string, toCache: string) {
+  copyImages(fromCache, toCache, 'local-mini');
+}
+
+/** Copying the whole cache would race with the temporary files of other tests. */
+export function copyImages(fromCache: string, toCache: string, alias: string) {
   const [from, to] = [join(fromCache, 'images'), join(toCache, 'images')];
-  for (const record of readdirSync(from).filter((name) => name.startsWith('local-mini.'))) {
+  for (const record of readdirSync(from).filter((name) => name.startsWith(`${alias}.`))) {
     const { digest } = JSON.parse(readFileSync(join(from, record), 'utf8')) as { digest: string };
     for (const name of [record, `${digest.replace(':', '-')}.qcow2`]) cpSync(join(from, name), join(to, name));
   }

@@ -6,9 +6,11 @@ import { expandGroups } from '../../core/manifest/groups.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { renderSavedManifest } from '../../core/manifest/render.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
+import type { OperationReport } from '../../core/report/reports.ts';
 import type { MissingImage } from '../../core/report/schemas.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Prefetch } from '../../engine/commands/apply.ts';
+import type { PlannedRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
 import { type AppliedSpecs, type LoadedManifest, loadManifest, loadManifestOrApplied } from '../manifest.ts';
@@ -28,6 +30,8 @@ interface ApplyRequest extends ManifestRequest, ChangeRequest, WaitRequest {
   readonly provision?: boolean | undefined;
   /** `up` only: removes a new node that fails to start. */
   readonly rollback?: boolean | undefined;
+  /** `up` only: uses and saves templates. */
+  readonly cache?: boolean | undefined;
   /** `resize` only: restarts nodes even if a live resize is possible. */
   readonly restart?: boolean | undefined;
   /** `reload` only: also applies changed shares. */
@@ -119,7 +123,7 @@ async function applyManifest(
   const notices = desired?.notices ?? [];
   for (const notice of notices) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
 
-  const { loadProvisioning } = await import('../provisioning.ts');
+  const { loadProvisioning, readSteps } = await import('../provisioning.ts');
   const provisioning = await loadProvisioning(ports, manifest, env);
   if (!provisioning.ok) return provisioning;
 
@@ -134,30 +138,33 @@ async function applyManifest(
     });
 
   const isInManifestDirectory = source.kind === 'file' && dirname(source.path) === cwd;
-  const { converge } = await import('../../engine/commands/apply.ts');
-  const report = await converge(
-    ports,
-    {
-      command,
-      desired,
-      source,
-      ...(cwd !== null && !isInManifestDirectory && { workingDirectory: cwd }),
-      userData,
-      scope: scope.value,
-      expectPlan: request.expectPlan ?? null,
-      savedManifest: desired === null ? null : renderSavedManifest(desired, provisioning.value?.inventory.directory),
-      provisioning: provisioning.value,
-      skipsSteps: request.provision === false,
-      onFailure: request.rollback === true ? 'undo' : 'keep',
-      yes: request.yes === true,
-      wait: request.wait === false ? 'running' : 'ready',
-      restart: request.restart === true,
-      shares: request.shares === true,
-      parallel: request.parallel,
-      signal,
-    },
-    prefetch,
-  );
+  const planned: PlannedRequest = {
+    command,
+    desired,
+    source,
+    ...(cwd !== null && !isInManifestDirectory && { workingDirectory: cwd }),
+    userData,
+    scope: scope.value,
+    expectPlan: request.expectPlan ?? null,
+    savedManifest: desired === null ? null : renderSavedManifest(desired, provisioning.value?.inventory.directory),
+    provisioning: provisioning.value,
+    skipsSteps: request.provision === false,
+    onFailure: request.rollback === true ? 'undo' : 'keep',
+    yes: request.yes === true,
+    wait: request.wait === false ? 'running' : 'ready',
+    restart: request.restart === true,
+    shares: request.shares === true,
+    parallel: request.parallel,
+    signal,
+  };
+  let report: Result<OperationReport>;
+  if (command === 'up' && request.cache === true) {
+    const { convergeWithCache } = await import('../../engine/commands/cached-up.ts');
+    report = await convergeWithCache(ports, { ...planned, readSteps: () => readSteps(ports, manifest, env) }, prefetch);
+  } else {
+    const { converge } = await import('../../engine/commands/apply.ts');
+    report = await converge(ports, planned, prefetch);
+  }
   if (!report.ok) return report;
   const { operationId } = report.value;
   const savedManifest = operationId === null ? null : ports.layout.absolute(labPaths.savedManifest(operationId));

@@ -70,11 +70,12 @@ export const upCommand: Command = {
     expectPlanOption,
     noWaitOption,
     noProvisionOption,
+    { flags: '--cache', description: 'Create an empty lab from a saved template, or save one after provisioning' },
     { flags: '--rollback', description: 'Remove a new node if it fails to start' },
     ignoredYesOption,
     stepParallelOption,
   ],
-  examples: ['paddock up', 'paddock up node-1', 'paddock up -f lab.yml --json'],
+  examples: ['paddock up', 'paddock up node-1', 'paddock up --cache', 'paddock up -f lab.yml --json'],
   showsProgress: true,
   run: (invocation) => runApply(invocation, 'up'),
 };
@@ -142,6 +143,7 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
   const request = {
     ...shared.value,
     file: textOption(invocation, 'file'),
+    cache: flag(invocation, 'cache'),
     rollback: flag(invocation, 'rollback'),
     restart: flag(invocation, 'restart'),
     shares: flag(invocation, 'shares'),

@@ -41,7 +41,7 @@ const forceOption = {
 
 const list: Command = {
   name: 'image list',
-  summary: 'List cached images and images that can be pulled',
+  summary: 'List cached images, templates and images that can be pulled',
   arguments: [],
   options: [],
   examples: ['paddock image list', 'paddock image list --json'],
@@ -50,6 +50,7 @@ const list: Command = {
       json: {
         images: listing.images.map((image) => ({ ...imageJson(image), problem: image.problem })),
         damagedRecords: listing.damagedRecords,
+        templates: listing.templates,
         catalog: catalogJson(),
       },
       text: imageListText(listing),
@@ -201,7 +202,7 @@ const remove: Command = {
 
 const prune: Command = {
   name: 'image prune',
-  summary: 'Delete superseded builds and abandoned downloads from the cache',
+  summary: 'Delete templates, superseded builds and abandoned downloads from the cache',
   arguments: [],
   options: [
     { flags: '--dry-run', description: 'List the files without deleting them' },
@@ -212,7 +213,10 @@ const prune: Command = {
   run: withImages(async ({ images, options }) => {
     const dryRun = options['dryRun'] === true;
     const pruned = await images.prune({ dryRun, all: options['all'] === true, force: options['force'] === true });
-    return outcome(pruned, (cleanup) => ({ json: { dryRun, ...cleanup }, text: cleanupText(cleanup, { dryRun }) }));
+    return outcome(pruned, (cleanup) => ({
+      json: { dryRun, templates: [], ...cleanup },
+      text: cleanupText(cleanup, { dryRun }),
+    }));
   }),
 };
 

@@ -39,6 +39,7 @@ export interface ImageFailures {
   image_record_damaged: { readonly file: string };
   image_refused: { readonly file: string; readonly problem: string };
   image_name_wrong: { readonly name: string };
+  template_directory_unsafe: { readonly directory: string; readonly problem: 'owner' | 'mode' };
   recipe_unknown: { readonly name: string; readonly known: readonly string[] };
   /** The host lacks a build dependency. `detail` is the recipe's own explanation. */
   recipe_needs: { readonly recipe: string; readonly detail: string };
@@ -164,6 +165,15 @@ export const imageTexts = {
     message: (f) =>
       `image name ${JSON.stringify(f.name)}: must start with a letter or digit and contain only a-z, 0-9, dot, dash and underscore, for example debian-12`,
     explanation: 'An image name must start with a letter or digit and contain only a-z, 0-9, dot, dash and underscore.',
+  },
+  template_directory_unsafe: {
+    class: 'integrity',
+    left: 'nothing',
+    message: ({ directory, problem }) =>
+      problem === 'mode'
+        ? `${directory}: other users have access to it. Set its mode to 700, or delete it`
+        : `${directory}: is not a directory that belongs to you. Move it elsewhere, or set PADDOCK_CACHE`,
+    explanation: 'Templates hold guest memory and a login key, so their directory must be private to the user.',
   },
   recipe_unknown: {
     class: 'usage',

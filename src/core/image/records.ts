@@ -7,6 +7,21 @@ export interface ImageListing {
   readonly images: readonly ListedImage[];
   /** Record files that this version cannot parse. */
   readonly damagedRecords: readonly string[];
+  readonly templates: readonly ListedTemplate[];
+}
+
+/** A lab that `up --cache` saved. */
+export interface ListedTemplate {
+  readonly id: string;
+  readonly directory: string;
+  /** Null if the record is unreadable. */
+  readonly createdAt: string | null;
+  /** Without the base images. */
+  readonly bytes: number;
+  readonly nodes: readonly string[];
+  readonly steps: readonly string[];
+  /** Null if the template is intact. */
+  readonly problem: string | null;
 }
 
 export interface ListedImage extends StoredImage {
@@ -20,12 +35,14 @@ export interface CacheCleanup {
   readonly removed: readonly Pick<StoredImage, 'alias' | 'arch'>[];
   readonly deleted: readonly CacheFile[];
   readonly kept: readonly KeptFile[];
+  /** The templates that `image prune` deleted. Absent if there were none. */
+  readonly templates?: readonly ListedTemplate[];
 }
 
 export interface CacheFile {
   readonly file: string;
   readonly bytes: number;
-  /** Null for an unfinished download. */
+  /** Null for an unfinished download or template. */
   readonly digest: string | null;
 }
 
@@ -93,6 +110,8 @@ export const cachePaths = {
   partial: (name: string): string => `images/.partial-${name}`,
   /** The temporary directory of a build or import. The token identifies the process. */
   incoming: (token: string): string => `images/.incoming-${token}`,
+  /** One directory per template. Each user of a shared cache has separate templates. */
+  templates: (uid: number): string => `templates-${uid}`,
   /** Files that a recipe reuses between builds, such as packages. */
   recipe: (name: string): string => `recipes/${name}`,
 } as const;

@@ -73,6 +73,7 @@ export function writeStep(step: ResolvedStep, locate: Locate): object {
     [action.kind]: 'command' in action ? action.command : locate(action.path),
     ...(action.kind === 'copy' && { to: action.to }),
     ...(action.kind === 'playbook' && { run_on: action.runOn }),
+    ...(step.inputs !== undefined && { inputs: step.inputs.map(locate) }),
     env: Object.fromEntries(env),
     ...{ sudo, timeout: timeoutSeconds, retries, reboot, rerun },
   };

@@ -21,7 +21,19 @@ import {
 import { hasCustomTag, isNull, mergedEntries, type YamlNode } from './yaml-tree.ts';
 
 const kinds = ['run', 'script', 'copy', 'wait', 'playbook'] as const;
-const options = ['name', 'hosts', 'to', 'run_on', 'sudo', 'env', 'timeout', 'retries', 'reboot', 'rerun'] as const;
+const options = [
+  'name',
+  'hosts',
+  'to',
+  'run_on',
+  'inputs',
+  'sudo',
+  'env',
+  'timeout',
+  'retries',
+  'reboot',
+  'rerun',
+] as const;
 const stepExample = '{ name: packages, run: apt-get update, sudo: true }';
 const defaultTimeoutSeconds = { wait: 300, other: 3600 } as const;
 export const retryRange = { min: 0, max: 100, example: '3' } as const;
@@ -65,6 +77,7 @@ function readStep(node: YamlNode, outer: ReadContext): StepDefinition | undefine
   const at = context.locate(node.offset);
   const name = read('name', readStepName);
   const action = readAction(node, fields, context);
+  const inputs = read('inputs', (value, own) => readList(value, own, { example: '[roles, files]', item: readPath }));
   const step = {
     hosts: read('hosts', readHosts) ?? [{ name: 'all', at }],
     sudo: read('sudo', readBoolean) ?? (action?.kind === 'copy' && isSystemPath(action.to)),
@@ -73,6 +86,7 @@ function readStep(node: YamlNode, outer: ReadContext): StepDefinition | undefine
     retries: read('retries', (value, own) => readInteger(value, own, retryRange)) ?? 0,
     reboot: read('reboot', readBoolean) ?? false,
     rerun: read('rerun', (value, own) => readChoice(value, own, rerunChoices)) ?? 'never',
+    ...(inputs !== undefined && { inputs }),
   };
   return errors.count > 0 || name === undefined || action === undefined ? undefined : { name, action, ...step, at };
 }
@@ -95,6 +109,10 @@ function readAction(node: YamlNode, fields: Fields, context: ReadContext): StepA
   }
   if (kind !== 'playbook' && fields.run_on !== undefined) {
     refuse(node, context, 'only a playbook has run_on; use hosts to select nodes');
+    return undefined;
+  }
+  if (kind !== 'playbook' && fields.inputs !== undefined) {
+    refuse(node, context, 'only a playbook has inputs');
     return undefined;
   }
   const own = childContext(context, `.${kind}`);

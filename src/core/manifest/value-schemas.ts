@@ -69,6 +69,7 @@ const step = z.strictObject({
   wait: scalar.describe('shell command to repeat until it succeeds').optional(),
   playbook: z.string().describe('Ansible playbook, relative to the manifest').optional(),
   run_on: choice(['host', 'control']).describe('where the playbook runs; default host').optional(),
+  inputs: oneOrMany(z.string()).describe('files and directories that the playbook reads, for up --cache').optional(),
   sudo: boolean.optional(),
   env: z.record(z.string(), z.union([scalar, secret])).optional(),
   timeout: z.string().or(z.number()).describe('such as 90s or 10m; default 1h, or 5m for wait').optional(),

@@ -25,6 +25,8 @@ interface StepOptions {
   readonly retries: number;
   readonly reboot: boolean;
   readonly rerun: Rerun;
+  /** The paths that a playbook reads, as written. Only the key of a template covers them. */
+  readonly inputs?: readonly string[];
 }
 
 export interface StepDefinition extends StepOptions {

@@ -112,6 +112,37 @@ export interface OperationReport {
   readonly retained: readonly RetainedDisk[];
   /** Absent if no provisioning step concerns the nodes. */
   readonly provisioning?: StepsReport;
+  /** Present for `up --cache`. */
+  readonly cache?: CacheReport;
+}
+
+export interface CacheReport {
+  /** `prefix`: the template lacked the later steps. `skipped`: this command can neither use nor save a template. */
+  readonly result: 'hit' | 'prefix' | 'miss' | 'skipped';
+  /** The ID of the template that the lab was made from. */
+  readonly template: string | null;
+  /** Why no template was used. */
+  readonly reason:
+    | 'no_template'
+    | 'nodes_changed'
+    | 'image_changed'
+    | 'host_changed'
+    | 'step_changed'
+    | 'secret_changed'
+    | 'template_unusable'
+    | 'lab_has_nodes'
+    | 'retained_disk'
+    | 'node_selection'
+    | 'no_wait'
+    | 'shares'
+    | 'bridge'
+    | 'cache_unusable'
+    | 'check_failed'
+    | null;
+  readonly message: string;
+  /** The ID of the template that this command saved. */
+  readonly saved: string | null;
+  readonly notSaved: 'up_failed' | 'undeclared_inputs' | 'lab_changed' | 'save_failed' | null;
 }
 
 export interface StepsReport {

@@ -20,6 +20,7 @@ export const labWarningTexts = {
   operation_not_archived: () => 'could not archive the finished operation',
   base_image_not_stored: (f: Caused & { image: string }) =>
     `the lab has no copy of its base image ${f.image}: ${describeCauses(f)}`,
+  template_not_saved: (f: { problem: string }) => `the lab was not saved as a template: ${f.problem}`,
   snapshot_lost_nodes: (f: { snapshot: string; nodes: readonly string[] }) =>
     `snapshot ${f.snapshot} can no longer restore ${f.nodes.join(', ')}`,
 

@@ -1,5 +1,6 @@
 // The commands that apply a manifest: `up`, `reload`, `resize` and `recreate`.
 import type { NodeName } from '../../core/base/primitives.ts';
+import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { authorize } from '../../core/plan/authorize.ts';
 import { replacementLines } from '../../core/plan/describe.ts';
@@ -83,6 +84,29 @@ export async function converge(
   };
   const report = await withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
   return report.ok ? provisionAfter(ports, request, report.value) : report;
+}
+
+/**
+ * Runs the checks of `converge` without reporting them, and fetches missing images. Returns null if a check fails.
+ * Does not change the lab.
+ */
+export async function previewConverge(
+  ports: EnginePorts,
+  request: PlannedRequest,
+  state: LabState | null,
+): Promise<Result<{ readonly plan: Plan; readonly findings: PreflightResult } | null>> {
+  const { signal } = request;
+  const silent = { ...ports, events: { emit: () => undefined } };
+  const reviewed = reviewPlan(silent, request, state);
+  if (!reviewed.ok || !(await checkPlannedSteps(silent, request, reviewed.value)).ok) return ok(null);
+  let prepared = await prepare(silent, reviewed.value, { signal });
+  if (missingImagesOf(prepared).length > 0) {
+    const fetched = await fetchImages(ports, missingImagesOf(prepared), signal);
+    if (!fetched.ok) return markNothingChanged(fetched);
+    prepared = await prepare(silent, reviewed.value, { signal });
+  }
+  const findings = prepared.ok ? prepared.value.findings : null;
+  return ok(findings?.missingImages.length === 0 ? { plan: reviewed.value.plan, findings } : null);
 }
 
 /** Work that starts while the manifest is loading, because guests are slow to respond. */

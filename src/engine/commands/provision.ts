@@ -19,7 +19,7 @@ import { nodeReport, operationReport } from '../runtime/report.ts';
 import type { Review } from '../assess/needs.ts';
 
 /** The steps that an applying command may run. `--no-provision` leaves only the built-in step. */
-function stepsOf({ command, wait, provisioning, skipsSteps }: PlannedRequest): Selection['steps'] {
+export function stepsOf({ command, wait, provisioning, skipsSteps }: PlannedRequest): Selection['steps'] {
   if (provisioning === undefined || command === 'resize' || wait === 'running') return [];
   return provisioning.steps.filter(({ action }) => skipsSteps !== true || action.kind === 'settings');
 }

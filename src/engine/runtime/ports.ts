@@ -14,6 +14,7 @@ import type { ImageStore } from '../../ports/images.ts';
 import type { OtherLabs } from '../../ports/labs.ts';
 import type { StepHost } from '../../ports/provision.ts';
 import type { LabDirectory, Layout, NodeFiles, StateStore, LockQueue } from '../../ports/state.ts';
+import type { TemplateStore } from '../../ports/templates.ts';
 
 /** All of the engine's dependencies. The CLI builds them once per command. */
 export interface EnginePorts {
@@ -35,6 +36,7 @@ export interface EnginePorts {
   readonly guest: Guest;
   readonly stepHost: StepHost;
   readonly images: ImageStore;
+  readonly templates: TemplateStore;
   readonly events: EventSink;
   readonly approver: Approver;
   /** Fails if the caller may not discard the data of these instances and disks, because it is another project's. */

@@ -9,6 +9,7 @@ import { fileFailure } from '../files/fs.ts';
 import { type ImageCache, readImageRecords } from './cache.ts';
 import { aliasOf, resolveImage } from './lookup.ts';
 import { listPartialFiles } from './download.ts';
+import { pruneTemplates } from './templates.ts';
 
 interface ImageFile extends CacheFile {
   readonly digest: string;
@@ -51,34 +52,51 @@ export function removeImages(
   });
 }
 
-/** `ImageStore.prune`. */
-export function pruneImages(cache: ImageCache, { all, dryRun, force }: PruneRequest): Promise<Result<CacheCleanup>> {
+/** `ImageStore.prune`. Templates go first, because they hold links to images. */
+export function pruneImages(cache: ImageCache, request: PruneRequest): Promise<Result<CacheCleanup>> {
   return reportingFileErrors(cache, async () => {
-    if (!existsSync(join(cache.folder, cachePaths.images))) return ok(planCleanup([], []));
-    // Files are listed before records: an image being registered has a second link until its record exists.
-    const files = listImageFiles(cache, { force });
-    const read = await readImageRecords(cache.folder);
-    if (!read.ok) return read;
-    const { records, damaged } = read.value;
-    // An unreadable record could name any of the files.
-    if (damaged.length > 0) return fail(...damaged.map((file) => failure('image_record_damaged', { file })));
-    const prunableRecords = all ? records.filter(({ alias }) => !alias.startsWith('local-')) : [];
-    const referencedDigests = records.filter((each) => !prunableRecords.includes(each)).map((each) => each.digest);
-    const candidates = files.filter(({ digest }) => !referencedDigests.includes(digest));
-    const names = prunableRecords
-      .filter(({ digest }) => candidates.some((each) => each.digest === digest && each.protection === null))
-      .map(({ alias, arch }) => ({ alias, arch }));
-    const partial = listPartialFiles(cache)
-      .filter(({ owner }) => owner === 'gone')
-      .map(({ file, bytes }) => ({ file, bytes, digest: null }));
-    const images = planCleanup(names, candidates);
-    const cleanup = { ...images, deleted: [...images.deleted, ...partial] };
-    if (!dryRun) await applyCleanup(cache, cleanup);
-    return ok(cleanup);
+    const { templates, abandoned } = await pruneTemplates(cache, request);
+    const released = [...templates.map(({ directory }) => directory), ...abandoned.map(({ file }) => file)];
+    const images = await pruneImageFiles(cache, request, released);
+    if (!images.ok) return images;
+    const deleted = [...images.value.deleted, ...abandoned.map((each) => ({ ...each, digest: null }))];
+    return ok({ ...images.value, deleted, ...(templates.length > 0 && { templates }) });
   });
 }
 
-function listImageFiles(cache: ImageCache, { force }: { readonly force: boolean }): readonly ImageFile[] {
+async function pruneImageFiles(
+  cache: ImageCache,
+  { all, dryRun, force }: PruneRequest,
+  released: readonly string[],
+): Promise<Result<CacheCleanup>> {
+  if (!existsSync(join(cache.folder, cachePaths.images))) return ok(planCleanup([], []));
+  // Files are listed before records: an image being registered has a second link until its record exists.
+  const files = listImageFiles(cache, { force, released });
+  const read = await readImageRecords(cache.folder);
+  if (!read.ok) return read;
+  const { records, damaged } = read.value;
+  // An unreadable record could name any of the files.
+  if (damaged.length > 0) return fail(...damaged.map((file) => failure('image_record_damaged', { file })));
+  const prunableRecords = all ? records.filter(({ alias }) => !alias.startsWith('local-')) : [];
+  const referencedDigests = records.filter((each) => !prunableRecords.includes(each)).map((each) => each.digest);
+  const candidates = files.filter(({ digest }) => !referencedDigests.includes(digest));
+  const names = prunableRecords
+    .filter(({ digest }) => candidates.some((each) => each.digest === digest && each.protection === null))
+    .map(({ alias, arch }) => ({ alias, arch }));
+  const partial = listPartialFiles(cache)
+    .filter(({ owner }) => owner === 'gone')
+    .map(({ file, bytes }) => ({ file, bytes, digest: null }));
+  const images = planCleanup(names, candidates);
+  const cleanup = { ...images, deleted: [...images.deleted, ...partial] };
+  if (!dryRun) await applyCleanup(cache, cleanup);
+  return ok(cleanup);
+}
+
+/** Links in the `released` directories, which a dry run leaves in place, do not count as uses. */
+function listImageFiles(
+  cache: ImageCache,
+  { force, released = [] }: { readonly force: boolean; readonly released?: readonly string[] },
+): readonly ImageFile[] {
   return readdirSync(join(cache.folder, cachePaths.images)).flatMap((name): readonly ImageFile[] => {
     const hex = /^sha256-([0-9a-f]{64})\.qcow2$/.exec(name)?.[1];
     if (hex === undefined) return [];
@@ -86,7 +104,10 @@ function listImageFiles(cache: ImageCache, { force }: { readonly force: boolean 
     const file = join(cache.folder, cachePaths.image(digest));
     const stats = lstatSync(file, { throwIfNoEntry: false });
     if (stats?.isFile() !== true) return [];
-    if (stats.nlink > 1) return [{ file, digest, bytes: stats.size, protection: 'in_use' }];
+    const links = released.filter(
+      (each) => existsSync(join(each, name)) && lstatSync(join(each, name)).ino === stats.ino,
+    );
+    if (stats.nlink - links.length > 1) return [{ file, digest, bytes: stats.size, protection: 'in_use' }];
     const isManaged = existsSync(join(cache.folder, cachePaths.managed(digest)));
     return [{ file, digest, bytes: stats.size, protection: isManaged || force ? null : 'untracked' }];
   });

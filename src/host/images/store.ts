@@ -9,6 +9,7 @@ import { pruneImages, removeImages } from './cleanup.ts';
 import { createImage, importImage, inspectFile } from './import.ts';
 import { imageAvailability, resolveImage, toStoredImage } from './lookup.ts';
 import { ensureImage, importUrl, updateImage } from './pull.ts';
+import { listTemplates } from './templates.ts';
 
 export function createImageStore(cache: ImageCache): ImageStore {
   const stored = (record: ImageRecord): StoredImage => toStoredImage(cache, record);
@@ -19,7 +20,8 @@ export function createImageStore(cache: ImageCache): ImageStore {
       if (!read.ok) return read;
       const { records, damaged } = read.value;
       const images = await Promise.all(records.map((record) => listedImage(cache, stored(record))));
-      return ok({ images, damagedRecords: damaged });
+      const templates = await listTemplates(cache);
+      return templates.ok ? ok({ images, damagedRecords: damaged, templates: templates.value }) : templates;
     },
     resolve: async (selector, arch) => asImage(await resolveImage(cache, selector, arch)),
     availability: (selector, arch) => imageAvailability(cache, selector, arch),

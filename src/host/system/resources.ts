@@ -2,7 +2,7 @@
 import { createSocket } from 'node:dgram';
 import { statfs } from 'node:fs/promises';
 import { createServer } from 'node:net';
-import { availableParallelism, freemem, totalmem } from 'node:os';
+import { availableParallelism, cpus, freemem, release, totalmem } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Protocol } from '../../core/spec/spec.ts';
@@ -19,6 +19,7 @@ export function createHostResources(): HostResources {
     diskSpace,
     memory,
     cpus: availableParallelism,
+    cpuIdentity: () => `${cpus()[0]?.model ?? ''} ${release()}`,
     uid: () => process.getuid?.() ?? 0,
     arch: () => (process.arch === 'arm64' ? 'arm64' : 'amd64'),
     freeLoopbackPort,

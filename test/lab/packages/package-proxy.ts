@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { buildSync } from 'esbuild';
+import { checkout } from '../checkout.ts';
 import { imageCache } from '../mini-image.ts';
 import type { Lab } from '../open-lab.ts';
 import { spawnCommand } from '../run-command.ts';
@@ -11,6 +12,8 @@ import { until } from '../until.ts';
 
 /** The name does not resolve, so a guest can reach the repository only through the proxy. */
 const repositoryHost = 'packages.test';
+/** The benchmark bundles this module, which changes `import.meta.dirname`. */
+const here = join(checkout, 'test', 'lab', 'packages');
 const lifetimeMs = 2 * 60 * 60_000;
 
 /** The contents of a `vm_user_data` file that makes the proxy's unsigned repository the only apt source. */
@@ -31,7 +34,7 @@ write_files:
 export async function startPackageProxy(lab: Pick<Lab, 'folder' | 'enterNetwork'>, packages: readonly string[]) {
   const repository = downloadPackages(packages);
   const program = join(lab.folder, 'package-proxy.cjs');
-  const entryPoints = [join(import.meta.dirname, 'proxy.program.ts')];
+  const entryPoints = [join(here, 'proxy.program.ts')];
   buildSync({ entryPoints, outfile: program, bundle: true, platform: 'node' });
   const [first, ...rest] = [...lab.enterNetwork, process.execPath, program, repositoryHost, repository];
   const proxy = spawnCommand([first, ...rest], { cwd: lab.folder, env: process.env, timeoutMs: lifetimeMs });
@@ -55,7 +58,7 @@ function downloadPackages(packages: readonly string[]): string {
     .digest('hex');
   const repository = join(dirname(imageCache), 'packages', key.slice(0, 16));
   mkdirSync(dirname(repository), { recursive: true });
-  const script = join(import.meta.dirname, 'download.sh');
+  const script = join(here, 'download.sh');
   execFileSync('flock', [`${repository}.lock`, 'sh', script, repository, ...packages], {
     stdio: 'inherit',
     timeout: 15 * 60_000,

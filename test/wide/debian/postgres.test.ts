@@ -1,13 +1,10 @@
-// Runs examples/postgres unchanged. Only the image, the apt source and the proxy are overridden.
 import { spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { checkout } from '../../lab/checkout.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { packageSourceUserData, startPackageProxy } from '../../lab/packages/package-proxy.ts';
+import { debianSkipReason } from '../../lab/debian-image.ts';
+import type { Lab } from '../../lab/open-lab.ts';
+import { openPostgresLab } from '../../lab/packages/postgres-lab.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -19,7 +16,7 @@ const password = `it's a "$pass\\word" ${secret}`;
 const firstNote = `first-${randomUUID()}`;
 
 let lab: Lab;
-let proxy: Awaited<ReturnType<typeof startPackageProxy>> | undefined;
+let served: () => string[];
 let output = '';
 
 async function paddock(...args: string[]) {
@@ -67,28 +64,21 @@ function filesContaining(text: string) {
 withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('the PostgreSQL example', { timeout: timeoutMs }, () => {
     beforeAll(async () => {
-      lab = openLab({ manifest: '', cache: prepareDebianImage(), isolateNetwork: true });
-      cpSync(join(checkout, 'examples', 'postgres'), lab.folder, { recursive: true });
-      proxy = await startPackageProxy(lab, ['postgresql']);
-      const overrides = { vm_image: 'local-debian', vm_proxy: proxy.url, vm_user_data: 'user-data.yml' };
-      writeFileSync(join(lab.folder, 'user-data.yml'), packageSourceUserData);
-      mkdirSync(join(lab.folder, 'group_vars'));
-      writeFileSync(join(lab.folder, 'group_vars', 'all.yml'), JSON.stringify(overrides));
+      ({ lab, served } = await openPostgresLab());
     }, timeoutMs);
 
     afterAll(async () => {
-      proxy?.close();
       await lab.close();
     });
 
     test('one up installs through the proxy and runs every step', async () => {
-      expect(await stepsRunBy('up')).toEqual(
+      expect(await stepsRunBy('up', '--cache')).toEqual(
         expect.arrayContaining([
           ...['install pg-1', 'install pg-2', 'configure pg-1', 'configure pg-2'],
           ...['primary pg-1', 'account pg-1', 'standby pg-2', 'streaming pg-2'],
         ]),
       );
-      expect(proxy?.served().filter((file) => /^postgresql-\d+_/u.test(file))).toHaveLength(2);
+      expect(served().filter((file) => /^postgresql-\d+_/u.test(file))).toHaveLength(2);
     });
 
     test('a row written from the host appears on the read-only standby', async () => {
@@ -132,6 +122,19 @@ withRealQemu(() => {
       expect(await stepsRunBy('recreate', 'pg-1', '--yes')).toContain('primary pg-1');
       await write("INSERT INTO notes (note) VALUES ('third')");
       await expectOnStandby([firstNote, 'second', 'third']);
+    });
+
+    // The template is minutes old by now, so setting the clocks also times out the replication connection.
+    test('from a warm cache, the primary accepts a write and the standby receives it', async () => {
+      await paddock('purge', '--yes');
+      const downloads = served().length;
+      const { cache, provisioning } = JSON.parse(await paddock('up', '--cache', '--json'));
+      expect(cache).toMatchObject({ result: 'hit' });
+      for (const step of provisioning.steps)
+        for (const node of step.nodes) expect(node, step.name).toMatchObject({ status: 'done', ran: false });
+      await write("CREATE TABLE notes (id serial, note text); INSERT INTO notes (note) VALUES ('cached')");
+      await expectOnStandby(['cached']);
+      expect(served()).toHaveLength(downloads);
     });
   });
 });

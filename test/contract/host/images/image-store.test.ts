@@ -102,7 +102,7 @@ const images = (): readonly string[] => readdirSync(join(directory, 'cache/image
 
 describe.skipIf(!present)('the image store', () => {
   it('reads a missing cache as empty without creating it', async () => {
-    expect(await store.list()).toEqual({ ok: true, value: { images: [], damagedRecords: [] } });
+    expect(await store.list()).toEqual({ ok: true, value: { images: [], damagedRecords: [], templates: [] } });
     expect(reasons(await store.resolve('local-none', 'amd64'))).toEqual(['image_unknown']);
     expect(() => statSync(join(directory, 'cache'))).toThrow();
   });

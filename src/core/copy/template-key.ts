@@ -1,0 +1,147 @@
+// The key of a template: everything that decided the contents of a provisioned lab, and whether its memory can be loaded.
+import * as z from 'zod';
+import type { Sha256 } from '../base/primitives.ts';
+import { type Infer, nodeName, text } from '../base/schema.ts';
+import { compareText } from '../base/text.ts';
+import { specVariables } from '../manifest/variables.ts';
+import type { Step, Variables } from '../provision/model.ts';
+import { noSettings } from '../provision/settings.ts';
+import { canonicalJson, type NodeSpec, type SharedPolicy } from '../spec/spec.ts';
+import type { GroupMembers } from '../state/groups.ts';
+import type { FrozenLab } from './model.ts';
+
+/** A value that a template must share with the new lab. Its name explains a miss. */
+export type KeyInput = Infer<typeof keyInputSchema>;
+const keyInputSchema = z.strictObject({ kind: z.enum(['nodes', 'image', 'host']), name: text, value: text });
+
+export type KeyStep = Infer<typeof keyStepSchema>;
+const keyStepSchema = z.strictObject({
+  name: text,
+  /** The digest that each node records when the step has succeeded. */
+  nodes: z.array(z.strictObject({ name: nodeName, digest: text })),
+  /** Covers what shapes the guest without counting as an edit of the step. */
+  extras: text,
+  /** A slow, salted digest of the values that may be passwords. */
+  secrets: text.nullable(),
+});
+
+export type TemplateKey = Infer<typeof templateKeySchema>;
+export const templateKeySchema = z.strictObject({ inputs: z.array(keyInputSchema), steps: z.array(keyStepSchema) });
+
+/** What a playbook with `inputs` reads, apart from its own file. */
+export interface PlaybookInputs {
+  /** The digests of the declared paths. */
+  readonly declared: readonly string[];
+  /** Identifies the manifest and the variable files, which may hold passwords. */
+  readonly inventory: string;
+}
+
+export interface KeySource extends SharedPolicy {
+  readonly nodes: readonly KeyNode[];
+  readonly groups: GroupMembers;
+  /** The properties of the host and its programs, by name. */
+  readonly host: { readonly [name: string]: string };
+  /** The steps that the command would run. */
+  readonly steps: readonly Step[];
+  /** By step name. */
+  readonly secrets: ReadonlyMap<string, Variables>;
+  readonly playbooks: ReadonlyMap<string, PlaybookInputs>;
+}
+
+interface KeyNode {
+  readonly spec: NodeSpec;
+  readonly imageDigest: string;
+}
+
+interface Digests {
+  readonly sha256: Sha256;
+  readonly digestSecret: (secret: string, salt: string) => string;
+}
+
+/** The first input of every key. Templates that share it belong to the same lab. */
+export const nodeListInput = 'the list of nodes';
+
+export function templateKey(source: KeySource, { sha256, digestSecret }: Digests): TemplateKey {
+  const { envelope, runtime, groups, host } = source;
+  const lab = {
+    'the subnet': envelope.subnet,
+    'the login user': [envelope.user, envelope.uid ?? null],
+    vm_arch: envelope.arch,
+    'the default image': envelope.image,
+    vm_accel: runtime.accel,
+    // Steps receive the groups as variables.
+    'the groups': [...groups],
+  };
+  const inputs = [
+    ...nodeInputs(source.nodes),
+    ...Object.entries(lab).map(([name, value]) => input('nodes', name, canonicalJson(value))),
+    ...Object.entries(host).map(([name, value]) => input('host', name, value)),
+  ];
+  const salt = sha256(canonicalJson(inputs));
+  const steps: KeyStep[] = [];
+  for (const step of source.steps) {
+    const { name, action, reboot } = step;
+    const nodes = [...step.digests].flatMap(([node, digest]) => (digest === noSettings ? [] : { name: node, digest }));
+    if (nodes.length === 0) continue;
+    const declared = source.playbooks.get(name)?.declared ?? null;
+    const extras = sha256(canonicalJson({ reboot, declared, mode: action.kind === 'copy' ? action.mode : null }));
+    const secret = secretText(step, source);
+    steps.push({ name, nodes, extras, secrets: secret === null ? null : digestSecret(secret, `${salt} ${name}`) });
+  }
+  return { inputs, steps };
+}
+
+function input(kind: KeyInput['kind'], name: string, value: string): KeyInput {
+  return { kind, name, value };
+}
+
+const fieldNames: ReadonlyMap<string, string> = new Map([
+  ...specVariables.map(({ field, name }) => [field, name] as const),
+  ['address', 'the address'],
+  ['control', 'the control role'],
+  ['image', 'vm_image'],
+  ['userDataSha256', 'vm_user_data'],
+]);
+
+function nodeInputs(nodes: readonly KeyNode[]): readonly KeyInput[] {
+  const sorted = nodes.toSorted((a, b) => compareText(a.spec.name, b.spec.name));
+  const inputs = [input('nodes', nodeListInput, sorted.map(({ spec }) => spec.name).join(' '))];
+  for (const { spec, imageDigest } of sorted) {
+    for (const [field, value] of Object.entries(spec).sort(([a], [b]) => compareText(a, b))) {
+      if (field !== 'name')
+        inputs.push(input('nodes', `${fieldNames.get(field) ?? field} of ${spec.name}`, canonicalJson(value)));
+    }
+    inputs.push(input('image', `the image file of ${spec.name}`, imageDigest));
+  }
+  return inputs;
+}
+
+function secretText({ name, action }: Step, { secrets, playbooks }: KeySource): string | null {
+  // The digest of the guest settings omits the password in a proxy URL.
+  const settings = action.kind === 'settings' ? [...action.variables.values()] : [];
+  const logins = settings.flatMap((variables) => Object.values(variables).filter((value) => value.includes('@')));
+  const values = [secrets.get(name), playbooks.get(name)?.inventory, ...logins].filter((each) => each !== undefined);
+  return values.length === 0 ? null : canonicalJson(values);
+}
+
+/**
+ * The ID is printed, so it must reveal nothing about the secrets. A template with new secrets therefore replaces the
+ * template with the old ones.
+ */
+export function templateId({ inputs, steps }: TemplateKey, sha256: Sha256): string {
+  return sha256(canonicalJson({ inputs, steps: steps.map((step) => ({ ...step, secrets: null })) })).slice(0, 16);
+}
+
+/** False if another command changed the lab between its creation and the freeze. */
+export function isDescribedBy({ nodes }: FrozenLab, { inputs, steps }: TemplateKey): boolean {
+  const actual = nodeInputs(nodes.map(({ applied, image }) => ({ spec: applied.spec, imageDigest: image.digest })));
+  if (canonicalJson(actual) !== canonicalJson(inputs.slice(0, actual.length))) return false;
+  return nodes.every(({ applied, memory, provisioning }) => {
+    const expected = steps.flatMap((step) =>
+      step.nodes.filter(({ name }) => name === applied.spec.name).map(({ digest }) => `done ${digest} ${step.name}`),
+    );
+    const recorded = (provisioning?.results ?? []).map(({ status, digest, step }) => `${status} ${digest} ${step}`);
+    const hasSteps = canonicalJson(recorded.sort()) === canonicalJson(expected.sort());
+    return hasSteps && memory !== null && provisioning?.attempt === undefined;
+  });
+}

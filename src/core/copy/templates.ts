@@ -1,0 +1,147 @@
+// Templates: their stored form, when `up --cache` may use them, and which one it chooses.
+import * as z from 'zod';
+import { type Infer, instant, nonNegativeInt, text } from '../base/schema.ts';
+import type { ResolvedLab } from '../manifest/model.ts';
+import type { CacheReport } from '../report/reports.ts';
+import { canonicalJson } from '../spec/spec.ts';
+import { existingNodeNames } from '../state/groups.ts';
+import type { LabState } from '../state/model.ts';
+import { frozenLabSchema } from './model.ts';
+import { type KeyInput, type KeyStep, nodeListInput, type TemplateKey, templateKeySchema } from './template-key.ts';
+
+/** The contents of `template.json`. */
+export type TemplateRecord = Infer<typeof templateRecordSchema>;
+export const templateRecordSchema = z.strictObject({
+  schema: z.literal(1),
+  createdAt: instant,
+  key: templateKeySchema,
+  frozen: frozenLabSchema,
+  /** The files never change, so another size or time means damage. Archivers keep only whole seconds. */
+  files: z.array(z.strictObject({ name: text, bytes: nonNegativeInt, modifiedAtSeconds: z.int() })),
+});
+
+export interface Template {
+  readonly id: string;
+  readonly directory: string;
+  /** Null if the record is damaged or has another format. */
+  readonly record: TemplateRecord | null;
+  /** Null if the template is intact. */
+  readonly problem: string | null;
+}
+
+/** Why no template is used. */
+export interface Miss {
+  readonly reason: NonNullable<CacheReport['reason']>;
+  readonly message: string;
+}
+
+interface CacheRequest {
+  readonly desired: ResolvedLab | null;
+  readonly scope: readonly string[] | null;
+  readonly wait: 'ready' | 'running';
+}
+
+/** Returns why the command can neither use nor save a template, or null. */
+export function findCacheObstacle(state: LabState | null, { desired, scope, wait }: CacheRequest): Miss | null {
+  if (desired === null || (state !== null && existingNodeNames(state).length > 0))
+    return { reason: 'lab_has_nodes', message: 'the lab already exists' };
+  const [retained] = state?.retained ?? [];
+  if (retained !== undefined)
+    return { reason: 'retained_disk', message: `the lab has a retained disk, ${retained.path} of ${retained.node}` };
+  const specs = desired.nodes.map(({ spec }) => spec);
+  if (specs.length === 0 || specs.some(({ name }) => scope?.includes(name) === false))
+    return { reason: 'node_selection', message: 'a template needs all nodes of the manifest' };
+  if (wait === 'running') return { reason: 'no_wait', message: '--no-wait leaves the guests unfinished' };
+  const sharing = specs.find(({ shares }) => shares.length > 0);
+  if (sharing !== undefined)
+    return { reason: 'shares', message: `${sharing.name} shares a directory, so its memory cannot be saved` };
+  if (desired.runtime.network === 'bridge')
+    return { reason: 'bridge', message: "the guests of a bridge lab depend on the host's network" };
+  return null;
+}
+
+export type UsableTemplate = Template & { readonly record: TemplateRecord };
+
+/**
+ * Chooses the intact template with the most steps, among those with the same inputs whose steps begin the wanted list.
+ * The whole list is compared, not each node's share of it, because a step may depend on an earlier step of another
+ * node. Without such a template, explains how the nearest one differs.
+ */
+export function chooseTemplate(templates: readonly Template[], wanted: TemplateKey): UsableTemplate | Miss {
+  const readable = templates.filter((template): template is UsableTemplate => template.record !== null);
+  const compared = readable
+    .map((template) => ({ template, ...compareKeys(template.record.key, wanted) }))
+    .sort((a, b) => a.changed.length - b.changed.length || b.commonSteps - a.commonSteps || newestFirst(a, b));
+  const fitting = compared.filter(({ changed, otherStep }) => changed.length === 0 && otherStep === undefined);
+  const chosen = fitting.find(({ template }) => template.problem === null) ?? fitting[0];
+  if (chosen !== undefined) {
+    const { id, problem } = chosen.template;
+    return problem === null
+      ? chosen.template
+      : { reason: 'template_unusable', message: `template ${id} is damaged: ${problem}` };
+  }
+  const nearest = compared.find(({ isRelated }) => isRelated);
+  if (nearest === undefined) return { reason: 'no_template', message: 'there is no template for these nodes' };
+  const { template, changed, otherStep, commonSteps } = nearest;
+  const { reason, message } =
+    changed.length === 0 && otherStep !== undefined
+      ? describeStepChange(otherStep, wanted.steps[commonSteps])
+      : describeInputChanges(changed);
+  return { reason, message: `${message} since template ${template.id}` };
+}
+
+function newestFirst(a: { readonly template: UsableTemplate }, b: { readonly template: UsableTemplate }): number {
+  return Date.parse(b.template.record.createdAt) - Date.parse(a.template.record.createdAt);
+}
+
+interface Comparison {
+  readonly changed: readonly KeyInput[];
+  /** The number of equal steps at the start of both lists. */
+  readonly commonSteps: number;
+  /** The template's step that follows those. */
+  readonly otherStep: KeyStep | undefined;
+  /** The two labs have a node name in common. */
+  readonly isRelated: boolean;
+}
+
+function compareKeys(stored: TemplateKey, wanted: TemplateKey): Comparison {
+  const [before, after] = [valuesOf(stored), valuesOf(wanted)];
+  const changed = [
+    ...wanted.inputs.filter(({ name, value }) => before.get(name) !== value),
+    ...stored.inputs.filter(({ name }) => !after.has(name)),
+  ];
+  // Secrets are salted with the inputs, so steps are comparable only if those are equal.
+  const index = stored.steps.findIndex((step, at) => !isSame(step, wanted.steps[at] ?? null));
+  const commonSteps = index === -1 ? stored.steps.length : index;
+  const names = new Set(after.get(nodeListInput)?.split(' '));
+  const isRelated = (before.get(nodeListInput) ?? '').split(' ').some((name) => names.has(name));
+  return { changed, commonSteps, otherStep: stored.steps[commonSteps], isRelated };
+}
+
+function valuesOf({ inputs }: TemplateKey): ReadonlyMap<string, string> {
+  return new Map(inputs.map(({ name, value }) => [name, value]));
+}
+
+function isSame(a: unknown, b: unknown): boolean {
+  return canonicalJson(a) === canonicalJson(b);
+}
+
+const maxNamedInputs = 3;
+
+function describeInputChanges(changed: readonly KeyInput[]): Miss {
+  const all = changed.map(({ name }) => name);
+  const names = all.includes(nodeListInput) ? [nodeListInput] : all;
+  const more = names.length > maxNamedInputs ? ` and ${names.length - maxNamedInputs} more` : '';
+  const kind = changed.find((each) => each.kind === 'nodes')?.kind ?? changed[0]?.kind ?? 'nodes';
+  return { reason: `${kind}_changed`, message: `${names.slice(0, maxNamedInputs).join(', ')}${more} changed` };
+}
+
+function describeStepChange(stored: KeyStep, wanted: KeyStep | undefined): Miss {
+  const { name } = stored;
+  if (wanted === undefined) return { reason: 'step_changed', message: `step ${name} was removed or skipped` };
+  if (wanted.name !== name)
+    return { reason: 'step_changed', message: `step ${wanted.name} took the place of step ${name}` };
+  if (isSame({ ...stored, secrets: null }, { ...wanted, secrets: null }))
+    return { reason: 'secret_changed', message: `a secret or inventory variable of step ${name} changed` };
+  return { reason: 'step_changed', message: `step ${name} changed` };
+}

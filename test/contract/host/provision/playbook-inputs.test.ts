@@ -1,0 +1,48 @@
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { beforeEach, expect, test } from 'vitest';
+import { loadManifest } from '../../../../src/api/manifest.ts';
+import { readSteps } from '../../../../src/api/provisioning.ts';
+import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
+import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
+import { withSteps } from '../../../unit/engine/provision/steps-lab.ts';
+
+const steps = ['name: declared, playbook: plays/site.yml, inputs: [roles]', 'name: other, playbook: plays/site.yml'];
+const ports = { manifests: createManifestFiles(process.stdin), identifiers: createIdentifiers() };
+let cwd = '';
+
+function write(name: string, text: string): void {
+  mkdirSync(dirname(join(cwd, name)), { recursive: true });
+  writeFileSync(join(cwd, name), text);
+}
+
+const read = async () => readSteps(ports, valueOf(await loadManifest(ports, { file: null, cwd })), {});
+
+beforeEach(() => {
+  cwd = temporaryDirectory('paddock-inputs-');
+  write('paddock.yml', withSteps(steps));
+  write('plays/site.yml', '[]');
+  write('roles/db/tasks/main.yml', '[]');
+});
+
+test.each([
+  ['roles/db/tasks/main.yml', 'a: 1', true],
+  ['group_vars/all.yml', 'a: 1', true],
+  ['plays/host_vars/meta.yml', 'a: 1', true],
+  ['ansible.cfg', '[defaults]', true],
+  ['paddock.yml', withSteps(steps, { vars: 'pg_version: 17' }), true],
+  ['README.md', 'text', false],
+])('the inputs of a playbook after an edit of %s', async (file, text, areChanged) => {
+  const before = valueOf(await read()).playbooks;
+  write(file, text);
+  const after = valueOf(await read()).playbooks;
+  expect([...after.keys()]).toEqual(['declared']);
+  expect(JSON.stringify([...after]) !== JSON.stringify([...before])).toBe(areChanged);
+});
+
+test('a missing input is an error', async () => {
+  rmSync(join(cwd, 'roles'), { recursive: true });
+  expect(reasonsOf(await read())).toEqual(['step_file_unusable']);
+});

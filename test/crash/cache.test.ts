@@ -1,0 +1,70 @@
+import { expect, test } from 'vitest';
+import { frozenFiles } from '../../src/core/copy/model.ts';
+import { failure } from '../../src/core/errors/result.ts';
+import { destroy } from '../../src/engine/commands/destroy.ts';
+import { modelPorts } from '../fakes/model-ports.ts';
+import { isFull, seed } from '../setup/sampling.ts';
+import { cachedUp, labWithTemplate } from '../unit/engine/cached-lab.ts';
+import { lab, reasonsOf, stateRequest, valueOf } from '../unit/engine/lab.ts';
+import { statuses, withSteps } from '../unit/engine/provision/steps-lab.ts';
+import { withCrashPoints } from './crash-ports.ts';
+import { createCrashTrigger } from './crash-trigger.ts';
+import { cloneLab } from './model/clone-lab.ts';
+
+const stride = isFull ? 1 : 7;
+const steps = ['name: a, run: one', 'name: b, hosts: db, run: two'];
+const manifest = withSteps(steps);
+
+async function withUnloadableTemplate() {
+  const it = await labWithTemplate(manifest);
+  it.host.failing.set('load db-1', [failure('saved_memory_unusable', { node: 'db-1', problem: 'x' })]);
+  return it;
+}
+
+test.each([
+  { name: 'a miss', begin: async () => lab() },
+  { name: 'a hit', begin: () => labWithTemplate(manifest) },
+  { name: 'a prefix hit', begin: () => labWithTemplate(withSteps(steps.slice(0, 1))) },
+  { name: 'a template that cannot be loaded', begin: withUnloadableTemplate },
+])(
+  '$name, killed at any point, leaves only whole templates and a lab that up finishes',
+  async ({ begin }) => {
+    const begun = await begin();
+    let point = 1 + (seed % stride);
+    for (; ; point += stride) {
+      const { host, store } = cloneLab(begun);
+      const trigger = createCrashTrigger(point);
+      const mortal = withCrashPoints(modelPorts(host, { store, pid: 2 }), trigger);
+      const where = await Promise.race([cachedUp(mortal, manifest).then(() => null), trigger.death]);
+      await new Promise((resolve) => setImmediate(resolve));
+      if (where === null) break;
+
+      const ports = modelPorts(host, { store, pid: 3 });
+      const label = `killed ${where} (point ${point})`;
+      for (const { directory, record } of valueOf(await ports.templates.list())) {
+        // A model host has no base images.
+        const names = frozenFiles(record.frozen).filter((name) => name.startsWith('frozen-'));
+        expect(
+          names.filter((name) => !host.files.has(`${directory}/${name}`)),
+          label,
+        ).toEqual([]);
+      }
+      host.failing.clear();
+      let result = await cachedUp(ports, manifest);
+      // As after any interrupted destroy, the user must finish the deletion of the unusable nodes.
+      if (begin === withUnloadableTemplate && reasonsOf(result).includes('destruction_unfinished')) {
+        valueOf(await destroy(ports, stateRequest({ deletePersistent: true })));
+        result = await cachedUp(ports, manifest);
+      }
+      expect(result, label).toMatchObject({ value: { status: 'complete' } });
+      expect(statuses(valueOf(result)), label).toEqual({ a: 'done done', b: 'done' });
+      expect(
+        [...host.vms.values()].map(({ state }) => state),
+        label,
+      ).toEqual(['running', 'running']);
+      expect(new Set(host.steps.runs).size, label).toBe(host.steps.runs.length);
+    }
+    expect(point).toBeGreaterThan(50);
+  },
+  900_000,
+);

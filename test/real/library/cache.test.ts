@@ -1,0 +1,30 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { paddock } from '../../contract/library/built-library.ts';
+import { copyMiniImages } from '../../lab/mini-image.ts';
+import { openLab } from '../../lab/open-lab.ts';
+import { oneNode } from '../../lab/two-nodes.ts';
+
+const steps = 'vm_provision: [{ name: play, playbook: site.yml, inputs: [] }]';
+const cli = openLab({ manifest: oneNode.replace('vars: {', `$& ${steps}, vm_ports: ["80"],`) });
+afterAll(() => cli.close());
+
+test('a second temporary lab starts from the template of the first, and runs no playbook', async () => {
+  const cache = join(cli.folder, 'cache');
+  const runs = join(cli.folder, 'runs');
+  copyMiniImages(cli.cache, cache);
+  const play = { hosts: 'localhost', gather_facts: false, tasks: [{ raw: `echo ran >>${runs}` }] };
+  writeFileSync(join(cli.folder, 'site.yml'), JSON.stringify([play]));
+  const options = { cwd: cli.folder, env: { ...cli.env, TMPDIR: cli.folder, PADDOCK_CACHE: cache }, temporary: true };
+  const [first, second] = [await paddock.openLab(options), await paddock.openLab(options)];
+
+  const { cache: miss } = await first.up({ cache: true });
+  expect(miss).toMatchObject({ result: 'miss', saved: expect.any(String) });
+  expect((await second.up({ cache: true })).cache).toMatchObject({ result: 'hit', template: miss.saved });
+  expect(readFileSync(runs, 'utf8')).toBe('ran\n');
+  expect(await second.node('meta').port(80)).not.toBe(await first.node('meta').port(80));
+  await first.dispose();
+  expect(await second.node('meta').exec(['hostname'])).toMatchObject({ stdout: 'meta\n' });
+  await second.dispose();
+}, 600_000);

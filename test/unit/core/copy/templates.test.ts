@@ -1,0 +1,148 @@
+import { describe, expect, test } from 'vitest';
+import { isDescribedBy, templateId, templateKey } from '../../../../src/core/copy/template-key.ts';
+import { chooseTemplate, findCacheObstacle } from '../../../../src/core/copy/templates.ts';
+import { desiredFromManifest } from '../../../../src/core/plan/desired.ts';
+import { emptyState } from '../../../../src/core/state/model.ts';
+import { sha256 } from '../../../fakes/model-ports.ts';
+import { resolved } from '../../engine/lab.ts';
+import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
+
+const steps = ['name: a, run: one', 'name: b, hosts: db, script: b.sh', 'name: c, hosts: meta, run: three'];
+const manifest = withSteps(steps);
+
+function keyOf(text: string, { imageDigest = 'sha256:1', env = {}, ...changes } = {}) {
+  const { envelope, runtime, nodes } = desiredFromManifest(resolved(text), { appliedControl: null, sha256 });
+  const source = {
+    ...{ envelope, runtime, ...provisioningOf(text, env) },
+    nodes: nodes.map(({ spec }) => ({ spec, imageDigest })),
+    host: { 'the QEMU version': '7.2' },
+    secrets: new Map(),
+    playbooks: new Map(),
+    ...changes,
+  };
+  return templateKey(source, { sha256, digestSecret: (secret, salt) => sha256(secret + salt) });
+}
+
+function template(id: string, key, problem: string | null = null) {
+  return { id, directory: `/${id}`, problem, record: { key, createdAt: '2026-01-01T00:00:00.000Z' } };
+}
+
+const choose = (stored, wanted) => chooseTemplate([template('t', stored)], wanted);
+
+describe('a template matches', () => {
+  test.each([
+    ['the same manifest', manifest],
+    [
+      'other forwards and protection',
+      manifest.replace('nodename: meta', '$&, vm_ports: ["8080:80"], vm_protect: true'),
+    ],
+    ['other limits', manifest.replace('run: one', '$&, timeout: 5s, retries: 3, rerun: always')],
+    ['an unrelated variable', withSteps(steps, { vars: 'pg_version: 17' })],
+    ['an added last step', withSteps([...steps, 'name: d, run: four'])],
+  ])('%s', (_name, text) => {
+    expect(choose(keyOf(manifest), keyOf(text))).toMatchObject({ id: 't' });
+  });
+});
+
+describe('a template misses', () => {
+  const [a, b, c] = steps;
+  test.each([
+    ['more memory', keyOf(manifest.replace('256MiB', '512MiB')), 'nodes_changed', 'vm_mem of meta'],
+    ['another node', keyOf(withSteps(steps, { dbNodes: 2 })), 'nodes_changed', 'the list of nodes'],
+    ['another group', keyOf(`${manifest}    web: { hosts: { 10.10.10.10: {} } }\n`), 'nodes_changed', 'the groups'],
+    ['a new image file', keyOf(manifest, { imageDigest: 'sha256:2' }), 'image_changed', 'meta'],
+    ['another QEMU', keyOf(manifest, { host: { 'the QEMU version': '10.0' } }), 'host_changed', 'QEMU'],
+    ['an edited command', keyOf(manifest.replace('three', 'four')), 'step_changed', 'step c'],
+    ['an edited script', keyOf(manifest.replace('b.sh', 'other.sh')), 'step_changed', 'step b'],
+    ['an added reboot', keyOf(manifest.replace('run: one', '$&, reboot: true')), 'step_changed', 'step a'],
+    ['a step on more nodes', keyOf(manifest.replace('hosts: meta, ', '')), 'step_changed', 'step c'],
+    ['a removed step', keyOf(withSteps([a, b])), 'step_changed', 'step c'],
+    ['another order across nodes', keyOf(withSteps([a, c, b])), 'step_changed', 'step b'],
+    ['a guest setting', keyOf(withSteps(steps, { vars: 'vm_mtu: 9000' })), 'step_changed', 'guest settings'],
+    ['other node names', keyOf(manifest.replaceAll(/meta|db-1/gu, '$&x')), 'no_template', ''],
+  ])('%s', (_name, wanted, reason, subject) => {
+    expect(choose(keyOf(manifest), wanted)).toEqual({ reason, message: expect.stringContaining(subject) });
+  });
+});
+
+test('the longest intact prefix is chosen', () => {
+  const prefix = (count: number) => keyOf(withSteps(steps.slice(0, count)));
+  const edited = template('edited', keyOf(manifest.replace('three', 'four')));
+  const templates = [template('0', prefix(0)), edited, template('2', prefix(2)), template('1', prefix(1))];
+  expect(chooseTemplate(templates, prefix(3))).toMatchObject({ id: '2' });
+  const damaged = template('3', prefix(3), 'a file is missing');
+  expect(chooseTemplate([damaged, ...templates], prefix(3))).toMatchObject({ id: '2' });
+  expect(chooseTemplate([damaged, edited], prefix(3))).toMatchObject({ reason: 'template_unusable' });
+  expect(chooseTemplate([{ ...damaged, record: null }], prefix(3))).toMatchObject({ reason: 'no_template' });
+});
+
+const playbook = withSteps(['name: p, playbook: site.yml, inputs: [roles]']);
+const withInputs = (declared, inventory) => keyOf(playbook, { playbooks: new Map([['p', { declared, inventory }]]) });
+
+test.each([
+  ['a secret', (value) => keyOf(manifest, { secrets: new Map([['b', { PASSWORD: value }]]) })],
+  [
+    'a proxy password',
+    (value) => keyOf(withSteps(steps, { vars: 'vm_proxy: host' }), { env: { http_proxy: `http://u:${value}@p:1` } }),
+  ],
+  ['the inventory of a playbook', (value) => withInputs(['1'], value)],
+])('%s must match, but is in neither the key nor the ID', (_name, keyWith) => {
+  const key = keyWith('hunter2');
+  expect(choose(key, keyWith('hunter2'))).toMatchObject({ id: 't' });
+  expect(choose(key, keyWith('hunter3'))).toMatchObject({ reason: 'secret_changed' });
+  expect(JSON.stringify(key)).not.toContain('hunter2');
+  expect(templateId(key, sha256)).toBe(templateId(keyWith('hunter3'), sha256));
+});
+
+test('a playbook matches only with the same declared inputs', () => {
+  expect(choose(withInputs(['1'], ''), withInputs(['2'], ''))).toMatchObject({ reason: 'step_changed' });
+  expect(choose(withInputs([], ''), keyOf(playbook))).toMatchObject({ reason: 'step_changed' });
+});
+
+test('only a playbook has inputs', () => {
+  expect(resolved(playbook.replace('[roles]', 'roles')).steps).toMatchObject([{ inputs: ['roles'] }]);
+  expect(() => resolved(withSteps(['name: a, run: x, inputs: [roles]']))).toThrow('bad_step');
+});
+
+describe('a frozen lab', () => {
+  const text = withSteps(['name: a, run: one']);
+  const key = keyOf(text);
+  const done = { step: 'a', digest: key.steps[0].nodes[0].digest, status: 'done' };
+  const frozen = (changes) => ({
+    nodes: desiredFromManifest(resolved(text), { appliedControl: null, sha256 }).nodes.map((applied, index) => ({
+      ...{ applied, image: { digest: 'sha256:1' }, memory: {}, provisioning: { results: [done] } },
+      ...(index === 1 && changes),
+    })),
+  });
+
+  test('is described by the key that it was built from', () => {
+    expect(isDescribedBy(frozen({}), key)).toBe(true);
+  });
+
+  test.each([
+    ['a stopped node', { memory: null }],
+    ['another image', { image: { digest: 'sha256:2' } }],
+    ['a pending step', { provisioning: undefined }],
+    ['a failed step', { provisioning: { results: [{ ...done, status: 'failed' }] } }],
+    ['a running step', { provisioning: { results: [done], attempt: {} } }],
+    ['a further step', { provisioning: { results: [done, { ...done, step: 'b' }] } }],
+  ])('is not described by it with %s', (_name, changes) => {
+    expect(isDescribedBy(frozen(changes), key)).toBe(false);
+  });
+});
+
+const empty = emptyState('test');
+
+test.each([
+  [undefined, null, {}],
+  [undefined, { ...empty, nodes: { meta: { name: 'meta', phase: 'destroyed' } } }, { scope: ['db-1', 'meta'] }],
+  ['lab_has_nodes', { ...empty, nodes: { meta: { name: 'meta', phase: 'creating' } } }, {}],
+  ['retained_disk', { ...empty, retained: [{ node: 'other', path: '/data' }] }, {}],
+  ['node_selection', null, { scope: ['meta'] }],
+  ['no_wait', null, { wait: 'running' }],
+  ['shares', null, { desired: resolved(withSteps([], { vars: 'vm_shares: [{ host: /srv, guest: /srv }]' })) }],
+  ['bridge', null, { desired: resolved(withSteps([], { vars: 'vm_network: bridge' })) }],
+])('the obstacle to caching is %s', (reason, state, changes) => {
+  const request = { desired: resolved(manifest), scope: null, wait: 'ready', ...changes };
+  expect(findCacheObstacle(state, request)?.reason).toBe(reason);
+});
