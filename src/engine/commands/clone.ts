@@ -41,17 +41,8 @@ export async function cloneLab(
   if (!copied.ok) return copied;
   const { frozen, created } = copied.value;
   if (!diskOnly) noteBootingNodes(target, frozen);
-  const started = await startCopy(target, frozen, { signal, parallel });
-  if (started.ok && (started.value?.status ?? 'complete') === 'complete')
-    return ok(mergeReports(created, started.value));
-  target.events.emit({ kind: 'note', text: 'the clone was created, but not all of its nodes have started' });
-  if (started.ok) return ok(mergeReports(created, started.value));
-  const failures = started.failures.map((each) => ({
-    node: null,
-    stage: 'preflight',
-    failure: { ...each, left: 'known' as const },
-  }));
-  return ok({ ...created, status: 'error', failures });
+  const scope = frozen.nodes.filter(({ wasRunning }) => wasRunning).map(({ applied }) => applied.spec.name);
+  return ok(await startCopy(target, created, { scope, signal, parallel }));
 }
 
 function requireClonable({ lab }: LabState, { writableShares }: CloneRequest): Result<void> {
@@ -69,14 +60,4 @@ function noteBootingNodes({ events }: EnginePorts, { nodes }: FrozenLab): void {
     const cause = applied.spec.shares.length > 0 ? 'it has shares' : 'its memory was not saved';
     events.emit({ kind: 'note', text: `${applied.spec.name}: boots from its disks, because ${cause}` });
   }
-}
-
-/** Lists every node as created, including the nodes that stay stopped. */
-function mergeReports(created: OperationReport, started: OperationReport | null): OperationReport {
-  if (started === null) return created;
-  const nodes = created.nodes.map((node) => ({
-    ...(started.nodes.find(({ name }) => name === node.name) ?? node),
-    action: node.action,
-  }));
-  return { ...started, nodes, steps: [...created.steps, ...started.steps] };
 }

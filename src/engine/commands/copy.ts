@@ -7,7 +7,7 @@ import { ok, type Result } from '../../core/errors/result.ts';
 import { withKeptClock } from '../../core/guest/wake.ts';
 import type { MutatingCommand } from '../../core/plan/actions.ts';
 import { authorizeCopy, copyActions, type CopyGrant, isUnfinishedCopy } from '../../core/plan/authorize-copy.ts';
-import type { OperationReport } from '../../core/report/reports.ts';
+import { type OperationReport, type NodeFailure } from '../../core/report/reports.ts';
 import type { AppliedNode, LabRecord, LabState, NodeRecord } from '../../core/state/model.ts';
 import { markStopped, updateNode } from '../../core/state/nodes.ts';
 import { reassignHostPorts } from '../assess/host-ports.ts';
@@ -63,14 +63,30 @@ export async function requireCopyTarget(ports: EnginePorts): Promise<Result<unkn
   return state.ok && !isUnfinishedCopy(state.value) ? authorizeCopy(state.value, labName(ports)) : state;
 }
 
-/** Starts the nodes of a new copy that were running in its source. Returns null if there are none. */
+/** Starts these nodes of a new copy, and adds the result to the report of its creation. The copy stays after a failure. */
 export async function startCopy(
   ports: EnginePorts,
-  { nodes }: FrozenLab,
-  options: RunOptions,
-): Promise<Result<OperationReport | null>> {
-  const scope = nodes.filter(({ wasRunning }) => wasRunning).map(({ applied }) => applied.spec.name);
-  return scope.length === 0 ? ok(null) : start(ports, stateRequest(scope, options));
+  created: OperationReport,
+  { scope, ...options }: RunOptions & { readonly scope: readonly string[] },
+): Promise<OperationReport> {
+  if (scope.length === 0) return created;
+  const started = await start(ports, stateRequest(scope, options));
+  if (!started.ok || started.value.status !== 'complete')
+    ports.events.emit({
+      kind: 'note',
+      text: `lab ${labName(ports)} was created, but not all of its nodes have started`,
+    });
+  if (!started.ok) {
+    const failures = started.failures.map(
+      (each): NodeFailure => ({ node: null, stage: 'preflight', failure: { ...each, left: 'known' } }),
+    );
+    return { ...created, status: 'error', failures };
+  }
+  const nodes = created.nodes.map((node) => ({
+    ...(started.value.nodes.find(({ name }) => name === node.name) ?? node),
+    action: node.action,
+  }));
+  return { ...started.value, nodes, steps: [...created.steps, ...started.value.steps] };
 }
 
 /** Deletes the state and keys that a failed copy left. Returns false if the lab has data, which it keeps. */

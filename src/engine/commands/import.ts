@@ -10,8 +10,7 @@ import type { Archives, ArchiveTransfer } from '../../ports/archives.ts';
 import type { HostFeatures } from '../../ports/backend.ts';
 import { firmwareMissing } from '../inspect/firmware.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
-import { createCopy, requireCopyTarget } from './copy.ts';
-import { start } from './lifecycle.ts';
+import { createCopy, requireCopyTarget, startCopy } from './copy.ts';
 
 type ImportPorts = EnginePorts & { readonly archives: Archives };
 
@@ -48,21 +47,9 @@ export async function importLab(ports: ImportPorts, request: ImportRequest): Pro
     createLab(ports, { ...request, directory }),
   );
   if (!imported.ok || !request.start) return imported;
-  const { signal, parallel } = request;
-  const all = { scope: null, force: false, yes: false, deletePersistent: false, expectPlan: null };
-  const started = await start(ports, { ...all, signal, parallel });
-  return ok({ ...imported.value, report: withStart(imported.value.report, started) });
-}
-
-function withStart(created: OperationReport, started: Result<OperationReport>): OperationReport {
-  if (started.ok)
-    return { ...started.value, nodes: started.value.nodes.map((node) => ({ ...node, action: 'created' })) };
-  const failures = started.failures.map((each) => ({
-    node: null,
-    stage: 'preflight',
-    failure: { ...each, left: 'known' as const },
-  }));
-  return { ...created, status: 'error', failures };
+  const { report, changes } = imported.value;
+  const scope = report.nodes.map(({ name }) => name);
+  return ok({ report: await startCopy(ports, report, { ...request, scope }), changes });
 }
 
 async function createLab(ports: ImportPorts, request: UnpackRequest): Promise<Result<ImportReport>> {

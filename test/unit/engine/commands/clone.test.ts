@@ -27,8 +27,9 @@ async function running(manifest = twoNodes) {
 async function cloned(source: Lab, changes = {}, pid = 7) {
   const copy = otherLab(pid);
   const frozen = await sendFrozen(source, copy, changes);
-  valueOf(await copyInto(copy.ports, frozen));
-  expect(valueOf(await startCopy(copy.ports, frozen, stateRequest()))?.status).toBe('complete');
+  const created = valueOf(await copyInto(copy.ports, frozen));
+  const scope = frozen.nodes.filter(({ wasRunning }) => wasRunning).map(({ applied }) => applied.spec.name);
+  expect((await startCopy(copy.ports, created, stateRequest({ scope }))).status).toBe('complete');
   return copy;
 }
 
