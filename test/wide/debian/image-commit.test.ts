@@ -18,7 +18,7 @@ const copyManifest = `all:
   hosts:
     10.20.30.40: { nodename: web, vm_shares: [{ host: new, guest: /new }] }
 `;
-const identity = 'cat /etc/machine-id /etc/ssh/ssh_host_*.pub';
+const identity = 'sudo cat /etc/machine-id /etc/ssh/ssh_host_*.pub';
 
 withRealQemu(() => {
   if (debianSkipReason !== null) {
