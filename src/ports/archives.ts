@@ -5,11 +5,14 @@ import type { Result } from '../core/errors/result.ts';
 import type { DownloadProgress } from '../core/image/records.ts';
 
 export interface Archives {
-  /** Fails with `export_exists` if the path exists, and with `file_error` if the user cannot create it. */
-  checkDestination(file: string): Promise<Result<void>>;
+  /**
+   * Deletes the partial archives of killed commands in the file's directory. Fails with `export_exists` if the path
+   * exists, and with `file_error` if the user cannot create it.
+   */
+  prepareDestination(file: string): Promise<Result<void>>;
   /**
    * Writes the files of the lab from `directory` to a new private archive, which gets its name only when it is complete.
-   * First deletes the partial archives of killed commands in its directory. Returns the size of the archive.
+   * Returns the size of the archive.
    */
   write(description: Omit<ArchiveDescription, 'files'>, transfer: ArchiveTransfer): Promise<Result<number>>;
   /**

@@ -12,7 +12,7 @@ export const archiveWarningTexts = {
   architecture_pinned: (f: { arch: string }) =>
     `vm_arch changed from native to ${f.arch}, so the guests use slow software emulation`,
   firmware_vars_replaced: () => 'its UEFI variables were reset, because they do not fit the firmware of this host',
-  control_key_not_replaced(f: OnNode & Caused, run: CommandFormatter) {
+  control_key_not_replaced: (f: OnNode & Caused, run: CommandFormatter) => {
     const cause = f.causes.length === 0 ? '' : `: ${describeCauses(f)}`;
     return `the guest still accepts the control key that is in the archive${cause}. To replace it, run ${run(['up', f.node])}`;
   },

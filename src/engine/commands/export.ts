@@ -35,11 +35,11 @@ export interface ExportReport {
 }
 
 /** Holds the lock only while it freezes the lab and replaces the control key, not while it writes the archive. */
-export async function exportLab(ports: ExportPorts, request: ExportRequest): Promise<Result<ExportReport>> {
-  const outside = await requireOutsideLab(ports, [request.file]);
-  const usable = outside.ok ? await ports.archives.checkDestination(request.file) : outside;
-  if (!usable.ok) return usable;
+export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<Result<ExportReport>> {
   return ports.frozen.withDirectory(ports.layout.home, async (directory) => {
+    const outside = await requireOutsideLab(ports, [request.file]);
+    const usable = outside.ok ? await ports.archives.prepareDestination(request.file) : outside;
+    if (!usable.ok) return usable;
     const frozen = await freezeLab(ports, { ...request, command: 'export', scope: null, contents: 'disks', directory });
     if (!frozen.ok) return frozen;
     const problem = findLabProblem(frozen.value);

@@ -41,8 +41,6 @@ const reserveBytes = 64 * 2 ** 20;
 
 /** Starts every node, also one that was exported while it was stopped. A guest gets its new keys at that start. */
 export async function importLab(ports: ImportPorts, request: ImportRequest): Promise<Result<ImportReport>> {
-  const empty = await requireCopyTarget(ports);
-  if (!empty.ok) return empty;
   const imported = await ports.frozen.withDirectory(ports.layout.home, (directory) =>
     createLab(ports, { ...request, directory }),
   );
@@ -53,6 +51,8 @@ export async function importLab(ports: ImportPorts, request: ImportRequest): Pro
 }
 
 async function createLab(ports: ImportPorts, request: UnpackRequest): Promise<Result<ImportReport>> {
+  const empty = await requireCopyTarget(ports);
+  if (!empty.ok) return empty;
   const { file, directory, signal, parallel } = request;
   const onProgress: ArchiveTransfer['onProgress'] = (progress) => {
     ports.events.emit({ kind: 'download', progress });

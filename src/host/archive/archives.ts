@@ -10,11 +10,11 @@ import type { Processes, Programs } from '../../ports/host.ts';
 import { fileFailure } from '../files/fs.ts';
 import { checkExtractedFiles } from './file-checks.ts';
 import { extractArchive } from './read.ts';
-import { checkDestination, writeArchive } from './write.ts';
+import { prepareDestination, writeArchive } from './write.ts';
 
 export function createArchives(host: { readonly programs: Programs; readonly processes: Processes }): Archives {
   return {
-    checkDestination,
+    prepareDestination: (file) => prepareDestination(host.processes, file),
     write: (description, transfer) => writeArchive(host.processes, description, transfer),
     async read(transfer, accept) {
       const extracted = await extractArchive(transfer, accept);

@@ -15,13 +15,16 @@ import type { ArchiveTransfer } from '../../ports/archives.ts';
 import type { Processes } from '../../ports/host.ts';
 import { renameWithoutReplacing } from '../files/atomic-write.ts';
 import { errorCode, fileFailure, fileKind, syncDirectory } from '../files/fs.ts';
-import { withScratchDirectory } from '../files/scratch-directory.ts';
+import { removeLeftovers, withScratchDirectory } from '../files/scratch-directory.ts';
 import { checkFreeSpace } from '../images/download.ts';
 import { createMeter, type Meter } from './progress.ts';
 import { chunkBytes, packTar, type TarEntry } from './tar-stream.ts';
 
-export async function checkDestination(file: string): Promise<Result<void>> {
+const prefix = '.paddock-export-';
+
+export async function prepareDestination(processes: Processes, file: string): Promise<Result<void>> {
   try {
+    await removeLeftovers({ parent: dirname(file), prefix, processes });
     if ((await fileKind(file)) !== 'absent') return fail(failure('export_exists', { path: file }));
     await access(dirname(file), constants.W_OK | constants.X_OK);
     return ok(undefined);
@@ -36,7 +39,7 @@ export function writeArchive(
   transfer: ArchiveTransfer,
 ): Promise<Result<number>> {
   const { file, directory } = transfer;
-  return withScratchDirectory({ parent: dirname(file), prefix: '.paddock-export-', processes }, async (scratch) => {
+  return withScratchDirectory({ parent: dirname(file), prefix, processes }, async (scratch) => {
     try {
       const measure = async (name: string) => ({ name, sizeBytes: (await stat(join(directory, name))).size });
       const files = await Promise.all(frozenFiles(contents.lab).map(measure));
@@ -102,8 +105,7 @@ async function publish(partial: string, file: string): Promise<Result<void>> {
   try {
     await renameWithoutReplacing(partial, file);
   } catch (error) {
-    const free = await checkDestination(file);
-    if (!free.ok) return free;
+    if ((await fileKind(file)) !== 'absent') return fail(failure('export_exists', { path: file }));
     // Removable drives and network shares often have no hard links.
     if (!['EPERM', 'ENOTSUP', 'ENOSYS'].includes(errorCode(error))) throw error;
     await rename(partial, file);

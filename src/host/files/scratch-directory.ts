@@ -41,7 +41,8 @@ export async function withScratchDirectory<T>(
   }
 }
 
-async function removeLeftovers({ parent, prefix, processes }: ScratchLocation): Promise<void> {
+/** Throws system errors. */
+export async function removeLeftovers({ parent, prefix, processes }: ScratchLocation): Promise<void> {
   for (const name of (await readdir(parent)).filter((each) => each.startsWith(prefix))) {
     const [, ...owner] = ownerPattern.exec(name.slice(prefix.length)) ?? [];
     if (owner.length === 0 || processes.checkLiveness(decodeProcessIdentity(owner)) !== 'gone') continue;

@@ -86,7 +86,7 @@ test('a killed import leaves all nodes or none, and the next import finishes', {
     const again = await lab.run(words, { timeoutMs });
     if (again.exit !== 0) expect(JSON.parse(again.stdout).reason, `${lastKill}: ${again.stdout}`).toBe('lab_not_empty');
     const { nodes } = JSON.parse(await run(inHome('copy', ['status', '--json'])));
-    expect(nodes, lastKill).toMatchObject([{ state: 'stopped' }, { state: 'stopped' }]);
+    expect(nodes, lastKill).toMatchObject([{ recorded: 'stopped' }, { recorded: 'stopped' }]);
     expect(temporaryFiles(), lastKill).toEqual([]);
     await run(inHome('copy', ['purge', '--yes']));
     expect(existsSync(join(lab.folder, 'copy')), lastKill).toBe(false);

@@ -10,6 +10,7 @@ import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { createArchives } from '../../../../src/host/archive/archives.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { system } from '../../../../src/host/system/platform.ts';
+import { encodeProcessIdentity } from '../../../../src/host/system/process-identity.ts';
 import { sampleFrozenLab, sampleUserData, sha256 } from '../../../fakes/frozen-lab.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { repackArchive } from '../../../lab/repack-archive.ts';
@@ -93,11 +94,21 @@ describe('writing', () => {
     expect(readdirSync(directory)).toEqual([]);
   });
 
+  test('deletes the partial archive of a killed command, even if the destination exists', async () => {
+    const directory = scratch();
+    const self = system.createProcesses().self();
+    const names = [{ ...self, startTime: '1' }, self].map((each) => `.paddock-export-${encodeProcessIdentity(each)}-0`);
+    for (const name of [...names, 'lab.tar.gz']) writeFileSync(join(directory, name), '');
+    const prepared = await archives.prepareDestination(join(directory, 'lab.tar.gz'));
+    expect(prepared.failures).toMatchObject([{ reason: 'export_exists' }]);
+    expect(readdirSync(directory)).toEqual([names[1], 'lab.tar.gz']);
+  });
+
   test('refuses a dangling symlink and a missing directory', async () => {
     const link = join(scratch(), 'link');
     symlinkSync('absent', link);
-    expect((await archives.checkDestination(link)).failures).toMatchObject([{ reason: 'export_exists' }]);
-    const missing = await archives.checkDestination(join(scratch(), 'absent', 'lab.tar.gz'));
+    expect((await archives.prepareDestination(link)).failures).toMatchObject([{ reason: 'export_exists' }]);
+    const missing = await archives.prepareDestination(join(scratch(), 'absent', 'lab.tar.gz'));
     expect(missing.failures).toMatchObject([{ reason: 'file_error', code: 'ENOENT' }]);
   });
 });
