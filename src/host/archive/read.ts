@@ -16,6 +16,7 @@ import { fail, type Failed, failure, ok, type Result } from '../../core/errors/r
 import type { Archives, ArchiveTransfer } from '../../ports/archives.ts';
 import { ensureDirectory } from '../files/atomic-write.ts';
 import { fileFailure } from '../files/fs.ts';
+import { limitHeapGrowth } from '../system/resources.ts';
 import { createMeter, type Meter } from './progress.ts';
 import { chunkBytes, mayBeGzip, type TarEvent, unpackTar } from './tar-stream.ts';
 
@@ -30,6 +31,7 @@ export interface Extracted {
 
 export async function extractArchive(transfer: ArchiveTransfer, accept: Accept): Promise<Result<Extracted>> {
   const { file } = transfer;
+  limitHeapGrowth();
   let handle: FileHandle | undefined;
   let events: AsyncGenerator<TarEvent> | undefined;
   try {
