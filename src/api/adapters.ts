@@ -93,7 +93,7 @@ export function createAdapters(
     hostNetwork: createHostNetwork({ programs, platform: host.platform, home: layout.home }),
     lockQueue: createWaitQueue(layout),
     home: createLabDirectory(layout),
-    frozen: createFrozenFiles(layout),
+    frozen: createFrozenFiles(layout, processes),
     approver: approver ?? createTerminalApprover({ input: stdin, output: stderr, signal }),
     manifests: createManifestFiles(stdin),
     archives: createArchives({ programs, processes }),

@@ -12,10 +12,10 @@ export interface FrozenFiles {
   link(source: string, target: string): Promise<Result<void>>;
   write(target: string, bytes: Uint8Array): Promise<Result<void>>;
   /**
-   * Runs `use` with a directory whose path starts with `prefix`, and deletes the directory afterwards. Also deletes
-   * such directories that killed commands left beside it.
+   * Runs `use` with a new directory on the lab's file system, and deletes the directory afterwards. Also deletes such
+   * directories that killed commands left.
    */
-  withDirectory<T>(prefix: string, use: (directory: string) => Promise<T>): Promise<T>;
+  withDirectory<T>(use: (directory: string) => Promise<Result<T>>): Promise<Result<T>>;
   /** Reads a file of at most a few MiB, such as a seed or a key. */
   read(file: string): Promise<Result<Uint8Array>>;
   /** The names of the frozen files in the lab's `bases/`, including the remains of interrupted copies. */

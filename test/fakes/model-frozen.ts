@@ -20,7 +20,8 @@ export function modelFrozenFiles(host: ModelHost, bases: string): FrozenFiles {
       return host.files.has(source) ? write(target, host.files.get(source)) : missing(source);
     },
     write: (target, bytes) => write(target, Buffer.from(bytes).toString('latin1')),
-    async withDirectory(prefix, use) {
+    async withDirectory(use) {
+      const prefix = dirname(bases);
       const result = await use(`${prefix}.part`);
       for (const file of filesIn(`${prefix}.part`)) host.files.delete(file);
       return result;

@@ -30,7 +30,7 @@ export async function cloneLab(
   const allowed = state.ok ? requireClonable(state.value, request) : state;
   if (!allowed.ok) return allowed;
   const options = { command, signal, parallel } as const;
-  const copied = await target.frozen.withDirectory(target.layout.home, async (directory) => {
+  const copied = await target.frozen.withDirectory(async (directory) => {
     const contents = diskOnly ? 'disks' : 'memory';
     const frozen = await freezeLab(source, { ...options, snapshot, scope: null, contents, directory });
     if (!frozen.ok) return frozen;

@@ -36,7 +36,7 @@ export interface ExportReport {
 
 /** Holds the lock only while it freezes the lab and replaces the control key, not while it writes the archive. */
 export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<Result<ExportReport>> {
-  return ports.frozen.withDirectory(ports.layout.home, async (directory) => {
+  return ports.frozen.withDirectory(async (directory) => {
     const outside = await requireOutsideLab(ports, [request.file]);
     const usable = outside.ok ? await ports.archives.prepareDestination(request.file) : outside;
     if (!usable.ok) return usable;

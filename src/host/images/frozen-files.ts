@@ -1,26 +1,30 @@
 // Links, writes and deletes frozen files.
-import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { lstat, mkdir, readdir, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { isFrozenFileName } from '../../core/state/frozen-files.ts';
 import { labDirectories } from '../../core/state/paths.ts';
 import { runIfLockHeld } from '../../core/state/permits.ts';
 import type { FrozenFiles } from '../../ports/frozen.ts';
+import type { Processes } from '../../ports/host.ts';
 import type { Layout } from '../../ports/state.ts';
 import { ensureDirectory, writeFileAtomic } from '../files/atomic-write.ts';
-import { fileFailure, listDirectory, readBounded, refuseSymlinks, errorCode } from '../files/fs.ts';
+import { fileFailure, listDirectory, readBounded, refuseSymlinks } from '../files/fs.ts';
+import { removeLeftovers, withScratchDirectory } from '../files/scratch-directory.ts';
 import { linkImmutable, isBaseImageName, unlinkImmutable } from './lab-copies.ts';
 
 type LabLayout = Pick<Layout, 'absolute' | 'cache'>;
+type LivenessCheck = Pick<Processes, 'self' | 'checkLiveness'>;
 
 /** The largest seed volume. */
 const maxReadBytes = 8 * 2 ** 20;
 
-export function createFrozenFiles(layout: LabLayout): FrozenFiles {
+export function createFrozenFiles(layout: LabLayout, processes: LivenessCheck): FrozenFiles {
   return {
     link: (source, target) => inOwnDirectory(target, () => linkImmutable(layout.cache, source, target)),
     write: (target, bytes) => inOwnDirectory(target, () => writeFileAtomic(target, bytes, { existing: 'replace' })),
-    withDirectory: (prefix, use) => withDirectory(layout.cache, prefix, use),
+    withDirectory: (use) => withDirectory(layout, processes, use),
     read,
     list: () => listFrozenFiles(layout),
     remove: (permit, names) => runIfLockHeld(permit, () => removeFrozenFiles(layout, names)),
@@ -37,18 +41,22 @@ async function inOwnDirectory(target: string, create: () => Promise<Result<void>
   return created.ok ? create() : created;
 }
 
-async function withDirectory<T>(cache: string, prefix: string, use: (directory: string) => Promise<T>): Promise<T> {
-  const parent = dirname(prefix);
-  for (const name of await readdir(parent).catch(() => [])) {
-    const pid = /\.paddock-part-(\d+)$/u.exec(name)?.[1];
-    if (pid !== undefined && !isAlive(Number(pid))) await removeFrozenDirectory(cache, join(parent, name));
-  }
-  const directory = `${prefix}.paddock-part-${process.pid}`;
-  try {
-    return await use(directory);
-  } finally {
-    await removeFrozenDirectory(cache, directory);
-  }
+/** A lab directory that does not exist yet is not created, because it would be listed as a lab. */
+async function withDirectory<T>(
+  layout: LabLayout,
+  processes: LivenessCheck,
+  use: (directory: string) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  const home = layout.absolute('.');
+  const beside = { parent: dirname(home), prefix: '.paddock-part-', processes };
+  const hasHome = existsSync(home);
+  // Creating the scratch directory reports a problem with its parent.
+  await (hasHome ? removeLeftovers(beside) : mkdir(beside.parent, { recursive: true, mode: 0o700 })).catch(
+    () => undefined,
+  );
+  return withScratchDirectory(hasHome ? { ...beside, parent: home } : beside, (directory) =>
+    use(directory).finally(() => removeFrozenDirectory(layout.cache, directory)),
+  );
 }
 
 /** Best effort. Deletes only this user's frozen files and base images, and then the directory if it is empty. */
@@ -60,14 +68,6 @@ export async function removeFrozenDirectory(cache: string, directory: string): P
       await unlinkImmutable(cache, join(directory, name)).catch(() => undefined);
   }
   await rmdir(directory).catch(() => undefined);
-}
-
-function isAlive(pid: number): boolean {
-  try {
-    return process.kill(pid, 0);
-  } catch (error) {
-    return errorCode(error) !== 'ESRCH';
-  }
 }
 
 async function read(path: string): Promise<Result<Uint8Array>> {

@@ -13,12 +13,14 @@ import { labTexts } from '../../../src/core/errors/lab.ts';
 import { manifestTexts } from '../../../src/core/errors/manifest.ts';
 import { planTexts } from '../../../src/core/errors/plan.ts';
 import { qemuTexts } from '../../../src/core/errors/backend.ts';
+import { cloneTexts } from '../../../src/core/errors/clone.ts';
 import { shareTexts } from '../../../src/core/errors/share.ts';
 import { savedVmTexts, snapshotTexts } from '../../../src/core/errors/snapshot.ts';
 import { stateTexts } from '../../../src/core/errors/state.ts';
 
 const stages = [
   cliTexts,
+  cloneTexts,
   diskTexts,
   engineTexts,
   guestTexts,
