@@ -20,7 +20,7 @@ async function run(words: string[], options = {}) {
 }
 
 const temporaryFiles = (directory = lab.folder) =>
-  readdirSync(directory).filter((name) => /\.paddock-(?:part|export)-/u.test(name));
+  [directory, lab.home].flatMap((each) => readdirSync(each)).filter((name) => /\.paddock-(?:part|export)-/u.test(name));
 const inHome = (home: string, words: string[]) => ['--home', join(lab.folder, home), ...words];
 const markers = () => run(['exec', '--all', '--', 'cat', 'marker']);
 let lastKill = 'not killed';
