@@ -1,4 +1,5 @@
 // Connects the CLI to the signals and streams of the process.
+import { setMaxListeners } from 'node:events';
 import { runCli } from './cli/run.ts';
 
 /** Runs a command line in this process and returns its exit status. This is the entry point of dist/program.cjs. */
@@ -20,6 +21,8 @@ export async function runInventory(argv: readonly string[]): Promise<number> {
 
 function handleSignals(): AbortController {
   const stop = new AbortController();
+  // `list` opens every lab with this signal.
+  setMaxListeners(0, stop.signal);
   // A signal stops the command at its next safe point and leaves the VMs running.
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
     process.on(name, () => {

@@ -102,7 +102,9 @@ async function chooseForUp(lab: SelectedLab, query: LabQuery, request: LabReques
 async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabRequest): Promise<LabChoice> {
   const { command } = request;
   const choice = { lab, labOption: await labOption(lab, query), conflict: null };
-  const shouldWarn = lab.selectedBy === 'directory' && (changesLab(command) || command === 'plan');
+  // `import` refuses another project's lab.
+  const usesLab = (changesLab(command) && command !== 'import') || command === 'plan';
+  const shouldWarn = lab.selectedBy === 'directory' && usesLab;
   const conflict = shouldWarn ? await findProjectConflict(lab, query) : null;
   if (conflict === null) return choice;
   await suggestAttach(conflict, request);

@@ -28,7 +28,8 @@ export async function withNewLab<T>(
   const { requireCopyTarget, removeIfEmpty } = await import('../engine/commands/copy.ts');
   const empty = await requireCopyTarget(ports.value);
   if (!empty.ok) return empty;
-  if (owner !== null && project !== null && owner !== project) return fail(failure('lab_name_taken', { name, owner }));
+  // That project's commands would act on the copy.
+  if (owner !== null && owner !== project) return fail(failure('lab_name_taken', { name, owner }));
   const isNew = owner === null && (await labRegistry.contents(home)) === 'nothing';
   const priority = (labOfProject(labs.value, project ?? '')?.priority ?? 0) - 1;
   const registered =

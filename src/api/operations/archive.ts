@@ -1,10 +1,11 @@
 // The operations that write a lab to an archive, and create the selected lab from an archive.
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Result } from '../../core/errors/result.ts';
 import type { ExportReport } from '../../engine/commands/export.ts';
 import type { ImportReport } from '../../engine/commands/import.ts';
 import { directories } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
+import { isWithin } from '../select-lab.ts';
 import type { ChangeRequest } from './changes.ts';
 
 interface ArchiveRequest extends Pick<ChangeRequest, 'parallel'> {
@@ -36,7 +37,10 @@ async function register<T>(context: OperationContext, create: () => Promise<Resu
   const { selected } = context;
   if (selected === undefined || selected.name === null || selected.selectedBy === 'home') return create();
   const { name, manifest } = selected;
-  const project = selected.project ?? (manifest === null ? null : directories.realPath(dirname(manifest)));
+  const { cwd } = context;
+  const isInProject = selected.project !== null && cwd !== null && isWithin(join(cwd, '-'), selected.project);
+  const ownProject = isInProject ? selected.project : null;
+  const project = manifest === null ? ownProject : directories.realPath(dirname(manifest));
   const { withNewLab } = await import('../new-lab.ts');
   return withNewLab(context, { name, project }, create);
 }

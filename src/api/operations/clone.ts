@@ -5,7 +5,7 @@ import type { LabPorts } from '../environment.ts';
 import type { Change, ChangeRequest } from './changes.ts';
 
 interface CloneRequest extends Pick<ChangeRequest, 'parallel'> {
-  /** A lab name, or the absolute path of a lab directory that is to have no name. */
+  /** A lab name, or the absolute path of a temporary lab's directory. */
   readonly target: { readonly name: string } | { readonly home: string };
   /** Absent to clone the lab as it is now. */
   readonly snapshot?: string | null | undefined;
@@ -25,7 +25,7 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
   return withPorts(context, async (source) => {
     const { cloneLab } = await import('../../engine/commands/clone.ts');
     const fill = async (ports: LabPorts): Promise<Result<Cloned>> => {
-      const report = await cloneLab(source, ports, options);
+      const report = await cloneLab(source, ports, { ...options, isTemporary: 'home' in target });
       return report.ok ? ok({ report: report.value, scope: null, home: ports.layout.home }) : report;
     };
     if ('name' in target) {

@@ -342,7 +342,7 @@ function describeJointRecreate({ outdatedNodes }: PlanFailures['envelope_changed
 function unprotectAdvice({ command }: PlanFailures['node_protected']): string {
   return command === 'recreate'
     ? 'Set vm_protect: false explicitly in the manifest'
-    : 'Set vm_protect: false in the manifest, adding the node back if you removed it, then run up';
+    : 'Set vm_protect: false in the manifest, adding the node back if you removed it, then run up in this lab';
 }
 
 /** A smaller disk size is usually a mistake, so show the settings that keep the disk. */

@@ -8,7 +8,7 @@ import { recordedPower } from '../state/power.ts';
 import { isResizeOpen } from '../state/resize.ts';
 import { type LabSnapshot, type SavedNode, snapshotNamePattern, snapshotTag } from '../state/saved-vm.ts';
 import { findLabSnapshot, labSnapshots, lostNodes, restorableNodes } from '../state/snapshots.ts';
-import type { Action, Authorized } from './actions.ts';
+import { type Action, type Authorized, type MutatingCommand } from './actions.ts';
 import { authorizeState } from './authorize-state.ts';
 import { startActions, suspendCleanupActions } from './step-sequences.ts';
 
@@ -35,6 +35,7 @@ export interface AuthorizedSnapshot<Grant> {
 export function authorizeSave(
   state: LabState,
   { name, scope }: { readonly name: string; readonly scope: readonly string[] | null },
+  command: MutatingCommand = 'snapshot save',
 ): Result<AuthorizedSave> {
   if (!snapshotNamePattern.test(name)) {
     const problem = `snapshot name ${JSON.stringify(name)}: use up to 40 lowercase letters, digits, dots, hyphens and underscores, starting with a letter or digit`;
@@ -45,7 +46,7 @@ export function authorizeSave(
   const selected = selectStartable(state, scope);
   if (!selected.ok) return selected;
   const records = selected.value;
-  if (records.length === 0) return fail(failure('no_deployment', { command: 'snapshot save' }));
+  if (records.length === 0) return fail(failure('no_deployment', { command }));
   const failures = records.flatMap(saveFailures);
   if (failures.length > 0) return fail(...failures);
   const holders = existing === undefined ? [] : dataHolders(state, existing);

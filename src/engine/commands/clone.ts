@@ -17,6 +17,8 @@ export interface CloneRequest extends RunOptions {
   readonly keepClock: boolean;
   /** Lets the clone write to the host directories that the source writes to. */
   readonly writableShares: boolean;
+  /** A temporary clone drops `vm_protect`, which would prevent its disposal. */
+  readonly isTemporary: boolean;
 }
 
 /** A failure before the start leaves no nodes in `target`. After a failure to start, the clone is whole. */
@@ -34,7 +36,8 @@ export async function cloneLab(
     const contents = diskOnly ? 'disks' : 'memory';
     const frozen = await freezeLab(source, { ...options, snapshot, scope: null, contents, directory });
     if (!frozen.ok) return frozen;
-    const copy = { ...options, frozen: frozen.value, directory, keepClock };
+    const lab = request.isTemporary ? withoutProtection(frozen.value) : frozen.value;
+    const copy = { ...options, frozen: lab, directory, keepClock };
     const created = await createCopy(target, { ...copy, fixedPorts: 'move' });
     return created.ok ? ok({ frozen: frozen.value, created: created.value }) : created;
   });
@@ -43,6 +46,10 @@ export async function cloneLab(
   if (!diskOnly) noteBootingNodes(target, frozen);
   const scope = frozen.nodes.filter(({ wasRunning }) => wasRunning).map(({ applied }) => applied.spec.name);
   return ok(await startCopy(target, created, { scope, signal, parallel }));
+}
+
+function withoutProtection(lab: FrozenLab): FrozenLab {
+  return { ...lab, nodes: lab.nodes.map((node) => ({ ...node, applied: { ...node.applied, protect: false } })) };
 }
 
 function requireClonable({ lab }: LabState, { writableShares }: CloneRequest): Result<void> {

@@ -41,9 +41,7 @@ const reserveBytes = 64 * 2 ** 20;
 
 /** Starts every node, also one that was exported while it was stopped. A guest gets its new keys at that start. */
 export async function importLab(ports: ImportPorts, request: ImportRequest): Promise<Result<ImportReport>> {
-  const imported = await ports.frozen.withDirectory((directory) =>
-    createLab(ports, { ...request, directory }),
-  );
+  const imported = await ports.frozen.withDirectory((directory) => createLab(ports, { ...request, directory }));
   if (!imported.ok || !request.start) return imported;
   const { report, changes } = imported.value;
   const scope = report.nodes.map(({ name }) => name);

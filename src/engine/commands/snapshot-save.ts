@@ -64,7 +64,7 @@ export function saveSnapshot(ports: EnginePorts, request: SaveSnapshotRequest): 
     command,
     // The steps that continue the nodes must be able to commit after the save has filled the disk.
     lock: { command, signal: request.signal, whenFull: 'delete_old_versions' },
-    review: (state) => authorizeSave(state, request),
+    review: (state) => authorizeSave(state, request, command),
     discards: () => [],
     prepare: (authorized) => prepare(ports, request, authorized),
     prompt: null,

@@ -212,4 +212,9 @@ test('a snapshot of a UEFI node is imported into a project, also with variables 
     await run(lab, ['plan', '--exit-code'], named);
     await run(lab, ['purge', '--yes'], named);
   }
+  const otherProject = join(lab.folder, 'other');
+  mkdirSync(otherProject);
+  copyFileSync(lab.manifest, join(otherProject, 'paddock.yml'));
+  const refused = await lab.run(['import', exported, '--lab', 'copy', '--json'], { ...named, cwd: otherProject });
+  expect(JSON.parse(refused.stdout)).toMatchObject({ reason: 'lab_name_taken' });
 });
