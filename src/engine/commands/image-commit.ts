@@ -7,7 +7,7 @@ import { selectNodes } from '../../core/plan/desired.ts';
 import type { LabState, MachineRecord } from '../../core/state/model.ts';
 import { requireState } from '../runtime/mutation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { isOutOfSpace } from '../steps/saved-vm.ts';
+import { orDiskFull } from '../steps/disk-full.ts';
 import { freezeLab } from './freeze.ts';
 
 const command = 'image commit';
@@ -67,10 +67,5 @@ async function writeRootDisk(
   };
   const file = `${directory}/${layer.file}`;
   const written = await ports.hypervisor.exportImage({ file, snapshot: null, format: 'qcow2', to, onBegin, signal });
-  if (written.ok) return ok(to);
-  if (!written.failures.some(isOutOfSpace)) return written;
-  const space = await ports.resources.diskSpace(staging);
-  return space.ok
-    ? fail(failure('disk_full', { path: ports.layout.cache, mountPoint: space.value.mountPoint }))
-    : written;
+  return orDiskFull({ ports }, ports.layout.cache, written.ok ? ok(to) : written);
 }

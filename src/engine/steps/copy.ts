@@ -12,7 +12,7 @@ import { findLabSnapshot } from '../../core/state/snapshots.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
 import { type Effect, getNodeRecord, type NodeContext } from '../runtime/context.ts';
 import { baseImagePath, frozenPath, rootBackingPath } from './base-images.ts';
-import { orDiskFull } from './disks.ts';
+import { orDiskFull } from './disk-full.ts';
 import { savedFiles, saveNode } from './saved-vm.ts';
 
 /** The layers stay with the snapshot, so that later copies only link them. */

@@ -11,7 +11,7 @@ import { firmwareMissing } from '../inspect/firmware.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { getLab, type Effect, type NodeContext, getNodeRecord, macOf } from '../runtime/context.ts';
 import { frozenPath, rootBackingPath } from './base-images.ts';
-import { orDiskFull } from './disks.ts';
+import { orDiskFull } from './disk-full.ts';
 
 /** Writes node.json first, so that the node directory can be identified even if the state is lost. */
 const writeNodeRecord: Effect<'write_node_record'> = async (context, permit) => {

@@ -1,5 +1,5 @@
 // Steps that replace the contents of a root disk or a data disk with those of a file.
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { settingsStepName } from '../../core/provision/model.ts';
 import { clearedReformatOutputs, diskPath, reformatSnapshotOutput } from '../../core/spec/disks.ts';
@@ -8,8 +8,8 @@ import { updateNode } from '../../core/state/nodes.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { type Effect, getNodeRecord, type NodeContext } from '../runtime/context.ts';
+import { orDiskFull } from './disk-full.ts';
 import { clearDiskWarnings } from './disks.ts';
-import { isOutOfSpace } from './saved-vm.ts';
 
 /** Long enough to copy terabytes to a slow disk. */
 const timeoutMs = 24 * 60 * 60_000;
@@ -45,9 +45,7 @@ async function replaceContents(
   const file = ports.layout.absolute(path);
   ports.events.emit({ kind: 'waiting', node: name, what: `the import of ${source.file}`, timeoutMs });
   const imported = await ports.hypervisor.importImage(permit, { file, source, timeoutMs, signal });
-  if (imported.ok || !imported.failures.some(isOutOfSpace)) return imported;
-  const space = await ports.resources.diskSpace(file);
-  return space.ok ? fail(failure('disk_full', { path: file, mountPoint: space.value.mountPoint })) : imported;
+  return orDiskFull({ ports }, file, imported);
 }
 
 /** The next `up` applies the guest settings again. The user's steps keep their results. */

@@ -35,8 +35,6 @@ import { runInGuest } from './guest-session.ts';
 
 /** Allows for a second file system check, and for mkfs on a disk of any size. */
 const reformatTimeoutMs = 240_000;
-/** An empty qcow2 image of any virtual size needs less space than this. */
-const minFreeBytesForImage = 2 ** 20;
 
 /**
  * Snapshots a corrupt disk, then has the guest confirm the corruption and create a new file system. Most failures
@@ -282,16 +280,4 @@ function findReformatBlocker(
 ): string | null {
   const problem = findDataChainProblem(info, ports.layout.absolute(labDirectories.bases));
   return problem === null ? reformatBlocker(resource, proof, info.snapshots) : `its image on the host ${problem}`;
-}
-
-/** Replaces a failure with `disk_full` if the file system is full. QEMU's tools report that only as free-form text. */
-export async function orDiskFull<T>(
-  { ports }: Pick<NodeContext, 'ports'>,
-  file: string,
-  result: Result<T>,
-): Promise<Result<T>> {
-  if (result.ok) return result;
-  const space = await ports.resources.diskSpace(file);
-  if (!space.ok || space.value.freeBytes >= minFreeBytesForImage) return result;
-  return fail(failure('disk_full', { path: file, mountPoint: space.value.mountPoint }));
 }

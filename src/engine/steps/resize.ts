@@ -17,7 +17,8 @@ import { inspectDataDisk } from '../inspect/disks.ts';
 import { type Effect, type NodeContext, getNodeRecord, vmTarget } from '../runtime/context.ts';
 import type { StepUpdate, RecordUpdate } from '../runtime/step-runner.ts';
 import { attachBaseImage } from './base-images.ts';
-import { inspectRootDisk, orDiskFull } from './disks.ts';
+import { orDiskFull } from './disk-full.ts';
+import { inspectRootDisk } from './disks.ts';
 import { runInGuest } from './guest-session.ts';
 
 const kib = 1024;

@@ -1,5 +1,5 @@
 // Saves a node and loads its saved memory. Snapshots and suspension share these functions.
-import { fail, type Failure, failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { withColdBoot, withReseedDue } from '../../core/guest/wake.ts';
 import type { Action, ActionOf } from '../../core/plan/actions.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
@@ -16,6 +16,7 @@ import type { Layout } from '../../ports/state.ts';
 import { getNodeRecord, guestTarget, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
+import { orDiskFull } from './disk-full.ts';
 
 const progressIntervalMs = 2_000;
 const syncTimeoutMs = 30_000;
@@ -38,17 +39,7 @@ export async function saveNode(
     events.emit({ kind: 'note', text });
   };
   const request = { ...savedFiles(layout, record, tag), contents, onProgress, signal: context.signal };
-  const saved = await hypervisor.saveVm(permit, vmTarget(layout, record), request);
-  if (saved.ok || !saved.failures.some(isOutOfSpace)) return saved;
-  const space = await context.ports.resources.diskSpace(request.directory);
-  return space.ok ? fail(failure('disk_full', { path: request.directory, mountPoint: space.value.mountPoint })) : saved;
-}
-
-export function isOutOfSpace(problem: Failure): boolean {
-  if (problem.reason === 'command_failed')
-    return /No space left on device|quota exceeded/u.test(problem.command.stderr);
-  if (problem.reason === 'file_error') return problem.code === 'ENOSPC' || problem.code === 'EDQUOT';
-  return problem.reason === 'vm_refused' && problem.detail.includes('No space left on device');
+  return orDiskFull(context, request.directory, await hypervisor.saveVm(permit, vmTarget(layout, record), request));
 }
 
 /** Runs `sync` in the guest, so that the saved disks include its cached writes. A failure only warns. */
