@@ -47,7 +47,7 @@ export function collapsePortRanges(forwards: readonly string[]): readonly string
   const ranges: typeof parsed = [];
   const latest = new Map<string, (typeof parsed)[number]>();
   for (const port of parsed.toSorted((a, b) => a.host - b.host)) {
-    const key = `${port.address}:${port.isAutomatic}:${port.guestPrefix}${port.protocol}`;
+    const key = `${port.address}:${String(port.isAutomatic)}:${port.guestPrefix}${port.protocol}`;
     const range = latest.get(key);
     if (range !== undefined && port.host === range.host + range.count && port.guest === range.guest + range.count) {
       range.count += 1;
