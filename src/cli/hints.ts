@@ -115,7 +115,7 @@ const synonyms: { readonly [word: string]: readonly string[] } = {
   'box prune': ['image prune'],
   'box update': ['image update'],
   'box outdated': ['image update'],
-  package: ['snapshot save', 'disk export'],
+  package: ['image commit', 'export'],
   upload: ['cp'],
   rsync: ['cp'],
   scp: ['cp'],

@@ -11,7 +11,7 @@ test.each([
   ['box', ['paddock image list', 'paddock image pull']],
   ['box add debian/bookworm64', ['paddock image pull', 'paddock image import']],
   ['box remove old', ['paddock image rm']],
-  ['package meta', ['paddock snapshot save', 'paddock disk export']],
+  ['package meta', ['paddock image commit', 'paddock export']],
   ['upload file', ['paddock cp']],
   ['snapshot pop', ['snapshot restore']],
 ])('%s suggests %j', (line, suggested) => {
