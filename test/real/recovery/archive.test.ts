@@ -21,6 +21,9 @@ async function run(words: string[], options = {}) {
 
 const temporaryFiles = (directory = lab.folder) =>
   [directory, lab.home].flatMap((each) => readdirSync(each)).filter((name) => /\.paddock-(?:part|export)-/u.test(name));
+/** The directory exists before the checks, and gets its first file after them. */
+const isExtracting = (directory = lab.folder) =>
+  temporaryFiles(directory).some((name) => readdirSync(join(directory, name)).length > 0);
 const inHome = (home: string, words: string[]) => ['--home', join(lab.folder, home), ...words];
 const markers = () => run(['exec', '--all', '--', 'cat', 'marker']);
 let lastKill = 'not killed';
@@ -91,7 +94,7 @@ test('a killed import leaves all nodes or none, and the next import finishes', {
     await run(inHome('copy', ['purge', '--yes']));
     expect(existsSync(join(lab.folder, 'copy')), lastKill).toBe(false);
   };
-  await killWhen(words, () => temporaryFiles().length > 0);
+  await killWhen(words, () => isExtracting());
   await finish();
   for await (const _ of kills(words)) await finish();
   await run(inHome('copy', ['start', 'meta']));
@@ -112,7 +115,7 @@ test('neither command leaves anything on a full disk', async () => {
   // Another program fills the disk after the check of the free space.
   disk.remount('size=200M');
   const command = lab.start(importing, { timeoutMs });
-  await until('the extraction', () => temporaryFiles(disk.folder).length > 0);
+  await until('the extraction', () => isExtracting(disk.folder));
   disk.remount('size=40M');
   const { exit, stdout } = await command.finished;
   expect([exit, JSON.parse(stdout).reason]).toEqual([6, 'disk_full']);
