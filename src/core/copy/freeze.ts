@@ -1,11 +1,12 @@
 // Describes the saved nodes of a snapshot as a frozen lab.
 import type { Sha256, Uuid } from '../base/primitives.ts';
+import { withoutComment } from '../guest/ssh.ts';
 import { type FrozenKind, frozenFileName } from '../state/frozen-files.ts';
-import type { LabState } from '../state/model.ts';
+import type { LabState, NodeRecord } from '../state/model.ts';
 import { instanceIdOf } from '../state/origin.ts';
+import { withAttempt, withResult } from '../state/provisioning.ts';
 import type { LabSnapshot, SavedNode } from '../state/saved-vm.ts';
 import { revertNode } from '../state/snapshots.ts';
-import type { NodeProvisioning } from '../state/step-records.ts';
 import type { FrozenLab, FrozenNode } from './model.ts';
 
 export interface FreezeInputs {
@@ -45,6 +46,7 @@ export function describeFrozenNode(inputs: FreezeInputs, saved: SavedNode): Froz
   const name = (kind: FrozenKind, part = ''): string =>
     frozenFileName(kind, sha256([saved.uuid, snapshot.name, snapshot.createdAt, part].join(' ')));
   const hostKey = record.hostKey.outputs.publicKey;
+  const { provisioning } = withoutAttempt(record, snapshot);
   // Memory loads only into the hardware that it was saved with, which had no shares.
   const memory = inputs.contents === 'memory' && record.spec.shares.length === 0 ? saved.memory : null;
   return {
@@ -70,21 +72,17 @@ export function describeFrozenNode(inputs: FreezeInputs, saved: SavedNode): Froz
     revokedKeys: [...new Set([...(record.origin?.revokedKeys ?? []), withoutComment(loginKey)])].slice(-maxRevokedKeys),
     loginUid: record.seed.outputs.loginUid ?? null,
     firstShareTag: record.firstShareTag ?? 0,
-    ...(record.provisioning && { provisioning: withoutAttempt(record.provisioning, snapshot) }),
+    ...(provisioning && { provisioning }),
   };
 }
 
 /** A guest accepts an older key only if this many copies in a row were never started. */
 const maxRevokedKeys = 16;
 
-function withoutComment(key: string): string {
-  return key.split(' ').slice(0, 2).join(' ');
-}
-
 /** An open attempt belongs to a command of the source, so the copy cannot learn how the step ended. */
-function withoutAttempt({ attempt, ...rest }: NodeProvisioning, { createdAt }: LabSnapshot): NodeProvisioning {
-  if (attempt === undefined) return rest;
+function withoutAttempt(record: NodeRecord, { createdAt }: LabSnapshot): NodeRecord {
+  const attempt = record.provisioning?.attempt;
+  if (attempt === undefined) return record;
   const { step, digest } = attempt;
-  const others = rest.results.filter((result) => result.step !== step);
-  return { ...rest, results: [...others, { step, digest, status: 'unknown', at: createdAt }] };
+  return withResult(withAttempt(record, null), { step, digest, status: 'unknown', at: createdAt });
 }

@@ -392,3 +392,8 @@ function isIncludeOf(line: string, fragment: string): boolean {
   const [, path] = /^\s*include\s+(.*?)\s*$/i.exec(line) ?? [];
   return path === fragment || path === `"${fragment}"`;
 }
+
+/** Reduces a public key line to its type and key. */
+export function withoutComment(line: string): string {
+  return line.trim().split(' ').slice(0, 2).join(' ');
+}

@@ -1,5 +1,6 @@
 // Turns an empty lab into a copy of a frozen lab.
 import type { Uuid } from '../../core/base/primitives.ts';
+import { mapValues } from '../../core/base/schema.ts';
 import { type FrozenLab, frozenFiles } from '../../core/copy/model.ts';
 import { copiedNodeRecord } from '../../core/copy/records.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
@@ -144,7 +145,7 @@ async function execute(
   const { create, undo } = copyActions(grant, created);
   const scope = created.map(({ name }) => name);
   // Protection applies only to a whole copy, so that it cannot prevent the rollback of an interrupted one.
-  const unprotected = Object.entries(lab.applied).map(([name, node]) => [name, { ...node, protect: false }] as const);
+  const unprotected = mapValues(lab.applied, (node) => ({ ...node, protect: false }));
   const complete = (state: LabState): LabState =>
     scope.reduce<LabState>((next, name) => updateNode(name, markComplete)(next), { ...state, lab });
   return executeSnapshotWork(
@@ -152,7 +153,7 @@ async function execute(
     session,
     {
       header: { command, scope },
-      additions: { lab: { ...lab, applied: Object.fromEntries(unprotected) }, created },
+      additions: { lab: { ...lab, applied: unprotected }, created },
       phases: [{ actions: create }],
       rollback: [{ actions: undo }],
       onClose: (state, outcome) => (outcome === 'complete' ? complete(state) : state),

@@ -38,7 +38,7 @@ export async function freezeLab(labPorts: EnginePorts, request: FreezeRequest): 
   const ports = withoutResults(labPorts);
   const { command, contents, directory } = request;
   const name = request.snapshot ?? temporarySnapshot;
-  const work: { describe?: (state: LabState) => FrozenLab; frozen?: FrozenLab } = {};
+  const work: { frozen?: FrozenLab } = {};
   const copying: Copying = {
     command,
     async prepare({ state }, grants) {
@@ -47,18 +47,13 @@ export async function freezeLab(labPorts: EnginePorts, request: FreezeRequest): 
         return fail(failure('change_unfinished', { node: unfinished, change: 'start', next: ['up', unfinished] }));
       await storeMissingBaseImages(ports, state);
       const loginKey = await ports.guest.loginKey();
-      if (!loginKey.ok) return loginKey;
-      const inputs = { contents, loginKey: loginKey.value, sha256: ports.identifiers.sha256 };
-      const uuids = grants.map(({ record }) => record.uuid);
-      work.describe = (last) => {
-        const snapshot = findLabSnapshot(last, name);
-        if (snapshot === undefined) throw new Error(`snapshot ${name} vanished under the lock`);
-        return describeFrozenLab({ ...inputs, state: last, snapshot }, uuids);
-      };
-      return ok({ ...inputs, directory });
+      return loginKey.ok ? ok({ contents, directory, loginKey: loginKey.value }) : loginKey;
     },
-    onFrozen(state) {
-      if (work.describe !== undefined) work.frozen = work.describe(state);
+    onFrozen(state, freezing, grants) {
+      const snapshot = findLabSnapshot(state, name);
+      if (snapshot === undefined) throw new Error(`snapshot ${name} vanished under the lock`);
+      const uuids = grants.map(({ record }) => record.uuid);
+      work.frozen = describeFrozenLab({ ...freezing, state, snapshot, sha256: ports.identifiers.sha256 }, uuids);
     },
   };
   const report =
@@ -98,7 +93,7 @@ function freezeSnapshot(
       const freezing = await copying.prepare(session, grants);
       if (!freezing.ok) return markNothingChanged(freezing);
       const onClose = (state: LabState, outcome: string): LabState => {
-        if (outcome === 'complete') copying.onFrozen(state);
+        if (outcome === 'complete') copying.onFrozen(state, freezing.value, grants);
         return state;
       };
       const header = { command, scope: grants.map(({ record }) => record.name) };

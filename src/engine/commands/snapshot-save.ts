@@ -44,7 +44,7 @@ export interface Copying {
   /** Runs under the lock, before any node is paused. */
   readonly prepare: (session: StateSession, grants: readonly SnapshotGrant[]) => Promise<Result<Freezing>>;
   /** Receives the state that still lists the snapshot, after every step has completed. */
-  readonly onFrozen: (state: LabState) => void;
+  readonly onFrozen: (state: LabState, freezing: Freezing, grants: readonly SnapshotGrant[]) => void;
 }
 
 interface PreparedSave extends Omit<AuthorizedSave, 'replaced'> {
@@ -200,7 +200,7 @@ async function execute(
       onOpen: (state) => setSnapshot(state, name, incompleteSnapshot),
       onClose: (state, outcome) => {
         if (outcome === 'unfinished') return state;
-        if (outcome === 'complete') copying?.onFrozen(state);
+        if (outcome === 'complete' && freezing !== undefined) copying?.onFrozen(state, freezing.value, grants);
         const isKept = outcome === 'complete' && copying === undefined;
         return isKept ? updateSnapshot(state, name, markComplete) : setSnapshot(state, name, null);
       },

@@ -42,7 +42,7 @@ import type { StepUpdate } from '../runtime/step-runner.ts';
 import { evaluateGuestDisks } from './disks.ts';
 import { loginKeyIfInherited, withInheritedSettings } from './disown.ts';
 import { waitForGuestWithWatchdog } from './guest-session.ts';
-import { finishRekey, loadOwnKeys } from './rekey.ts';
+import { finishRekey, loadOwnKeys, encodeKey } from './rekey.ts';
 
 /** The stages that give the control node the names, addresses and host keys of its peers. */
 const peerStages: readonly GuestStage[] = ['names', 'control'];
@@ -277,10 +277,6 @@ async function loadControlKey(context: NodeContext, desired: DesiredSetup): Prom
   if (keyId === null) return { kind: 'pending' };
   const key = await context.ports.guest.controlKey(keyId);
   return key.ok ? { kind: 'loaded', key: key.value } : { kind: 'failed', failures: key.failures };
-}
-
-function encodeKey({ privateKey, publicKey }: GuestKey) {
-  return { privateBase64: Buffer.from(privateKey).toString('base64'), publicKey };
 }
 
 /** Returns the mount points of the data disks that are proven never to have been written. */

@@ -5,6 +5,7 @@ import { isRekeyDue } from '../../core/guest/wake.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
+import type { GuestKey } from '../../ports/guest.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { getNodeRecord, type NodeContext } from '../runtime/context.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
@@ -19,12 +20,17 @@ export async function loadOwnKeys(context: NodeContext): Promise<Result<OwnKeys 
   if (!loginKey.ok) return loginKey;
   const hostKey = await nodeFiles.readHostKey(layout.absolute(labPaths.hostKey(record.uuid)));
   if (!hostKey.ok) return hostKey;
-  const { privateKey, publicKey } = hostKey.value;
+
   return ok({
     loginKey: loginKey.value,
-    hostKey: { privateBase64: Buffer.from(privateKey).toString('base64'), publicKey },
+    hostKey: encodeKey(hostKey.value),
     revokedKeys: record.origin?.revokedKeys ?? [],
   });
+}
+
+/** The input of set-up.sh has one line for each key. */
+export function encodeKey({ privateKey, publicKey }: GuestKey): OwnKeys['hostKey'] {
+  return { privateBase64: Buffer.from(privateKey).toString('base64'), publicKey };
 }
 
 /**

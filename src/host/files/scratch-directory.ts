@@ -9,7 +9,7 @@ import { fileFailure } from './fs.ts';
 
 const ownerPattern = new RegExp(`^${processIdentityPattern}-[0-9a-f]+$`, 'u');
 
-interface ScratchLocation {
+export interface ScratchLocation {
   /** An existing directory. */
   readonly parent: string;
   /** The start of the name. */
@@ -25,9 +25,7 @@ export async function withScratchDirectory<T>(
   location: ScratchLocation,
   work: (directory: string) => Promise<Result<T>>,
 ): Promise<Result<T>> {
-  const { parent, prefix, processes } = location;
-  const token = `${encodeProcessIdentity(processes.self())}-${randomBytes(4).toString('hex')}`;
-  const directory = join(parent, `${prefix}${token}`);
+  const directory = newScratchPath(location);
   try {
     await removeLeftovers(location);
     await mkdir(directory, { mode: 0o700 });
@@ -42,11 +40,22 @@ export async function withScratchDirectory<T>(
 }
 
 /** Throws system errors. */
-export async function removeLeftovers({ parent, prefix, processes }: ScratchLocation): Promise<void> {
-  for (const name of (await readdir(parent)).filter((each) => each.startsWith(prefix))) {
-    const [, ...owner] = ownerPattern.exec(name.slice(prefix.length)) ?? [];
-    if (owner.length === 0 || processes.checkLiveness(decodeProcessIdentity(owner)) !== 'gone') continue;
+export async function removeLeftovers(location: ScratchLocation): Promise<void> {
+  const { parent } = location;
+  for (const name of (await readdir(parent)).filter((each) => isLeftover(location, each))) {
     // A child of the exited process may still be writing here. If deletion fails, a later call retries.
     await rm(join(parent, name), { recursive: true, force: true }).catch(() => undefined);
   }
+}
+
+/** An unused path whose name identifies this process. */
+export function newScratchPath({ parent, prefix, processes }: ScratchLocation): string {
+  return join(parent, `${prefix}${encodeProcessIdentity(processes.self())}-${randomBytes(4).toString('hex')}`);
+}
+
+/** True for the name of a scratch directory whose process is known to have exited. */
+export function isLeftover({ prefix, processes }: ScratchLocation, name: string): boolean {
+  if (!name.startsWith(prefix)) return false;
+  const [, ...owner] = ownerPattern.exec(name.slice(prefix.length)) ?? [];
+  return owner.length > 0 && processes.checkLiveness(decodeProcessIdentity(owner)) === 'gone';
 }

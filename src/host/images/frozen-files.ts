@@ -1,6 +1,6 @@
 // Links, writes and deletes frozen files.
 import { existsSync } from 'node:fs';
-import { lstat, mkdir, readdir, rm, rmdir } from 'node:fs/promises';
+import { mkdir, readdir, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { isFrozenFileName } from '../../core/state/frozen-files.ts';
@@ -55,19 +55,14 @@ async function withDirectory<T>(
     () => undefined,
   );
   return withScratchDirectory(hasHome ? { ...beside, parent: home } : beside, (directory) =>
-    use(directory).finally(() => removeFrozenDirectory(layout.cache, directory)),
+    use(directory).finally(() => unlinkBaseImages(layout.cache, directory)),
   );
 }
 
-/** Best effort. Deletes only this user's frozen files and base images, and then the directory if it is empty. */
-export async function removeFrozenDirectory(cache: string, directory: string): Promise<void> {
-  const stats = await lstat(directory).catch(() => null);
-  if (stats?.isDirectory() !== true || stats.uid !== process.getuid?.()) return;
-  for (const name of await readdir(directory).catch(() => [])) {
-    if (isFrozenEntry(name) || isBaseImageName(name))
-      await unlinkImmutable(cache, join(directory, name)).catch(() => undefined);
-  }
-  await rmdir(directory).catch(() => undefined);
+/** Best effort. Deleting them with the directory would make the cache hash its images again. */
+async function unlinkBaseImages(cache: string, directory: string): Promise<void> {
+  for (const name of (await readdir(directory).catch(() => [])).filter(isBaseImageName))
+    await unlinkImmutable(cache, join(directory, name)).catch(() => undefined);
 }
 
 async function read(path: string): Promise<Result<Uint8Array>> {

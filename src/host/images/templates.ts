@@ -1,6 +1,6 @@
 // Stores templates in a directory of the image cache that only their user can enter, because they hold guest memory
 // and a login key.
-import { randomBytes, scryptSync } from 'node:crypto';
+import { scryptSync } from 'node:crypto';
 import { lstatSync, readdirSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -12,7 +12,7 @@ import { cachePaths, type ListedTemplate } from '../../core/image/records.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import { createPrivateFile, ensureDirectory } from '../files/atomic-write.ts';
 import { errorCode, fileFailure, readPrivateFile, syncDirectory } from '../files/fs.ts';
-import { decodeProcessIdentity, encodeProcessIdentity, processIdentityPattern } from '../system/process-identity.ts';
+import { isLeftover, newScratchPath, type ScratchLocation } from '../files/scratch-directory.ts';
 import type { ImageCache } from './cache.ts';
 import { isBaseImageName, unlinkImmutable } from './lab-copies.ts';
 
@@ -21,8 +21,7 @@ type TemplateCache = Pick<ImageCache, 'folder' | 'processes'>;
 const recordName = 'template.json';
 const maxRecordBytes = 16 * 2 ** 20;
 const idPattern = /^[0-9a-f]{16}$/u;
-/** A directory that is being filled or deleted. Its name identifies the process. */
-const temporaryPattern = new RegExp(`^\\.temporary-${processIdentityPattern}-[0-9a-f]+$`, 'u');
+
 const maxPublishAttempts = 5;
 
 export function createTemplateStore(cache: TemplateCache): TemplateStore {
@@ -40,7 +39,7 @@ export function createTemplateStore(cache: TemplateCache): TemplateStore {
         if (!checked.ok) return checked;
         if (!created.ok) return created;
         for (const directory of findAbandoned(cache)) await removeDirectory(cache, directory);
-        return ok(temporaryPath(cache));
+        return ok(newScratchPath(scratchOf(cache)));
       }),
     publish: (directory, id, contents) =>
       reportingFileErrors(directory, 'store the template', async () => {
@@ -176,7 +175,7 @@ async function replaceDirectory(cache: TemplateCache, source: string, target: st
 
 /** The directory loses its name first, so that no command finds a partly deleted template. */
 async function removeDirectory(cache: TemplateCache, directory: string): Promise<void> {
-  let doomed = temporaryPath(cache);
+  let doomed = newScratchPath(scratchOf(cache));
   try {
     await rename(directory, doomed);
   } catch (error) {
@@ -190,19 +189,15 @@ async function removeDirectory(cache: TemplateCache, directory: string): Promise
   await rm(doomed, { recursive: true, force: true });
 }
 
-function temporaryPath(cache: TemplateCache): string {
-  const owner = encodeProcessIdentity(cache.processes.self());
-  return join(rootOf(cache), `.temporary-${owner}-${randomBytes(4).toString('hex')}`);
+/** Holds the directories that are being filled or deleted. */
+function scratchOf(cache: TemplateCache): ScratchLocation {
+  return { parent: rootOf(cache), prefix: '.temporary-', processes: cache.processes };
 }
 
-/** A temporary directory is abandoned when its process is known to have exited, never by age. */
 function findAbandoned(cache: TemplateCache): readonly string[] {
-  const root = rootOf(cache);
-  return listOwnDirectory(root).flatMap((name) => {
-    const [, ...owner] = temporaryPattern.exec(name) ?? [];
-    const isAbandoned = owner.length > 0 && cache.processes.checkLiveness(decodeProcessIdentity(owner)) === 'gone';
-    return isAbandoned ? [join(root, name)] : [];
-  });
+  const scratch = scratchOf(cache);
+  const names = listOwnDirectory(scratch.parent).filter((name) => isLeftover(scratch, name));
+  return names.map((name) => join(scratch.parent, name));
 }
 
 async function reportingFileErrors<T>(path: string, doing: string, work: () => Promise<Result<T>>): Promise<Result<T>> {

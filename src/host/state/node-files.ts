@@ -4,6 +4,7 @@ import { lstat, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Instant } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { withoutComment } from '../../core/guest/ssh.ts';
 import type { ActionKind } from '../../core/plan/actions.ts';
 import { isSavedVmFile, labDirectories, labPaths } from '../../core/state/paths.ts';
 import { runIfLockHeld } from '../../core/state/permits.ts';
@@ -98,11 +99,6 @@ async function readHostKey(file: string): Promise<Result<{ readonly privateKey: 
     return fail(failure('file_error', { path: file, doing: 'read the host key', code: 'ENOENT' }));
   }
   return ok({ privateKey: privateKey.value, publicKey: withoutComment(publicKey.value) });
-}
-
-/** Reduces a public key line to its type and key. */
-function withoutComment(line: string): string {
-  return line.trim().split(' ').slice(0, 2).join(' ');
 }
 
 /** Deletes a file together with its leftover temporary file and, for a host key, the public key. */
