@@ -16,7 +16,7 @@ import { type FileHandle, lstat, open, readdir, realpath, rmdir, unlink } from '
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
-import { all, fail, failure, type Failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, type Failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
 
 /** Suffix of a file that is still being written. A crash may leave such a file, and the next write deletes it. */
 export const temporarySuffix = '.new';
@@ -153,18 +153,26 @@ export async function listKnownFiles(
     const kind = await fileKind(directory);
     if (kind === 'absent') return ok([]);
     if (kind !== 'folder') return fail(failure('foreign_file', { path: directory, kind }));
-    const names = (await readdir(directory)).sort();
-    const unknown = names.filter((name) => !isKnown(name));
+    const listed = await listDirectory(directory);
+    if (!listed.ok) return listed;
+    const unknown = listed.value.filter((name) => !isKnown(name));
     if (unknown.length > 0) return fail(failure('unknown_file', { folder: directory, names: unknown, stays }));
-    return all(await Promise.all(names.map((name) => requireRegularFile(directory, name))));
+    return await keepRegularFiles(directory, listed.value);
   } catch (error) {
     return fail(fileFailure(error, { path: directory, doing: 'list it' }));
   }
 }
 
-async function requireRegularFile(directory: string, name: string): Promise<Result<string>> {
-  const kind = await fileKind(join(directory, name));
-  return kind === 'file' ? ok(name) : fail(failure('foreign_file', { path: join(directory, name), kind }));
+/** Omits a file that is gone: a purge checks before it takes the lock, while another command may be deleting files. */
+async function keepRegularFiles(directory: string, names: readonly string[]): Promise<Result<readonly string[]>> {
+  const files: string[] = [];
+  for (const name of names) {
+    const path = join(directory, name);
+    const kind = await fileKind(path);
+    if (kind === 'file') files.push(name);
+    else if (kind !== 'absent') return fail(failure('foreign_file', { path, kind }));
+  }
+  return ok(files);
 }
 
 /** Deletes a directory and its known files. Deletes nothing if the directory contains anything else. */
