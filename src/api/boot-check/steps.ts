@@ -34,12 +34,10 @@ const snapshotName = 'trial';
 export async function boot(trial: Trial, timeoutSeconds: number | null): Promise<Result<string>> {
   const { lab, selector } = trial;
   const { memoryMib, rootGib } = sizesOf(trial);
+  const sizes = { vm_cpu: 1, vm_mem: `${memoryMib}MiB`, vm_disk: `${rootGib}GiB` };
   await lab.edit(
-    { vm_image: selector, vm_cpu: 1, vm_mem: `${memoryMib}MiB`, vm_disk: `${rootGib}GiB`, vm_disks: [] },
-    {
-      [addresses.meta]: { nodename: 'meta', vm_disks: [{ path: '/data', size: '1GiB' }] },
-      [addresses.peer]: { nodename: 'peer' },
-    },
+    { vm_image: selector, ...sizes, vm_disks: [{ path: '/data', size: '1GiB' }] },
+    { [addresses.meta]: { nodename: 'meta' }, [addresses.peer]: { nodename: 'peer' } },
   );
   const timeout = timeoutSeconds === null ? new AbortController().signal : AbortSignal.timeout(timeoutSeconds * 1000);
   const report = await lab.change(applyOperation('up')({ file: lab.manifestFile }, lab.context('lab', timeout)));
@@ -82,7 +80,10 @@ async function checkDataDisk({ lab }: Trial): Promise<Result<string>> {
   return type.ok ? ok(`${type.value} at /data`) : type;
 }
 
-/** Also covers a second boot. The peer then goes, because the memory of a node with a share cannot be saved. */
+/**
+ * Also covers a second boot, in which the guest mounts its data disk by itself. The peer is then destroyed, because the
+ * memory of a node with a share cannot be saved.
+ */
 async function checkShare(trial: Trial): Promise<Result<string>> {
   const { lab } = trial;
   const result = await useShare(trial);
