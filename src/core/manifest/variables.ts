@@ -222,7 +222,7 @@ export const variables = {
     changeHelp: 'plan lists the change and up applies it, live where QEMU can',
   }),
   vm_protect: variable(boolean, {
-    help: 'Protect the node from recreate, destroy, purge, snapshot restore and disk delete.',
+    help: 'Protect the node from recreate, destroy, purge, snapshot restore, disk import and disk delete.',
     example: 'true',
     default: false,
     change: 'record',
