@@ -2,6 +2,7 @@
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
+import { lastLine } from '../../core/base/text.ts';
 import { describeFailure, plainCommand } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
@@ -90,7 +91,7 @@ export class TrialLab {
     if (!result.ok) return result;
     const [ended] = result.value.nodes;
     if (ended?.failure === null) return ok(ended.stdout.trim());
-    const printed = ended?.stderr.trim().split('\n').at(-1) ?? '';
+    const printed = lastLine(ended?.stderr ?? '');
     const cause = printed !== '' || ended === undefined ? printed : describeFailure(ended.failure).message;
     return fail(
       failure('boot_check_failed', { problem: `${node} cannot ${what}: ${timeout.aborted ? 'timed out' : cause}` }),

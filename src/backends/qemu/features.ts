@@ -1,6 +1,7 @@
 // The pure half of capability detection: machine profiles, QMP feature queries and the accelerator probe guest.
 // capabilities.ts runs the commands that are defined here.
 import * as z from 'zod';
+import { lastLine } from '../../core/base/text.ts';
 import amd64 from '../../../qemu/accelerator-probe/amd64.json' with { type: 'json' };
 import arm64 from '../../../qemu/accelerator-probe/arm64.json' with { type: 'json' };
 import amd64Profile from '../../../qemu/machine-profiles/amd64.json' with { type: 'json' };
@@ -215,7 +216,7 @@ export function describeProbeFailure(
   const prefix = run.accelerator === 'kvm' ? '/dev/kvm opens, but' : `${run.accelerator} starts, but`;
   if (exit.timedOut) return `${prefix} a guest in protected mode never finished within ${timeoutMs / 1000} s`;
   if (exit.exitStatus === run.probe.successStatus) return null;
-  const lastLine = exit.stderr.split('\n').at(-1) ?? '';
-  if (lastLine !== '') return lastLine;
+  const reason = lastLine(exit.stderr);
+  if (reason !== '') return reason;
   return `${prefix} QEMU exited with ${exit.signal ?? `status ${String(exit.exitStatus)}`} while running a test guest`;
 }

@@ -127,3 +127,8 @@ export function mapStrings<T>(data: T, rewrite: (text: string) => string): T {
     typeof value === 'string' ? rewrite(value) : value,
   ) as T;
 }
+
+/** The last line that is not blank, or an empty string. A failing program usually gives its reason there. */
+export function lastLine(output: string): string {
+  return output.trim().split('\n').at(-1)?.trim() ?? '';
+}

@@ -1,4 +1,5 @@
 // The name of a server, and the arguments with which the user's OpenSSH reaches it.
+import { lastLine } from '../base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 
 /** A server and the control socket of the connection that commands share. The socket's path needs no quoting. */
@@ -100,12 +101,13 @@ export function classifyLoginFailure(server: string, stderr: string): Failure {
   if (lines.includes('Host key verification failed.')) return failure('remote_host_key', { server, hasChanged });
   const refusal = lines.find((line) => /Permission denied \(|Too many authentication failures/u.test(line));
   if (refusal !== undefined) return failure('remote_login_refused', { server, detail: withoutPeriod(refusal) });
-  return failure('remote_unreachable', { server, detail: lastLine(stderr) ?? 'ssh gave no reason' });
+  return failure('remote_unreachable', { server, detail: lastMessage(stderr) ?? 'ssh gave no reason' });
 }
 
-export function lastLine(text: string): string | null {
-  const line = text.split('\n').findLast((each) => each.trim() !== '');
-  return line === undefined ? null : withoutPeriod(line.trim());
+/** The last line, without its period so that it fits into another message. */
+export function lastMessage(output: string): string | null {
+  const line = lastLine(output);
+  return line === '' ? null : withoutPeriod(line);
 }
 
 function withoutPeriod(line: string): string {

@@ -1,4 +1,5 @@
 // Launches QEMU for the start step. Tries again if a host port was just taken, or the host has no memory headroom.
+import { lastLine } from '../../core/base/text.ts';
 import { type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import type { Running } from '../../core/state/permits.ts';
@@ -65,7 +66,7 @@ async function launchVm(
   const served = await renewShareServers(context, permit, config);
   const second = served.ok ? await launch({ ...config, hotplugMemoryBytes: 0 }) : first;
   if (second.ok) {
-    const output = exited.command.stderr.trim().split('\n').at(-1) ?? '';
+    const output = lastLine(exited.command.stderr);
     events.emit({ kind: 'warning', node: context.name, warning: warning('no_memory_headroom', { output }) });
   }
   return second;

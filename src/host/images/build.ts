@@ -1,5 +1,6 @@
 // Builds a local image by running a recipe from qemu/images.
 import { join } from 'node:path';
+import { lastLine } from '../../core/base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ImageRecord } from '../../core/image/records.ts';
 import type { BuildRequest } from '../../ports/images.ts';
@@ -78,7 +79,7 @@ async function runRecipe(
 function toRecipeFailure(recipe: Recipe, problem: Failure): Failure {
   if (problem.reason !== 'command_failed') return problem;
   const { command } = problem;
-  const detail = command.stderr.trim().split('\n').at(-1) ?? '';
+  const detail = lastLine(command.stderr);
   if (command.exitStatus === missingPrerequisiteStatus) return failure('recipe_needs', { recipe: recipe.name, detail });
   return failure('recipe_failed', { recipe: recipe.name, command });
 }

@@ -15,7 +15,7 @@ import {
 import {
   classifyLoginFailure,
   type ConnectionUse,
-  lastLine,
+  lastMessage,
   retireConnectionArgv,
   type ServerRoute,
   serverSessionArgv,
@@ -133,7 +133,7 @@ function explain({ server, signal }: ServerAccess, { status, stdout, stderr }: S
   if (signal.aborted)
     return fail({ ...failure('interrupted', { command: `the login to ${server}` }), left: 'nothing' });
   if (status === sshErrorStatus) return fail(classifyLoginFailure(server, stderr));
-  const detail = lastLine(stderr) ?? lastLine(stdout) ?? `the login shell exited with status ${status}`;
+  const detail = lastMessage(stderr) ?? lastMessage(stdout) ?? `the login shell exited with status ${status}`;
   return fail(failure('remote_start_failed', { server, detail }));
 }
 

@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { lastLine, streamArgv } from '../../core/remote/server.ts';
+import { lastMessage, streamArgv } from '../../core/remote/server.ts';
 import { errorCode } from '../files/fs.ts';
 import { type ServerAccess, spawnSsh } from './ssh.ts';
 
@@ -66,7 +66,7 @@ function carry(socket: Socket, access: ServerAccess, { address, port, onError }:
     });
   child.once('close', (status) => {
     socket.destroySoon();
-    const detail = status === 0 ? null : lastLine(stderr);
+    const detail = status === 0 ? null : lastMessage(stderr);
     if (detail !== null) onError(detail);
   });
   return child;
