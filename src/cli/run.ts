@@ -230,7 +230,8 @@ function createInvocation(
     async openEvents() {
       const live = command.showsProgress === true && global.format === 'text';
       const options = { stderr: streams.stderr, env: shared.env, verbose: global.verbose, live };
-      const view = withInterruptNotice(await openEventView(options), host.signal);
+      const opened = await openEventView(options);
+      const view = views.length === 0 ? withInterruptNotice(opened, host.signal) : opened;
       views.push(view);
       return {
         emit: (event) => {

@@ -19,7 +19,7 @@ export function bootOutcome({ doctor, ...report }: BootReport): Outcome {
     const failures = [{ ...failure('interrupted', { command: 'doctor' }), left: 'nothing' as const }];
     return { kind: 'failed', failures, report: { ...output, status: 'cancelled' } };
   }
-  const problem = `${report.image.name} failed at: ${failed.join(', ')}. For a bug report, run the command again with --json`;
+  const problem = `${report.image.name} failed at: ${failed.join(', ')}. To report a bug, attach the output of doctor --boot --json`;
   const left = failed.includes('purge') ? 'known' : 'nothing';
   return {
     kind: 'failed',

@@ -1,8 +1,9 @@
 // `doctor --boot`: creates, tests and destroys a temporary lab, and reports each step.
 import { release } from 'node:os';
 import { basename } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { describeFailure } from '../../core/errors/catalog.ts';
-import { all, fail, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { all, fail, type Failure, ok, type Result, failure } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import {
   type BootReport,
@@ -32,19 +33,28 @@ export interface BootRequest {
 
 const consoleLines = 40;
 
+/** A mistake in the image's name is an error of the command, not a failed step. */
 export async function runBootCheck(
   request: BootRequest,
   ports: LabPorts,
   context: OperationContext,
-): Promise<BootReport> {
+): Promise<Result<BootReport>> {
   const { selector } = request;
-  const lab = await openTrialLab(context, { cache: ports.layout.cache, processes: ports.processes });
+  const found = await ports.images.availability(selector, ports.resources.arch());
+  if (found.ok && found.value.kind === 'unknown')
+    return fail(failure('image_unknown', { selector, nearest: found.value.nearest }));
+  const lab = await openTrialLab(context, ports);
   const recorder = new StepRecorder(lab, ports.events, context.signal);
   const facts: Facts = { doctor: { ready: false, findings: [] }, image: null, guest: null, console: [] };
+  const onAbort = (): void => {
+    ports.events.emit({ kind: 'note', text: 'removing the temporary lab; if it remains, paddock doctor removes it' });
+  };
+  context.signal.addEventListener('abort', onAbort);
   try {
     await runSteps({ ...request, lab, recorder, ports }, facts, context);
   } finally {
     await recorder.cleanUp();
+    context.signal.removeEventListener('abort', onAbort);
   }
   const { steps } = recorder;
   const { platform, arch, versions } = process;
@@ -56,7 +66,9 @@ export async function runBootCheck(
     image: { name: selector, digest: facts.image?.digest ?? null },
     ...{ guest: facts.guest, steps, console: facts.console },
   };
-  return redactReport(report, { home: userHome(context.env), directoryName: basename(lab.directory) });
+  const setting = context.env['PADDOCK_MIRROR'] ?? '';
+  const mirror = URL.canParse(setting) ? new URL(setting).href : '';
+  return ok(redactReport(report, { home: userHome(context.env), directoryName: basename(lab.directory), mirror }));
 }
 
 interface Facts {
@@ -112,7 +124,8 @@ async function runSteps(
     const log = booted.ok
       ? null
       : await readNodeLog({ node: 'meta', source: 'serial', lines: consoleLines }, lab.context());
-    if (log?.ok === true) facts.console = log.value.text.split(/[\r\n]+/u).filter((line) => line !== '');
+    const text = log?.ok === true ? stripVTControlCharacters(log.value.text) : '';
+    facts.console = text.split(/[\r\n]+/u).filter((line) => line !== '');
     return booted;
   });
   for (const [name, step] of labSteps) {
@@ -162,12 +175,14 @@ class StepRecorder {
     this.#events.emit({ kind: 'note', text: `checking: ${name}` });
     const startMs = performance.now();
     const result = await run();
+    // The messages of an interrupted operation say that its VMs keep running, but the purge follows.
+    const isReported = (each: Failure): boolean => !this.#signal.aborted || describeFailure(each).class !== 'cancelled';
     this.steps.push({
       name,
       status: result.ok ? 'passed' : statusOfFailure(),
       durationMs: Math.round(performance.now() - startMs),
       detail: result.ok ? result.value : '',
-      problems: result.ok ? [] : result.failures.map(describeProblem),
+      problems: result.ok ? [] : result.failures.filter(isReported).map(describeProblem),
       warnings: [...new Set(this.#lab.warnings.splice(0))],
     });
   }

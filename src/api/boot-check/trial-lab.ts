@@ -7,10 +7,9 @@ import { describeFailure, plainCommand } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { describeWarning } from '../../core/warnings/catalog.ts';
-import type { Processes } from '../../ports/host.ts';
 import { isLeftover, newScratchPath } from '../adapters.ts';
 import type { OperationContext } from '../context.ts';
-import { labAt } from '../environment.ts';
+import { labAt, type LabPorts } from '../environment.ts';
 import { execOnNodes } from '../operations/access.ts';
 import { destroyOperation } from '../operations/changes.ts';
 
@@ -112,17 +111,25 @@ export class TrialLab {
   }
 }
 
-/**
- * Chooses a directory in the cache, where base images can be hard links and which, unlike /tmp, is not in memory. First
- * removes the labs of killed checks.
- */
-export async function openTrialLab(
-  caller: OperationContext,
-  { cache, processes }: { readonly cache: string; readonly processes: Processes },
-): Promise<TrialLab> {
-  const location = { parent: cache, prefix, processes };
-  for (const name of await readdir(cache).catch(() => [])) {
-    if (isLeftover(location, name)) await new TrialLab(join(cache, name), caller).remove();
+/** Chooses a directory in the cache, where base images can be hard links and which, unlike /tmp, is not in memory. */
+export async function openTrialLab(caller: OperationContext, ports: LabPorts): Promise<TrialLab> {
+  await removeAbandonedTrialLabs(caller, ports);
+  return new TrialLab(newScratchPath(trialLocation(ports)), caller);
+}
+
+/** Removes the labs of killed checks. No other command shows their VMs. */
+export async function removeAbandonedTrialLabs(caller: OperationContext, ports: LabPorts): Promise<void> {
+  const location = trialLocation(ports);
+  for (const name of await readdir(location.parent).catch(() => [])) {
+    if (!isLeftover(location, name)) continue;
+    const removed = await new TrialLab(join(location.parent, name), caller).remove();
+    const text = removed.ok
+      ? 'removed the temporary lab of an interrupted doctor --boot'
+      : removed.failures.map((each) => describeFailure(each).message).join('; ');
+    ports.events.emit({ kind: 'note', text });
   }
-  return new TrialLab(newScratchPath(location), caller);
+}
+
+function trialLocation({ layout, processes }: LabPorts): Parameters<typeof newScratchPath>[0] {
+  return { parent: layout.cache, prefix, processes };
 }

@@ -19,25 +19,32 @@ interface SetupRequest {
 
 export function doctor(_request: EmptyRequest, context: OperationContext): Promise<Result<DoctorReport>> {
   return withPorts(context, async (ports) => {
+    const { removeAbandonedTrialLabs } = await import('../boot-check/trial-lab.ts');
+    await removeAbandonedTrialLabs(context, ports);
     const engine = await import('../../engine/commands/doctor.ts');
     const arch = await manifestArch(ports, context.cwd);
     return ok(await engine.doctor(ports, arch === 'native' ? ports.resources.arch() : arch));
   });
 }
 
-/** Without `image`, checks the image of the project's first node, or else that of `init`. */
 export function checkBoot(
   { image, timeoutSeconds }: { readonly image: string | null; readonly timeoutSeconds: number | null },
   context: OperationContext,
 ): Promise<Result<BootReport>> {
   return withPorts(context, async (ports) => {
-    const manifest = image === null ? await loadManifest(ports, { file: null, cwd: context.cwd }) : null;
-    const named = manifest?.ok === true ? manifest.value.desired.nodes[0]?.spec.image : image;
-    const selector = typeof named === 'string' ? ok(named) : await defaultImage(context.env, context.readOnlyPorts);
+    const selector = image === null ? await projectImage(ports, context) : ok(image);
     if (!selector.ok) return selector;
     const { runBootCheck } = await import('../boot-check/run.ts');
-    return ok(await runBootCheck({ selector: selector.value.toLowerCase(), timeoutSeconds }, ports, context));
+    return runBootCheck({ selector: selector.value.toLowerCase(), timeoutSeconds }, ports, context);
   });
+}
+
+/** The image of the project's first node, or else that of `init`. An invalid manifest is an error. */
+async function projectImage(ports: LabPorts, context: OperationContext): Promise<Result<string>> {
+  const manifest = await loadManifest(ports, { file: null, cwd: context.cwd });
+  if (!manifest.ok && manifest.failures.some(({ reason }) => reason !== 'manifest_not_found')) return manifest;
+  const image = manifest.ok ? manifest.value.desired.nodes[0]?.spec.image : undefined;
+  return image === undefined ? defaultImage(context.env, context.readOnlyPorts) : ok(image);
 }
 
 export function setUp(request: SetupRequest, context: OperationContext): Promise<Result<SetUpHostReport>> {

@@ -54,18 +54,24 @@ export function parseGuestFacts(output: string, earlier: GuestFacts | null): Gue
 }
 
 /**
- * Hides the logins in URLs, the home directory, which contains the user's name, and the name of the temporary directory,
- * which contains the machine ID. A directory that remains keeps its name, because the user must purge it.
+ * Hides the logins in URLs, the mirror's URL, whose path may be a token, the home directory, which contains the user's
+ * name, and the name of the temporary directory, which contains the machine ID. A directory that remains keeps its name,
+ * because the user must purge it.
  */
 export function redactReport(
   report: BootReport,
-  { home, directoryName }: { readonly home: string; readonly directoryName: string },
+  { home, directoryName, mirror }: Readonly<Record<'home' | 'directoryName' | 'mirror', string>>,
 ): BootReport {
   const remains = report.steps.some(({ name, status }) => name === 'purge' && status === 'failed');
-  return mapStrings(report, (text) =>
-    text
-      .replaceAll(/(?<=:\/\/)[^\s/]*@/gu, '')
+  const mirrorUrl = withoutLogins(mirror).replace(/\/+$/u, '');
+  return mapStrings(report, (text) => {
+    const redacted = withoutLogins(text)
       .replaceAll(`${home}/`, '~/')
-      .replaceAll(directoryName, remains ? directoryName : 'doctor-trial'),
-  );
+      .replaceAll(directoryName, remains ? directoryName : 'doctor-trial');
+    return mirrorUrl === '' ? redacted : redacted.replaceAll(mirrorUrl, 'PADDOCK_MIRROR');
+  });
+}
+
+function withoutLogins(text: string): string {
+  return text.replaceAll(/(?<=:\/\/)[^\s/]*@/gu, '');
 }

@@ -52,18 +52,46 @@ test('an interrupt leaves nothing', async () => {
   const running = lab.start(['doctor', '--boot', 'local-mini', '--json'], { env: { TMPDIR: lab.folder } });
   await until('the VMs to start', () => lab.vms().length === 2);
   running.child.kill('SIGINT');
-  const { exit, stdout } = await running.finished;
+  const { exit, stdout, stderr } = await running.finished;
   expect([exit, lab.vms(), leftovers()]).toEqual([130, [], []]);
   expect(statuses(JSON.parse(stdout))).toEqual(
     allSteps('skipped', { host: 'passed', image: 'passed', purge: 'passed' }),
   );
+  expect(JSON.parse(stdout).steps.flatMap(({ problems }) => problems)).toEqual([]);
+  expect(stderr.split('next safe point').length).toBeLessThanOrEqual(2);
 });
 
-test('every step passes on mini, after the lab of a killed check has been removed', async () => {
-  const killed = lab.start(['doctor', '--boot', 'local-mini']);
+async function killDuringBoot() {
+  const killed = lab.start(['doctor', '--boot', 'local-mini'], { env: { TMPDIR: lab.folder } });
   await until('the VMs to start', () => lab.vms().length === 2);
   killed.child.kill('SIGKILL');
   await killed.finished;
+}
+
+test('a plain doctor removes the lab of a killed check', async () => {
+  await killDuringBoot();
+  expect(lab.vms()).toHaveLength(2);
+  const { exit } = await lab.run(['doctor'], { env: { TMPDIR: lab.folder } });
+  expect([exit, lab.vms(), leftovers()]).toEqual([0, [], []]);
+});
+
+test('a misspelled image is a usage error', async () => {
+  const { exit, report } = await doctor('local-mnii');
+  expect([exit, report.reason]).toEqual([2, 'image_unknown']);
+});
+
+test('without an image name, an invalid manifest is an error', async () => {
+  const invalid = openLab({ manifest: 'all: { hosts: { 10.10.10.10: { vm_image: local-mini, vm_mem: lots } } }' });
+  try {
+    const { exit, stdout } = await invalid.run(['doctor', '--boot', '--json']);
+    expect([exit, JSON.parse(stdout).message]).toEqual([2, expect.stringContaining('vm_mem')]);
+  } finally {
+    await invalid.close();
+  }
+});
+
+test('every step passes on mini, after the lab of a killed check has been removed', async () => {
+  await killDuringBoot();
   const { exit, stdout, report } = await doctor('local-mini');
   expect(statuses(report), stdout).toEqual(allSteps('passed'));
   expect(report).toMatchObject({ passed: true, ready: true, guest: { system: 'Paddock mini', selinux: 'disabled' } });
@@ -84,6 +112,14 @@ test('a download that is no image fails at the image step, and the report hides 
   ]);
   expect(report.steps[1].problems).toMatchObject([{ reason: 'image_refused' }]);
   expect(stdout).not.toContain('hunter2');
+});
+
+test('the report of a failed download hides the URL of the mirror', async () => {
+  const mirror = await startMirror();
+  const env = { PADDOCK_MIRROR: `${mirror.url.replace('://', '://me:hunter2@')}/token-1234/` };
+  const { stdout, report } = await doctor('d13', env).finally(() => mirror.close());
+  expect(report.steps[1].problems).toMatchObject([{ message: expect.stringContaining('PADDOCK_MIRROR/') }]);
+  expect(stdout).not.toMatch(/hunter2|token-1234/u);
 });
 
 test('an image whose kernel finds no root disk fails at the boot step, with its console', async () => {
