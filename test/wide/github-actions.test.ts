@@ -17,7 +17,7 @@ test("actionlint accepts the workflows, the action's inputs and the manual's exa
   const options = { cwd: checkout, reject: false, all: true };
   expect(await execa(actionlint, options)).toMatchObject({ all: '', exitCode: 0 });
   const [, example] = /```yaml\n(.*?)```/su.exec(read('docs/github-actions.md'));
-  const input = `on: push\n${example.replace(/OWNER\/paddock@\S+/u, './')}`;
+  const input = example.replace(/OWNER\/paddock@\S+/u, './');
   const args = ['-stdin-filename', join(checkout, '.github/workflows/verify.yml'), '-'];
   expect(await execa(actionlint, args, { ...options, input })).toMatchObject({ all: '', exitCode: 0 });
 });
