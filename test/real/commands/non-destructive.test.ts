@@ -1,5 +1,7 @@
 import * as fc from 'fast-check';
+import { execFileSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createManifestModel, editedTexts, renderManifestModel } from '../../contract/engine/arbitrary-edits.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
@@ -22,6 +24,9 @@ const first = createManifestModel(
 const manifest = renderManifestModel(first) ?? '';
 const meta = { node: 'meta', paths: ['/data', '/log'] };
 const second = { node: 'node-1', paths: ['/data'] };
+
+/** These take a temporary snapshot of every node, which changes the metadata of a stopped disk's file. */
+const copyingCommands = ['clone', 'export'];
 
 interface PlanAnswer {
   readonly nodes: readonly { readonly name: string; readonly outcome: string }[];
@@ -48,6 +53,17 @@ withRealQemu(() => {
     expect(diskHashes(lab, 'node-1'), line).toEqual(stopped);
   }
 
+  const original = (disk: string): string => join(lab.folder, `original-${basename(disk)}`);
+
+  /** Asserts that the stopped node's guest would read the same data, and then accepts the changed files. */
+  function expectSameContents(): void {
+    for (const disk of stopped.keys()) {
+      const output = execFileSync('qemu-img', ['compare', original(disk), join(lab.home, disk)], { encoding: 'utf8' });
+      expect(output).toContain('Images are identical');
+    }
+    stopped = diskHashes(lab, 'node-1');
+  }
+
   beforeAll(async () => {
     lab = openLab({ manifest });
     const up = await lab.run(['up']);
@@ -59,6 +75,8 @@ withRealQemu(() => {
     // Two root disks, three data disks and the lab's link to the base image.
     expect(disks.size).toBe(6);
     stopped = diskHashes(lab, 'node-1');
+    for (const disk of stopped.keys())
+      execFileSync('qemu-img', ['convert', '-O', 'qcow2', join(lab.home, disk), original(disk)]);
   });
 
   afterAll(async () => {
@@ -70,6 +88,7 @@ withRealQemu(() => {
     async ({ line, words }) => {
       const ended = await lab.run(words, { timeoutMs: 300_000 });
       expect(ended.signal, ended.stderr).toBeNull();
+      if (copyingCommands.includes(words[0])) expectSameContents();
       expectUnharmed(line);
     },
   );
