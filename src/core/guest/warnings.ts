@@ -4,6 +4,7 @@ import type { GuestStage, NodeRecord, LabState } from '../state/model.ts';
 import type { Resource } from '../state/resources.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import { type PendingUpdate, pendingGuestUpdates } from './pending.ts';
+import { isReseedDue } from './wake.ts';
 
 /** A stage, the reseed that precedes the stages, or `setup` for a failure of the setup as a whole. */
 type SetupPart = GuestStage | 'reseed' | 'setup';
@@ -26,7 +27,10 @@ export function isWarningOf(stored: string, part: SetupPart, mountPoint?: string
 
 export function guestWarnings(record: NodeRecord, state: Pick<LabState, 'lab' | 'nodes'>): readonly Warning[] {
   const node = record.name;
-  const setup = (record.guest?.warnings ?? []).map((detail) =>
+  // Once other memory is loaded, the failure of an earlier reseed says nothing about the guest.
+  const isOutdated = (detail: string): boolean => isReseedDue(record) && isWarningOf(detail, 'reseed');
+  const stored = (record.guest?.warnings ?? []).filter((detail) => !isOutdated(detail));
+  const setup = stored.map((detail) =>
     isWarningOf(detail, 'setup')
       ? warning('guest_setup_failed', { node, detail })
       : warning('guest_setup_limited', { detail }),
