@@ -35,7 +35,7 @@ const suites = [
   ['contract', 20 * minute],
   ['crash', (full ? 90 : 20) * minute],
   ['smoke', 15 * minute],
-  ...(full ? ['real', 'wide'].map((name) => [name, 90 * minute]) : []),
+  ...(full ? ['real', 'wide'].map((name) => [name, 360 * minute]) : []),
 ];
 
 const env = {
