@@ -166,13 +166,14 @@ export async function listKnownFiles(
 /** Omits a file that is gone: a purge checks before it takes the lock, while another command may be deleting files. */
 async function keepRegularFiles(directory: string, names: readonly string[]): Promise<Result<readonly string[]>> {
   const files: string[] = [];
+  const foreign: Failure[] = [];
   for (const name of names) {
     const path = join(directory, name);
     const kind = await fileKind(path);
     if (kind === 'file') files.push(name);
-    else if (kind !== 'absent') return fail(failure('foreign_file', { path, kind }));
+    else if (kind !== 'absent') foreign.push(failure('foreign_file', { path, kind }));
   }
-  return ok(files);
+  return foreign.length > 0 ? fail(...foreign) : ok(files);
 }
 
 /** Deletes a directory and its known files. Deletes nothing if the directory contains anything else. */

@@ -1,10 +1,10 @@
-import { mkdirSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import type * as fs from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { listKnownFiles } from '../../../../src/host/files/fs.ts';
 import { listNodeDirectories } from '../../../../src/host/state/lab-directory.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 vi.mock('node:fs/promises', async (importOriginal) => {
   const original = await importOriginal<typeof fs>();
@@ -19,16 +19,8 @@ vi.mock('node:fs/promises', async (importOriginal) => {
   };
 });
 
-function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'paddock-listing-'));
-  onTestFinished(() => {
-    rmSync(directory, { recursive: true });
-  });
-  return directory;
-}
-
 test('a node directory that another command deletes during the listing belongs to no node', async () => {
-  const nodes = temporaryDirectory();
+  const nodes = temporaryDirectory('paddock-listing-');
   mkdirSync(join(nodes, 'deleted'));
 
   expect(await listNodeDirectories(nodes)).toEqual({
@@ -38,15 +30,29 @@ test('a node directory that another command deletes during the listing belongs t
 });
 
 test('a directory that another command deletes during the listing has no known files', async () => {
-  const directory = join(temporaryDirectory(), 'deleted');
+  const directory = join(temporaryDirectory('paddock-listing-'), 'deleted');
   mkdirSync(directory);
 
   expect(await listKnownFiles(directory, () => true)).toEqual({ ok: true, value: [] });
 });
 
 test('a file that another command deletes during the listing is not a foreign file', async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryDirectory('paddock-listing-');
   for (const name of ['deleted.key', 'kept.key']) writeFileSync(join(directory, name), '');
 
   expect(await listKnownFiles(directory, () => true)).toEqual({ ok: true, value: ['kept.key'] });
+});
+
+test('a deleted file hides none of the foreign files beside it', async () => {
+  const directory = temporaryDirectory('paddock-listing-');
+  writeFileSync(join(directory, 'deleted.key'), '');
+  mkdirSync(join(directory, 'folder'));
+  symlinkSync('folder', join(directory, 'link'));
+
+  expect(await listKnownFiles(directory, () => true)).toMatchObject({
+    failures: [
+      { reason: 'foreign_file', kind: 'folder' },
+      { reason: 'foreign_file', kind: 'symlink' },
+    ],
+  });
 });
