@@ -31,7 +31,7 @@ import { type Environment, type LabPorts, packageRoot } from './environment.ts';
 export { readHostsFile, rewriteScript } from '../host/network/hosts-file.ts';
 export { dropPrivileges, type RootShell, rootShell } from '../host/system/privileges.ts';
 
-export { isLeftover, newScratchPath } from '../host/files/scratch-directory.ts';
+export { isLeftover, newScratchPath, type ScratchLocation } from '../host/files/scratch-directory.ts';
 
 export interface HostInfo {
   readonly searchPath: string;

@@ -3,7 +3,7 @@ import { release } from 'node:os';
 import { basename } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { describeFailure } from '../../core/errors/catalog.ts';
-import { all, fail, type Failure, ok, type Result, failure } from '../../core/errors/result.ts';
+import { all, fail, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import {
   type BootReport,
@@ -20,7 +20,7 @@ import type { EventSink } from '../../ports/host.ts';
 import { userHome } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
-import { pullImages } from '../operations/images.ts';
+import { pullImages, describeImage } from '../operations/images.ts';
 import { readNodeLog } from '../operations/inspect.ts';
 import { boot, labSteps, type Trial } from './steps.ts';
 import { openTrialLab, type TrialLab } from './trial-lab.ts';
@@ -40,9 +40,8 @@ export async function runBootCheck(
   context: OperationContext,
 ): Promise<Result<BootReport>> {
   const { selector } = request;
-  const found = await ports.images.availability(selector, ports.resources.arch());
-  if (found.ok && found.value.kind === 'unknown')
-    return fail(failure('image_unknown', { selector, nearest: found.value.nearest }));
+  const described = await describeImage({ selector, arch: null }, context);
+  if (!described.ok && described.failures.some(({ reason }) => reason === 'image_unknown')) return described;
   const lab = await openTrialLab(context, ports);
   const recorder = new StepRecorder(lab, ports.events, context.signal);
   const facts: Facts = { doctor: { ready: false, findings: [] }, image: null, guest: null, console: [] };

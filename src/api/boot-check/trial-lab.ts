@@ -7,7 +7,7 @@ import { describeFailure, plainCommand } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { describeWarning } from '../../core/warnings/catalog.ts';
-import { isLeftover, newScratchPath } from '../adapters.ts';
+import { isLeftover, newScratchPath, type ScratchLocation } from '../adapters.ts';
 import type { OperationContext } from '../context.ts';
 import { labAt, type LabPorts } from '../environment.ts';
 import { execOnNodes } from '../operations/access.ts';
@@ -130,6 +130,6 @@ export async function removeAbandonedTrialLabs(caller: OperationContext, ports: 
   }
 }
 
-function trialLocation({ layout, processes }: LabPorts): Parameters<typeof newScratchPath>[0] {
+function trialLocation({ layout, processes }: LabPorts): ScratchLocation {
   return { parent: layout.cache, prefix, processes };
 }
