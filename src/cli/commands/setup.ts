@@ -83,7 +83,8 @@ export const initCommand: Command = {
 export const doctorCommand: Command = {
   name: 'doctor',
   summary: 'Check the host and suggest fixes',
-  details: 'With --boot, also creates, tests and destroys a temporary lab. Only the image is kept.',
+  details:
+    'With --boot, also creates, tests and destroys a temporary lab. Only the image is kept. If a killed check left its lab, any later doctor removes it.',
   arguments: [],
   options: [
     {
