@@ -2,29 +2,17 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startMirror } from '../../fakes/image-mirror.ts';
+import { bootSteps } from '../../lab/boot-steps.ts';
 import { buildChangedMini } from '../../lab/build-changed-mini.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { until } from '../../lab/until.ts';
 
-const stepNames = [
-  'host',
-  'image',
-  'boot',
-  'network',
-  'data disk',
-  'share',
-  'provision',
-  'resize',
-  'snapshot',
-  'clone',
-  'purge',
-];
 const timeoutMs = 10 * 60_000;
 let lab: Lab;
 
 const statuses = ({ steps }) => Object.fromEntries(steps.map(({ name, status }) => [name, status]));
 const allSteps = (status, others = {}) => ({
-  ...Object.fromEntries(stepNames.map((name) => [name, status])),
+  ...Object.fromEntries(bootSteps.map((name) => [name, status])),
   ...others,
 });
 const leftovers = (cache = lab.cache) =>

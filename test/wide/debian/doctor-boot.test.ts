@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { BootReport } from '../../../src/core/report/boot-check.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { bootSteps } from '../../lab/boot-steps.ts';
 import { buildCommand } from '../../lab/build-command.ts';
 import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
@@ -14,19 +14,6 @@ import { vmProcesses } from '../../lab/vm-processes.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const timeoutMs = 45 * 60_000;
-const steps = [
-  'host',
-  'image',
-  'boot',
-  'network',
-  'data disk',
-  'share',
-  'provision',
-  'resize',
-  'snapshot',
-  'clone',
-  'purge',
-];
 
 /** The denials that Debian's policy gives to Debian's own services. None involves a file or a process of Paddock. */
 const stockDenials = [
@@ -37,13 +24,13 @@ const stockDenials = [
   /\{ relabelfrom \} for +comm="systemd-tmpfile" name="root" .*:systemd_tmpfiles_t:.*:user_home_dir_t:/u,
 ];
 
-function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'paddock-doctor-'));
+/** The check keeps its temporary lab in the cache, so closing the test's own lab does not end those VMs. */
+function emptyCache(): string {
+  const cache = temporaryDirectory('paddock-doctor-');
   onTestFinished(() => {
-    for (const { pid } of vmProcesses(directory)) process.kill(pid, 'SIGKILL');
-    rmSync(directory, { recursive: true, force: true });
+    for (const { pid } of vmProcesses(cache)) process.kill(pid, 'SIGKILL');
   });
-  return directory;
+  return cache;
 }
 
 function isolatedLab(cache: string): Lab {
@@ -56,14 +43,14 @@ async function expectBootToPass(lab: Lab, image: string, env = {}): Promise<Boot
   const { exit, stdout, stderr } = await lab.run(['doctor', '--boot', image, '--json'], { env, timeoutMs });
   expect(exit, stdout + stderr).toBe(0);
   const report = JSON.parse(stdout) as BootReport;
-  expect(report.steps).toMatchObject(steps.map((name) => ({ name, status: 'passed', problems: [], warnings: [] })));
+  expect(report.steps).toMatchObject(bootSteps.map((name) => ({ name, status: 'passed', problems: [], warnings: [] })));
   expect(report.passed).toBe(true);
   return report;
 }
 
 /** Publishes the image on a mirror in the lab's network namespace, and checks it under the publisher's name. */
 async function expectPublishedBootToPass(family: string, image: string): Promise<BootReport> {
-  const lab = isolatedLab(temporaryDirectory());
+  const lab = isolatedLab(emptyCache());
   const outfile = join(lab.folder, 'mirror.cjs');
   buildSync({ entryPoints: [join(import.meta.dirname, 'mirror.program.ts')], outfile, bundle: true, platform: 'node' });
   const argv = [...lab.enterNetwork, process.execPath, outfile, image, family];
@@ -75,7 +62,7 @@ async function expectPublishedBootToPass(family: string, image: string): Promise
 
 /** Returns a function that runs a shell command, in which `$0` is the image as a raw disk. */
 function inspect(image: string): (command: string) => string {
-  const disk = join(temporaryDirectory(), 'disk.raw');
+  const disk = join(temporaryDirectory('paddock-disk-'), 'disk.raw');
   execFileSync('qemu-img', ['convert', '-O', 'raw', image, disk]);
   return (command) =>
     execFileSync('sh', ['-c', `PATH=$PATH:/usr/sbin:/sbin; ${command}`, disk], { encoding: 'utf8', stdio: 'pipe' });
