@@ -177,7 +177,8 @@ export type PresentProcess = Extract<ProcessObservation, { kind: 'present' }>;
 
 export type ProcessObservation =
   | { readonly kind: 'present'; readonly identity: ProcessIdentity; readonly argv: readonly string[] }
-  | { readonly kind: 'zombie' }
+  /** `isExiting`: the main thread has ended, but another thread still holds the files, locks and ports. */
+  | { readonly kind: 'zombie'; readonly isExiting?: true }
   | { readonly kind: 'absent' }
   | { readonly kind: 'unreadable'; readonly detail: string };
 

@@ -258,8 +258,8 @@ export async function signalVm(target: VmTarget, processes: Processes): Promise<
   if (identity === null) return false;
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
     if (isGone(identity, processes)) return true;
-    if (!isIdentityVerified(target, processes)) return false;
-    sendSignal(identity.pid, signal);
+    if (isIdentityVerified(target, processes)) sendSignal(identity.pid, signal);
+    else if (processes.inspect(identity.pid).kind !== 'zombie') return isGone(identity, processes);
     if (await waitForProcessExit(identity, processes, signalTimeoutMs)) return true;
   }
   return false;
@@ -289,7 +289,7 @@ async function waitForVmExit(target: VmTarget, host: QemuHost, timeoutMs: number
   return true;
 }
 
-/** Waits for a process to exit, and returns false on timeout. A zombie or a reused pid counts as exited. */
+/** Waits until a process has exited and released its files. Returns false on timeout. A reused pid counts as exited. */
 export async function waitForProcessExit(
   identity: ProcessIdentity,
   processes: Processes,
@@ -305,7 +305,8 @@ export async function waitForProcessExit(
 
 function isGone(identity: ProcessIdentity, processes: Processes): boolean {
   const observed = processes.inspect(identity.pid);
-  if (observed.kind !== 'present') return observed.kind !== 'unreadable';
+  if (observed.kind === 'zombie') return observed.isExiting !== true;
+  if (observed.kind !== 'present') return observed.kind === 'absent';
   return observed.identity.startTime !== null && observed.identity.startTime !== identity.startTime;
 }
 

@@ -69,7 +69,8 @@ function inspectProcess(pid: number, scope: PidScope, proc: string): ProcessObse
   if (stat === null) return probeWithSignal(pid);
   const parsed = parseProcStat(stat);
   if (parsed === null) return { kind: 'unreadable', detail: `${directory}/stat has an unknown format` };
-  if (parsed.state === 'Z' || parsed.state === 'X') return { kind: 'zombie' };
+  if (parsed.state === 'Z' || parsed.state === 'X')
+    return parsed.threads > 1 ? { kind: 'zombie', isExiting: true } : { kind: 'zombie' };
   const cmdline = readBytes(`${directory}/cmdline`)?.subarray(0, -1) ?? Buffer.alloc(0);
   const executable = readLink(`${directory}/exe`);
   return {
@@ -89,6 +90,8 @@ function inspectProcess(pid: number, scope: PidScope, proc: string): ProcessObse
 interface ProcStat {
   /** One letter: `R` running, `S` sleeping, `T` stopped, `Z` zombie, `X` dead. */
   readonly state: string;
+  /** Includes the main thread, even if it is a zombie. */
+  readonly threads: number;
   /** Clock ticks since boot. A string, because the value can exceed the safe integer range. */
   readonly startTime: string;
 }
@@ -103,9 +106,10 @@ function parseProcStat(text: string): ProcStat | null {
     .trim()
     .split(' ');
   const state = fields[0];
+  const threads = Number(fields[17]);
   const startTime = fields[19];
   if (state === undefined || startTime === undefined) return null;
-  return /^[A-Za-z]$/.test(state) && /^\d+$/.test(startTime) ? { state, startTime } : null;
+  return /^[A-Za-z]$/.test(state) && /^\d+$/.test(startTime) ? { state, threads, startTime } : null;
 }
 
 /** A cheap filter that avoids reading the full identity of hundreds of unrelated processes. */

@@ -48,6 +48,11 @@ describe('inspect', () => {
     expect(fakeProc(`1 (S) Z ${after}`).inspect(process.pid)).toEqual({ kind: 'zombie' });
   });
 
+  it('reports a zombie with other threads as still exiting', () => {
+    const stat = `1 (S) Z ${after.replace(' 20 0 1 ', ' 20 0 2 ')}`;
+    expect(fakeProc(stat).inspect(process.pid)).toEqual({ kind: 'zombie', isExiting: true });
+  });
+
   it('distinguishes a hidden process from an absent process', () => {
     expect(fakeProc(null).inspect(process.pid)).toMatchObject({ kind: 'unreadable' });
     expect(fakeProc('garbage').inspect(process.pid)).toMatchObject({ kind: 'unreadable' });
