@@ -63,12 +63,17 @@ withRealQemu(() => {
   });
 
   test('stop lets a stalled VM flush its writes once space is free', async () => {
-    const inGuest = async (script: string) => (await lab.run(['exec', 'meta', '--', 'sh', '-c', script])).stdout;
-    disk.leave(256 * 1024);
+    const inGuest = async (script: string) => {
+      const { exit, stdout, stderr } = await lab.run(['exec', 'meta', '--', 'sudo', 'sh', '-ec', script]);
+      expect(exit, stderr).toBe(0);
+      return stdout;
+    };
+    // Any write can pause the VM once the space is gone, so the file enters the guest's cache before that.
     const written = await inGuest(
-      'sudo sh -c "dd if=/dev/urandom of=/data/kept bs=64k count=64 2>/dev/null; md5sum /data/kept; sync >/dev/null 2>&1 &"',
+      'sync; dd if=/dev/urandom of=/data/kept bs=64k count=64; md5sum /data/kept; (sleep 10; sync) >/dev/null 2>&1 &',
     );
     expect(written).toContain('/data/kept');
+    disk.leave(256 * 1024);
     const observed = async () => JSON.stringify((await answer('status')).json['nodes']);
     await expect.poll(observed, { timeout: 60_000, interval: 500 }).toContain('"observed":"paused"');
     // Until there is free space, stopping the VM would lose its pending writes.
@@ -76,7 +81,7 @@ withRealQemu(() => {
     expect(await observed()).toContain('"observed":"paused"');
     disk.remount('size=400M');
     for (const line of ['stop meta', 'start meta']) expect(await answer(line), line).toMatchObject({ exit: 0 });
-    expect(await inGuest('sudo md5sum /data/kept')).toBe(written);
+    expect(await inGuest('md5sum /data/kept')).toBe(written);
   });
 
   test.runIf(process.env['PADDOCK_TEST_FULL'] === '1')(
