@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LabState } from '../../src/core/state/model.ts';
@@ -96,11 +96,24 @@ export function openLab(options: LabOptions): Lab {
   const documents = (): readonly LabState[] => documentFiles(join(home, 'state')).map(readDocument);
   return {
     ...{ folder, home, cache, manifest, env: usual, enterNetwork, enterHost, uid, start, documents },
-    run: (words, how) => start(words, how).finished,
+    run: (words, how) =>
+      start(words, how).finished.catch((error: unknown) => {
+        throw new Error(`${String(error)}\n${consoleTails(home)}`, { cause: error });
+      }),
     state: () => newestDocument(join(home, 'state')),
     vms: () => vmProcesses(folder),
     close: (undo) => close(folder, { children, undo }).finally(() => network?.close()),
   };
+}
+
+/** The lab is deleted after the test, so a timeout must show where its guests stopped. */
+function consoleTails(home: string): string {
+  const nodes = join(home, 'nodes');
+  const logs = (existsSync(nodes) ? readdirSync(nodes) : []).map((node) => join(nodes, node, 'serial.log'));
+  return logs
+    .filter((log) => existsSync(log))
+    .map((log) => `${log}:\n${readFileSync(log, 'utf8').slice(-3000)}`)
+    .join('\n');
 }
 
 function labEnvironment(lab: Pick<Lab, 'folder' | 'home' | 'cache'>): NodeJS.ProcessEnv {
