@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, 
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LabState } from '../../src/core/state/model.ts';
+import { labPaths } from '../../src/core/state/paths.ts';
 import { prepareMiniImage } from './mini-image.ts';
 import { openNetworkNamespace } from './network-namespace.ts';
 import { type Finished, type RunningCommand, spawnCommand } from './run-command.ts';
@@ -109,7 +110,7 @@ export function openLab(options: LabOptions): Lab {
 /** The lab is deleted after the test, so a timeout must show where its guests stopped. */
 function consoleTails(home: string): string {
   const nodes = join(home, 'nodes');
-  const logs = (existsSync(nodes) ? readdirSync(nodes) : []).map((node) => join(nodes, node, 'serial.log'));
+  const logs = (existsSync(nodes) ? readdirSync(nodes) : []).map((node) => labPaths.serialLog(join(nodes, node)));
   return logs
     .filter((log) => existsSync(log))
     .map((log) => `${log}:\n${readFileSync(log, 'utf8').slice(-3000)}`)
