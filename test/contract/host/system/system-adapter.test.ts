@@ -20,11 +20,17 @@ useDarwinTools();
 
 const children: ChildProcess[] = [];
 
-function start(command: string, args: readonly string[]): number {
+/** `spawn` can return before the kernel publishes the new program's arguments, so this waits for them or for an exit. */
+async function start(command: string, args: readonly string[]): Promise<number> {
   const child = spawn(command, args, { stdio: 'ignore' });
   children.push(child);
-  if (child.pid === undefined) throw new Error(`${command} did not start`);
-  return child.pid;
+  const { pid } = child;
+  if (pid === undefined) throw new Error(`${command} did not start`);
+  await until(
+    () => linux.createProcesses().inspect(pid),
+    (seen) => seen.kind !== 'present' || seen.argv[0] === command,
+  );
+  return pid;
 }
 
 afterEach(() => {
@@ -53,8 +59,8 @@ describe.each([
   }
 
   describe('inspect', () => {
-    it('reports a running process with its arguments', () => {
-      const pid = start('/bin/sleep', ['1000']);
+    it('reports a running process with its arguments', async () => {
+      const pid = await start('/bin/sleep', ['1000']);
       const seen = createProcesses().inspect(pid);
       expect(seen).toMatchObject({
         kind: 'present',
@@ -64,7 +70,7 @@ describe.each([
     });
 
     it('detects an exited process', async () => {
-      const pid = start('true', []);
+      const pid = await start('true', []);
       expect(
         (
           await until(
@@ -77,7 +83,7 @@ describe.each([
 
     it('detects an unreaped zombie', async () => {
       // The shell is stopped before it can reap its child.
-      const pid = start('sh', ['-c', 'sleep "2.97" & echo; kill -STOP $$; wait']);
+      const pid = await start('sh', ['-c', 'sleep "2.97" & echo; kill -STOP $$; wait']);
       const processes = createProcesses();
       const [child] = await until(
         () => processes.findByArguments(['sleep', '2.97']),
@@ -100,8 +106,8 @@ describe.each([
       expect(processes.self()).toMatchObject({ pid: process.pid, argvSha256: null });
     });
 
-    it('reports a suspended process as alive', () => {
-      const pid = start('sleep', ['1000']);
+    it('reports a suspended process as alive', async () => {
+      const pid = await start('sleep', ['1000']);
       process.kill(pid, 'SIGSTOP');
       expect(createProcesses().checkLiveness(identityOf(pid))).toBe('alive');
     });
@@ -151,9 +157,9 @@ describe.each([
   });
 
   describe('findByArguments', () => {
-    it('matches consecutive arguments in order', () => {
+    it('matches consecutive arguments in order', async () => {
       // This shell must not fork, because a child would briefly have the same arguments.
-      const pid = start('sh', ['-c', 'kill -STOP $$', 'name', '-uuid', 'aaaa-test']);
+      const pid = await start('sh', ['-c', 'kill -STOP $$', 'name', '-uuid', 'aaaa-test']);
       const processes = createProcesses();
       expect(processes.findByArguments(['-uuid', 'aaaa-test']).map((each) => each.identity.pid)).toEqual([pid]);
       expect(processes.findByArguments(['aaaa-test', '-uuid'])).toEqual([]);
@@ -161,10 +167,10 @@ describe.each([
     });
   });
 
-  it('keeps JSON arguments and searched arguments intact', () => {
+  it('keeps JSON arguments and searched arguments intact', async () => {
     const path = join(temporaryDirectory('paddock-system-'), 'été  "a} b\\c');
     const json = JSON.stringify({ file: { filename: path }, padding: 'x'.repeat(5000) });
-    const pid = start('sh', ['-c', 'kill -STOP $$', json, path]);
+    const pid = await start('sh', ['-c', 'kill -STOP $$', json, path]);
     const found = createProcesses().findByArguments([path]);
     expect(found.map(({ argv }) => argv.slice(-2))).toEqual([[json, path]]);
     expect(found[0]?.identity).toEqual(identityOf(pid));
