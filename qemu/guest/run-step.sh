@@ -14,6 +14,7 @@
 # KEY names the step's latest attempt, in case the host loses its state.
 # Global SUDO_UID: set by sudo, and only read.
 # Global PADDOCK_LAUNCH: set only in the environment of the step's first process.
+# Global PRINTER: the process that prints the step's output, if there is one.
 # Global REPLY: the result of read_outcome and read_centiseconds.
 set -u
 umask 077
@@ -22,9 +23,10 @@ STEPS_DIR=/var/lib/paddock/steps
 MEMORY_DIR=/run/paddock-steps
 NL='
 '
+PRINTER=''
 
 main() {
-  local mode="$1" id="$2" after="${3:-}" limit bytes key order privacy launch output_dir="$STEPS_DIR" printer
+  local mode="$1" id="$2" after="${3:-}" limit bytes key order privacy launch output_dir="$STEPS_DIR"
   if [ "$mode" = start ]; then
     if ! read -r limit bytes key order privacy || ! IFS= read -r launch; then exit 1; fi
     if [ "$order" = first ] && [ -s "$STEPS_DIR/$key" ]; then
@@ -39,8 +41,10 @@ main() {
   local record="$STEPS_DIR/$id" output="$output_dir/$id.out"
   make_directory "$STEPS_DIR" && make_directory "$output_dir" || exit 1
   exec 3<>"$output"
-  print_output &
-  printer=$!
+  if [ "$mode" != start ]; then
+    print_output "$output" &
+    PRINTER=$!
+  fi
   exec 9>>"$record"
   [ "$mode" != cancel ] || cancel "$record"
   flock 9 || exit 1
@@ -52,8 +56,10 @@ main() {
   fi
   read_outcome "$record"
   exec 9>&-
-  kill "$printer"
-  wait "$printer" 2>/dev/null
+  if [ -n "$PRINTER" ]; then
+    kill "$PRINTER" 2>/dev/null
+    wait "$PRINTER" 2>/dev/null
+  fi
   [ ! -s "$output" ] || cat <&3 || exit 1
   echo "paddock-step: $REPLY" >&2
   rm -f "$output" "$record.in"
@@ -67,12 +73,18 @@ make_directory() {
 
 # The trap lets a running `cat` finish, so that no output is lost or repeated.
 print_output() {
+  local output="$1"
   trap exit TERM
   while kill -0 $$ 2>/dev/null; do
-    sleep 0.5 >/dev/null 2>&1 &
-    wait $!
-    cat <&3 || exit
+    [ ! -s "$output" ] || cat <&3 || exit
+    pause
   done
+}
+
+# Unlike a plain `sleep`, this ends at a signal and never keeps the session open.
+pause() {
+  sleep 0.5 >/dev/null 2>&1 &
+  wait $!
 }
 
 receive() {
@@ -86,21 +98,21 @@ receive() {
 
 # The start is durable before the step runs, and the step's writes are durable before its end is recorded.
 run() {
-  local record="$1" output="$2" limit="$3" launch="$4" started status watchdog
+  local record="$1" output="$2" limit="$3" launch="$4" deadline status
   echo started >&9 && sync -f "$record" || return
   read_centiseconds
-  started=$REPLY
-  enforce_limit "$record" "$limit" </dev/null >/dev/null 2>&1 3<&- 9>&- &
-  watchdog=$!
+  deadline=$((REPLY + limit * 100))
+  watch_step "$record" "$output" "$deadline" &
+  PRINTER=$!
   # The launch text holds secrets, so it is not an argument.
   # shellcheck disable=SC2016  # for the inner shell
   PADDOCK_LAUNCH=$launch setsid sh -c \
     'echo "session $$" >&9; exec 9>&-; umask 022; set -- "$@" "$PADDOCK_LAUNCH"; unset PADDOCK_LAUNCH; eval "$3"' \
     paddock "$record.in" "$NL" </dev/null >>"$output" 2>&1 3<&-
   status="exit $?"
-  kill "$watchdog" 2>/dev/null
+  echo ended >&9
   read_centiseconds
-  if [ $((REPLY - started)) -ge $((limit * 100)) ]; then
+  if [ "$REPLY" -ge "$deadline" ]; then
     status=late
     signal_session "$record" KILL
   fi
@@ -108,16 +120,35 @@ run() {
   echo "$status" >&9
 }
 
+# A short step ends during the pause, and needs no watchdog. The watchdog is a separate process, because printing blocks
+# or fails with the connection.
+watch_step() {
+  local record="$1" output="$2" deadline="$3"
+  exec 9>&-
+  pause
+  enforce_limit "$record" "$deadline" &
+  print_output "$output"
+}
+
 # Does not use timeout(1), whose version in uutils cannot signal another session.
 enforce_limit() {
-  local record="$1" limit="$2" signal sleeper=''
-  trap '[ -z "$sleeper" ] || kill "$sleeper"; exit' TERM
+  local record="$1" deadline="$2" signal
+  exec >/dev/null 2>&1 3<&-
   for signal in TERM KILL; do
-    sleep "$limit" &
-    sleeper=$!
-    wait "$sleeper"
+    is_running_at "$record" "$deadline" || return
     signal_session "$record" "$signal"
-    limit=5
+    deadline=$((REPLY + 500))
+  done
+}
+
+# is_running_at RECORD CENTISECONDS: waits until that time, or fails as soon as the step has ended.
+is_running_at() {
+  local record="$1" time="$2" line
+  while :; do
+    while read -r line; do [ "$line" != ended ] || return 1; done <"$record" || return
+    read_centiseconds
+    [ "$REPLY" -lt "$time" ] || return 0
+    sleep 1
   done
 }
 

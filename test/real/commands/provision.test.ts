@@ -41,6 +41,7 @@ async function paddock(line: string, exit = 0) {
 }
 
 const inGuest = async (node, script) => (await lab.run(['exec', node, '--', 'sh', '-c', script])).stdout;
+const commandLines = () => inGuest('db', "cat /proc/[0-9]*/cmdline | tr '\\0' ' '");
 const statusOf = async (name) => (await paddock('plan')).steps.find((step) => step.name === name).nodes[0].status;
 
 /** Adds a step on `db` that counts its runs and then waits for a file. Returns the `up` that is in the middle of it. */
@@ -164,7 +165,20 @@ test('a step that ignores SIGTERM is killed, and a finished step leaves no watch
   expect((await paddock('up', 1)).failures).toMatchObject([
     { reason: 'step_failed', command: { name: 'deaf', timedOut: true } },
   ]);
-  expect(await inGuest('db', "cat /proc/[0-9]*/cmdline | tr '\\0' ' '")).not.toMatch(/sleep (777|988)/u);
+  expect(await commandLines()).not.toContain('sleep 988');
+  await expect.poll(commandLines, { timeout: 20_000 }).not.toContain('enforce_limit');
+  steps.pop();
+});
+
+test('the guest enforces a timeout after the connection has dropped', async () => {
+  addSteps("name: alone, hosts: db, timeout: 20s, run: 'sleep 989 & while :; do echo tick; sleep 0.2; done'");
+  const up = lab.start(['up'], { env });
+  await until('the step to start', () => up.stderr().includes('db | tick'), 120_000);
+  up.child.kill('SIGKILL');
+  await up.finished;
+  expect(await commandLines()).toContain('enforce_limit');
+  await expect.poll(commandLines, { timeout: 60_000, interval: 1000 }).not.toMatch(/sleep 989|enforce_limit/u);
+  expect(await inGuest('db', 'cd /var/lib/paddock/steps; tail -n 1 "$(ls -t *-* | head -n 1)"')).toBe('late\n');
   steps.pop();
 });
 
