@@ -18,7 +18,10 @@ export interface Guest {
     wait: { readonly timeoutMs: number; readonly signal: AbortSignal },
     work?: OnReadyScript,
   ): Promise<Result<ReadyGuest>>;
-  /** Makes one attempt of up to 10 s. Fails like `awaitReady`, or with `interrupted` on abort. */
+  /**
+   * Makes one attempt of up to 10 s. Fails like `awaitReady`, or with `interrupted` on abort. Only `awaitReady` is sure
+   * to report the CPU limit, memory driver, kernel, login IDs and interfaces.
+   */
   check(target: GuestTarget, signal?: AbortSignal): Promise<Result<GuestInfo>>;
   /**
    * Runs a command, or a login shell if it is empty, with inherited stdio. Argument boundaries are preserved. Returns

@@ -56,13 +56,23 @@ const printInterfaces =
 const printChecksum = `if [ -e ${markerFile} ]; then printf %s '${checksumPrefix}'; ${filesChecksumCommand} || echo; fi`;
 
 /** Starts few programs, because every `up` runs this and they are slow in an emulated guest. */
-const printGuestInfo = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printBootId}; ${printInterfaces}; cat /proc/mounts ${markerFile} 2>/dev/null`;
+const printSetup = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printBootId}; cat /proc/mounts ${markerFile} 2>/dev/null`;
+
+/** The facts that setup records in the state. */
+const printSystem = `${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printInterfaces}`;
 
 /** Prefers the shell's own clock, because starting `date` takes tens of milliseconds in an emulated guest. */
 const printTime = 'case $EPOCHREALTIME in [1-9]*) echo "${EPOCHREALTIME%[.,]*}" ;; *) date +%s ;; esac';
 
 /** Writes its output at once, because the SSH server encrypts and sends each write separately. */
-export const guestCheckScript = `read -r id <${instanceIdFile} || [ -n "$id" ] || exit 1; report() { ${printGuestInfo}; ${printTime}; }; text=$(report) && printf '%s\\n' "$id" "$text"`;
+function checkScript(print: string): string {
+  return `read -r id <${instanceIdFile} || [ -n "$id" ] || exit 1; report() { ${print}; ${printTime}; }; text=$(report) && printf '%s\\n' "$id" "$text"`;
+}
+
+const guestCheckScript = checkScript(`${printSystem}; ${printSetup}`);
+
+/** The check of a guest that is already set up. It leaves out the facts that setup has recorded. */
+export const routineCheckScript = checkScript(printSetup);
 
 /** Prints the instance id, file checksum, mounts, CPU limit, boot ID, interfaces, marker and time. Needs no root. */
 export const guestCheckCommand: readonly string[] = ['sh', '-c', guestCheckScript];

@@ -21,6 +21,8 @@ import type { PackRequest } from '../../ports/provision.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
+const loginTimeoutMs = 10_000;
+
 export interface JobContext {
   readonly ports: EnginePorts;
   readonly run: Selection & { readonly secrets: Secrets; readonly signal: AbortSignal };
@@ -161,8 +163,9 @@ async function findPrivateInterface(context: JobContext, record: NodeRecord): Pr
   const recorded = record.guestSetup.outputs.privateInterface;
   if (typeof recorded === 'string') return recorded;
   const target = guestTarget(record);
-  const info = target.ok ? await context.ports.guest.check(target.value, context.run.signal) : target;
-  return info.ok ? info.value.interfaces?.[macOf(context, record, 'private')] : undefined;
+  const wait = { timeoutMs: loginTimeoutMs, signal: context.run.signal };
+  const ready = target.ok ? await context.ports.guest.awaitReady(target.value, wait) : target;
+  return ready.ok ? ready.value.info.interfaces?.[macOf(context, record, 'private')] : undefined;
 }
 
 function macOf({ ports, state }: JobContext, record: NodeRecord, nic: Nic): string {

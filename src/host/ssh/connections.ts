@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { guestCheckScript } from '../../core/guest/commands.ts';
+import { routineCheckScript } from '../../core/guest/commands.ts';
 import { splitLoginFiles, withLoginFiles } from '../../core/guest/login-files.ts';
 import { type SshConnection, sshControlArgv, sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ConnectionFailure, GuestInfo, GuestTarget } from '../../ports/guest.ts';
@@ -100,7 +100,7 @@ export async function runPooled(
   return ok(sshErrorStatus);
 }
 
-/** Like `checkGuest`. The check is part of the connection's probe, so it needs only one session. */
+/** Like `checkGuest`, with the routine check. It is part of the connection's probe, so it needs only one session. */
 export async function checkPooled(
   deps: ConnectionDependencies,
   target: GuestTarget,
@@ -113,7 +113,7 @@ export async function checkPooled(
     target,
     prefix,
     signal,
-    script: guestCheckScript,
+    script: routineCheckScript,
     timeoutMs: checkTimeoutMs,
   });
   const info =
