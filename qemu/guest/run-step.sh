@@ -71,10 +71,10 @@ make_directory() {
   [ -d "$1" ] || sudo -n sh -c 'mkdir -p "$0" && chown "$1" "$0"' "$1" "${SUDO_UID:-$(id -u)}"
 }
 
-# The trap lets a running `cat` finish, so that no output is lost or repeated.
+# print_output OUTPUT [WATCHDOG]: the trap lets a running `cat` finish, so that no output is lost or repeated.
 print_output() {
-  local output="$1"
-  trap exit TERM
+  local output="$1" watchdog="${2:-}"
+  trap '[ -z "$watchdog" ] || kill "$watchdog" 2>/dev/null; exit' TERM
   while kill -0 $$ 2>/dev/null; do
     [ ! -s "$output" ] || cat <&3 || exit
     pause
@@ -127,7 +127,7 @@ watch_step() {
   exec 9>&-
   pause
   enforce_limit "$record" "$deadline" &
-  print_output "$output"
+  print_output "$output" $!
 }
 
 # Does not use timeout(1), whose version in uutils cannot signal another session.

@@ -165,8 +165,7 @@ test('a step that ignores SIGTERM is killed, and a finished step leaves no watch
   expect((await paddock('up', 1)).failures).toMatchObject([
     { reason: 'step_failed', command: { name: 'deaf', timedOut: true } },
   ]);
-  expect(await commandLines()).not.toContain('sleep 988');
-  await expect.poll(commandLines, { timeout: 20_000 }).not.toContain('enforce_limit');
+  expect(await commandLines()).not.toMatch(/sleep 988|enforce_limit/u);
   steps.pop();
 });
 
