@@ -8,11 +8,10 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import type { GuestInfo, StepRequest } from '../../ports/guest.ts';
 import { readyTimeoutMs } from '../inspect/guests.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
-import { buildLaunch, type JobContext, runPlaybookOnHost } from './launch.ts';
+import { buildLaunch, type JobContext, loginRoundMs, runPlaybookOnHost } from './launch.ts';
 import { StepOutput } from './output.ts';
 
 const maxReconnects = 10;
-const loginRoundMs = 60_000;
 const pollMs = 1000;
 const cancelTimeoutMs = 60_000;
 

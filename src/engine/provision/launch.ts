@@ -21,7 +21,8 @@ import type { PackRequest } from '../../ports/provision.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
-const loginTimeoutMs = 10_000;
+/** The longest wait for a login to a guest that has answered before. */
+export const loginRoundMs = 60_000;
 
 export interface JobContext {
   readonly ports: EnginePorts;
@@ -163,7 +164,7 @@ async function findPrivateInterface(context: JobContext, record: NodeRecord): Pr
   const recorded = record.guestSetup.outputs.privateInterface;
   if (typeof recorded === 'string') return recorded;
   const target = guestTarget(record);
-  const wait = { timeoutMs: loginTimeoutMs, signal: context.run.signal };
+  const wait = { timeoutMs: loginRoundMs, signal: context.run.signal };
   const ready = target.ok ? await context.ports.guest.awaitReady(target.value, wait) : target;
   return ready.ok ? ready.value.info.interfaces?.[macOf(context, record, 'private')] : undefined;
 }
