@@ -370,6 +370,8 @@ export interface VmInfo {
   readonly memoryBytes: number;
   /** The failing disk when `status` is `io-error`, otherwise null. */
   readonly stall: DiskStall | null;
+  /** The console shows that systemd has stopped the boot and offers a repair shell. */
+  readonly isInEmergencyMode: boolean;
 }
 
 /** Ctrl-] detaches from the console, as in telnet and virsh. */

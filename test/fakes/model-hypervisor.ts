@@ -82,7 +82,8 @@ function queryMethods(
     },
     inspectVm: (target) => {
       const { cpus = 1, memoryBytes = 2 ** 28, awaitsMemory } = host.vms.get(target.uuid) ?? {};
-      return Promise.resolve(ok({ status: awaitsMemory ? 'inmigrate' : 'running', cpus, memoryBytes, stall: null }));
+      const status = awaitsMemory ? 'inmigrate' : 'running';
+      return Promise.resolve(ok({ status, cpus, memoryBytes, stall: null, isInEmergencyMode: false }));
     },
     readExitCause: () => ({ kind: 'unexplained', output: null }),
     observe: (target) => {

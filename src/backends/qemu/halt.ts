@@ -1,4 +1,4 @@
-// Detects a guest that will never run again although its QEMU process lives on.
+// Detects a guest that has halted or cannot finish its boot, although its QEMU process lives on.
 import { statSync } from 'node:fs';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
@@ -12,6 +12,10 @@ const internalError = 'internal-error';
 /** Linux prints these lines last, at the highest priority, and only if it is not going to reboot by itself. */
 const haltedLine = /reboot: (?:System halted|Power off not available: System halted instead)\.?$/u;
 const panicLine = /---\[ end Kernel panic - not syncing: (.*?)(?: \]---)?$/u;
+const restartLine = '(the VM was started again)';
+const emergencyLine = 'You are in emergency mode';
+/** Each of these ends an emergency mode that precedes it in the log. */
+const recoveryLines = [restartLine, 'reboot: ', ' login: '];
 
 /** Returns null unless the VM's run state or the last line of its console shows that it has halted. */
 export function findHalt({ logs, sockets }: Pick<VmTarget, 'logs' | 'sockets'>, runState: string): Halt | null {
@@ -24,11 +28,18 @@ export function findHalt({ logs, sockets }: Pick<VmTarget, 'logs' | 'sockets'>, 
   return logs !== undefined && isNewer(logs.serial, sockets.lock) ? readConsoleHalt(logs.serial) : null;
 }
 
-/** Call before a launch. A guest that continues from saved memory prints nothing, and must not inherit a halt. */
+/** This is not a halt: the guest's disks are mounted, and a user can continue the boot from the console. */
+export function showsEmergencyMode(serialLog: string): boolean {
+  const log = readLogTail(serialLog) ?? '';
+  const start = log.lastIndexOf(emergencyLine);
+  return start >= 0 && !recoveryLines.some((line) => log.includes(line, start));
+}
+
+/** Call before a launch, so that a guest that prints nothing does not inherit a halt or an emergency mode. */
 export function closeHaltedLog(serialLog: string): Result<void> {
-  return readConsoleHalt(serialLog) === null
+  return readConsoleHalt(serialLog) === null && !showsEmergencyMode(serialLog)
     ? ok(undefined)
-    : appendPrivateLog(serialLog, '(the VM was started again)\n');
+    : appendPrivateLog(serialLog, `${restartLine}\n`);
 }
 
 function readConsoleHalt(serialLog: string): Halt | null {

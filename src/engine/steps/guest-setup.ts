@@ -41,6 +41,7 @@ import { getLab, type Effect, guestTarget, type NodeContext, getNodeRecord, macO
 import type { StepUpdate } from '../runtime/step-runner.ts';
 import { evaluateGuestDisks } from './disks.ts';
 import { loginKeyIfInherited, withInheritedSettings } from './disown.ts';
+import { addBootHint } from './boot-hints.ts';
 import { waitForGuestWithWatchdog } from './guest-session.ts';
 import { finishRekey, loadOwnKeys, encodeKey } from './rekey.ts';
 
@@ -139,19 +140,10 @@ async function waitAndRunSetup(
   };
   const first = await wait('ssh in the guest');
   if (!first.ok)
-    return { ...first, failures: first.failures.map((each) => addUserDataHint(getNodeRecord(context), each)) };
+    return { ...first, failures: await Promise.all(first.failures.map((each) => addBootHint(context, each))) };
   const disconnected =
     first.value.scriptResult?.ok === false && first.value.scriptResult.failures.some(isLostConnection);
   return disconnected ? wait('the guest, which disconnected during setup') : first;
-}
-
-/** Invalid user data makes cloud-init discard its whole configuration, including the login user. */
-function addUserDataHint({ guest, spec }: NodeRecord, problem: Failure): Failure {
-  if (problem.reason !== 'guest_not_ready' || guest !== null || spec.userDataSha256 === null) return problem;
-  return {
-    ...problem,
-    lastError: `${problem.lastError}; its user data may have prevented cloud-init from creating the login user`,
-  };
 }
 
 function isLostConnection(problem: Failure): boolean {
