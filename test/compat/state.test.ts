@@ -1,20 +1,17 @@
 import { createHash } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { stateSchemaVersion } from '../../src/core/state/model.ts';
 import { decodeStateFile, encodeStateFile } from '../../src/core/state/serialize.ts';
 import { toStored } from '../../src/core/state/stored-format.ts';
 import { openFileStore } from '../contract/host/state/store/open-file-store.ts';
-import { temporaryDirectory } from '../fakes/temporary-directory.ts';
-import type { Lab } from '../lab/open-lab.ts';
 import { valuesOf } from './json-lines.ts';
 import { expectReleasedBy, fixtures, openCompatLab, openRealCompatLab } from './released.ts';
+import { homeWithState, portableState, stateFile } from './state-files.ts';
 
 const { lab, json, close } = await openCompatLab();
 afterAll(close);
-
-const stateFile = (home: string, version: unknown) => join(home, 'state', `${String(version).padStart(10, '0')}.json`);
 
 test('a state in the first format opens unchanged and shows no drift', async () => {
   const text = readFileSync(join(import.meta.dirname, 'golden', 'state-schema-1.json'), 'utf8');
@@ -36,29 +33,43 @@ test('a state keeps its snapshots, suspended node and network faults', { timeout
   }
 });
 
-test('every state in the current schema is encoded to the same bytes through the model', () => {
-  const golden = join(import.meta.dirname, 'golden');
-  const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
-  const files = readdirSync(golden, { recursive: true, encoding: 'utf8' })
-    .filter((name) => /(^|\/)state-[^/]*\.json$/u.test(name))
-    .map((name) => ({ name, text: readFileSync(join(golden, name), 'utf8') }))
-    .filter(({ text }) => JSON.parse(text).schema === stateSchemaVersion);
+const golden = join(import.meta.dirname, 'golden');
+const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
+const states = readdirSync(golden, { recursive: true, encoding: 'utf8' })
+  .filter((name) => /(^|\/)state-[^/]*\.json$/u.test(name))
+  .map((name) => ({ name, text: readFileSync(join(golden, name), 'utf8') }));
+
+test('every state since schema 2 is encoded to the same bytes through the model, except for its schema', () => {
+  const contents = (text: string) => text.replace(/"checksum":"\w+"/u, '').replace(/"schema":\d+/u, '');
+  const files = states.filter(({ text }) => JSON.parse(text).schema >= 2);
   expect(files.length).toBeGreaterThanOrEqual(3);
   for (const { name, text } of files) {
     const decoded = decodeStateFile(text, { version: JSON.parse(text).version, sha256 });
     expect(decoded, name).toMatchObject({ kind: 'good' });
     // A decoded node remembers its stored form. Only a copy is mapped back.
-    expect(encodeStateFile(structuredClone(decoded.state), sha256), name).toBe(text);
-    expect(encodeStateFile(decoded.state, sha256), name).toBe(text);
+    for (const state of [structuredClone(decoded.state), decoded.state])
+      expect(contents(encodeStateFile(state, sha256)), name).toBe(contents(text));
   }
 });
+
+test.each(states.filter(({ text }) => JSON.parse(text).schema < stateSchemaVersion))(
+  'the first commit upgrades $name and keeps the original',
+  async ({ text }) => {
+    const { checksum: _, schema, version, writtenBy: __, ...contents } = JSON.parse(text);
+    const home = homeWithState(text);
+    const store = openFileStore(home);
+    const { value: state } = await store.read();
+    expect(await store.commit(state, state)).toMatchObject({ ok: true });
+    const upgraded = JSON.parse(readFileSync(stateFile(home, version + 1), 'utf8'));
+    expect(upgraded).toMatchObject({ ...contents, schema: stateSchemaVersion });
+    expect(readFileSync(stateFile(home, version).replace(/json$/u, `schema-${schema}.json`), 'utf8')).toBe(text);
+  },
+);
 
 /** Opens a state in an empty lab directory. Returns the plan's outcomes, and the matching values of other commands. */
 async function inspectState(text: string, commands: Record<string, RegExp> = {}): Promise<string[]> {
   const { version, deployment, nodes, retained } = JSON.parse(text) as Record<string, unknown>;
-  const home = temporaryDirectory('paddock-compat-');
-  mkdirSync(join(home, 'state'), { mode: 0o700 });
-  writeFileSync(stateFile(home, version), text, { mode: 0o600 });
+  const home = homeWithState(text);
   // There is no manifest in this directory, so plan uses the saved one.
   const run = async (command: string): Promise<unknown> =>
     JSON.parse((await lab.run([...command.split(' '), '--home', home, '--json'], { cwd: home })).stdout);
@@ -92,16 +103,4 @@ async function recordSavedMemory(): Promise<string> {
     expect(exit, stderr).toBe(0);
   }
   return portableState(real);
-}
-
-/** The latest state file, with the paths and IDs of the recording host replaced and the checksum updated. */
-function portableState({ home, folder, cache, state: document }: Lab): string {
-  const json = readFileSync(stateFile(home, document().version), 'utf8')
-    .trimEnd()
-    .replace(/^\{"checksum":"\w+",/u, '{')
-    .replaceAll(folder, '/project')
-    .replaceAll(cache, '/cache')
-    .replaceAll(/(?<="executable":")[^"]*\//gu, '/usr/bin/')
-    .replaceAll(/(?<="(?:machineId|bootId)":")[^"]+/gu, (id) => id.replaceAll(/\w/gu, '0'));
-  return `{"checksum":"${createHash('sha256').update(json).digest('hex')}",${json.slice(1)}\n`;
 }

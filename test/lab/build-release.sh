@@ -10,7 +10,7 @@ git archive -o "$root/source.tar" "$commit"
 cd "$root"
 tar -xf source.tar
 npm ci --include=dev --ignore-scripts --prefer-offline
-"$node" .ci/build.mjs
+npm run build
 mkdir -p "$PADDOCK_CACHE/recipes/mini"
 [ ! -d "$packages" ] || cp -R "$packages" "$PADDOCK_CACHE/recipes/mini/"
 "$node" dist/paddock.cjs image build mini

@@ -35,8 +35,11 @@ import type { NodeResources } from './resources.ts';
 import { labSnapshotSchema, snapshotNameSchema, type suspensionSchema } from './saved-vm.ts';
 import { stepErrorSchema, stepStateSchema } from './step-status.ts';
 
-/** Version of the state format. Newer state is read-only, and older state is upgraded by serialize.ts. */
-export const stateSchemaVersion = 2;
+/**
+ * Version of the state format. Newer state is read-only, and older state is upgraded by serialize.ts. A release takes an
+ * unknown key or value for damage, so even an optional addition after a release needs a new version.
+ */
+export const stateSchemaVersion = 3;
 
 /** Number of most recent events that the state keeps. */
 export const maxEvents = 500;

@@ -199,7 +199,11 @@ interface Fields {
 }
 
 /** Each function upgrades the version in its key to the next. Malformed values pass through and fail validation. */
-const upgrades: { readonly [from: number]: (fields: Fields) => Fields } = { 1: fromSchema1 };
+const upgrades: { readonly [from: number]: (fields: Fields) => Fields } = {
+  1: fromSchema1,
+  // Schema 3 only adds optional keys and values.
+  2: (fields) => fields,
+};
 
 /** Applies each upgrade in turn. State with a current or unknown version is returned unchanged. */
 export function migrateState(fields: Fields): Fields {

@@ -75,7 +75,7 @@ describe('a state file', () => {
   });
 
   it('reports a newer schema before any other problem', () => {
-    expect(read('{"schema":3,"writtenBy":"3.0.0","moved":true}')).toEqual({ kind: 'newer', writtenBy: '3.0.0' });
+    expect(read('{"schema":999,"writtenBy":"3.0.0","moved":true}')).toEqual({ kind: 'newer', writtenBy: '3.0.0' });
   });
 });
 
