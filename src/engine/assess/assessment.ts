@@ -7,7 +7,7 @@ import type { Grant } from '../../core/plan/actions.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { warnIfMonitorUnavailable } from '../inspect/vms.ts';
-import type { StateSession } from '../runtime/lock.ts';
+import type { StateSession } from '../runtime/state-session.ts';
 import { type OperationPlan, type OperationOutcome, executeOperation } from '../runtime/operation.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { storeBaseImages, storeMissingBaseImages } from '../steps/base-images.ts';

@@ -28,7 +28,7 @@ import type { PreflightResult } from '../preflight/findings.ts';
 import { expectedAnswer, requireUnchanged } from '../runtime/confirmation.ts';
 import { requestedOptions } from '../runtime/context.ts';
 import type { NodeRun } from '../runtime/effects.ts';
-import type { StateSession } from '../runtime/lock.ts';
+import type { StateSession } from '../runtime/state-session.ts';
 import { isIdle, type Mutation, runMutation, verifyState } from '../runtime/mutation.ts';
 import type { EnginePorts, PlannedRequest } from '../runtime/ports.ts';
 import { warnAboutAffectedNodes } from '../runtime/report.ts';

@@ -19,7 +19,7 @@ import { allInstances } from '../../core/state/queries.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
 import { checkSteps } from '../provision/preflight.ts';
-import { withLock } from '../runtime/lock.ts';
+import { holdLock } from '../runtime/lock.ts';
 import type { EnginePorts, PlannedRequest } from '../runtime/ports.ts';
 import { converge, type Prefetch, previewConverge } from './apply.ts';
 import { createCopy } from './copy.ts';
@@ -216,16 +216,18 @@ async function discardCopy(
 ): Promise<boolean> {
   const identify = (state: LabState | null): string =>
     JSON.stringify(state && [allInstances(state).map(({ uuid }) => uuid), state.retained]);
-  const unprotected = await withLock(ports, { command: 'up', signal }, async (session): Promise<Result<unknown>> => {
-    const { lab } = session.state;
-    if (lab === null || identify(session.state) !== identify(created)) return ok(null);
+  const discarded = await holdLock(ports, { command: 'up', signal }, async (locked): Promise<Result<boolean>> => {
+    const { state } = locked.heldLock;
+    const { lab } = state;
+    if (lab === null || identify(state) !== identify(created)) return ok(false);
     const applied = mapValues(lab.applied, (node) => ({ ...node, protect: false }));
-    return session.commit((state) => ({ ...state, lab: { ...lab, applied } }));
+    const unprotected = await locked.heldLock.commit((current) => ({ ...current, lab: { ...lab, applied } }));
+    if (!unprotected.ok) return unprotected;
+    const everything = { scope: null, force: true, yes: true, deletePersistent: true, expectPlan: null };
+    const destroyed = await destroy(locked, { ...everything, signal, parallel });
+    return ok(destroyed.ok && destroyed.value.status === 'complete');
   });
-  if (!unprotected.ok || unprotected.value === null) return false;
-  const everything = { scope: null, force: true, yes: true, deletePersistent: true, expectPlan: null };
-  const destroyed = await destroy(ports, { ...everything, signal, parallel });
-  return destroyed.ok && destroyed.value.status === 'complete';
+  return discarded.ok && discarded.value;
 }
 
 async function saveTemplate(

@@ -13,13 +13,12 @@ import type { AppliedNode, LabRecord, LabState, NodeRecord } from '../../core/st
 import { markStopped, updateNode } from '../../core/state/nodes.ts';
 import { reassignHostPorts } from '../assess/host-ports.ts';
 import { requireDisksRegistered, requireRegistered } from '../inspect/orphans.ts';
-import type { StateSession } from '../runtime/lock.ts';
+import type { StateSession } from '../runtime/state-session.ts';
 import { runMutation, verifyState } from '../runtime/mutation.ts';
 import type { EnginePorts, RunOptions, StateRequest } from '../runtime/ports.ts';
 import { baseImagePath, frozenPath } from '../steps/base-images.ts';
-import { withoutResults } from './freeze.ts';
 import { runLifecycleCommand, start } from './lifecycle.ts';
-import { executeSnapshotWork, requireComplete } from './snapshot-operation.ts';
+import { completeSnapshotWork, requireComplete } from './snapshot-operation.ts';
 
 export interface CopyRequest extends RunOptions {
   readonly command: MutatingCommand;
@@ -36,12 +35,11 @@ export interface CopyRequest extends RunOptions {
  * Creates all nodes or none, with new UUIDs, keys and ports. Nodes with memory are left suspended, and the others
  * stopped. After a crash, `up` finishes the nodes, and another copy replaces them.
  */
-export async function createCopy(labPorts: EnginePorts, request: CopyRequest): Promise<Result<OperationReport>> {
-  const ports = withoutResults(labPorts);
+export async function createCopy(ports: EnginePorts, request: CopyRequest): Promise<Result<OperationReport>> {
   const { command, signal } = request;
   const state = await prepareTarget(ports, request);
   if (!state.ok) return state;
-  const report = await runMutation<CopyGrant, CopyGrant, LabState | null>(ports, state.value, {
+  return runMutation<CopyGrant, CopyGrant, LabState | null>(ports, state.value, {
     command,
     lock: { command, signal, whenFull: 'delete_old_versions' },
     review: (labState) => authorizeCopy(labState, labName(ports)),
@@ -55,7 +53,6 @@ export async function createCopy(labPorts: EnginePorts, request: CopyRequest): P
     prompt: null,
     execute: (grant, session) => execute(ports, session, request, grant),
   });
-  return requireComplete(command, report);
 }
 
 /** Fails unless `createCopy` would accept the lab. Call it before slow work. Changes nothing. */
@@ -92,9 +89,8 @@ export async function startCopy(
 
 /** Deletes the state and keys that a failed copy left. Returns false if the lab has data, which it keeps. */
 export async function removeIfEmpty(ports: EnginePorts): Promise<boolean> {
-  const silent = { ...ports, events: { emit: () => undefined } };
   // The failure may have been an interrupt.
-  return (await destroyUnused(silent, 'purge', { signal: new AbortController().signal })).ok;
+  return (await destroyUnused(ports, 'purge', { signal: new AbortController().signal })).ok;
 }
 
 function labName({ layout }: EnginePorts): string {
@@ -125,7 +121,8 @@ async function destroyUnused(
   };
   const request = { ...stateRequest(null, options), deletePersistent: command === 'destroy' };
   const change = { command, request, confirm: null };
-  return requireComplete(command, await runLifecycleCommand({ ...ports, discardGuard }, change));
+  const events = { emit: () => undefined };
+  return requireComplete(command, await runLifecycleCommand({ ...ports, discardGuard, events }, change));
 }
 
 async function execute(
@@ -148,7 +145,7 @@ async function execute(
   const unprotected = mapValues(lab.applied, (node) => ({ ...node, protect: false }));
   const complete = (state: LabState): LabState =>
     scope.reduce<LabState>((next, name) => updateNode(name, markComplete)(next), { ...state, lab });
-  return executeSnapshotWork(
+  const done = await completeSnapshotWork(
     ports,
     session,
     {
@@ -161,6 +158,7 @@ async function execute(
     },
     request,
   );
+  return done.ok ? ok(done.value.report) : done;
 }
 
 function markComplete(record: NodeRecord): NodeRecord {

@@ -30,7 +30,8 @@ import { inspectDataDisk, isDiskTruncated, readModificationTimes } from '../insp
 import { observeNodes } from '../inspect/vms.ts';
 import { fingerprintChange } from '../runtime/confirmation.ts';
 import type { NodeRun } from '../runtime/effects.ts';
-import { type LockRequest, type StateSession, withLock } from '../runtime/lock.ts';
+import { type LockRequest, withLock } from '../runtime/lock.ts';
+import type { StateSession } from '../runtime/state-session.ts';
 import { runMutation, recoverInterrupted, requireState } from '../runtime/mutation.ts';
 import { executeOperation, type OperationOutcome } from '../runtime/operation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';

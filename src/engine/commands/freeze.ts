@@ -1,4 +1,5 @@
 // Freezes a lab, as it is now or as a snapshot saved it. Every kind of copy starts here.
+import type { NodeName } from '../../core/base/primitives.ts';
 import { describeFrozenLab } from '../../core/copy/freeze.ts';
 import type { FrozenLab } from '../../core/copy/model.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
@@ -7,19 +8,20 @@ import type { MutatingCommand } from '../../core/plan/actions.ts';
 import {
   type AuthorizedSnapshot,
   authorizeFreeze,
+  authorizeSave,
+  type AuthorizedSave,
   snapshotActions,
   type SnapshotGrant,
 } from '../../core/plan/authorize-snapshot.ts';
-import type { OperationReport } from '../../core/report/reports.ts';
 import type { LabState } from '../../core/state/model.ts';
-import { findLabSnapshot } from '../../core/state/snapshots.ts';
-import type { EventSink } from '../../ports/host.ts';
+import { findLabSnapshot, setSnapshot } from '../../core/state/snapshots.ts';
 import type { Freezing } from '../runtime/context.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
+import type { StateSession } from '../runtime/state-session.ts';
 import { storeMissingBaseImages } from '../steps/base-images.ts';
-import { executeSnapshotWork, requireComplete } from './snapshot-operation.ts';
+import { completeSnapshotWork, type SnapshotWork } from './snapshot-operation.ts';
 import { checkSavedData } from './snapshot-restore.ts';
-import { type Copying, saveSnapshot } from './snapshot-save.ts';
+import { beginSave, type PreparedSave, prepareSave } from './snapshot-save.ts';
 import { runSnapshotCommand } from './snapshot.ts';
 
 /** After a crash, the next copy replaces this incomplete snapshot and continues the nodes, as a repeated save does. */
@@ -34,47 +36,44 @@ export interface FreezeRequest extends RunOptions, Pick<Freezing, 'contents' | '
 }
 
 /** Puts the files of the frozen lab into `directory`, which the caller deletes. The nodes do not change. */
-export async function freezeLab(labPorts: EnginePorts, request: FreezeRequest): Promise<Result<FrozenLab>> {
-  const ports = withoutResults(labPorts);
-  const { command, contents, directory } = request;
-  const name = request.snapshot ?? temporarySnapshot;
-  const work: { frozen?: FrozenLab } = {};
-  const copying: Copying = {
+export function freezeLab(ports: EnginePorts, request: FreezeRequest): Promise<Result<FrozenLab>> {
+  return request.snapshot === null ? freezeCurrent(ports, request) : freezeSnapshot(ports, request, request.snapshot);
+}
+
+/** Saves a snapshot, freezes it and deletes it, in one operation. The snapshot never becomes complete. */
+function freezeCurrent(ports: EnginePorts, request: FreezeRequest): Promise<Result<FrozenLab>> {
+  const { command, contents, signal } = request;
+  const name = temporarySnapshot;
+  const save = { ...request, name, diskOnly: contents === 'disks' };
+  return runSnapshotCommand<AuthorizedSave, PreparedSave, FrozenLab>(ports, {
     command,
-    async prepare({ state }, grants) {
-      const unfinished = grants.find(({ record }) => state.lab?.applied[record.name] === undefined)?.record.name;
-      if (unfinished !== undefined)
-        return fail(failure('change_unfinished', { node: unfinished, change: 'start', next: ['up', unfinished] }));
-      await storeMissingBaseImages(ports, state);
-      const loginKey = await ports.guest.loginKey();
-      return loginKey.ok ? ok({ contents, directory, loginKey: loginKey.value }) : loginKey;
+    lock: { command, signal, whenFull: 'delete_old_versions' },
+    review: (state) => authorizeSave(state, save, command),
+    discards: () => [],
+    // The copy of a node whose memory cannot be saved boots.
+    prepare: (authorized) => prepareSave(ports, save.diskOnly ? 'none' : 'savable', authorized),
+    prompt: null,
+    async execute(prepared, session) {
+      const { grants } = prepared;
+      return executeFreeze(ports, session, request, {
+        ...(await beginSave(ports, session.state, save, prepared)),
+        name,
+        grants,
+        later: [
+          { actions: snapshotActions('freeze_node', grants) },
+          { actions: snapshotActions('delete_saved_vm', grants) },
+        ],
+        onClose: (state, outcome) => (outcome === 'unfinished' ? state : setSnapshot(state, name, null)),
+      });
     },
-    onFrozen(state, freezing, grants) {
-      const snapshot = findLabSnapshot(state, name);
-      if (snapshot === undefined) throw new Error(`snapshot ${name} vanished under the lock`);
-      const uuids = grants.map(({ record }) => record.uuid);
-      work.frozen = describeFrozenLab({ ...freezing, state, snapshot, sha256: ports.identifiers.sha256 }, uuids);
-    },
-  };
-  const report =
-    request.snapshot === null
-      ? await saveSnapshot(ports, { ...request, name, diskOnly: contents === 'disks', copying })
-      : await freezeSnapshot(ports, { ...request, name }, copying);
-  const complete = requireComplete(command, report);
-  if (!complete.ok) return complete;
-  if (work.frozen === undefined) throw new Error('a complete operation froze nothing');
-  return ok(work.frozen);
+  });
 }
 
 type Authorization = AuthorizedSnapshot<SnapshotGrant>;
 
-function freezeSnapshot(
-  ports: EnginePorts,
-  request: FreezeRequest & { readonly name: string },
-  copying: Copying,
-): Promise<Result<OperationReport>> {
-  const { command, name, scope, signal } = request;
-  return runSnapshotCommand<Authorization, Authorization>(ports, {
+function freezeSnapshot(ports: EnginePorts, request: FreezeRequest, name: string): Promise<Result<FrozenLab>> {
+  const { command, scope, signal } = request;
+  return runSnapshotCommand<Authorization, Authorization, FrozenLab>(ports, {
     command,
     lock: { command, signal, whenFull: 'delete_old_versions' },
     review: (state) => authorizeFreeze(state, name, scope),
@@ -89,25 +88,50 @@ function freezeSnapshot(
       return problems.length > 0 ? fail(...problems) : ok({ snapshot, grants });
     },
     prompt: null,
-    async execute({ grants }, session) {
-      const freezing = await copying.prepare(session, grants);
-      if (!freezing.ok) return markNothingChanged(freezing);
-      const onClose = (state: LabState, outcome: string): LabState => {
-        if (outcome === 'complete') copying.onFrozen(state, freezing.value, grants);
-        return state;
-      };
-      const header = { command, scope: grants.map(({ record }) => record.name) };
-      const phases = [{ actions: snapshotActions('freeze_node', grants) }];
-      const inputs = { freezing: freezing.value };
-      return executeSnapshotWork(ports, session, { header, phases, inputs, onClose, reportedAction: 'saved' }, request);
-    },
+    execute: ({ grants }, session) =>
+      executeFreeze(ports, session, request, {
+        name,
+        grants,
+        phases: [{ actions: snapshotActions('freeze_node', grants) }],
+      }),
   });
 }
 
-/** For an operation that is only a part of its command, and so must not announce that a node is finished. */
-export function withoutResults(ports: EnginePorts): EnginePorts {
-  const emit: EventSink['emit'] = (event) => {
-    if (event.kind !== 'node_finished' || event.result === 'error') ports.events.emit(event);
-  };
-  return { ...ports, events: { emit } };
+interface FreezeWork extends Omit<SnapshotWork, 'header' | 'reportedAction'> {
+  /** The snapshot that is frozen. */
+  readonly name: string;
+  readonly grants: readonly SnapshotGrant[];
+}
+
+async function executeFreeze(
+  ports: EnginePorts,
+  session: StateSession,
+  request: FreezeRequest,
+  { name, grants, ...steps }: FreezeWork,
+): Promise<Result<FrozenLab>> {
+  const scope = grants.map(({ record }) => record.name);
+  const freezing = await prepareFreezing(ports, session.state, request, scope);
+  if (!freezing.ok) return markNothingChanged(freezing);
+  const header = { command: request.command, scope };
+  const work: SnapshotWork = { ...steps, header, inputs: { freezing: freezing.value }, reportedAction: 'saved' };
+  const done = await completeSnapshotWork(ports, session, work, request);
+  if (!done.ok) return done;
+  const state = done.value.stateAfterSteps;
+  const snapshot = findLabSnapshot(state, name);
+  if (snapshot === undefined) throw new Error(`snapshot ${name} vanished under the lock`);
+  const uuids = grants.map(({ record }) => record.uuid);
+  return ok(describeFrozenLab({ ...freezing.value, state, snapshot, sha256: ports.identifiers.sha256 }, uuids));
+}
+
+async function prepareFreezing(
+  ports: EnginePorts,
+  state: LabState,
+  { contents, directory }: FreezeRequest,
+  scope: readonly NodeName[],
+): Promise<Result<Freezing>> {
+  const node = scope.find((name) => state.lab?.applied[name] === undefined);
+  if (node !== undefined) return fail(failure('change_unfinished', { node, change: 'start', next: ['up', node] }));
+  await storeMissingBaseImages(ports, state);
+  const loginKey = await ports.guest.loginKey();
+  return loginKey.ok ? ok({ contents, directory, loginKey: loginKey.value }) : loginKey;
 }

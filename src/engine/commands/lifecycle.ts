@@ -23,7 +23,7 @@ import { checkMemorySavable } from '../preflight/saved-vm.ts';
 import { requireUnchanged } from '../runtime/confirmation.ts';
 import { requestedOptions } from '../runtime/context.ts';
 import type { NodeRun } from '../runtime/effects.ts';
-import type { StateSession } from '../runtime/lock.ts';
+import type { StateSession } from '../runtime/state-session.ts';
 import { type Mutation, runMutation, verifyState } from '../runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../runtime/ports.ts';
 import { tryEmergencyStop } from './emergency-stop.ts';

@@ -14,7 +14,8 @@ import {
 } from '../../core/state/network-faults.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { labTransport, switchMembers } from '../inspect/network.ts';
-import { type LockRequest, type StateSession, withLock } from '../runtime/lock.ts';
+import { type LockRequest, withLock } from '../runtime/lock.ts';
+import type { StateSession } from '../runtime/state-session.ts';
 import { verifyState } from '../runtime/mutation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 

@@ -4,8 +4,13 @@ import type { Authorized, Action } from '../../core/plan/actions.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
 import type { LabState, Operation } from '../../core/state/model.ts';
 import { createSteps } from '../../core/state/operations.ts';
-import type { StateSession } from '../runtime/lock.ts';
-import { executeOperation, type OperationPlan, type OperationOutcome } from '../runtime/operation.ts';
+import type { StateSession } from '../runtime/state-session.ts';
+import {
+  executeOperation,
+  type FinishedOperation,
+  type OperationPlan,
+  type OperationOutcome,
+} from '../runtime/operation.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { announceFailures, nodeReport, operationReport } from '../runtime/report.ts';
 import { type Phase, hasNoneStopped, type Progress, tasksOf, stepsOf } from '../runtime/scheduler.ts';
@@ -18,13 +23,13 @@ export interface SnapshotPhase {
   readonly together?: boolean;
 }
 
-interface SnapshotWork extends Pick<OperationPlan, 'header' | 'inputs' | 'onOpen' | 'additions'> {
+export interface SnapshotWork extends Pick<OperationPlan, 'header' | 'inputs' | 'onOpen' | 'additions'> {
   /** A failure or an interrupt skips the later phases on every node. */
   readonly phases: readonly SnapshotPhase[];
   /** Follows `phases`, even after a failure or an interrupt. */
   readonly always?: SnapshotPhase;
   /** Like `phases`, but after `always`. */
-  readonly later?: readonly SnapshotPhase[] | undefined;
+  readonly later?: readonly SnapshotPhase[];
   /** Phases that are added if the operation does not complete. Each runs even if an earlier phase fails. */
   readonly rollback?: readonly SnapshotPhase[];
   readonly onClose?: (state: LabState, outcome: Outcome) => LabState;
@@ -38,6 +43,33 @@ export async function executeSnapshotWork(
   work: SnapshotWork,
   options: RunOptions,
 ): Promise<Result<OperationReport>> {
+  const done = await execute(ports, session, { ...work, finishesNodes: true }, options);
+  return done.ok ? ok(done.value.report) : done;
+}
+
+interface FinishedWork extends Pick<FinishedOperation, 'stateAfterSteps'> {
+  readonly report: OperationReport;
+}
+
+/** For work that is only a part of its command: it announces no node as finished, and fails unless it completes. */
+export async function completeSnapshotWork(
+  ports: EnginePorts,
+  session: StateSession,
+  work: SnapshotWork,
+  options: RunOptions,
+): Promise<Result<FinishedWork>> {
+  const done = await execute(ports, session, { ...work, finishesNodes: false }, options);
+  if (!done.ok) return done;
+  const complete = requireComplete(work.header.command, ok(done.value.report));
+  return complete.ok ? done : complete;
+}
+
+async function execute(
+  ports: EnginePorts,
+  session: StateSession,
+  work: SnapshotWork & { readonly finishesNodes: boolean },
+  options: RunOptions,
+): Promise<Result<FinishedWork>> {
   const { phases, always = { actions: [] }, later = [], rollback = [] } = work;
   const everyNode = [...new Set(phases.flatMap(({ actions }) => actions.map(({ node }) => node)))];
   const rollbackPhases = rollback.map(
@@ -63,24 +95,24 @@ export async function executeSnapshotWork(
       ...rollbackPhases,
     ],
     onEnd: (runs) => {
-      announce(ports, runs);
+      announce(ports, runs, work.finishesNodes && hasNoneStopped({ runs }));
     },
     onClose: (state, runs) => work.onClose?.(state, outcomeOf(state.operation, runs)) ?? state,
   };
   const result = await executeOperation(ports, session, plan, options);
   if (!result.ok) return result;
-  return ok(snapshotReport(session.state, work, result.value, outcomeOf(result.value.operation, result.value.runs)));
+  const { operation, runs, stateAfterSteps } = result.value;
+  return ok({ report: snapshotReport(session.state, work, result.value, outcomeOf(operation, runs)), stateAfterSteps });
 }
 
 function toPhase({ actions, together = false }: SnapshotPhase, part: 'undo' | null): Phase {
   return { tasks: tasksOf(createSteps(actions, { part })), together };
 }
 
-function announce(ports: EnginePorts, runs: Progress['runs']): void {
-  const isComplete = hasNoneStopped({ runs });
+function announce(ports: EnginePorts, runs: Progress['runs'], isFinished: boolean): void {
   for (const [node, { failures }] of runs) {
     announceFailures(ports, node, failures);
-    if (isComplete) ports.events.emit({ kind: 'node_finished', node, result: 'done', detail: null });
+    if (isFinished) ports.events.emit({ kind: 'node_finished', node, result: 'done', detail: null });
   }
 }
 

@@ -21,7 +21,7 @@ import { withSuspension } from '../../core/state/suspension.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { type HostAssessment, type HostNeed, assessHost } from '../assess/host.ts';
 import { checkNodeFiles } from '../preflight/storage.ts';
-import type { StateSession, Transition } from '../runtime/lock.ts';
+import type { StateSession, Transition } from '../runtime/state-session.ts';
 import type { Mutation } from '../runtime/mutation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { storeBaseImages } from '../steps/base-images.ts';

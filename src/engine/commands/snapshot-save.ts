@@ -1,7 +1,5 @@
 // `snapshot save`: pauses the selected nodes, saves each of them, and continues them.
-import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { MutatingCommand } from '../../core/plan/actions.ts';
 import {
   type AuthorizedSave,
   authorizeSave,
@@ -19,12 +17,10 @@ import { findLabSnapshot, newSavedNode, setSnapshot, updateSnapshot } from '../.
 import { requireNoDiskLoss } from '../inspect/disks.ts';
 import { checkMemorySavable, findMemoryBlockers } from '../preflight/saved-vm.ts';
 import { checkNodeFiles } from '../preflight/storage.ts';
-import type { Freezing } from '../runtime/context.ts';
-import type { StateSession } from '../runtime/lock.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { inspectDisks } from '../steps/disks.ts';
 import { flushGuest } from '../steps/saved-vm.ts';
-import { executeSnapshotWork } from './snapshot-operation.ts';
+import { executeSnapshotWork, type SnapshotWork } from './snapshot-operation.ts';
 import { findPaused, observeVms, runSnapshotCommand } from './snapshot.ts';
 
 /** Covers the snapshot's tables, and the clusters that the guest copies as soon as it writes again. */
@@ -35,19 +31,9 @@ export interface SaveSnapshotRequest extends RunOptions {
   /** Null selects every node. */
   readonly scope: readonly string[] | null;
   readonly diskOnly: boolean;
-  /** Makes the snapshot temporary: it is frozen and then deleted, and never becomes complete. */
-  readonly copying?: Copying;
 }
 
-export interface Copying {
-  readonly command: MutatingCommand;
-  /** Runs under the lock, before any node is paused. */
-  readonly prepare: (session: StateSession, grants: readonly SnapshotGrant[]) => Promise<Result<Freezing>>;
-  /** Receives the state that still lists the snapshot, after every step has completed. */
-  readonly onFrozen: (state: LabState, freezing: Freezing, grants: readonly SnapshotGrant[]) => void;
-}
-
-interface PreparedSave extends Omit<AuthorizedSave, 'replaced'> {
+export interface PreparedSave extends Omit<AuthorizedSave, 'replaced'> {
   readonly nodes: readonly SavedNode[];
   /** The selected nodes that have a VM process. */
   readonly running: readonly SnapshotGrant[];
@@ -59,22 +45,24 @@ interface PreparedSave extends Omit<AuthorizedSave, 'replaced'> {
 
 /** Saves the nodes at one instant. After a failure or an interrupt, the nodes continue and the partial data is deleted. */
 export function saveSnapshot(ports: EnginePorts, request: SaveSnapshotRequest): Promise<Result<OperationReport>> {
-  const command = request.copying?.command ?? 'snapshot save';
+  const command = 'snapshot save';
   return runSnapshotCommand<AuthorizedSave, PreparedSave>(ports, {
     command,
     // The steps that continue the nodes must be able to commit after the save has filled the disk.
     lock: { command, signal: request.signal, whenFull: 'delete_old_versions' },
     review: (state) => authorizeSave(state, request, command),
     discards: () => [],
-    prepare: (authorized) => prepare(ports, request, authorized),
+    prepare: (authorized) => prepareSave(ports, request.diskOnly ? 'none' : 'all', authorized),
     prompt: null,
-    execute: (prepared, session) => execute(ports, session, request, prepared),
+    execute: async (prepared, session) =>
+      executeSnapshotWork(ports, session, await beginSave(ports, session.state, request, prepared), request),
   });
 }
 
-async function prepare(
+/** `memory` selects the running nodes whose memory is saved. `all` fails if that is impossible for any of them. */
+export async function prepareSave(
   ports: EnginePorts,
-  { diskOnly, copying }: SaveSnapshotRequest,
+  memory: 'all' | 'savable' | 'none',
   { grants, leftovers, replaced }: AuthorizedSave,
 ): Promise<Result<PreparedSave>> {
   const affected = [...grants, ...leftovers];
@@ -91,9 +79,8 @@ async function prepare(
   const failures = inspected.flatMap((each) => (each.ok ? [] : each.failures));
   if (failures.length > 0) return fail(...failures);
   const nodes = inspected.flatMap((each) => (each.ok ? [each.value] : []));
-  // A snapshot refuses a node whose memory cannot be saved. A copy of such a node boots.
-  const candidates = diskOnly ? [] : running;
-  const withMemory = copying === undefined ? candidates : await selectSavable(ports, candidates);
+  const candidates = memory === 'none' ? [] : running;
+  const withMemory = memory === 'savable' ? await selectSavable(ports, candidates) : candidates;
   const savable =
     withMemory.length === 0
       ? await checkDiskSpace(ports, nodes)
@@ -149,20 +136,19 @@ async function checkDiskSpace({ resources, layout }: EnginePorts, nodes: readonl
     : ok(undefined);
 }
 
-async function execute(
+/** Has the guests write their caches to disk, and returns the work that saves them. The caller must hold the lock. */
+export async function beginSave(
   ports: EnginePorts,
-  session: StateSession,
-  { name, scope: requested, diskOnly, copying, signal, parallel }: SaveSnapshotRequest,
+  current: LabState,
+  { name, scope: requested, diskOnly, signal }: SaveSnapshotRequest,
   { grants, leftovers, nodes, running, withMemory, paused }: PreparedSave,
-): Promise<Result<OperationReport>> {
-  const freezing = await copying?.prepare(session, grants);
-  if (freezing?.ok === false) return markNothingChanged(freezing);
+): Promise<SnapshotWork> {
   // `disk restore` and `disk export` read the saved disks without the memory that caches recent writes.
   const toFlush = running.filter((grant) => !paused.includes(grant));
   await Promise.all(toFlush.map(({ record }) => flushGuest(ports, record, signal)));
   const scope = nodes.map((node) => node.name);
   // Unselected nodes from an interrupted save stay listed until the end, so that a crash cannot orphan their data.
-  const earlier = findLabSnapshot(session.state, name)?.nodes.filter((node) => !scope.includes(node.name)) ?? [];
+  const earlier = findLabSnapshot(current, name)?.nodes.filter((node) => !scope.includes(node.name)) ?? [];
   const incompleteSnapshot = { name, createdAt: ports.clock.now(), complete: false, nodes: [...nodes, ...earlier] };
   const markComplete = (snapshot: LabSnapshot): LabSnapshot => ({
     ...snapshot,
@@ -180,32 +166,21 @@ async function execute(
     options: diskOnly ? ['--disk-only'] : [],
     snapshot: name,
   };
-  return executeSnapshotWork(
-    ports,
-    session,
-    {
-      header: copying === undefined ? { command: 'snapshot save', asked, scope } : { command: copying.command, scope },
-      ...(freezing && { inputs: { freezing: freezing.value } }),
-      phases: [
-        { actions: snapshotActions('delete_saved_vm', leftovers) },
-        { actions: snapshotActions('pause_vm', running), together: true },
-        { actions: grants.flatMap(save) },
-      ],
-      always: continueAll,
-      later:
-        copying &&
-        (['freeze_node', 'delete_saved_vm'] as const).map((kind) => ({ actions: snapshotActions(kind, grants) })),
-      // On a full disk, a guest can stall again until the partial data is deleted.
-      rollback: [{ actions: snapshotActions('delete_saved_vm', [...grants, ...leftovers]) }, continueAll],
-      onOpen: (state) => setSnapshot(state, name, incompleteSnapshot),
-      onClose: (state, outcome) => {
-        if (outcome === 'unfinished') return state;
-        if (outcome === 'complete' && freezing !== undefined) copying?.onFrozen(state, freezing.value, grants);
-        const isKept = outcome === 'complete' && copying === undefined;
-        return isKept ? updateSnapshot(state, name, markComplete) : setSnapshot(state, name, null);
-      },
-      reportedAction: 'saved',
+  return {
+    header: { command: 'snapshot save', asked, scope },
+    phases: [
+      { actions: snapshotActions('delete_saved_vm', leftovers) },
+      { actions: snapshotActions('pause_vm', running), together: true },
+      { actions: grants.flatMap(save) },
+    ],
+    always: continueAll,
+    // On a full disk, a guest can stall again until the partial data is deleted.
+    rollback: [{ actions: snapshotActions('delete_saved_vm', [...grants, ...leftovers]) }, continueAll],
+    onOpen: (state) => setSnapshot(state, name, incompleteSnapshot),
+    onClose: (state, outcome) => {
+      if (outcome === 'unfinished') return state;
+      return outcome === 'complete' ? updateSnapshot(state, name, markComplete) : setSnapshot(state, name, null);
     },
-    { signal, parallel },
-  );
+    reportedAction: 'saved',
+  };
 }

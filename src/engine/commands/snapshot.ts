@@ -87,12 +87,12 @@ export function deleteSnapshot(ports: EnginePorts, request: SnapshotRequest): Pr
   });
 }
 
-export async function runSnapshotCommand<Reviewed, Prepared>(
+export async function runSnapshotCommand<Reviewed, Prepared, Value = OperationReport>(
   ports: EnginePorts,
-  mutation: Mutation<Reviewed, Prepared>,
-): Promise<Result<OperationReport>> {
+  mutation: Mutation<Reviewed, Prepared, LabState, Value>,
+): Promise<Result<Value>> {
   const state = await requireState(ports, mutation.command);
-  return state.ok ? runMutation<Reviewed, Prepared, LabState>(ports, state.value, mutation) : state;
+  return state.ok ? runMutation<Reviewed, Prepared, LabState, Value>(ports, state.value, mutation) : state;
 }
 
 /** The confirmation holds only while the snapshot and its description are unchanged. */

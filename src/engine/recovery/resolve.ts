@@ -27,7 +27,7 @@ import type { Clock, Processes } from '../../ports/host.ts';
 import type { FileProbeResult, Layout, NodeFiles, StateStore } from '../../ports/state.ts';
 import { observeWithRetry } from '../inspect/vms.ts';
 import { vmTarget } from '../runtime/context.ts';
-import type { StateSession } from '../runtime/lock.ts';
+import type { StateSession } from '../runtime/state-session.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 const maxAttempts = 3;

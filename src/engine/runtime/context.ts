@@ -18,7 +18,7 @@ import { findInstance } from '../../core/state/queries.ts';
 import type { HostFeatures, PrivateTransport, VmTarget, Together } from '../../ports/backend.ts';
 import type { Guest, GuestTarget, OnReadyScript } from '../../ports/guest.ts';
 import type { Layout } from '../../ports/state.ts';
-import type { StateSession } from './lock.ts';
+import type { StateSession } from './state-session.ts';
 import type { EnginePorts, PlannedRequest, StateRequest } from './ports.ts';
 import type { StepUpdate, RecordUpdate } from './step-runner.ts';
 

@@ -18,11 +18,12 @@ import {
 } from '../inspect/orphans.ts';
 import { isUndecided, describeVerdict, resolveInterrupted, type ResolvePorts } from '../recovery/resolve.ts';
 import { requireConfirmation, requireUnchanged } from './confirmation.ts';
-import { type LockRequest, type StateSession, withLock } from './lock.ts';
+import { type LockRequest, withLock } from './lock.ts';
+import type { StateSession } from './state-session.ts';
 import type { EnginePorts } from './ports.ts';
 
 /** The command-specific stages of `runMutation`. `State` includes null if the command can create the lab. */
-export interface Mutation<Reviewed, Prepared, State = LabState> {
+export interface Mutation<Reviewed, Prepared, State = LabState, Value = OperationReport> {
   readonly command: MutatingCommand;
   readonly lock: LockRequest;
   /** Authorizes the command. Read-only. `confirmedHash` is null until the user has confirmed the change. */
@@ -34,13 +35,13 @@ export interface Mutation<Reviewed, Prepared, State = LabState> {
   readonly discards: (reviewed: Reviewed) => readonly Uuid[];
   /** Checks the VMs and the host. Does not change the lab. */
   readonly prepare: (reviewed: Reviewed, lock: { readonly isHeld: boolean }) => Promise<Result<Prepared>>;
-  /** Returns the final report if no operation is needed, otherwise null. */
-  readonly finishIfNoop?: (prepared: Prepared, state: LabState) => Promise<OperationReport | null>;
+  /** Returns the result if no operation is needed, otherwise null. */
+  readonly finishIfNoop?: (prepared: Prepared, state: LabState) => Promise<Value | null>;
   /** Null if the command never prompts or was given `--yes`. */
   readonly prompt: Prompt<Reviewed> | null;
   /** Slow work that should not block other commands. Returns null if `prepare` must run again. */
   readonly beforeLock?: (prepared: Prepared) => Promise<Result<Prepared | null>>;
-  readonly execute: (prepared: Prepared, session: StateSession) => Promise<Result<OperationReport>>;
+  readonly execute: (prepared: Prepared, session: StateSession) => Promise<Result<Value>>;
 }
 
 interface Prompt<Reviewed> {
@@ -53,14 +54,15 @@ interface Prompt<Reviewed> {
 /**
  * Runs a command that changes the lab: review, prepare, confirm, lock, recover, recheck, execute.
  * A command that is refused or declined before it takes the lock writes no state.
+ * To run several mutations under one lock, use `holdLock`.
  */
-export async function runMutation<Reviewed, Prepared, State extends LabState | null>(
+export async function runMutation<Reviewed, Prepared, State extends LabState | null, Value = OperationReport>(
   ports: EnginePorts,
   state: State,
-  mutation: Mutation<Reviewed, Prepared, State>,
-): Promise<Result<OperationReport>> {
+  mutation: Mutation<Reviewed, Prepared, State, Value>,
+): Promise<Result<Value>> {
   const { prompt } = mutation;
-  const lockAndRun = (reusable: Prepared | null, confirmedHash: string | null): Promise<Result<OperationReport>> =>
+  const lockAndRun = (reusable: Prepared | null, confirmedHash: string | null): Promise<Result<Value>> =>
     withLock(ports, mutation.lock, async (session) => {
       const recovered = await recoverInterrupted(ports, session, mutation.command);
       if (!recovered.ok) return markNothingChanged(recovered);
@@ -83,8 +85,8 @@ export async function runMutation<Reviewed, Prepared, State extends LabState | n
       : markNothingChanged(prepared);
   }
   if (state !== null && prepared.value !== null) {
-    const report = await mutation.finishIfNoop?.(prepared.value, state);
-    if (report) return ok(report);
+    const value = (await mutation.finishIfNoop?.(prepared.value, state)) ?? null;
+    if (value !== null) return ok(value);
   }
   const question = await prompt?.question(reviewed.value);
   const confirmed = question ? await requireConfirmation(ports, question) : ok(undefined);
@@ -96,9 +98,9 @@ export async function runMutation<Reviewed, Prepared, State extends LabState | n
   return prompt === null ? lockAndRun(reusable.value, null) : lockAndRun(null, prompt.fingerprint(reviewed.value).hash);
 }
 
-async function review<Reviewed, Prepared, State extends LabState | null>(
+async function review<Reviewed, Prepared, State extends LabState | null, Value>(
   { discardGuard }: EnginePorts,
-  mutation: Mutation<Reviewed, Prepared, State>,
+  mutation: Mutation<Reviewed, Prepared, State, Value>,
   state: State | LabState,
   confirmedHash: string | null,
 ): Promise<Result<Reviewed>> {
@@ -109,12 +111,12 @@ async function review<Reviewed, Prepared, State extends LabState | null>(
   return allowed.ok ? reviewed : allowed;
 }
 
-async function recheckAndExecute<Reviewed, Prepared, State extends LabState | null>(
+async function recheckAndExecute<Reviewed, Prepared, State extends LabState | null, Value>(
   ports: EnginePorts,
-  mutation: Mutation<Reviewed, Prepared, State>,
+  mutation: Mutation<Reviewed, Prepared, State, Value>,
   session: StateSession,
   confirmedHash: string | null,
-): Promise<Result<OperationReport>> {
+): Promise<Result<Value>> {
   const reviewed = await review(ports, mutation, session.state, confirmedHash);
   if (!reviewed.ok) return markNothingChanged(reviewed);
   if (mutation.prompt !== null) {
@@ -123,8 +125,8 @@ async function recheckAndExecute<Reviewed, Prepared, State extends LabState | nu
   }
   const prepared = await mutation.prepare(reviewed.value, { isHeld: true });
   if (!prepared.ok) return markNothingChanged(prepared);
-  const report = await mutation.finishIfNoop?.(prepared.value, session.state);
-  return report ? ok(report) : mutation.execute(prepared.value, session);
+  const value = (await mutation.finishIfNoop?.(prepared.value, session.state)) ?? null;
+  return value === null ? mutation.execute(prepared.value, session) : ok(value);
 }
 
 /** Taking the lock is exactly one commit. Versions start again after a purge, so the lab ID is compared too. */

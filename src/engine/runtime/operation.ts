@@ -15,7 +15,7 @@ import { labSnapshots, restorableNodes } from '../../core/state/snapshots.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { StepInputs } from './context.ts';
 import type { NodeStep, NodeRun } from './effects.ts';
-import type { Transition, StateSession } from './lock.ts';
+import type { Transition, StateSession } from './state-session.ts';
 import { defaultParallel } from './parallel.ts';
 import type { EnginePorts, RunOptions } from './ports.ts';
 import { runSchedule, type Phase, stepsOf } from './scheduler.ts';
@@ -45,6 +45,11 @@ export interface OperationOutcome {
   readonly runs: ReadonlyMap<NodeName, NodeRun>;
 }
 
+export interface FinishedOperation extends OperationOutcome {
+  /** The state after the last step, without the change of `onClose`. */
+  readonly stateAfterSteps: LabState;
+}
+
 /**
  * Opens the operation, runs its steps and closes it. After a crash, the open operation tells recovery how far each
  * step got. Step failures are returned in `runs`. The call itself fails only if the state cannot be written or if a
@@ -55,7 +60,7 @@ export async function executeOperation(
   session: StateSession,
   plan: OperationPlan,
   { parallel, signal }: RunOptions,
-): Promise<Result<OperationOutcome>> {
+): Promise<Result<FinishedOperation>> {
   const { header, phases, inputs = {}, savedManifest = null } = plan;
   const before = session.state;
   const operation = newOperation({
@@ -92,7 +97,7 @@ export async function executeOperation(
     signal,
   });
   plan.onEnd?.(runs);
-  const finished = await close(ports, session, plan, { operation, runs });
+  const finished = await close(ports, session, plan, { operation, runs, stateAfterSteps: session.state });
   warnAboutLostSnapshots(ports, before, session.state);
   return finished;
 }
@@ -129,8 +134,8 @@ async function close(
   ports: EnginePorts,
   session: StateSession,
   { onClose }: OperationPlan,
-  { operation, runs }: OperationOutcome,
-): Promise<Result<OperationOutcome>> {
+  { operation, runs, stateAfterSteps }: FinishedOperation,
+): Promise<Result<FinishedOperation>> {
   const at = ports.clock.now();
   const current = session.state.operation ?? operation;
   const status = operationResult(current, { cancelled: [...runs.values()].some((run) => run.interrupted) });
@@ -147,7 +152,7 @@ async function close(
   ]);
   if (!ended.ok) return ended;
   ports.events.emit({ kind: 'operation_closed', operationId: current.id, status });
-  return released.ok ? ok({ operation: closed, runs }) : released;
+  return released.ok ? ok({ operation: closed, runs, stateAfterSteps }) : released;
 }
 
 /** A lost lock needs no warning, because the next commit reports it. */

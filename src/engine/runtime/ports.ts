@@ -15,6 +15,7 @@ import type { OtherLabs } from '../../ports/labs.ts';
 import type { StepHost } from '../../ports/provision.ts';
 import type { LabDirectory, Layout, NodeFiles, StateStore, LockQueue } from '../../ports/state.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
+import type { StateSession } from './state-session.ts';
 
 /** All of the engine's dependencies. The CLI builds them once per command. */
 export interface EnginePorts {
@@ -39,6 +40,8 @@ export interface EnginePorts {
   readonly templates: TemplateStore;
   readonly events: EventSink;
   readonly approver: Approver;
+  /** Set by `holdLock`. Commands then run under that lock, and leave it held. */
+  readonly heldLock?: StateSession;
   /** Fails if the caller may not discard the data of these instances and disks, because it is another project's. */
   readonly discardGuard: (state: LabState | null, discarded: readonly Uuid[]) => Promise<Result<void>>;
 }

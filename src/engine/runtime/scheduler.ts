@@ -7,7 +7,7 @@ import { warning } from '../../core/warnings/catalog.ts';
 import { type Together, immediately } from '../../ports/backend.ts';
 import type { StepInputs, NodeContext } from './context.ts';
 import { executeSteps, type NodeStep, type NodeRun } from './effects.ts';
-import type { StateSession } from './lock.ts';
+import type { StateSession } from './state-session.ts';
 import { runInParallel } from './parallel.ts';
 import type { EnginePorts } from './ports.ts';
 

@@ -6,7 +6,7 @@ import type { Resource } from '../../core/state/resources.ts';
 import type { StepError, StepState } from '../../core/state/step-status.ts';
 import { completeStep, failStep, deferStep, recordOutputs, startStep, toStepError } from '../../core/state/steps.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import type { StateSession, Transition } from './lock.ts';
+import type { StateSession, Transition } from './state-session.ts';
 
 /** State changes that an effect produces. */
 export interface StepUpdate {

@@ -15,7 +15,7 @@ import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import { freeHostPort } from '../assess/host-ports.ts';
 import { workingForwards } from '../inspect/forwards.ts';
 import { getNodeRecord, type NodeContext } from '../runtime/context.ts';
-import type { StateSession } from '../runtime/lock.ts';
+import type { StateSession } from '../runtime/state-session.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
 
 /** The ports that a command has chosen. Those of a new node reach the state only after its launch. */

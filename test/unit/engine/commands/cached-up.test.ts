@@ -88,6 +88,17 @@ test('memory that one node cannot load replaces all nodes and the template', asy
   expect(it.store.history.at(-1)?.retained).toEqual([]);
 });
 
+test('no command can take the lock between the check of an unusable copy and its deletion', async () => {
+  const it = await labWithTemplate(manifest);
+  it.host.failing.set('load db-1', [failure('saved_memory_unusable', { node: 'db-1', problem: 'x' })]);
+  valueOf(await cachedUp(it.ports, manifest));
+  const { history } = it.store;
+  const deletion = history.findIndex(({ operation }) => operation?.command === 'destroy');
+  const start = history.slice(0, deletion).findLast(({ operation }) => operation !== null);
+  expect(history[deletion].fence).toMatchObject({ epoch: start.fence.epoch + 1, owner: { command: 'up' } });
+  expect(history.at(-1).fence.owner).toBeNull();
+});
+
 test('a prune at any point of a hit still gives a provisioned lab', async () => {
   const results = new Set();
   for (let point = 1, isReached = true; isReached; point += 1) {

@@ -3,7 +3,7 @@ import { failure } from '../../../../src/core/errors/result.ts';
 import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import { emptyState, type LabState } from '../../../../src/core/state/model.ts';
 import { acquireFence } from '../../../../src/core/state/operations.ts';
-import { createStateSession } from '../../../../src/engine/runtime/lock.ts';
+import { createStateSession } from '../../../../src/engine/runtime/state-session.ts';
 import { fakeIdentity } from '../../../fakes/fake-processes.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';

@@ -5,7 +5,7 @@ import type { ActionKind, ActionOf, Authorized } from '../../../../src/core/plan
 import type { FailedCommand, LabState } from '../../../../src/core/state/model.ts';
 import type { Step } from '../../../../src/core/state/permits.ts';
 import { allResources, type Resource } from '../../../../src/core/state/resources.ts';
-import { createStateSession } from '../../../../src/engine/runtime/lock.ts';
+import { createStateSession } from '../../../../src/engine/runtime/state-session.ts';
 import { runStep } from '../../../../src/engine/runtime/step-runner.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
