@@ -328,12 +328,15 @@ export interface DiskImport {
   readonly signal: AbortSignal;
 }
 
-export interface ExportRequest {
+export interface DiskSource {
   readonly file: string;
-  /** Replaces the backing file that the image names, with a file of the same content. */
-  readonly base?: string | undefined;
-  /** Null exports the current contents. */
+  /** A directory that is searched first for the image's backing file. */
+  readonly bases?: string;
+  /** Null selects the current contents. */
   readonly snapshot: string | null;
+}
+
+export interface ExportRequest extends DiskSource {
   readonly format: 'qcow2' | 'raw';
   /** The absolute destination path. */
   readonly to: string;
@@ -458,8 +461,6 @@ export interface FreezeRequest extends SavedFiles {
   readonly sizesBytes: readonly number[];
   /** The base image. The root layer holds only the differences from it, and names it without a directory. */
   readonly base: string;
-  /** The file below the root disk: `base`, or the layer of a node that is itself a copy. */
-  readonly rootBacking: string;
   readonly signal: AbortSignal;
 }
 

@@ -11,6 +11,7 @@ import { findTool } from './capabilities.ts';
 import { errorCode, lockedImage, type QemuHost, syncPath } from './files.ts';
 import { observeVm } from './observe.ts';
 import { runQmpCommand, withVm } from './qmp.ts';
+import { readSavedDisk } from './saved-disk.ts';
 import { growImage, inspectImage, queryLiveImage, runQemuImg } from './volumes.ts';
 
 const qmpTimeoutMs = 60_000;
@@ -120,13 +121,15 @@ export async function exportImage(request: ExportRequest, host: QemuHost): Promi
   if (!created.ok) return created;
   try {
     request.onBegin();
-    const converted = await host.programs.run({
-      executable: qemuImg.value,
-      arguments: convertArgs({ ...request, file: sourceImage(request, host) }, tempFile),
-      timeoutMs: exportTimeoutMs,
-      signal: request.signal,
-      killOnParentExit: true,
-    });
+    const converted = await readSavedDisk(request, host, ({ input }) =>
+      host.programs.run({
+        executable: qemuImg.value,
+        arguments: ['convert', '-O', request.format, ...input, tempFile],
+        timeoutMs: exportTimeoutMs,
+        signal: request.signal,
+        killOnParentExit: true,
+      }),
+    );
     return converted.ok ? await publish(tempFile, request.to) : converted;
   } finally {
     await rm(tempFile, { force: true });
@@ -170,18 +173,6 @@ function isAlive(pid: number): boolean {
   } catch (error) {
     return errorCode(error) !== 'ESRCH';
   }
-}
-
-function sourceImage({ file, base }: ExportRequest, host: QemuHost): string {
-  if (base === undefined) return lockedImage(file, host);
-  const backing = { driver: 'qcow2', file: { driver: 'file', filename: base } };
-  return `json:${JSON.stringify({ file: { driver: 'file', filename: file, locking: 'on' }, backing })}`;
-}
-
-/** A snapshot is immutable, so it can be read without the image lock (`-U`). The current contents cannot. */
-function convertArgs({ file, snapshot, format }: ExportRequest, tempFile: string): readonly string[] {
-  const source = snapshot === null ? [] : ['-U', '-l', `snapshot.name=${snapshot}`];
-  return ['convert', ...source, '-f', 'qcow2', '-O', format, file, tempFile];
 }
 
 /** qemu-img keeps the mode of an existing output file. */

@@ -284,7 +284,7 @@ export async function isBlankImage(file: string): Promise<Result<boolean>> {
 }
 
 /** Reads the name from the header, which has its offset and length at bytes 8 and 16. */
-async function backingFileOf(file: string): Promise<string | null> {
+export async function backingFileOf(file: string): Promise<string | null> {
   const name = await withQcow2Tables(file, async ({ read }) => {
     const header = Buffer.from(await read(0, qcow2HeaderBytes));
     const offset = Number(header.readBigUInt64BE(8));

@@ -2,7 +2,7 @@
 import pLimit from 'p-limit';
 import { describeFailure, markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { findDataChainProblem, type ImageInfo } from '../../core/image/facts.ts';
+import { findDataChainProblem } from '../../core/image/facts.ts';
 import { attachedDisk, findDataDisk, unknownDisk } from '../../core/plan/authorize-disk.ts';
 import { sortedNodeRecords, selectNodes } from '../../core/plan/desired.ts';
 import type { DiskExportReport, DiskListReport } from '../../core/report/schemas.ts';
@@ -147,13 +147,13 @@ function findDisk(state: LabState, { node, path }: DiskExportRequest): Result<Ex
   return ok({ record, spec: { path }, diskUuid: retained.diskUuid, restoring });
 }
 
-/** Returns the disk's own name for the snapshot, and the backing file to read. */
+/** Returns the disk's own name for the snapshot, and the directory of its backing file. */
 async function checkReadable(
   ports: EnginePorts,
   state: LabState,
   disk: ExportedDisk,
   snapshot: string | null,
-): Promise<Result<Pick<ExportRequest, 'snapshot' | 'base'>>> {
+): Promise<Result<Pick<ExportRequest, 'snapshot' | 'bases'>>> {
   const { record, spec, restoring } = disk;
   if (snapshot === null) {
     if (typeof restoring === 'string') {
@@ -164,21 +164,10 @@ async function checkReadable(
   }
   const image = await inspectDiskImage(ports, disk);
   if (!image.ok) return image;
-  const base = await findLabBase(ports, image.value);
-  if (snapshot === null) return ok({ snapshot, base });
+  const bases = ports.layout.absolute(labDirectories.bases);
+  if (snapshot === null) return ok({ snapshot, bases });
   const found = findSnapshot(image.value.snapshots, snapshot, disk);
-  return found.ok ? ok({ snapshot: found.value.name, base }) : found;
-}
-
-/** Finds the lab's copy of a backing file. Until its next start, a disk can name a path from before the lab moved. */
-async function findLabBase(
-  { layout, nodeFiles }: EnginePorts,
-  { backingFile }: ImageInfo,
-): Promise<string | undefined> {
-  if (backingFile === null) return undefined;
-  const base = layout.absolute(`${labDirectories.bases}/${backingFile.replace(/^.*\//u, '')}`);
-  const missing = await nodeFiles.missing([base]);
-  return missing.ok && missing.value.length === 0 ? base : undefined;
+  return found.ok ? ok({ snapshot: found.value.name, bases }) : found;
 }
 
 /**

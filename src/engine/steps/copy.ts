@@ -11,7 +11,7 @@ import { snapshotTag, suspendTag } from '../../core/state/saved-vm.ts';
 import { findLabSnapshot } from '../../core/state/snapshots.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
 import { type Effect, getNodeRecord, type NodeContext } from '../runtime/context.ts';
-import { baseImagePath, frozenPath, rootBackingPath } from './base-images.ts';
+import { baseImagePath, frozenPath } from './base-images.ts';
 import { orDiskFull } from './disk-full.ts';
 import { savedFiles, saveNode } from './saved-vm.ts';
 
@@ -31,7 +31,6 @@ const freezeNode: Effect<'freeze_node'> = async (context, permit) => {
     ...files,
     sizesBytes: node.disks.map(({ sizeBytes }) => sizeBytes),
     base,
-    rootBacking: rootBackingPath(ports, record, record.image),
     signal,
   });
   const images = await orDiskFull(context, files.directory, result);
