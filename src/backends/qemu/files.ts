@@ -150,6 +150,12 @@ export function lockedImage(filename: string, { platform }: Pick<QemuHost, 'plat
   return `json:${JSON.stringify({ file: { driver: 'file', filename, locking: 'on' } })}`;
 }
 
+/** Names an image so that qemu-img takes its lock, and neither probes its format nor opens its backing file. */
+export function withoutBacking(filename: string, driver: 'qcow2' | 'raw'): string {
+  const file = { driver: 'file', filename, locking: 'on' };
+  return `json:${JSON.stringify({ driver, file, ...(driver === 'qcow2' && { backing: null }) })}`;
+}
+
 /** Flushes a file or directory to disk. Throws the system error. */
 export async function syncPath(path: string): Promise<void> {
   const handle = await open(path, 'r');

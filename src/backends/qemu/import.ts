@@ -7,7 +7,7 @@ import type { ImageInfo } from '../../core/image/facts.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
 import type { DiskImport } from '../../ports/backend.ts';
 import { findTool } from './capabilities.ts';
-import { errorCode, type QemuHost, syncPath } from './files.ts';
+import { errorCode, type QemuHost, syncPath, withoutBacking } from './files.ts';
 import { createPrivateFile, inspectImage, runQemuImg } from './volumes.ts';
 
 const createTimeoutMs = 30_000;
@@ -67,12 +67,6 @@ async function overwrite(request: DiskImport, { tempFile, disk }: Target, host: 
     signal,
     killOnParentExit: true,
   });
-}
-
-/** Names an image so that qemu-img takes its lock, and neither probes its format nor opens its backing file. */
-function withoutBacking(filename: string, driver: ImageInfo['format']): string {
-  const file = { driver: 'file', filename, locking: 'on' };
-  return `json:${JSON.stringify({ driver, file, ...(driver === 'qcow2' && { backing: null }) })}`;
 }
 
 async function replaceFile(tempFile: string, file: string): Promise<Result<void>> {

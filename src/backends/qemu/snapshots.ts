@@ -8,7 +8,7 @@ import { unknownVmFailure } from '../../core/recovery/evidence.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { ExportRequest, RestoredDisk, SnapshotRequest } from '../../ports/backend.ts';
 import { findTool } from './capabilities.ts';
-import { errorCode, lockedImage, type QemuHost, syncPath } from './files.ts';
+import { errorCode, type QemuHost, syncPath, withoutBacking } from './files.ts';
 import { observeVm } from './observe.ts';
 import { runQmpCommand, withVm } from './qmp.ts';
 import { readSavedDisk } from './saved-disk.ts';
@@ -98,13 +98,16 @@ function changeOnline({ target, file, snapshot }: SnapshotRequest, command: stri
   });
 }
 
-/** qemu-img takes the image lock, so it fails if a VM has the image open. */
+/**
+ * qemu-img takes the image lock, so it fails if a VM has the image open. The backing file is not needed, and is no longer
+ * at its recorded path if the lab has moved.
+ */
 async function changeOffline(
   disk: Omit<SnapshotRequest, 'target'>,
   flag: string,
   host: QemuHost,
 ): Promise<Result<void>> {
-  const args = ['snapshot', '-q', flag, disk.snapshot, lockedImage(disk.file, host)];
+  const args = ['snapshot', '-q', flag, disk.snapshot, withoutBacking(disk.file, 'qcow2')];
   const result = await runQemuImg(args, toolTimeoutMs, host);
   return result.ok ? ok(undefined) : result;
 }
