@@ -1,14 +1,13 @@
 // Decides which step a command runs next, and records how attempts ended.
 import type { Instant, NodeName } from '../base/primitives.ts';
 import { failure, type Failure } from '../errors/result.ts';
-import { canonicalJson } from '../spec/spec.ts';
 import { type LabState, type NodeRecord, recordEvent } from '../state/model.ts';
 import { updateInstance } from '../state/nodes.ts';
 import { recordedPower } from '../state/power.ts';
-import { withAttempt, withResult, withProvisioning } from '../state/provisioning.ts';
+import { withAttempt, withResult } from '../state/provisioning.ts';
 import type { StepAttempt, StepResult } from '../state/step-records.ts';
 import type { Provisioning, Step } from './model.ts';
-import { findResult, planStep } from './status.ts';
+import { planStep } from './status.ts';
 
 /** The work that a command was asked to do. */
 export interface Selection {
@@ -160,31 +159,5 @@ export function recordResult(
     node,
     operationId: null,
     text: `step ${step}: ${how}`,
-  });
-}
-
-/** Records renames, edits and removals, so that the next manifest is compared with this one. */
-export function recordManifestChanges(state: LabState, { provisioning, nodes }: Selection): LabState {
-  let next = state;
-  for (const record of nodes.flatMap((node) => state.nodes[node] ?? [])) {
-    const before = record.provisioning;
-    if (before === undefined) continue;
-    const results = followManifest(provisioning, record);
-    if (canonicalJson(results) === canonicalJson(before.results)) continue;
-    const update = (current: NodeRecord): NodeRecord => withProvisioning(current, { ...before, results });
-    next = updateInstance({ node: record.name, uuid: record.uuid }, update)(next);
-  }
-  return next;
-}
-
-function followManifest(provisioning: Provisioning, record: NodeRecord): readonly StepResult[] {
-  return (record.provisioning?.results ?? []).flatMap((result): readonly StepResult[] => {
-    const { latestDigest: _, ...ran } = result;
-    const successors = provisioning.steps.flatMap(({ name, digests }) => {
-      const digest = digests.get(record.name);
-      if (digest === undefined || findResult(provisioning, { name, digest }, record) !== result) return [];
-      return [{ ...ran, step: name, ...(digest !== ran.digest && { latestDigest: digest }) }];
-    });
-    return successors.length > 0 ? successors : [{ ...ran, latestDigest: null }];
   });
 }

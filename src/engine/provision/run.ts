@@ -2,6 +2,7 @@
 // how the last attempts ended and which attempts begin.
 import pLimit from 'p-limit';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { recordManifestChanges } from '../../core/provision/manifest-changes.ts';
 import {
   beginJob,
   endJob,
@@ -12,7 +13,6 @@ import {
   type Job,
   type JobOutcome,
   type NextStep,
-  recordManifestChanges,
   type Selection,
   Tally,
 } from '../../core/provision/progress.ts';

@@ -188,6 +188,25 @@ test('a restore rewinds the record', async () => {
   expect(planOf(it, manifest).nodes[1].steps.map(({ status }) => status)).toEqual(['done', 'pending', 'pending']);
 });
 
+test.each([
+  ['this release', (_before, after) => after],
+  ['a release that did not rename it in the snapshot', (before) => before],
+])('a step that was renamed and edited by %s stays changed after a restore', async (_release, snapshotsOf) => {
+  const it = await provisioned(withSteps(['name: a, run: one']));
+  const snapshot = { ...stateRequest(), name: 's', diskOnly: false };
+  valueOf(await saveSnapshot(it.ports, snapshot));
+  const before = it.store.history.at(-1).lab.snapshots;
+  valueOf(await apply(it.ports, withSteps(['name: b, run: one'])));
+  const state = it.store.history.at(-1);
+  const snapshots = snapshotsOf(before, state.lab.snapshots);
+  valueOf(await it.store.commit(state, { ...state, lab: { ...state.lab, snapshots } }));
+  const edited = withSteps(['name: b, run: two']);
+  valueOf(await apply(it.ports, edited));
+  valueOf(await restoreSnapshot(it.ports, snapshot));
+  expect(statuses(valueOf(await apply(it.ports, edited)))).toEqual({ b: 'changed changed' });
+  expect(it.runs).toEqual([]);
+});
+
 test('a lost record repeats neither a step nor a playbook', async () => {
   const text = withSteps([...steps, 'name: p, playbook: site.yml']);
   const it = await provisioned(text);

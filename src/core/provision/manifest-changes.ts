@@ -1,0 +1,64 @@
+// Keeps the recorded results of steps attached to their steps as the manifest changes.
+import type { NodeName } from '../base/primitives.ts';
+import { canonicalJson } from '../spec/spec.ts';
+import type { LabState } from '../state/model.ts';
+import { updateNode } from '../state/nodes.ts';
+import { withProvisioning } from '../state/provisioning.ts';
+import type { SavedNode } from '../state/saved-vm.ts';
+import type { NodeProvisioning, StepResult } from '../state/step-records.ts';
+import type { Provisioning } from './model.ts';
+import type { Selection } from './progress.ts';
+import { findResult } from './status.ts';
+
+/**
+ * Records renames, edits and removals, so that the next manifest is compared with this one. That includes the results in
+ * snapshots, which a restore or a copy brings back. Returns `state` itself if nothing has changed.
+ */
+export function recordManifestChanges(state: LabState, selection: Selection): LabState {
+  let next = followInSnapshots(state, selection);
+  for (const node of selection.nodes) {
+    const before = state.nodes[node]?.provisioning;
+    if (before === undefined) continue;
+    const after = followManifest(selection.provisioning, node, before);
+    if (canonicalJson(after) !== canonicalJson(before))
+      next = updateNode(node, (record) => withProvisioning(record, after))(next);
+  }
+  return next;
+}
+
+function followInSnapshots(state: LabState, { provisioning, nodes }: Selection): LabState {
+  const { lab } = state;
+  if (lab?.snapshots === undefined) return state;
+  const follow = (saved: SavedNode): SavedNode => {
+    const record = state.nodes[saved.name];
+    if (saved.provisioning === undefined || record?.uuid !== saved.uuid || !nodes.includes(saved.name)) return saved;
+    const current = withCurrentNames(saved.provisioning, record.provisioning?.results ?? []);
+    return { ...saved, provisioning: followManifest(provisioning, saved.name, current) };
+  };
+  const snapshots = lab.snapshots.map((snapshot) => ({ ...snapshot, nodes: snapshot.nodes.map(follow) }));
+  return canonicalJson(snapshots) === canonicalJson(lab.snapshots) ? state : { ...state, lab: { ...lab, snapshots } };
+}
+
+/** A snapshot of Paddock 0.3 can have missed a rename. The node's own result for the same run has the new name. */
+function withCurrentNames(saved: NodeProvisioning, current: readonly StepResult[]): NodeProvisioning {
+  const renamed = current.filter(({ step }) => saved.results.every((result) => result.step !== step));
+  const results = saved.results.map((result) => {
+    if (current.some(({ step }) => step === result.step)) return result;
+    return renamed.find(({ digest, at }) => digest === result.digest && at === result.at) ?? result;
+  });
+  return { ...saved, results };
+}
+
+function followManifest(provisioning: Provisioning, node: NodeName, recorded: NodeProvisioning): NodeProvisioning {
+  const record = { provisioning: recorded };
+  const results = recorded.results.flatMap((result): readonly StepResult[] => {
+    const { latestDigest: _, ...ran } = result;
+    const successors = provisioning.steps.flatMap(({ name, digests }) => {
+      const digest = digests.get(node);
+      if (digest === undefined || findResult(provisioning, { name, digest }, record) !== result) return [];
+      return [{ ...ran, step: name, ...(digest !== ran.digest && { latestDigest: digest }) }];
+    });
+    return successors.length > 0 ? successors : [{ ...ran, latestDigest: null }];
+  });
+  return { ...recorded, results };
+}
