@@ -110,6 +110,8 @@ function hostVariables({ address, connection, privateInterface }: AnsibleHost, f
     ansible_ssh_user: connection.user,
     ansible_ssh_private_key_file: files.loginKey,
     ansible_ssh_args: sshArguments(connection, files),
+    // Every node is 127.0.0.1, so a control_path without the port would give them all one connection.
+    ansible_control_path: `%(directory)s/${connection.uuid.slice(-10)}-%%r`,
     ...(privateInterface !== undefined && { paddock_private_interface: privateInterface }),
   };
 }

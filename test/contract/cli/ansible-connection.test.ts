@@ -21,6 +21,7 @@ it('overrides production settings in Ansible and keeps the address of a named ho
     join(cwd, 'host_vars/web.yml'),
     '{ ansible_host: 10.20.30.21, ansible_user: ops, ansible_port: 22, ansible_password: secret }',
   );
+  writeFileSync(join(cwd, 'ansible.cfg'), '[ssh_connection]\ncontrol_path = %(directory)s/%%h-%%r\n');
   // With -G, OpenSSH prints its effective configuration and does not connect.
   writeFileSync(join(cwd, 'ssh'), '#!/bin/sh\nssh -G "$@" >"$HOME/config"; echo "$@" >"$HOME/args"\n', { mode: 0o755 });
 
@@ -35,6 +36,7 @@ it('overrides production settings in Ansible and keeps the address of a named ho
       'hostname 127.0.0.1',
       'port 2222',
       'user dba',
+      `controlpath ${cwd}/.ansible/cp/id-dba`,
       `identityfile ${keys}/key`,
       `userknownhostsfile ${keys}/known`,
     ]),
