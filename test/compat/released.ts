@@ -81,8 +81,11 @@ export async function openCompatLab() {
 }
 
 /** A lab of mini guests on real QEMU that runs the build under test. The fake QEMU cannot save memory. */
-export function openRealCompatLab(options: Pick<LabOptions, 'isolateHostFiles'> = {}) {
-  const manifest = readFileSync(manifestPath('guests'), 'utf8');
+export function openRealCompatLab(
+  options: Pick<LabOptions, 'isolateHostFiles' | 'isolateNetwork'> = {},
+  name = 'guests',
+) {
+  const manifest = readFileSync(manifestPath(name), 'utf8');
   const lab = openLab({ ...options, manifest, ...(recordWith !== undefined && { script: recordWith }) });
   copyFileSync(join(import.meta.dirname, 'manifests', 'user-data.txt'), join(lab.folder, 'user-data.txt'));
   return lab;
