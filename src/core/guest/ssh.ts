@@ -118,9 +118,10 @@ export function sshOptions(connection: SshConnection, files: SshFiles): readonly
 
 /**
  * Joins arguments for the guest's shell. All are quoted, because a bare word could be a keyword, alias or assignment.
+ * Backslashes are escaped outside the quotes, because fish interprets them inside.
  */
 export function remoteCommand(args: readonly string[]): string {
-  return args.map((arg) => `'${arg.replaceAll("'", `'\\''`)}'`).join(' ');
+  return args.map((arg) => `'${arg.replaceAll(/['\\]/gu, `'\\$&'`)}'`).join(' ');
 }
 
 /** `not_yet` is worth retrying, and `identity` is not. */
