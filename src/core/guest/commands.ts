@@ -305,6 +305,40 @@ export function unpackCommand(unpacker: string, copy: DirectoryCopy): readonly s
   return ['sh', '-c', withoutComments(unpacker), 'paddock', ...args];
 }
 
+export interface FileReplacement {
+  /** Absolute paths of host files. */
+  readonly sources: readonly string[];
+  /** The guest path as the user typed it. */
+  readonly destination: string;
+  /** An unused name for the temporary directory. */
+  readonly stage: string;
+}
+
+/** `replacer` is the text of replace-files.sh, which describes the actions. */
+export function replaceCommand(
+  replacer: string,
+  action: 'prepare' | 'new' | 'keep' | 'discard',
+  { sources, destination, stage }: FileReplacement,
+): readonly string[] {
+  const names = sources.map((path) => path.slice(path.lastIndexOf('/') + 1));
+  return ['sh', '-c', withoutComments(replacer), 'paddock', action, guestPath(destination), stage, ...names];
+}
+
+/** Parses the output of `prepare`: the sources to replace, and where to upload them. Null if there are none. */
+export function parseStagedUpload(
+  stdout: string,
+  { sources, destination, stage }: FileReplacement,
+): Pick<CopyRequest, 'sources' | 'destination'> | null {
+  const [, place] = /^paddock-stage (\w+)$/mu.exec(stdout) ?? [];
+  if (place === undefined) return null;
+  const path = guestPath(destination);
+  const directory = place === 'inside' ? `${path}/` : path.slice(0, path.lastIndexOf('/') + 1);
+  return {
+    sources: sources.filter((_, index) => stdout.includes(`paddock-blocked ${index}\n`)),
+    destination: `${directory}${stage}/`,
+  };
+}
+
 /**
  * Arguments for GNU tar to stream a directory to the `reader` command, and to fail if the reader fails. Unlike scp, tar
  * preserves symbolic links and can copy a link to a directory.

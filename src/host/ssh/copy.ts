@@ -1,4 +1,5 @@
 // Copies files between the host and a guest for `paddock cp`.
+import { randomUUID } from 'node:crypto';
 import { constants, type Stats, statSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -12,6 +13,8 @@ import {
   freeSpaceCommand,
   tarSendArgv,
   isFileChangedWarning,
+  parseStagedUpload,
+  replaceCommand,
   unpackCommand,
 } from '../../core/guest/commands.ts';
 import { classifySshFailure, scpArgv, type ScpCopy, sshArgv } from '../../core/guest/ssh.ts';
@@ -55,9 +58,8 @@ export async function copyFiles(
   }
   const others = sources.filter((path) => directories.every(({ source }) => source !== path));
   if (others.length > 0) {
-    const copied = await copyByScp(deps, target, { ...options, sources: others });
-    const scpFailed = !copied.ok && copied.failures.some((each) => each.reason === 'copy_failed');
-    results.push(scpFailed && direction === 'to_node' ? await explainFullDisk(deps, target, options, copied) : copied);
+    const copy = direction === 'to_node' ? uploadFiles : copyByScp;
+    results.push(await copy(deps, target, { ...options, sources: others }));
   }
   const combined = all(results);
   return combined.ok ? ok(undefined) : combined;
@@ -93,6 +95,54 @@ async function uploadDirectory(
     onLine,
     isSuccess: (status) => status === 0 || (status === 1 && onlyChangeWarnings),
   });
+}
+
+/** Looking for blocked targets costs a login. It precedes scp only for a read-only source, where they are likely. */
+async function uploadFiles(deps: GuestDependencies, target: GuestTarget, options: CopyOptions): Promise<Result<void>> {
+  const looksFirst = options.sources.some(
+    (path) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o200) === 0,
+  );
+  let copied = looksFirst ? await uploadOverBlocked(deps, target, options) : null;
+  copied ??= await copyByScp(deps, target, options);
+  if (!looksFirst && !copied.ok && isCopyFailure(copied))
+    copied = (await uploadOverBlocked(deps, target, options)) ?? copied;
+  return !copied.ok && isCopyFailure(copied) ? explainFullDisk(deps, target, options, copied) : copied;
+}
+
+function isCopyFailure({ failures }: Failed): boolean {
+  return failures.some(({ reason }) => reason === 'copy_failed');
+}
+
+/**
+ * scp cannot open a read-only file or a running program, so such a target is replaced by a rename. Returns null,
+ * having copied nothing, if there is no such target.
+ */
+async function uploadOverBlocked(
+  deps: GuestDependencies,
+  target: GuestTarget,
+  options: CopyOptions,
+): Promise<Result<void> | null> {
+  const replacer = await readGuestScript(deps, 'replace-files');
+  const files = { ...options, stage: `.paddock-${randomUUID()}` };
+  const prepared = await deps.programs.run({
+    ...sshRequest(deps, target, replaceCommand(replacer, 'prepare', files)),
+    signal: options.signal,
+    timeoutMs: sessionTimeoutMs,
+  });
+  const staged = prepared.ok ? parseStagedUpload(prepared.value.stdout, files) : null;
+  if (staged === null) return null;
+  const uploaded = await copyByScp(deps, target, { ...options, ...staged });
+  const move = options.preserve ? 'keep' : 'new';
+  const command = replaceCommand(replacer, uploaded.ok ? move : 'discard', { ...files, sources: staged.sources });
+  const moved = await runCopyProgram(deps, target, {
+    ...sshRequest(deps, target, command),
+    // The temporary directory is also deleted after Ctrl-C.
+    signal: uploaded.ok ? options.signal : AbortSignal.timeout(checkTimeoutMs),
+    isSuccess: (status) => status === 0,
+  });
+  if (!uploaded.ok) return uploaded;
+  const sources = options.sources.filter((path) => !staged.sources.includes(path));
+  return moved.ok && sources.length > 0 ? copyByScp(deps, target, { ...options, sources }) : moved;
 }
 
 /** On a terminal, scp prints its own progress and errors. Otherwise its output appears only in a failure. */

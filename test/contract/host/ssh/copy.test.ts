@@ -92,7 +92,7 @@ describe('copy', () => {
     const copied = await port.copy(target, { ...options('auto'), direction: 'to_node', sources: ['/etc/passwd'] });
     const output = `scp: /x: No such file or directory${reported}`;
     expect(copied).toEqual(fail({ reason: 'copy_failed', node: 'meta', exitStatus: 1, output }));
-    expect(ran.map(({ executable }) => executable)).toEqual(['scp', 'ssh']);
+    expect(ran.map(({ executable }) => executable)).toEqual(['scp', 'ssh', 'ssh']);
   });
 
   it('shows progress on a terminal but not with JSON output', async () => {
