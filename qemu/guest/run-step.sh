@@ -9,6 +9,8 @@
 #   absent                         the attempt never started, and now never will
 #   unknown                        it started, and was cut off
 #   earlier ID                     nothing ran, because this guest has run the step in the attempt ID
+# After a failure, two `df` tables precede that line. The host answers it with the line `received`. Until then the guest
+# keeps the output, and each session prints it from the beginning.
 # AFTER is shell text that runs once the attempt has ended, and writes to stderr.
 # The file ID is the evidence. Its lock is held while the step runs, which continues if the connection drops. The file
 # KEY names the step's latest attempt, in case the host loses its state.
@@ -26,34 +28,58 @@ NL='
 PRINTER=''
 
 main() {
-  local mode="$1" id="$2" after="${3:-}" limit bytes key order privacy launch output_dir="$STEPS_DIR"
-  if [ "$mode" = start ]; then
-    if ! read -r limit bytes key order privacy || ! IFS= read -r launch; then exit 1; fi
-    if [ "$order" = first ] && [ -s "$STEPS_DIR/$key" ]; then
-      read -r id <"$STEPS_DIR/$key"
-      echo "paddock-step: earlier $id" >&2
+  if [ "$1" = start ]; then start "$2"; else follow "$2" "$1"; fi
+  eval "${3:-}" >&2
+}
+
+start() {
+  local id="$1" record="$STEPS_DIR/$1" output="$STEPS_DIR/$1.out" limit bytes key order privacy launch earlier
+  if ! read -r limit bytes key order privacy || ! IFS= read -r launch; then exit 1; fi
+  if [ "$order" = first ] && [ -s "$STEPS_DIR/$key" ]; then
+    read -r earlier <"$STEPS_DIR/$key"
+    read_outcome "$STEPS_DIR/$earlier"
+    if [ "$REPLY" != absent ]; then
+      echo "paddock-step: earlier $earlier" >&2
       return
     fi
-    [ "$privacy" = public ] || output_dir=$MEMORY_DIR
-  elif [ -e "$MEMORY_DIR/$id.out" ]; then
-    output_dir=$MEMORY_DIR
   fi
-  local record="$STEPS_DIR/$id" output="$output_dir/$id.out"
-  make_directory "$STEPS_DIR" && make_directory "$output_dir" || exit 1
+  [ "$privacy" = public ] || output=$MEMORY_DIR/$id.out
+  make_directory "$STEPS_DIR" && make_directory "${output%/*}" || exit 1
+  [ -e /dev/fd ] || link_descriptors
+  exec 3<>"$output" 9>>"$record"
+  flock 9 || exit 1
+  if [ ! -s "$record" ] && [ ! -e "$MEMORY_DIR/$id.followed" ]; then
+    # The start is durable before the step runs. Any user that the step becomes may reopen the pipe for writing.
+    if receive "$record.in" "$bytes" && mkfifo -m 622 "$record.pipe" &&
+      echo started >&9 && echo "$id" 1<>"$STEPS_DIR/$key" && sync -f "$record"; then
+      run "$record" "$output" "$limit" "$launch"
+    else
+      echo absent >&9
+    fi
+  fi
+  report "$record" "$output"
+}
+
+# Needs no free space on the disk: the file that stops a delayed `start` is in memory.
+follow() {
+  local id="$1" mode="$2" record="$STEPS_DIR/$1" output="$STEPS_DIR/$1.out"
+  make_directory "$MEMORY_DIR" && true >"$MEMORY_DIR/$id.followed" || exit 1
+  [ -e "$output" ] || output=$MEMORY_DIR/$id.out
   exec 3<>"$output"
-  if [ "$mode" != start ]; then
+  if [ -e "$record" ] || { make_directory "$STEPS_DIR" && true >>"$record"; }; then
     print_output "$output" &
     PRINTER=$!
-  fi
-  exec 9>>"$record"
-  [ "$mode" != cancel ] || cancel "$record"
-  flock 9 || exit 1
-  if [ ! -s "$record" ]; then
-    if [ "$mode" = start ] && receive "$record.in" "$bytes"; then
-      echo "$id" >"$STEPS_DIR/$key" && run "$record" "$output" "$limit" "$launch"
-    fi
+    exec 9>>"$record"
+    [ "$mode" != cancel ] || cancel "$record"
+    flock 9 || exit 1
     [ -s "$record" ] || echo absent >&9
   fi
+  report "$record" "$output"
+}
+
+# A write to a dead connection succeeds, so only the host's answer shows that the output has arrived.
+report() {
+  local record="$1" output="$2" answer=received disk="$STEPS_DIR"
   read_outcome "$record"
   exec 9>&-
   if [ -n "$PRINTER" ]; then
@@ -61,14 +87,21 @@ main() {
     wait "$PRINTER" 2>/dev/null
   fi
   [ ! -s "$output" ] || cat <&3 || exit 1
+  [ -d "$disk" ] || disk=/var/lib
+  [ "$REPLY" = 'exit 0' ] || { df -Pk "$disk" && df -Pi "$disk"; } >&2
   echo "paddock-step: $REPLY" >&2
-  rm -f "$output" "$record.in"
-  eval "$after" >&2
+  [ ! -s "$output" ] || read -r answer
+  [ "$answer" != received ] || rm -f "$output" "$record.in" "$record.pipe"
 }
 
 make_directory() {
   # shellcheck disable=SC2016  # for the inner shell
   [ -d "$1" ] || sudo -n sh -c 'mkdir -p "$0" && chown "$1" "$0"' "$1" "${SUDO_UID:-$(id -u)}"
+}
+
+# Mini images that Paddock 0.3 or earlier built have no /dev/stderr.
+link_descriptors() {
+  sudo -n sh -c 'cd /dev && ln -s /proc/self/fd fd && ln -sf fd/0 stdin && ln -sf fd/1 stdout && ln -sf fd/2 stderr'
 }
 
 # print_output OUTPUT [WATCHDOG]: the trap lets a running `cat` finish, so that no output is lost or repeated.
@@ -87,29 +120,32 @@ pause() {
   wait $!
 }
 
+# Stdin stays open, so the payload is read by its length. BusyBox head is too slow for more than the last block.
 receive() {
   local file="$1" bytes="$2"
-  if [ "$bytes" -eq 0 ]; then
-    true >"$file"
-  else
-    cat >"$file" && [ "$(wc -c <"$file")" -eq "$bytes" ]
-  fi
+  true >"$file" || return
+  [ "$bytes" -gt 0 ] || return 0
+  [ "$bytes" -lt 65536 ] || dd bs=65536 count=$((bytes / 65536)) iflag=fullblock >>"$file" || return
+  head -c $((bytes % 65536)) >>"$file" && [ "$(wc -c <"$file")" -eq "$bytes" ]
 }
 
-# The start is durable before the step runs, and the step's writes are durable before its end is recorded.
+# The step's writes are durable before its end is recorded.
 run() {
-  local record="$1" output="$2" limit="$3" launch="$4" deadline status
-  echo started >&9 && sync -f "$record" || return
+  local record="$1" output="$2" limit="$3" launch="$4" deadline status collector
   read_centiseconds
   deadline=$((REPLY + limit * 100))
   watch_step "$record" "$output" "$deadline" &
   PRINTER=$!
+  collect "$record.pipe" "$output" &
+  collector=$!
+  exec 4>"$record.pipe"
   # The launch text holds secrets, so it is not an argument.
   # shellcheck disable=SC2016  # for the inner shell
   PADDOCK_LAUNCH=$launch setsid sh -c \
     'echo "session $$" >&9; exec 9>&-; umask 022; set -- "$@" "$PADDOCK_LAUNCH"; unset PADDOCK_LAUNCH; eval "$3"' \
-    paddock "$record.in" "$NL" </dev/null >>"$output" 2>&1 3<&-
+    paddock "$record.in" "$NL" </dev/null >&4 2>&1 3<&- 4>&-
   status="exit $?"
+  exec 4>&-
   echo ended >&9
   read_centiseconds
   if [ "$REPLY" -ge "$deadline" ]; then
@@ -118,6 +154,28 @@ run() {
   fi
   sync_disks
   echo "$status" >&9
+  while kill "$collector" 2>/dev/null; do sleep 0.1; done
+}
+
+# collect PIPE OUTPUT: the step writes to a pipe, because `>/dev/stderr` would truncate a file. `cat` is restarted if it
+# fails, so that a full disk does not end the step with SIGPIPE.
+# A background job can hold the pipe open, so SIGTERM is sent repeatedly once the step has ended. A sleeping `cat` has
+# emptied the pipe. The job's further output is discarded.
+collect() {
+  local signals=0 state
+  trap 'signals=$((signals + 1))' TERM
+  exec >>"$2" 2>/dev/null 3<&- 9>&- 4<"$1"
+  cat <&4 &
+  until wait $!; do
+    read -r _ _ state _ <"/proc/$!/stat" || state=gone
+    if [ "$signals" -ge 50 ] || { [ "$signals" -ge 2 ] && [ "$state" = S ]; }; then
+      kill $!
+      exec >/dev/null
+      cat <&4 &
+      return
+    fi
+    if [ "$state" = gone ]; then cat <&4 & fi
+  done
 }
 
 # A short step ends during the pause, and needs no watchdog. The watchdog is a separate process, because printing blocks
@@ -165,13 +223,15 @@ cancel() {
   done
 }
 
-# signal_session RECORD SIGNAL: fails if the step has no process.
+# signal_session RECORD SIGNAL: fails if the step has no process. Only root can signal the commands of `sudo`.
 signal_session() {
   local record="$1" signal="$2" session pids
   session=$(sed -n 's/^session //p' "$record")
   pids=$(sed -n "s/^\([0-9]*\) (.*) [^Z] [0-9]* [0-9]* ${session:-none} .*/\1/p" /proc/[0-9]*/stat 2>/dev/null)
+  [ -n "$pids" ] || return 1
   # shellcheck disable=SC2086  # one argument per process
-  [ -n "$pids" ] && kill "-$signal" $pids 2>/dev/null
+  [ "$signal" = 0 ] || sudo -n sh -c 'kill "$@"; exit 0' paddock "-$signal" $pids 2>/dev/null ||
+    kill "-$signal" $pids 2>/dev/null
 }
 
 # A global sync is the fallback, because it hangs on a share whose server has exited.
@@ -186,6 +246,8 @@ sync_disks() {
 
 read_outcome() {
   local line is_cancelled=''
+  REPLY=absent
+  [ -s "$1" ] || return 0
   REPLY=unknown
   while read -r line; do
     case $line in

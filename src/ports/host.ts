@@ -61,6 +61,8 @@ export interface RelayRequest extends Omit<ProgramRequest, 'maxStdoutBytes' | 'o
   readonly stdin?: string | Uint8Array;
   /** Sends no EOF after `stdin`. The pipe stays open until either process exits. */
   readonly keepsStdinOpen?: true;
+  /** With `keepsStdinOpen`: sent once it resolves, and followed by EOF. */
+  readonly finalInput?: Promise<string>;
   readonly inheritsStdin?: true;
   readonly onOutput: (chunk: { readonly from: 'stdout' | 'stderr'; readonly text: string }) => Promise<void>;
 }

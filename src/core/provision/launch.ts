@@ -1,12 +1,18 @@
 // The protocol of run-step.sh, and the shell text that launches each kind of step in a guest.
 import type { NodeName } from '../base/primitives.ts';
+import { findFullMountPoint } from '../guest/commands.ts';
+import { interpreterOf } from '../guest/interpreter.ts';
 import type { LoadedAction, Provisioning, Variables } from './model.ts';
 
 /** How an attempt ended. run-step.sh describes the kinds. */
-export type StepEnd =
+export type StepEnd = (
   | { readonly kind: 'exit'; readonly status: number }
   | { readonly kind: 'earlier'; readonly id: string }
-  | { readonly kind: 'late' | 'cancelled' | 'absent' | 'unknown' };
+  | { readonly kind: 'late' | 'cancelled' | 'absent' | 'unknown' }
+) & {
+  /** After a failure: the file system that holds the step's files, if it is full. */
+  readonly fullMountPoint?: string;
+};
 
 export interface StepLaunch {
   /** Shell text on one line. It finds the payload in the file `$1`. */
@@ -34,9 +40,11 @@ export function renderStepInput(launch: StepLaunch, payloadBytes: number): strin
 /** Null if the session ended without an outcome. */
 export function parseStepEnd(stderr: string): StepEnd | null {
   const [, kind, value = ''] = /^paddock-step: (\w+)(?: ([\da-f-]+))?$/mu.exec(stderr) ?? [];
-  if (kind === 'exit') return { kind, status: Number(value) };
+  const fullMountPoint = findFullMountPoint(stderr);
+  const disk = fullMountPoint === null ? {} : { fullMountPoint };
+  if (kind === 'exit') return { kind, status: Number(value), ...disk };
   if (kind === 'earlier') return { kind, id: value };
-  return kind === 'late' || kind === 'cancelled' || kind === 'absent' || kind === 'unknown' ? { kind } : null;
+  return kind === 'late' || kind === 'cancelled' || kind === 'absent' || kind === 'unknown' ? { kind, ...disk } : null;
 }
 
 /** One shell word on one line. run-step.sh passes a newline as `$2`. */
@@ -44,7 +52,10 @@ function quote(text: string): string {
   return `'${text.replaceAll("'", `'\\''`).replaceAll('\n', `'"$2"'`)}'`;
 }
 
-export const executeCommand = 'chmod 700 "$1" && exec "$1"';
+/** The payload is `script`. It is made executable, because a script may run itself again. */
+export function executeCommand(script: Uint8Array): string {
+  return `chmod 700 "$1" && exec ${interpreterOf(script).map(quote).join(' ')} "$1"`;
+}
 
 type ShellAction = Extract<LoadedAction, { readonly kind: 'run' | 'wait' }>;
 
@@ -59,28 +70,71 @@ export function shellStep(action: ShellAction): { readonly command: string; read
 }
 
 function shellStepCommand({ kind, command }: ShellAction): string {
-  if (kind === 'run') return command.startsWith('#!') ? executeCommand : 'exec bash -e "$1"';
-  const printIfNew = `[ "$now" = "$before" ] || printf '%s\\n' "$now"; before=$now`;
-  return `before=; until now=$(bash -e "$1" 2>&1); do ${printIfNew}; sleep 1; done; [ -z "$now" ] || printf '%s\\n' "$now"`;
+  if (kind === 'wait') return repeatUntilSuccess;
+  return command.startsWith('#!') ? executeCommand(new TextEncoder().encode(command)) : 'exec bash -e "$1"';
 }
+
+/**
+ * Prints the output of `$1`, then its status. The status marks the end, because a background job can hold the pipe
+ * open. The job's further output is discarded. BusyBox sed reads one line ahead.
+ */
+const tryOnce =
+  `{ bash -e "$1" 2>&1; echo "paddock-status:$?$2"; } | ` +
+  `{ sed '/paddock-status:[0-9][0-9]*$/q'; exec 3<&0 >/dev/null 2>&1; cat <&3 & }`;
+
+/** Does not print the same failure twice in a row. */
+const repeatUntilSuccess = [
+  'before=',
+  `while :; do now=$(${tryOnce})`,
+  'said=${now%paddock-status:*}',
+  `[ "$now" = "$before" ] || [ -z "$said" ] || printf '%s\\n' "\${said%"$2"}"`,
+  'case $now in *paddock-status:0) exit 0 ;; esac',
+  'before=$now',
+  'sleep 1; done',
+].join('; ');
 
 /** GNU tar would otherwise replace a link to a directory, and change the attributes of existing directories. */
 const extract =
   'case $(tar --version 2>&1) in *GNU*) keep="--keep-directory-symlink --no-overwrite-dir" ;; *) keep= ;; esac; ' +
   'mkdir -p -- "$to" && tar $keep --no-same-permissions -x -o -m -C "$to" -f "$1"';
 
-/** The payload is the file itself, or an archive of the directory. An existing file keeps its owner and mode. */
+/**
+ * Replaces the regular file `$to` by a rename, so that a running program keeps its file and a failed write loses
+ * nothing. Continues if that is impossible, as for a mount point, a file in /proc or a file of another user.
+ */
+const replaceAndExit = [
+  `if [ -f "$to" ] && new=$(mktemp "\${to%/*}/.paddock.XXXXXX" 2>/dev/null); then trap 'rm -f "$new"' EXIT`,
+  'cat "$1" >"$new"',
+  // Only GNU cp can copy ACLs and the SELinux label.
+  'cp -a --attributes-only --no-preserve=timestamps "$to" "$new" 2>/dev/null || :',
+  '{ chown "${old#* }" "$new" && chmod "$mode" "$new" && mv -f "$new" "$to"; } 2>/dev/null && exit',
+  'fi',
+].join('; ');
+
+/**
+ * The payload is the file itself, or an archive of the directory. An existing file keeps its owner. It keeps its mode
+ * unless a copy gave it that mode, so a repeated copy matches a fresh build. A list beside `$1` records those modes.
+ */
 export function copyCommand({ source, path, mode, to }: Extract<LoadedAction, { readonly kind: 'copy' }>): string {
   const start = `to=${quote(to.startsWith('/') ? to : `./${to.replace(/^~(?:\/|$)/u, '')}`)}`;
   if (source !== 'file') return `${start}; ${extract}`;
-  const name = quote(path.slice(path.lastIndexOf('/') + 1));
+  const name = path.slice(path.lastIndexOf('/') + 1);
+  const freshMode = (0o600 | (mode & 0o755)).toString(8);
+  const recordMode = `printf '%s\\n' "${freshMode} $key" >>"$list"`;
   return [
     `set -e; ${start}`,
+    // Root and the login user cannot write to each other's list.
+    `key=${quote(JSON.stringify([to, name]))} list=\${1%/*}/modes\${SUDO_UID:+.root}`,
     'mkdir -p "${to%/*}/"',
-    `[ ! -d "$to" ] || to=$to/${name}`,
-    `[ -e "$to" ] || { : >"$to"; chmod ${(0o600 | (mode & 0o755)).toString(8)} "$to"; }`,
+    `[ ! -d "$to" ] || to=$to/${quote(name)}`,
+    `[ -e "$to" ] || { : >"$to"; chmod ${freshMode} "$to"; ${recordMode}; exec cat "$1" >"$to"; }`,
+    '[ ! -L "$to" ] || to=$(readlink -f "$to")',
+    'old=$(stat -c "%a %u:%g" "$to"); mode=${old% *}',
+    `if [ "$mode" != ${freshMode} ] && grep -qsxF "$mode $key" "$list"; then mode=${freshMode}; ${recordMode}; fi`,
+    ...((mode & 0o100) === 0 ? [] : ['mode=$(printf %o $(($(printf %d "0$mode") | 64)))']),
+    replaceAndExit,
     'cat "$1" >"$to"',
-    ...((mode & 0o100) === 0 ? [] : ['chmod u+x "$to"']),
+    '[ "$mode" = "${old% *}" ] || chmod "$mode" "$to"',
   ].join('; ');
 }
 

@@ -38,7 +38,7 @@ async function runAttempt(context: JobContext, job: Job, output: StepOutput): Pr
   }
   const work = step === null ? ok('follow' as const) : await buildLaunch(context, { ...job, step }, site);
   if (!work.ok) return { job, status: 'absent', failures: work.failures };
-  const end = await runInGuest(context, site, { id: attempt.id, work: work.value, onOutput: output.add });
+  const end = await runInGuest(context, site, { id: attempt.id, work: work.value }, output);
   return end.ok ? toOutcome(job, end.value, output) : unfinished(job, end.failures);
 }
 
@@ -46,14 +46,15 @@ async function runAttempt(context: JobContext, job: Job, output: StepOutput): Pr
 async function runInGuest(
   context: JobContext,
   site: NodeRecord,
-  first: Omit<StepRequest, 'signal'>,
+  first: Pick<StepRequest, 'id' | 'work'>,
+  output: StepOutput,
 ): Promise<Result<StepEnd>> {
   const { ports, run } = context;
   const target = guestTarget(site);
   if (!target.ok) return target;
   let request = { ...first, signal: run.signal };
   for (let round = 0; ; round += 1) {
-    const end = await ports.guest.runStep(target.value, request);
+    const end = await ports.guest.runStep(target.value, { ...request, onOutput: output.openSession() });
     if (end.ok && end.value.kind === 'earlier') {
       request = { ...request, id: end.value.id, work: 'follow' };
       continue;
@@ -63,10 +64,12 @@ async function runInGuest(
       return ports.guest.runStep(target.value, {
         ...request,
         work: 'cancel',
+        onOutput: output.openSession(),
         signal: AbortSignal.timeout(cancelTimeoutMs),
       });
     const isLost = end.failures.every(({ reason }) => reason === 'guest_not_ready');
     if (round >= maxReconnects || (!isLost && request.work === 'follow')) return end;
+    if (isLost) output.reportLostConnection();
     const back = await waitForGuest(context, site, () => true);
     if (!back.ok) return back;
     request = { ...request, work: 'follow' };
@@ -75,7 +78,9 @@ async function runInGuest(
 
 function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
   const about = { step: job.attempt.step, nodes: job.records.map(({ name }) => name) };
-  const failed = (problem: string): JobOutcome => {
+  const fullDisk = end.fullMountPoint === undefined ? null : `no space is left on ${end.fullMountPoint} in the guest`;
+  const failed = (how: string): JobOutcome => {
+    const problem = fullDisk === null ? how : `${how}; ${fullDisk}`;
     const exitStatus = end.kind === 'exit' ? end.status : null;
     const command = {
       name: about.step,
@@ -98,7 +103,7 @@ function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
     case 'cancelled':
       return failed('was interrupted');
     case 'absent': {
-      const problem = 'it did not reach the guest; check the connection and the free space in /var/lib';
+      const problem = fullDisk ?? 'it did not reach the guest; check the connection and the free space in /var/lib';
       return {
         job,
         status: 'absent',

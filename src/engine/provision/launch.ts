@@ -73,14 +73,14 @@ async function buildContent(context: JobContext, job: NewJob, site: NodeRecord):
       return ok({ command, payload: new TextEncoder().encode(payload) });
     }
     case 'script':
-      return ok({ command: executeCommand, payload: action.bytes });
+      return ok({ command: executeCommand(action.bytes), payload: action.bytes });
     case 'settings': {
       const macs = {
         PADDOCK_PRIVATE_MAC: macOf(context, site, 'private'),
         PADDOCK_MANAGEMENT_MAC: macOf(context, site, 'management'),
       };
       return ok({
-        command: executeCommand,
+        command: 'exec sh "$1"',
         payload: 'settings',
         variables: { ...action.variables.get(site.name), ...macs },
       });

@@ -22,6 +22,7 @@ export class StepOutput {
   readonly #lines: MaskedLines;
   #tail: readonly string[] = [];
   #loggedCharacters = 0;
+  #receivedCharacters = 0;
   readonly #seen = new Set<string>();
 
   constructor(context: JobContext, job: Job) {
@@ -37,6 +38,21 @@ export class StepOutput {
   readonly add = (text: string): void => {
     this.#show(this.#lines.add(text));
   };
+
+  /** Returns the receiver for one guest session. Each session sends the output from its beginning. */
+  openSession(): (text: string) => void {
+    let position = 0;
+    return (text) => {
+      const unseen = text.slice(this.#receivedCharacters - position);
+      position += text.length;
+      this.#receivedCharacters += unseen.length;
+      if (unseen !== '') this.add(unseen);
+    };
+  }
+
+  reportLostConnection(): void {
+    this.#show(['paddock: the connection was lost; reconnecting']);
+  }
 
   /** The last lines. Call it after the step has ended. */
   tail(): string {

@@ -14,6 +14,7 @@ import {
   scriptEnd,
   scriptHeader,
 } from '../../core/guest/commands.ts';
+import { interpreterOf } from '../../core/guest/interpreter.ts';
 import {
   clockOffsetSeconds,
   sanitizeGuestMessage,
@@ -152,7 +153,10 @@ export async function provisionGuest(
 ): Promise<Result<number>> {
   const { script, sudo, timeoutSeconds, signal, onOutput } = run;
   const runner = await readGuestScript(deps, 'run-provision');
-  const command = provisionCommand(runner, { sudo, timeoutSeconds, scriptBytes: script.length });
+  const command = [
+    ...provisionCommand(runner, { sudo, timeoutSeconds, scriptBytes: script.length }),
+    ...interpreterOf(script),
+  ];
   return deps.programs.relay({
     ...sshRequest(deps, target, command),
     timeoutMs: timeoutSeconds * 1000 + provisionGraceMs,

@@ -34,8 +34,13 @@ export async function runStepInGuest(
   ];
   const input = launch === null ? {} : { stdin: await buildInput(deps, launch) };
   let stderr = '';
+  let confirm: (answer: string) => void;
+  const finalInput = new Promise<string>((resolve) => {
+    confirm = resolve;
+  });
   const addError = (text: string): void => {
     stderr = (stderr + text).slice(-maxStderrLength);
+    if (parseStepEnd(stderr) !== null) confirm('received\n');
   };
   const exit = await runPooled(deps, target, {
     signal,
@@ -46,6 +51,8 @@ export async function runStepInGuest(
       deps.programs.relay({
         ...sshRequest(deps, connected, command),
         ...input,
+        keepsStdinOpen: true,
+        finalInput,
         timeoutMs: sessionTimeoutMs + graceMs,
         signal,
         onOutput({ from, text }) {

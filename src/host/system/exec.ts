@@ -53,6 +53,7 @@ async function relayProgram(request: RelayRequest): Promise<Result<number>> {
   const { executable, arguments: args } = resolveCommand(request);
   const child = execa(executable, [...args], captureOptions(request));
   if (request.keepsStdinOpen === true) writeAndKeepOpen(child.stdin, request.stdin ?? '');
+  if (request.finalInput !== undefined) void writeWhenReady(child.stdin, request.finalInput);
   const guard = guardGroup(child.pid, request);
   const output = relayOutput(child, request.onOutput);
   const exit = await waitForExit(child);

@@ -1,0 +1,124 @@
+import { spawnSync } from 'node:child_process';
+import { randomBytes, randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, expect, test } from 'vitest';
+import {
+  copyCommand,
+  executeCommand,
+  parseStepEnd,
+  renderStepInput,
+  shellStep,
+} from '../../../src/core/provision/launch.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { until } from '../../lab/until.ts';
+import { shippedScripts } from './script-fixture.ts';
+
+const success = { kind: 'exit', status: 0 };
+let root = '';
+const at = (name) => join(root, name);
+const shell = (text) => spawnSync('sh', ['-ec', text], { cwd: root, encoding: 'utf8' }).stdout;
+
+beforeEach(() => {
+  root = temporaryDirectory('paddock-run-step-');
+  for (const name of ['disk', 'memory']) mkdirSync(at(name));
+});
+
+/** Runs one session on this host. Unless `input` holds the answer, the connection has dropped. */
+function session(mode, id, input) {
+  const runner = readFileSync(join(shippedScripts, 'run-step.sh'), 'utf8')
+    .replace('/var/lib/paddock/steps', at('disk'))
+    .replace('/run/paddock-steps', at('memory'));
+  const options = { cwd: root, input, encoding: 'utf8', timeout: 25_000 };
+  const { stdout, stderr, signal } = spawnSync('sh', ['-c', runner, 'paddock', mode, id], options);
+  expect(signal).toBeNull();
+  return { stdout, end: parseStepEnd(stderr) };
+}
+
+function start({ payload, ...launch }, id = randomUUID()) {
+  const header = renderStepInput({ variables: {}, timeoutSeconds: 20, key: 'key', ...launch }, payload.length);
+  return session('start', id, Buffer.concat([Buffer.from(header), Buffer.from(payload)]));
+}
+
+const step = (command, kind = 'run') => shellStep({ kind, command });
+const copy = (mode, payload) => start({ command: copyCommand({ source: 'file', path: '/f', mode, to: 'f' }), payload });
+
+test('output through /dev/stderr and /dev/stdout arrives in order', () => {
+  expect(start(step('echo 1; echo 2 >/dev/stderr; echo 3 >/dev/stdout; printf 4; exit 3'))).toEqual({
+    stdout: '1\n2\n3\n4',
+    end: { kind: 'exit', status: 3 },
+  });
+});
+
+test('the output is kept until the host has confirmed it', () => {
+  start(step('echo reason'), 'a');
+  expect(session('follow', 'a', 'received\n')).toEqual({ stdout: 'reason\n', end: success });
+  expect(readdirSync(at('disk'))).toEqual(['a', 'key']);
+});
+
+test.each(['run', 'wait'])(
+  'a background job of a %s step lives on, and its later output is discarded',
+  async (kind) => {
+    const job = 'timeout 30 sh -c "until [ -e go ]; do sleep 0.1; done"; seq 100000; touch done';
+    const stdout = shell('seq 30000');
+    expect(start(step(`{ ${job}; } & seq 30000`, kind), 'a')).toEqual({ stdout, end: success });
+    writeFileSync(at('go'), '');
+    await until('the job to end', () => existsSync(at('done')));
+    expect(readFileSync(at('disk/a.out'), 'utf8')).toBe(stdout);
+  },
+);
+
+test('wait prints a repeated failure once', () => {
+  const command = 'echo >>tries; [ $(wc -l <tries) = 3 ] || { printf no >&2; exit 10; }; echo yes';
+  expect(start(step(command, 'wait'))).toEqual({ stdout: 'no\nyes\n', end: success });
+});
+
+test('an attempt that was followed never starts, even if its record stayed empty', () => {
+  expect(session('follow', 'a', '').end).toEqual({ kind: 'absent' });
+  writeFileSync(at('disk/a'), '');
+  expect(start(step('echo ran'), 'a')).toEqual({ stdout: '', end: { kind: 'absent' } });
+});
+
+test.each([
+  ['', success],
+  ['started\nabsent\n', success],
+  ['started\n', { kind: 'earlier', id: 'a' }],
+])('an earlier attempt with the record %j gives %j', (record, end) => {
+  writeFileSync(at('disk/key'), 'a\n');
+  writeFileSync(at('disk/a'), record);
+  expect(start({ ...step('true'), isFirst: true }).end).toEqual(end);
+});
+
+test.each([
+  ['#! /bin/sh  -e \nfalse; exit 7', 1],
+  ['#!/usr/bin/env bash\nexit $((2 ** 3))', 8],
+  ['[ $# = 1 ] || exec "$0" 9; exit $1', 9],
+  ['#!/no/such\n', 127],
+])('the script %j exits with %i', (payload, status) => {
+  expect(start({ command: executeCommand(Buffer.from(payload)), payload }).end).toEqual({ kind: 'exit', status });
+});
+
+test('a binary runs as a script', () => {
+  const payload = readFileSync('/bin/true');
+  expect(start({ command: executeCommand(payload), payload }).end).toEqual(success);
+});
+
+test.each([0, 65_536, 200_001])('a payload of %i bytes arrives whole', (bytes) => {
+  const payload = randomBytes(bytes);
+  expect(copy(0o644, payload).end).toEqual(success);
+  expect(readFileSync(at('f')).equals(payload)).toBe(true);
+});
+
+test('a repeated copy follows the mode on the host', () => {
+  for (const mode of ['644', '600', '755', '640']) {
+    expect(copy(Number.parseInt(mode, 8), mode).end).toEqual(success);
+    expect(shell('stat -c %a f; cat f')).toBe(`${mode}\n${mode}`);
+  }
+});
+
+test('a copy over a file of the guest follows a link, and keeps the mode', () => {
+  shell('echo old >real; chmod 440 real; ln -s real f');
+  expect(copy(0o755, 'new').end).toEqual(success);
+  expect(shell('readlink f; stat -c %a real; cat real')).toBe('real\n540\nnew');
+  expect(readdirSync(root)).toEqual(['disk', 'f', 'memory', 'real']);
+});
