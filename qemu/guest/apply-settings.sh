@@ -154,8 +154,10 @@ set_service_proxy() {
 # set_apt_proxy HTTP_URL HTTPS_URL EXEMPT_HOSTS
 set_apt_proxy() {
   local text='' host
-  [ -z "$1" ] || text="Acquire::http::Proxy \"$1\";$NL"
-  [ -z "$2" ] || text="${text}Acquire::https::Proxy \"$2\";$NL"
+  apt_proxy_url "$1"
+  [ -z "$REPLY" ] || text="Acquire::http::Proxy \"$REPLY\";$NL"
+  apt_proxy_url "$2"
+  [ -z "$REPLY" ] || text="${text}Acquire::https::Proxy \"$REPLY\";$NL"
   replace_all "${text:+$3}" , ' '
   for host in $REPLY; do
     # apt's configuration can exempt only exact hosts. It takes domains from no_proxy.
@@ -163,6 +165,14 @@ set_apt_proxy() {
     text="${text}Acquire::http::Proxy::$host \"DIRECT\";${NL}Acquire::https::Proxy::$host \"DIRECT\";$NL"
   done
   set_file /etc/apt/apt.conf.d/90paddock-proxy "$text"
+}
+
+# apt_proxy_url URL: apt supports SOCKS only as socks5h, with which the proxy resolves host names.
+apt_proxy_url() {
+  case $1 in
+    [Ss][Oo][Cc][Kk][Ss]5://* | [Ss][Oo][Cc][Kk][Ss]5[Hh]://*) REPLY=socks5h://${1#*://} ;;
+    *) REPLY=$1 ;;
+  esac
 }
 
 apply_certificates() {

@@ -163,6 +163,17 @@ describe.each(['/bin/bash', '/bin/dash'])('under %s', (shell) => {
     ]);
   });
 
+  test.each(['socks5', 'SOCKS5', 'socks5h'])('gives apt a %s proxy as socks5h', (scheme) => {
+    const guest = openGuest(shell);
+    guest.write('etc/apt/apt.conf.d/other', '');
+    const url = `${scheme}://proxy.test:1080`;
+    expect(guest.apply({ HTTP_PROXY: url, HTTPS_PROXY: url })).toMatchObject(succeeded);
+    expect(guest.read('etc/apt/apt.conf.d/90paddock-proxy')).toBe(
+      'Acquire::http::Proxy "socks5h://proxy.test:1080";\nAcquire::https::Proxy "socks5h://proxy.test:1080";\n',
+    );
+    expect(guest.read('etc/environment')).toContain(`http_proxy="${url}"`);
+  });
+
   test('percent-encodes the characters that a generated file would interpret', () => {
     const guest = openGuest(shell);
     guest.write('etc/apt/apt.conf.d/other', '');
