@@ -37,6 +37,8 @@ export type SavedMemory = Infer<typeof savedMemorySchema>;
 export const savedMemorySchema = z.strictObject({
   hardware: vmHardwareSchema,
   qemuVersion: text,
+  /** The host's CPU model and kernel release. Absent under TCG, and in memory that Paddock 0.3 or older saved. */
+  cpuIdentity: text.exactOptional(),
   /** The size of the memory file. */
   sizeBytes: positiveInt,
 });

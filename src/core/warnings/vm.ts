@@ -30,6 +30,8 @@ export const vmWarningTexts = {
   still_suspended: (f: OnNode, run: CommandFormatter) =>
     `still suspended. For a clean shutdown, first run ${run(['resume', f.node])}. To discard its memory, run ${run(['stop', '--force', f.node])}`,
   not_suspended: (f: OnNode, run: CommandFormatter) => `not suspended. To boot it, run ${run(['start', f.node])}`,
+  host_cpu_changed: (f: OnNode & { from: string; to: string }, run: CommandFormatter) =>
+    `the host CPU or kernel changed from ${f.from} to ${f.to} since the memory was saved, so the guest may use CPU features that are now missing. If programs crash, run ${run(['restart', f.node])}`,
   saved_memory_left: (f: Caused) => `could not delete the saved memory: ${describeCauses(f)}`,
   sync_failed: (f: { timedOut: boolean }) =>
     `sync ${f.timedOut ? 'timed out' : 'failed'} in the guest, so the saved disks may lack recent writes`,

@@ -8,7 +8,7 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import { updateInstance } from '../../core/state/nodes.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
-import type { SavedVm } from '../../core/state/saved-vm.ts';
+import type { SavedMemory, SavedVm } from '../../core/state/saved-vm.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { SavedFiles, SaveRequest } from '../../ports/backend.ts';
@@ -29,7 +29,7 @@ export async function saveNode(
   permit: Running<Action>,
   { tag, contents }: Pick<SaveRequest, 'tag' | 'contents'>,
 ): Promise<Result<SavedVm>> {
-  const { clock, events, hypervisor, layout } = context.ports;
+  const { clock, events, hypervisor, layout, resources } = context.ports;
   const record = getNodeRecord(context);
   let reportedAtMs = clock.monotonicMs();
   const onProgress = (writtenBytes: number): void => {
@@ -39,7 +39,11 @@ export async function saveNode(
     events.emit({ kind: 'note', text });
   };
   const request = { ...savedFiles(layout, record, tag), contents, onProgress, signal: context.signal };
-  return orDiskFull(context, request.directory, await hypervisor.saveVm(permit, vmTarget(layout, record), request));
+  const saved = await hypervisor.saveVm(permit, vmTarget(layout, record), request);
+  if (!saved.ok) return orDiskFull(context, request.directory, saved);
+  const { memory } = saved.value;
+  if (memory === null || record.machine?.accelerator === 'tcg') return saved;
+  return ok({ ...saved.value, memory: { ...memory, cpuIdentity: resources.cpuIdentity() } });
 }
 
 /** Runs `sync` in the guest, so that the saved disks include its cached writes. A failure only warns. */
@@ -147,8 +151,17 @@ export async function endSuspension(
     if ((await hypervisor.terminate(permit, target)).ok) await recordUpdate({ outputs: { power: 'stopped' } });
     return loaded;
   }
+  warnIfCpuChanged(context, memory);
   return recordUpdate({
     outputs: { cpus: memory.hardware.cpus, memoryBytes: memory.hardware.memoryBytes },
     change: updateInstance(permit, (instance) => withReseedDue(withSuspension(instance, null))),
   });
+}
+
+/** An accelerated guest has seen the features of the host's CPU. QEMU neither saves nor compares them. */
+function warnIfCpuChanged({ ports, name: node }: NodeContext, { cpuIdentity: from }: SavedMemory): void {
+  if (from === undefined) return;
+  const to = ports.resources.cpuIdentity();
+  if (to !== from)
+    ports.events.emit({ kind: 'warning', node, warning: warning('host_cpu_changed', { node, from, to }) });
 }
