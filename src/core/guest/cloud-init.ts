@@ -185,7 +185,43 @@ config=/etc/ssh/sshd_config.d/60-paddock.conf
 if [ -d "\${config%/*}" ] && [ ! -e "$config" ] && sshd -G -o PerSourcePenalties=no >/dev/null 2>&1; then
   echo 'PerSourcePenalties no' >"$config"
 fi
-${ownKeysScript(seed)}exit 0
+${disableUpgradesScript(seed)}${ownKeysScript(seed)}exit 0
+`;
+}
+
+/** Shell patterns for the systemd units that upgrade packages, or take the package manager's lock, on a schedule. */
+const upgradeUnits = [
+  'apt-daily*.timer',
+  'dnf*-automatic*.timer',
+  'dnf*-makecache.timer',
+  'yum-cron.service',
+  'os-update.timer',
+  'transactional-update.timer',
+];
+
+/**
+ * Setting the clock of a restored guest makes these timers overdue. They are disabled once and not masked, so that user
+ * data and steps can enable them. A copy has the instance ID of its source, and keeps that node's timers.
+ */
+function disableUpgradesScript({ uuid }: GuestSeed): string {
+  return `
+stamp=/var/lib/cloud/instance/paddock-timers
+if [ ! -e $stamp ] && ! grep -qsxF 'uuid ${uuid}' /var/lib/paddock/ready; then
+  units=
+  for link in /etc/systemd/system/*.wants/*; do
+    unit=\${link##*/}
+    case $unit in
+      # A masked unit is a link to /dev/null.
+      ${upgradeUnits.join(' | ')}) [ -c "/etc/systemd/system/$unit" ] || units="$units $unit" ;;
+    esac
+  done
+  if [ -n "$units" ]; then
+    systemctl disable $units
+    # This also cancels the start jobs of this boot. Waiting for a job here could deadlock the boot.
+    systemctl --no-block stop $units
+  fi
+  touch $stamp
+fi
 `;
 }
 
