@@ -121,6 +121,8 @@ export interface GuestTarget {
   readonly inheritedKey?: string;
   /** Leads to the port if it is on a server. */
   readonly proxyCommand?: string;
+  /** The node's `vm_boot_timeout`, which replaces the default limits of a wait for its login. */
+  readonly bootTimeoutMs?: number;
 }
 
 export interface GuestOutput {

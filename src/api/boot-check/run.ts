@@ -27,8 +27,10 @@ import { openTrialLab, type TrialLab } from './trial-lab.ts';
 
 export interface BootRequest {
   readonly selector: string;
-  /** The time limit of the boot, or null for that of `up`. */
+  /** The time limit of the whole first `up`, if any. */
   readonly timeoutSeconds: number | null;
+  /** The lab's `vm_boot_timeout`, or null for the default. */
+  readonly bootTimeoutSeconds: number | null;
 }
 
 const consoleLines = 40;
@@ -84,7 +86,7 @@ interface Check extends BootRequest {
 }
 
 async function runSteps(
-  { selector, timeoutSeconds, lab, recorder, ports }: Check,
+  { selector, timeoutSeconds, bootTimeoutSeconds, lab, recorder, ports }: Check,
   facts: Facts,
   context: OperationContext,
 ): Promise<void> {
@@ -119,6 +121,7 @@ async function runSteps(
     return { lab, selector, image: facts.image, hasVirtiofs, observe };
   };
   await recorder.require('boot', async () => {
+    if (bootTimeoutSeconds !== null) await lab.edit({ vm_boot_timeout: bootTimeoutSeconds });
     const booted = await boot(trial(), timeoutSeconds);
     const log = booted.ok
       ? null

@@ -30,7 +30,7 @@ const addresses = { meta: '10.10.10.10', peer: '10.10.10.11' };
 const addedMemoryMib = 512;
 const snapshotName = 'trial';
 
-/** `timeoutSeconds` shortens the wait of `up`. */
+/** `timeoutSeconds` limits the whole `up`. */
 export async function boot(trial: Trial, timeoutSeconds: number | null): Promise<Result<string>> {
   const { lab, selector } = trial;
   const { memoryMib, rootGib } = sizesOf(trial);
@@ -42,7 +42,11 @@ export async function boot(trial: Trial, timeoutSeconds: number | null): Promise
   const timeout = timeoutSeconds === null ? new AbortController().signal : AbortSignal.timeout(timeoutSeconds * 1000);
   const report = await lab.change(applyOperation('up')({ file: lab.manifestFile }, lab.context('lab', timeout)));
   if (!report.ok && timeout.aborted)
-    return fail(failure('boot_check_failed', { problem: `the nodes were not ready within ${timeoutSeconds ?? 0} s` }));
+    return fail(
+      failure('boot_check_failed', {
+        problem: `the nodes were not ready within ${timeoutSeconds ?? 0} s. If the host is slow, raise --timeout`,
+      }),
+    );
   if (!report.ok) return report;
   await trial.observe('peer');
   return ok(`two nodes with ${report.value.nodes[0]?.accelerator?.name ?? 'an unknown accelerator'}`);

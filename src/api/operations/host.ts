@@ -32,19 +32,18 @@ export function checkBoot(
   context: OperationContext,
 ): Promise<Result<BootReport>> {
   return withPorts(context, async (ports) => {
-    const selector = image === null ? await projectImage(ports, context) : ok(image);
+    const manifest = await loadManifest(ports, { file: null, cwd: context.cwd });
+    if (image === null && !manifest.ok && manifest.failures.some(({ reason }) => reason !== 'manifest_not_found'))
+      return manifest;
+    // The project's first node supplies the defaults.
+    const node = manifest.ok ? manifest.value.desired.nodes[0] : undefined;
+    const named = image ?? node?.spec.image;
+    const selector = named === undefined ? await defaultImage(context.env, context.readOnlyPorts) : ok(named);
     if (!selector.ok) return selector;
     const { runBootCheck } = await import('../boot-check/run.ts');
-    return runBootCheck({ selector: selector.value.toLowerCase(), timeoutSeconds }, ports, context);
+    const bootTimeoutSeconds = timeoutSeconds ?? node?.bootTimeoutSeconds ?? null;
+    return runBootCheck({ selector: selector.value.toLowerCase(), timeoutSeconds, bootTimeoutSeconds }, ports, context);
   });
-}
-
-/** The image of the project's first node, or else that of `init`. An invalid manifest is an error. */
-async function projectImage(ports: LabPorts, context: OperationContext): Promise<Result<string>> {
-  const manifest = await loadManifest(ports, { file: null, cwd: context.cwd });
-  if (!manifest.ok && manifest.failures.some(({ reason }) => reason !== 'manifest_not_found')) return manifest;
-  const image = manifest.ok ? manifest.value.desired.nodes[0]?.spec.image : undefined;
-  return image === undefined ? defaultImage(context.env, context.readOnlyPorts) : ok(image);
 }
 
 export function setUp(request: SetupRequest, context: OperationContext): Promise<Result<SetUpHostReport>> {

@@ -93,7 +93,7 @@ export const doctorCommand: Command = {
     },
     {
       flags: '--timeout <time>',
-      description: 'With --boot, the time limit of the boot, such as 90s (default: that of up)',
+      description: 'With --boot, the time limit of each boot, such as 30m (default: vm_boot_timeout)',
     },
   ],
   examples: ['paddock doctor', 'paddock doctor --boot', 'paddock doctor --boot el9 --json'],

@@ -18,7 +18,7 @@ export function withoutHost(lab: FrozenLab, sha256: Sha256): PortableLab {
   return { lab: withPolicy({ ...lab, nodes }, lab, sha256), omittedShares };
 }
 
-function nodeWithoutHost(node: FrozenNode): FrozenNode {
+function nodeWithoutHost({ bootTimeoutSeconds: _, ...node }: FrozenNode): FrozenNode {
   const { applied, machine, disks } = node;
   return {
     ...node,

@@ -73,6 +73,7 @@ export function describeFrozenNode(inputs: FreezeInputs, saved: SavedNode): Froz
     loginUid: record.seed.outputs.loginUid ?? null,
     firstShareTag: record.firstShareTag ?? 0,
     ...(provisioning && { provisioning }),
+    ...(record.bootTimeoutSeconds !== undefined && { bootTimeoutSeconds: record.bootTimeoutSeconds }),
   };
 }
 

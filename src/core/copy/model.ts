@@ -31,6 +31,7 @@ const frozenNodeSchema = inheritanceSchema.extend({
 
   firstShareTag: nonNegativeInt,
   provisioning: nodeProvisioningSchema.exactOptional(),
+  bootTimeoutSeconds: positiveInt.exactOptional(),
 });
 
 export type FrozenLab = Infer<typeof frozenLabSchema>;

@@ -18,7 +18,7 @@ interface NewIdentity {
 
 /** The state entry of a copied node. As for any new node, all resources are pending. */
 export function copiedNodeRecord(node: FrozenNode, { newUuid, macSeed, imagePath, ...own }: NewIdentity): NodeRecord {
-  const { applied, labSettings, machine, firstShareTag, provisioning } = node;
+  const { applied, labSettings, machine, firstShareTag, provisioning, bootTimeoutSeconds } = node;
   const fresh = newNodeRecord({
     ...own,
     spec: applied.spec,
@@ -40,6 +40,7 @@ export function copiedNodeRecord(node: FrozenNode, { newUuid, macSeed, imagePath
     macSeed,
     ...(firstShareTag > 0 && { firstShareTag }),
     ...(provisioning && { provisioning }),
+    ...(bootTimeoutSeconds !== undefined && { bootTimeoutSeconds }),
   };
 }
 

@@ -12,7 +12,10 @@ export interface GuestFailures {
     readonly panic?: string;
     /** Present if the connection ended during a user's command. */
     readonly connectionLost?: true;
+    /** Present if a longer `vm_boot_timeout` would have extended the wait. */
+    readonly bootTimedOut?: true;
   };
+  cloud_init_unfinished: { readonly node: string; readonly timeoutMs: number };
   guest_script_refused: { readonly node: string; readonly script: string; readonly detail: string };
   guest_script_late: { readonly node: string; readonly script: string; readonly timeoutMs: number };
   /** The script ended without a result. It can be retried if the connection dropped, for example in a reboot. */
@@ -51,12 +54,13 @@ export interface GuestFailures {
 const hostKeyAdvice =
   '. If the key was changed in the guest, restart a local-mini node to restore it. For other images, recreate the node, which erases the root disk and non-persistent data disks';
 const instanceIdAdvice = '. Check whether its disk was replaced, or whether another VM uses its SSH port';
+const bootTimeoutAdvice = '. If the host is slow, raise vm_boot_timeout in the manifest and apply it with up';
 
 function describeNotReady(f: GuestFailures['guest_not_ready']): string {
   if (f.panic !== undefined) return `node ${f.node}: the guest halted with a kernel panic (${f.panic})`;
   if (f.connectionLost)
     return `node ${f.node}: the connection was lost, and the command may have run. Check its effects before repeating it`;
-  return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})`;
+  return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})${f.bootTimedOut ? bootTimeoutAdvice : ''}`;
 }
 
 export const guestTexts = {
@@ -69,6 +73,16 @@ export const guestTexts = {
       'The guest did not accept an SSH login, or the connection was lost during a command, which may then have run. Check its boot log.',
     commands: ['logs <node>'],
   },
+  cloud_init_unfinished: {
+    class: 'runtime',
+    left: 'known',
+    message: (f) =>
+      `node ${f.node}: cloud-init is still running after ${formatSeconds(f.timeoutMs)}. Check its output, and set a longer vm_boot_timeout if it needs more time`,
+    next: (f) => [['exec', f.node, '--', 'sudo', 'tail', '/var/log/cloud-init-output.log']],
+    explanation:
+      'Steps and templates wait for cloud-init, which did not finish in time. The VMs keep running, the steps stay pending, and no template is saved.',
+    commands: ['up'],
+  },
   guest_script_refused: {
     class: 'runtime',
     left: 'nothing',
@@ -78,7 +92,8 @@ export const guestTexts = {
   guest_script_late: {
     class: 'runtime',
     left: 'known',
-    message: (f) => `node ${f.node}: ${f.script} timed out in the guest after ${formatSeconds(f.timeoutMs)}`,
+    message: (f) =>
+      `node ${f.node}: ${f.script} timed out in the guest after ${formatSeconds(f.timeoutMs)}${f.script === 'set-up' ? bootTimeoutAdvice : ''}`,
     explanation: "One of Paddock's scripts timed out in the guest. Check the load and retry.",
   },
   guest_script_cut_off: {

@@ -41,6 +41,8 @@ export interface ResolvedNode {
   readonly extraHosts?: readonly ExtraHost[];
   /** Unhashed: applied inside the running guest. */
   readonly settings?: GuestSettings;
+  /** Unhashed: `vm_boot_timeout` does not affect the guest. */
+  readonly bootTimeoutSeconds?: number;
   /** `vm_user_data` as written, or its absolute path once the file has been read. The spec has its digest. */
   readonly userDataFile: string | null;
   /** True if the node or one of its groups selects the image, false if it uses the lab's default. */

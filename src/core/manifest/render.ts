@@ -59,7 +59,8 @@ function hostLine(key: string, address: string, vars: object): string {
 
 type Vars = Partial<Record<VariableName, unknown>>;
 
-function nodeVars({ spec, ports, extraHosts, protect, removesProtection, userDataFile, ownImage }: ResolvedNode): Vars {
+function nodeVars(node: ResolvedNode): Vars {
+  const { spec, ports, extraHosts, protect, removesProtection, userDataFile, ownImage, bootTimeoutSeconds } = node;
   // hostLine writes the address, and admin_ip selects the control node.
   const derived: Record<Exclude<DerivedField, 'address' | 'control'>, Vars> = {
     name: { nodename: spec.name },
@@ -73,6 +74,7 @@ function nodeVars({ spec, ports, extraHosts, protect, removesProtection, userDat
     ...Object.fromEntries([...Object.values(derived).flatMap((vars) => Object.entries(vars)), ...direct]),
     vm_ports: ports.map(formatForward),
     ...(extraHosts === undefined ? {} : { vm_hosts: extraHosts }),
+    ...(bootTimeoutSeconds !== undefined && { vm_boot_timeout: bootTimeoutSeconds }),
     // An explicit false removes protection, so write it only if the user did.
     ...(protect || removesProtection ? { vm_protect: protect } : {}),
   };

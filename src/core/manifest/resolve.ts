@@ -83,6 +83,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
   const fields = resolveFields(vars);
   checkMounts(named.name, fields.disks, vars.get('vm_shares'), report);
   const extraHosts = vars.get('vm_hosts')?.value;
+  const bootTimeoutSeconds = vars.get('vm_boot_timeout')?.value;
   const settings = resolveSettings(named.name, vars, report);
   return {
     spec: {
@@ -99,6 +100,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
     ports: vars.get('vm_ports')?.value ?? variables.vm_ports.default,
     ...(extraHosts === undefined ? {} : { extraHosts }),
     ...(settings && { settings }),
+    ...(bootTimeoutSeconds !== undefined && { bootTimeoutSeconds }),
     userDataFile: vars.get('vm_user_data')?.value ?? null,
     ownImage: Math.max(vars.depthOf('vm_image'), vars.depthOf('vm_version')) > 0,
     at,

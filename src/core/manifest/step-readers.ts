@@ -183,12 +183,18 @@ function readHosts(node: YamlNode, context: ReadContext): StepDefinition['hosts'
   return readList(node, context, { example: '[primary, standby]', item })?.flat();
 }
 
-function readTimeout(node: YamlNode, context: ReadContext): number | undefined {
+/** Returns seconds. */
+export function readTimeout(
+  node: YamlNode,
+  context: ReadContext,
+  reason: 'bad_step' | 'bad_setting' = 'bad_step',
+): number | undefined {
   const text = readScalar(node, context, 'a time, for example 10m')?.text;
   if (text === undefined) return undefined;
   const seconds = parseTimeout(text);
   if (seconds !== null) return seconds;
-  refuse(node, context, 'expected 1s to 24h, for example 90s, 10m or 2h');
+  const rule = 'expected 1s to 24h, for example 90s, 10m or 2h';
+  context.report(failure(reason, { ...locateValue(node, context), rule }));
   return undefined;
 }
 

@@ -25,7 +25,7 @@ import {
   writeDisk,
 } from './device-readers.ts';
 import { readProxy, readTimezone, mtuRange } from './setting-readers.ts';
-import { readPath, readSteps } from './step-readers.ts';
+import { readPath, readSteps, readTimeout } from './step-readers.ts';
 import {
   readAddress,
   readAliases,
@@ -75,6 +75,10 @@ const certificateFiles = valueType(
 const nameServers = valueType(
   (node, context) => readList(node, context, { example: '[192.0.2.53]', item: readAddress }),
   (s) => s.oneOrMany(s.address),
+);
+const timeout = valueType(
+  (node, context) => readTimeout(node, context, 'bad_setting'),
+  (s) => s.text.or(s.number),
 );
 const ports = valueType(readPorts, (s) => s.oneOrMany(s.forward));
 
@@ -272,6 +276,13 @@ export const variables = {
     example: '9000',
     defaultHelp: '1500',
     change: 'record',
+  }),
+  vm_boot_timeout: variable(timeout, {
+    help: 'Time limit for the SSH login after a boot, and again for guest setup: seconds, or a time such as 30m or 1h30m.',
+    example: '30m',
+    defaultHelp: '5m for the login and 1m for setup, or 20m and 3m under TCG',
+    change: 'none',
+    changeHelp: 'up records it without a restart, and later commands use it',
   }),
 };
 

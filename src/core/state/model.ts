@@ -197,6 +197,8 @@ export interface NodeRecord extends NodeResources {
   readonly origin?: Origin;
   /** Replaces the lab's ID in the MAC addresses. Every node of a copied lab has it, so that the addresses stay. */
   readonly macSeed?: Uuid;
+  /** The `vm_boot_timeout` of the last manifest. Absent for the default limits. */
+  readonly bootTimeoutSeconds?: number;
 }
 
 /**

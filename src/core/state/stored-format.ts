@@ -89,6 +89,7 @@ export const storedNodeSchema = z.strictObject({
   provisioning: nodeProvisioningSchema.exactOptional(),
   origin: originSchema.exactOptional(),
   macSeed: uuid.exactOptional(),
+  bootTimeoutSeconds: positiveInt.exactOptional(),
 });
 
 type StoredRecreation = Infer<typeof storedRecreationSchema>;

@@ -11,6 +11,7 @@ import type { Plan, PlannedCommand } from '../../core/plan/model.ts';
 import { makePlan, type PlanRequest } from '../../core/plan/planner.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { type LabState } from '../../core/state/model.ts';
+import { recordBootTimeouts } from '../../core/state/boot-timeout.ts';
 import { markExitedVms, assignControlRole, updateNode } from '../../core/state/nodes.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allInstances } from '../../core/state/queries.ts';
@@ -66,7 +67,8 @@ export async function converge(
     finishIfNoop: async (prepared, current) => {
       // `resize` applies only sizes, so it ignores other differences from the manifest.
       const isApplied = command === 'resize' || !appliedDiffers(current, prepared.plan);
-      return isApplied ? reportIfNoop(ports, prepared, current) : null;
+      const hasSameTimeouts = recordBootTimeouts(current, request.desired) === current;
+      return isApplied && hasSameTimeouts ? reportIfNoop(ports, prepared, current) : null;
     },
     prompt:
       command === 'recreate' && !request.yes
@@ -240,7 +242,7 @@ async function execute(
       planHash: request.expectPlan ?? planHash,
       ...(request.workingDirectory !== undefined && { workingDirectory: request.workingDirectory }),
     },
-    onOpen: initialUpdate(ports, prepared),
+    onOpen: initialUpdate(ports, request, prepared),
     onClose: (state, runs) => finalUpdate(ports, state, { request, prepared }, runs),
   });
   const after = session.state;
@@ -322,8 +324,12 @@ function diskFiles(state: LabState): readonly string[] {
   return [...disks, ...state.retained].flatMap(({ file }) => file ?? []);
 }
 
-/** Records the control node, the name of its key, and pending resizes before any guest is changed. */
-function initialUpdate(ports: EnginePorts, { plan, needs }: PreparedPlan): (state: LabState) => LabState {
+/** Records the control node, the name of its key, pending resizes and boot timeouts before any guest is changed. */
+function initialUpdate(
+  ports: EnginePorts,
+  { desired }: PlannedRequest,
+  { plan, needs }: PreparedPlan,
+): (state: LabState) => LabState {
   const controlKey = ports.identifiers.uuid();
   return (state) => {
     const withControl = assignControlRole(state, {
@@ -331,7 +337,8 @@ function initialUpdate(ports: EnginePorts, { plan, needs }: PreparedPlan): (stat
       controlKey,
     });
     const resizing = needs.flatMap((node) => recordWithPendingResize(node) ?? []);
-    return resizing.reduce((state, record) => updateNode(record.name, () => record)(state), withControl);
+    const withResizes = resizing.reduce((state, record) => updateNode(record.name, () => record)(state), withControl);
+    return recordBootTimeouts(withResizes, desired);
   };
 }
 

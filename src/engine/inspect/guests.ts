@@ -15,7 +15,6 @@ import {
 } from '../../core/guest/setup.ts';
 import { ignoreKeptClock, isClockKept, isReseedDue, inheritedKeys, isRekeyDue } from '../../core/guest/wake.ts';
 import type { GuestAnswer } from '../../core/report/reports.ts';
-import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { allInstances, recordedState } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
@@ -164,20 +163,27 @@ export function hostKeyEntries(state: LabState): readonly HostKeyEntry[] {
   });
 }
 
-type Accelerator = 'kvm' | 'hvf' | 'tcg';
-
 /**
  * The timeout from power-on to the first SSH login. A stock image can spend two minutes waiting for its network. Under
  * TCG its first boot takes about five minutes on a busy host, and the nodes of a lab boot at the same time.
  */
-export function readyTimeoutMs(accelerator: Accelerator): number {
-  return (accelerator === 'tcg' ? 20 : 5) * minuteMs;
+export function readyTimeoutMs(record: NodeRecord): number {
+  return bootTimeoutMs(record, { emulatedMs: 20 * minuteMs, acceleratedMs: 5 * minuteMs });
 }
 
 /** The timeout for all setup stages of a guest, which run one after the other. */
-export function setupTimeoutMs(accelerator: Accelerator, spec: Pick<NodeSpec, 'disks' | 'userDataSha256'>): number {
-  const baseMs = (accelerator === 'tcg' ? 3 : 1) * minuteMs;
+export function setupTimeoutMs(record: NodeRecord): number {
+  const { spec } = record;
+  const baseMs = bootTimeoutMs(record, { emulatedMs: 3 * minuteMs, acceleratedMs: minuteMs });
   return baseMs + spec.disks.length * perDiskTimeoutMs + (spec.userDataSha256 === null ? 0 : userDataTimeoutMs);
+}
+
+function bootTimeoutMs(
+  { bootTimeoutSeconds, machine }: NodeRecord,
+  defaults: { readonly emulatedMs: number; readonly acceleratedMs: number },
+): number {
+  if (bootTimeoutSeconds !== undefined) return bootTimeoutSeconds * 1000;
+  return (machine?.accelerator ?? 'tcg') === 'tcg' ? defaults.emulatedMs : defaults.acceleratedMs;
 }
 
 /** Long enough for a guest to reboot, which can take two minutes under TCG. */
@@ -192,7 +198,8 @@ export async function runWhenReady(
   const result = await guest.runScript(target, run);
   // After any other failure the script may have run, so a retry is not safe.
   if (result.ok || !result.failures.some(({ reason }) => reason === 'guest_not_ready')) return result;
-  events.emit({ kind: 'waiting', node: target.name, what: 'ssh in the guest', timeoutMs: rebootTimeoutMs });
-  const ready = await guest.awaitReady(target, { timeoutMs: rebootTimeoutMs, signal: run.signal });
+  const timeoutMs = target.bootTimeoutMs ?? rebootTimeoutMs;
+  events.emit({ kind: 'waiting', node: target.name, what: 'ssh in the guest', timeoutMs });
+  const ready = await guest.awaitReady(target, { timeoutMs, signal: run.signal });
   return ready.ok ? guest.runScript(target, run) : ready;
 }

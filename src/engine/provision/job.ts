@@ -161,7 +161,7 @@ async function waitForGuest(
   const giveUp = (problem: string): Result<never> => fail(failure('step_unfinished', { step: '', nodes: [], problem }));
   const target = guestTarget(record);
   if (!target.ok) return target;
-  const deadlineMs = clock.monotonicMs() + readyTimeoutMs(record.machine?.accelerator ?? 'tcg');
+  const deadlineMs = clock.monotonicMs() + readyTimeoutMs(record);
   while (clock.monotonicMs() < deadlineMs) {
     await clock.sleep(pollMs, signal);
     if (signal.aborted) return giveUp('the command was interrupted');
@@ -173,5 +173,5 @@ async function waitForGuest(
     if (ready.ok && isReady(ready.value.info)) return ok(ready.value.info);
     if (!ready.ok && ready.failures.some(({ reason }) => reason === 'guest_identity')) return ready;
   }
-  return giveUp(`${record.name} did not come back with its data disks in time`);
+  return giveUp(`${record.name} did not come back with its data disks within vm_boot_timeout`);
 }

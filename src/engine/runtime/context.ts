@@ -135,6 +135,7 @@ export function guestTarget(record: NodeRecord): Result<GuestTarget> {
     uuid: record.uuid,
     user: record.labSettings.envelope.user,
     port: record.sshPort,
+    ...(record.bootTimeoutSeconds !== undefined && { bootTimeoutMs: record.bootTimeoutSeconds * 1000 }),
     ...(record.origin && { instanceId: record.origin.instanceId }),
     ...(inherited && { inheritedKey: `../${labPaths.frozenFile(inherited.loginKey)}` }),
   });

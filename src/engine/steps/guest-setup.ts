@@ -133,7 +133,7 @@ async function waitAndRunSetup(
   target: GuestTarget,
   work: OnReadyScript,
 ): Promise<Result<ReadyGuest>> {
-  const timeoutMs = readyTimeoutMs(getNodeRecord(context).machine?.accelerator ?? 'tcg');
+  const timeoutMs = readyTimeoutMs(getNodeRecord(context));
   const wait = (what: string): Promise<Result<ReadyGuest>> => {
     context.ports.events.emit({ kind: 'waiting', node: context.name, what, timeoutMs });
     return waitForGuestWithWatchdog(context, target, { timeoutMs, work });
@@ -253,8 +253,7 @@ async function prepareSetup(
 }
 
 function scriptTimeoutMs(context: NodeContext): number {
-  const { machine, spec } = getNodeRecord(context);
-  return setupTimeoutMs(machine?.accelerator ?? 'tcg', spec);
+  return setupTimeoutMs(getNodeRecord(context));
 }
 
 type ControlKey =
@@ -389,13 +388,9 @@ async function updateControlNode(context: NodeContext, record: NodeRecord): Prom
   const pinned = await guest.pinHostKeys(hostKeyEntries(context.session.state));
   const target = pinned.ok ? guestTarget(record) : pinned;
   if (!target.ok) return target;
-  context.ports.events.emit({
-    kind: 'waiting',
-    node: context.name,
-    what: 'ssh in the guest',
-    timeoutMs: controlLoginTimeoutMs,
-  });
-  const ready = await guest.awaitReady(target.value, { timeoutMs: controlLoginTimeoutMs, signal: context.signal });
+  const timeoutMs = target.value.bootTimeoutMs ?? controlLoginTimeoutMs;
+  context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'ssh in the guest', timeoutMs });
+  const ready = await guest.awaitReady(target.value, { timeoutMs, signal: context.signal });
   if (!ready.ok) return ready;
   const { info: observed } = ready.value;
   const { state } = context.session;

@@ -265,10 +265,10 @@ export async function checkGuest(
   target: GuestTarget,
   limits: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {},
 ): Promise<Result<GuestInfo>> {
-  const timeoutMs = Math.min(checkTimeoutMs, limits.timeoutMs ?? checkTimeoutMs);
+  const timeoutMs = limits.timeoutMs ?? checkTimeoutMs;
   const startedMs = Date.parse(deps.clock.now());
   const result = await deps.programs.run({
-    ...sshRequest(deps, target, guestCheckCommand, checkTimeoutMs / 1000),
+    ...sshRequest(deps, target, guestCheckCommand, Math.ceil(Math.max(checkTimeoutMs, timeoutMs) / 1000)),
     timeoutMs,
     maxStdoutBytes: maxCheckOutputBytes,
     ...(limits.signal === undefined ? {} : { signal: limits.signal }),

@@ -76,12 +76,12 @@ export async function waitForGuest(
     if (retry === undefined) return checked;
     lastError = retry.lastError;
     // Only a login that timed out reports how long it waited.
-    if (retry.waitedMs !== null) loginTimeoutMs = Math.min(maxLoginMs, 2 * loginTimeoutMs);
+    if (retry.waitedMs !== null) loginTimeoutMs = Math.min(target.bootTimeoutMs ?? maxLoginMs, 2 * loginTimeoutMs);
     let delayMs = retryDelayMs(clock.monotonicMs() - start);
     if (lastError.includes(refusalMessage)) {
       if (firstRefusalMs !== undefined) delayMs = Math.min(refusedPauseMs, Math.ceil(remainingMs()));
       firstRefusalMs ??= clock.monotonicMs();
-      if (clock.monotonicMs() - firstRefusalMs > maxRefusedMs) break;
+      if (clock.monotonicMs() - firstRefusalMs > (target.bootTimeoutMs ?? maxRefusedMs)) break;
     }
     await clock.sleep(delayMs, options.signal);
   }
@@ -90,6 +90,7 @@ export async function waitForGuest(
       node: target.name,
       waitedMs: Math.round(clock.monotonicMs() - start),
       lastError,
+      ...(lastError !== probeFailureMessages.refused && { bootTimedOut: true }),
     }),
   );
 }
