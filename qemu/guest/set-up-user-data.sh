@@ -13,7 +13,7 @@ stage_user_data() {
   until [ -s /run/cloud-init/result.json ]; do
     tries=$((tries + 1))
     [ "$tries" -lt 60 ] || {
-      warn 'cloud-init is still running. The next up checks its result'
+      warn 'cloud-init was still running at the end of guest setup. The next up checks its result'
       return 0
     }
     sleep 2

@@ -52,11 +52,18 @@ const printBootId = '{ read -r b </proc/sys/kernel/random/boot_id && echo "paddo
 const printInterfaces =
   'for d in /sys/class/net/*; do [ -e "$d/device" ] && read -r m <"$d/address" && echo "paddock-interface $m ${d##*/}"; done 2>/dev/null';
 
+/**
+ * cloud-init creates status.json before sshd starts, and result.json after its last stage. If that stage is killed or
+ * disabled, no result ever appears, but systemd finishes the boot.
+ */
+const printCloudInit =
+  'if [ -e /run/cloud-init/status.json ] && [ ! -e /run/cloud-init/result.json ]; then case $(systemctl is-system-running 2>/dev/null) in running | degraded) ;; *) echo paddock-cloud-init ;; esac; fi';
+
 /** Without a marker every stage runs, so there is no checksum to compare. */
 const printChecksum = `if [ -e ${markerFile} ]; then printf %s '${checksumPrefix}'; ${filesChecksumCommand} || echo; fi`;
 
 /** Starts few programs, because every `up` runs this and they are slow in an emulated guest. */
-const printSetup = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printBootId}; cat /proc/mounts ${markerFile} 2>/dev/null`;
+const printSetup = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printBootId}; ${printCloudInit}; cat /proc/mounts ${markerFile} 2>/dev/null`;
 
 /** The facts that setup records in the state. */
 const printSystem = `${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printInterfaces}`;
@@ -107,6 +114,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
     ...(lastCpu === undefined ? {} : { possibleCpus: Number(lastCpu) + 1 }),
     ...(memoryDriver === undefined ? {} : { hasMemoryDriver: memoryDriver === 'yes' }),
     ...(bootId === undefined ? {} : { bootId }),
+    ...(infoLines.includes('paddock-cloud-init') && { isCloudInitRunning: true }),
     ...(interfaces.size > 0 && { interfaces: Object.fromEntries(interfaces) }),
   };
 }
@@ -167,6 +175,7 @@ export function splitSessionOutput(stdout: string): SessionOutput | null {
  * these files from `qemu/guest`. All files but the last only define functions.
  */
 export const guestScripts = {
+  'cloud-init-errors': ['set-up-user-data', 'cloud-init-errors'],
   report: ['report'],
   'online-cpus': ['online-cpus'],
   'online-memory': ['online-memory'],

@@ -44,6 +44,8 @@ export interface ObservedGuest {
   readonly login?: { readonly loginUid: number; readonly loginGid: number };
   /** Changes whenever the guest's kernel boots. */
   readonly bootId?: string;
+  /** Present until cloud-init has finished its work for this boot. */
+  readonly isCloudInitRunning?: true;
   /** The primary name of each network device, by lower-case MAC address. */
   readonly interfaces?: { readonly [mac: string]: string };
 }

@@ -18,6 +18,7 @@ import type { LabState } from '../../core/state/model.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
+import { finishCloudInit } from '../provision/cloud-init.ts';
 import { checkSteps } from '../provision/preflight.ts';
 import { holdLock } from '../runtime/lock.ts';
 import type { EnginePorts, PlannedRequest } from '../runtime/ports.ts';
@@ -83,12 +84,13 @@ export async function convergeWithCache(
       ? await createWithoutTemplate(ports, request, chosen)
       : await createFromTemplate(ports, request, { plan: lab.plan, template: chosen, key: key.value });
   if (!report.ok) return report;
-  const { status, nodes } = report.value;
+  const finished = lookup.result === 'hit' ? report.value : await finishCloudInit(ports, report.value, request.signal);
+  const { status, nodes } = finished;
   let saving: Saving = { saved: null, notSaved: null };
   if (status !== 'complete') saving = { saved: null, notSaved: 'up_failed' };
   else if (nodes.some(({ action }) => action !== 'created')) saving = { saved: null, notSaved: 'lab_changed' };
   else if (lookup.result !== 'hit') saving = await saveTemplate(ports, request, lab, key.value);
-  return withCache(report, { ...lookup, ...saving });
+  return withCache(ok(finished), { ...lookup, ...saving });
 }
 
 function withCache(report: Result<OperationReport>, cache: CacheReport): Result<OperationReport> {

@@ -214,5 +214,6 @@ function withCurrentPower(node: NodeReport, state: LabState): NodeReport {
 }
 
 function firstNode(problem: Failure): NodeName | null {
+  if ('node' in problem) return problem.node as NodeName | null;
   return 'nodes' in problem ? ((problem.nodes[0] as NodeName | undefined) ?? null) : null;
 }

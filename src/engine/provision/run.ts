@@ -1,6 +1,7 @@
 // Runs provisioning steps in order. A step can take hours, so the lock is held only between steps: one commit records
 // how the last attempts ended and which attempts begin.
 import pLimit from 'p-limit';
+import type { Uuid } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { recordManifestChanges } from '../../core/provision/manifest-changes.ts';
 import {
@@ -16,10 +17,11 @@ import {
   type Selection,
   Tally,
 } from '../../core/provision/progress.ts';
-import type { LabState } from '../../core/state/model.ts';
+import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import type { StepAttempt } from '../../core/state/step-records.ts';
 import { withLock } from '../runtime/lock.ts';
 import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
+import { waitForCloudInit } from './cloud-init.ts';
 import { executeJob } from './job.ts';
 import type { Secrets } from './preflight.ts';
 
@@ -44,6 +46,7 @@ export interface StepRunResult {
 type Round =
   | { readonly kind: 'jobs'; readonly jobs: readonly Job[] }
   | { readonly kind: 'wait'; readonly attempt: StepAttempt }
+  | { readonly kind: 'cloud_init'; readonly records: readonly NodeRecord[] }
   | Extract<NextStep, { readonly kind: 'stop' }>;
 
 /** Takes no lock if `initial` shows that there is nothing to do. */
@@ -52,16 +55,22 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
   const limit = pLimit(run.parallel ?? defaultParallel);
   let state = initial;
   let outcomes: readonly JobOutcome[] = [];
-  const first = planRound(ports, state, { run, tally, outcomes });
-  if (first.kind === 'stop' && recordManifestChanges(state, run) === state)
-    return { state, tally, failures: first.failures };
+  const booted = new Set<Uuid>();
+  let round = planRound(ports, state, { run, tally, outcomes, booted });
+  if (round.kind === 'stop' && recordManifestChanges(state, run) === state)
+    return { state, tally, failures: round.failures };
   for (;;) {
-    const advanced = await advance(ports, { run, tally, outcomes });
+    if (round.kind === 'cloud_init') {
+      const failures = await waitForCloudInit(ports, round.records, run.signal);
+      if (failures.length > 0) return { state, tally, failures };
+      for (const { uuid } of round.records) booted.add(uuid);
+    }
+    const advanced = await advance(ports, { run, tally, outcomes, booted });
     if (!advanced.ok)
       return { state, tally, failures: [...outcomes.flatMap((each) => each.failures), ...advanced.failures] };
-    const { round } = advanced.value;
-    ({ state } = advanced.value);
+    ({ state, round } = advanced.value);
     outcomes = [];
+    if (round.kind === 'cloud_init') continue;
     if (round.kind === 'stop') return { state, tally, failures: round.failures };
     if (round.kind === 'wait') {
       const waited = await waitForOwner(ports, round.attempt, run);
@@ -73,6 +82,8 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
     outcomes = await Promise.all(round.jobs.map((job) => limit(executeJob, context, job)));
     // The failure of an earlier command's attempt is history: this command runs the step again.
     for (const outcome of outcomes) if (outcome.job.step !== null || outcome.status === 'done') tally.add(outcome);
+    const rebooted = outcomes.flatMap(({ job, status }) => (status === 'rebooted' ? job.records : []));
+    for (const { uuid } of rebooted) booted.delete(uuid);
   }
 }
 
@@ -85,6 +96,8 @@ interface Progress {
   readonly tally: Tally;
   /** Of the last round. */
   readonly outcomes: readonly JobOutcome[];
+  /** The instances in which cloud-init is known to have finished. */
+  readonly booted: ReadonlySet<Uuid>;
 }
 
 /** Commits the outcomes, together with the attempts of the next round. */
@@ -113,7 +126,7 @@ async function advance(ports: EnginePorts, progress: Progress): Promise<Result<{
   });
 }
 
-function planRound(ports: EnginePorts, state: LabState, { run, tally, outcomes }: Progress): Round {
+function planRound(ports: EnginePorts, state: LabState, { run, tally, outcomes, booted }: Progress): Round {
   const unrecorded = outcomes.flatMap((outcome) => unrecordedFailures(state, outcome));
   if (run.signal.aborted || unrecorded.length > 0) {
     const others = outcomes.flatMap(({ status, failures }) => (status === 'open' ? [] : failures));
@@ -128,7 +141,7 @@ function planRound(ports: EnginePorts, state: LabState, { run, tally, outcomes }
   if (next?.kind === 'stop') return next;
   if (busy !== undefined) return { kind: 'wait', attempt: busy };
   if (next === null) return { kind: 'jobs', jobs: open.map((job) => ({ ...job, attempt: { ...job.attempt, owner } })) };
-  return newJobs(ports, state, next);
+  return newJobs(ports, state, next, booted);
 }
 
 /** Explains an attempt that stays open although this command has finished with it. */
@@ -139,7 +152,12 @@ function unrecordedFailures(state: LabState, { job, status, failures }: JobOutco
   return nodes.length === 0 ? [] : [failure('step_unfinished', { step: job.attempt.step, nodes, problem })];
 }
 
-function newJobs(ports: EnginePorts, state: LabState, { step, records }: Extract<NextStep, { kind: 'run' }>): Round {
+function newJobs(
+  ports: EnginePorts,
+  state: LabState,
+  { step, records }: Extract<NextStep, { kind: 'run' }>,
+  booted: Progress['booted'],
+): Round {
   const { action } = step;
   const control = state.nodes[state.lab?.control ?? ''];
   const isOnControl = action.kind === 'playbook' && action.runOn === 'control';
@@ -151,6 +169,9 @@ function newJobs(ports: EnginePorts, state: LabState, { step, records }: Extract
     };
     return { kind: 'stop', failures: [failure('step_blocked', blocked)] };
   }
+  const guests = new Set(isOnControl && control !== undefined ? [...records, control] : records);
+  const booting = [...guests].filter(({ uuid }) => !booted.has(uuid));
+  if (booting.length > 0) return { kind: 'cloud_init', records: booting };
   const groups = action.kind === 'playbook' ? [records] : records.map((record) => [record]);
   const jobs = groups.map((group): Job => {
     const [first] = group;

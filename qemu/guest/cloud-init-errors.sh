@@ -1,0 +1,3 @@
+# shellcheck shell=dash
+# Prints the errors of a cloud-init run that outlasted guest setup. Follows set-up-user-data.sh.
+cloud_init_errors

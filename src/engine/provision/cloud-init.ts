@@ -1,0 +1,106 @@
+// Waits for cloud-init, whose later stages install packages and run user data after the guest accepts logins.
+import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { sanitizeGuestMessage } from '../../core/guest/results.ts';
+import { storedWarning } from '../../core/guest/warnings.ts';
+import { isRunning } from '../../core/provision/progress.ts';
+import type { OperationReport } from '../../core/report/reports.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import { warning } from '../../core/warnings/catalog.ts';
+import type { GuestInfo, GuestTarget } from '../../ports/guest.ts';
+import { readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
+import { guestTarget } from '../runtime/context.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+
+/** User data can install as much as a step. Only a longer `vm_boot_timeout` replaces this limit. */
+const minTimeoutMs = 3_600_000;
+const minPollMs = 1000;
+const maxPollMs = 10_000;
+/** The pause as a fraction of the wait so far, because each check takes CPU time from cloud-init. */
+const pollFraction = 1 / 10;
+
+interface Wait {
+  readonly record: NodeRecord;
+  readonly target: GuestTarget;
+  readonly signal: AbortSignal;
+}
+
+/** Returns no failures once cloud-init is running in none of the guests. Needs no lock. */
+export async function waitForCloudInit(
+  ports: EnginePorts,
+  records: readonly NodeRecord[],
+  signal: AbortSignal,
+): Promise<readonly Failure[]> {
+  const results = await Promise.all(
+    records.map(async (record) => {
+      const target = guestTarget(record);
+      return target.ok ? waitForNode(ports, { record, target: target.value, signal }) : target;
+    }),
+  );
+  if (signal.aborted) return [failure('interrupted', { command: 'waiting for cloud-init', leaves: 'machines' })];
+  return results.flatMap((result) => (result.ok ? [] : result.failures));
+}
+
+/** Waits for all running nodes after a complete operation. If the wait fails, so does the report. */
+export async function finishCloudInit(
+  ports: EnginePorts,
+  report: OperationReport,
+  signal: AbortSignal,
+): Promise<OperationReport> {
+  if (report.status !== 'complete') return report;
+  const state = await ports.store.read();
+  const records = state.ok ? Object.values(state.value?.nodes ?? {}).filter(isRunning) : [];
+  const problems = state.ok ? await waitForCloudInit(ports, records, signal) : state.failures;
+  if (problems.length === 0) return report;
+  const failures = problems.map((each) => ({
+    node: records.find(({ name }) => 'node' in each && each.node === name)?.name ?? null,
+    stage: 'provision',
+    failure: each,
+  }));
+  return { ...report, status: signal.aborted ? 'cancelled' : 'error', failures };
+}
+
+async function waitForNode(ports: EnginePorts, wait: Wait): Promise<Result<unknown>> {
+  const { clock, events } = ports;
+  const { record, signal } = wait;
+  const node = record.name;
+  const timeoutMs = Math.max(minTimeoutMs, readyTimeoutMs(record));
+  const startMs = clock.monotonicMs();
+  let info = await inspectGuest(ports, wait, () => {
+    events.emit({ kind: 'waiting', node, what: 'ssh in the guest', timeoutMs: readyTimeoutMs(record) });
+  });
+  if (!info.ok || !info.value.isCloudInitRunning) return info;
+  events.emit({ kind: 'waiting', node, what: 'cloud-init', timeoutMs });
+  while (info.ok && info.value.isCloudInitRunning) {
+    const waitedMs = clock.monotonicMs() - startMs;
+    if (waitedMs >= timeoutMs) return fail(failure('cloud_init_unfinished', { node, timeoutMs }));
+    await clock.sleep(Math.min(maxPollMs, Math.max(minPollMs, waitedMs * pollFraction)), signal);
+    if (signal.aborted) return info;
+    info = await inspectGuest(ports, wait);
+  }
+  if (info.ok && record.guest?.stages.user_data === 'limited') await warnAboutErrors(ports, wait);
+  return info;
+}
+
+/** Waits for a guest that does not answer, because user data can reboot it or restart its SSH server. */
+async function inspectGuest(
+  { guest }: EnginePorts,
+  { record, target, signal }: Wait,
+  onNoAnswer?: () => void,
+): Promise<Result<GuestInfo>> {
+  const checked = await guest.check(target, signal);
+  if (checked.ok || checked.failures.some(({ reason }) => reason !== 'guest_not_ready')) return checked;
+  onNoAnswer?.();
+  const ready = await guest.awaitReady(target, { timeoutMs: readyTimeoutMs(record), signal });
+  return ready.ok ? ok(ready.value.info) : ready;
+}
+
+/** Guest setup ended too early to report these errors. The next setup records them. */
+async function warnAboutErrors({ guest, events }: EnginePorts, { record, target, signal }: Wait): Promise<void> {
+  const timeoutMs = setupTimeoutMs(record);
+  const result = await guest.runScript(target, { script: 'cloud-init-errors', arguments: [], timeoutMs, signal });
+  if (!result.ok) return;
+  for (const line of result.value.stdout.split('\n').filter((each) => each !== '')) {
+    const detail = storedWarning('user_data', `cloud-init ${sanitizeGuestMessage(line)}`);
+    events.emit({ kind: 'warning', node: record.name, warning: warning('guest_setup_limited', { detail }) });
+  }
+}

@@ -1,0 +1,78 @@
+import { expect, test } from 'vitest';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
+import { cachedUp } from '../cached-lab.ts';
+import { lab, valueOf } from '../lab.ts';
+import { apply, provision, statuses, withSteps } from './steps-lab.ts';
+
+const step = 'name: a, run: one';
+const minuteMs = 60_000;
+
+/** A lab in which cloud-init runs on db-1 while `isRunning` holds. */
+function labWithCloudInit(isRunning) {
+  const it = lab();
+  const check = async (target) => {
+    const info = await it.ports.guest.check(target);
+    return info.ok && target.name === 'db-1' && isRunning(it) ? ok({ ...info.value, isCloudInitRunning: true }) : info;
+  };
+  return { ...it, ports: { ...it.ports, guest: { ...it.ports.guest, check } } };
+}
+
+const forMinutes = (minutes: number) => labWithCloudInit(({ ports }) => ports.clock.monotonicMs() < minutes * minuteMs);
+const waits = ({ ports }) => ports.seen.filter(({ what }) => what === 'cloud-init');
+const expired = [{ node: 'db-1', failure: { reason: 'cloud_init_unfinished' } }];
+
+test('steps stay pending when the wait expires, and the next command runs them', async () => {
+  const it = forMinutes(90);
+  const report = valueOf(await apply(it.ports, withSteps([step])));
+  expect(report).toMatchObject({ status: 'error', failures: expired });
+  expect([statuses(report), it.host.steps.runs]).toEqual([{ a: 'pending pending' }, []]);
+  expect(waits(it)).toMatchObject([{ node: 'db-1', timeoutMs: 60 * minuteMs }]);
+  expect(statuses(valueOf(await provision(it.ports, withSteps([step]))))).toEqual({ a: 'done done' });
+});
+
+test.each([
+  ['2h', 90],
+  ['5m', 50],
+])('with vm_boot_timeout: %s, cloud-init may take %i minutes', async (time, minutes) => {
+  const text = withSteps([step], { vars: `vm_boot_timeout: ${time}` });
+  expect(valueOf(await apply(forMinutes(minutes).ports, text)).status).toBe('complete');
+});
+
+test('the step after a reboot waits again', async () => {
+  const it = labWithCloudInit(({ host }) => host.steps.runs.includes('db-1 reboot'));
+  const report = valueOf(await apply(it.ports, withSteps([`${step}, reboot: true`, 'name: b, run: two'])));
+  expect(statuses(report)).toEqual({ a: 'done done', b: 'pending pending' });
+});
+
+test('a guest that misses a check, as in a reboot, still gets its steps', async () => {
+  const { ports } = lab();
+  const check = async ({ name }) => fail(failure('guest_not_ready', { node: name, waitedMs: null, lastError: '' }));
+  const report = valueOf(await apply({ ...ports, guest: { ...ports.guest, check } }, withSteps([step])));
+  expect(statuses(report)).toEqual({ a: 'done done' });
+});
+
+test('an up without pending steps does not wait', async () => {
+  const it = labWithCloudInit(({ host }) => host.steps.runs.length > 0);
+  for (const steps of [[step], [step], []])
+    expect(valueOf(await apply(it.ports, withSteps(steps))).status).toBe('complete');
+  expect(waits(it)).toEqual([]);
+});
+
+test.each([[[]], [[step]], [[`${step}, hosts: meta`]]])('a template with the steps %j waits', async (steps) => {
+  const slow = forMinutes(90);
+  const report = valueOf(await cachedUp(slow.ports, withSteps(steps)));
+  expect(report).toMatchObject({ status: 'error', failures: expired, cache: { saved: null, notSaved: 'up_failed' } });
+  expect(valueOf(await slow.ports.templates.list())).toEqual([]);
+  expect(valueOf(await cachedUp(forMinutes(30).ports, withSteps(steps))).cache.saved).toEqual(expect.any(String));
+});
+
+test.each([[[]], [[step]]])('an interrupt ends the wait of a lab with the steps %j', async (steps) => {
+  const controller = new AbortController();
+  const it = labWithCloudInit(() => {
+    controller.abort();
+    return true;
+  });
+  const report = valueOf(await cachedUp(it.ports, withSteps(steps), { signal: controller.signal }));
+  expect(report).toMatchObject({ status: 'cancelled', cache: { saved: null } });
+  expect(it.host.steps.runs).toEqual([]);
+});
