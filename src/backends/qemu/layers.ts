@@ -1,6 +1,6 @@
 // Freezes the internal snapshots of a saved VM into immutable layers, on which the disks of its copies are overlays.
 import { chmod, lstat, rm } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { LockCheck } from '../../core/state/permits.ts';
@@ -86,7 +86,8 @@ async function verifyLayer({ file, sizeBytes, base }: Layer, host: QemuHost): Pr
   if (format !== 'qcow2' || corrupt || (await isTruncatedImage(file))) return refuse('it is damaged');
   if (sizeBytes !== undefined && virtualSizeBytes !== sizeBytes)
     return refuse(`it has ${virtualSizeBytes} bytes, but the saved disk has ${sizeBytes}`);
-  if (backingFile !== (base === null ? null : basename(base))) return refuse('it has the wrong backing file');
+  if (backingFile !== (base === null ? null : join(dirname(file), basename(base))))
+    return refuse('it has the wrong backing file');
   return ok(undefined);
 }
 
