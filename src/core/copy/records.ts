@@ -36,7 +36,7 @@ export function copiedNodeRecord(node: FrozenNode, { newUuid, macSeed, imagePath
   });
   return {
     ...marked,
-    origin: originOf(node),
+    origin: { ...originOf(node), ...(applied.protect && { wasProtected: true }) },
     macSeed,
     ...(firstShareTag > 0 && { firstShareTag }),
     ...(provisioning && { provisioning }),

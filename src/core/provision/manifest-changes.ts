@@ -60,5 +60,12 @@ function followManifest(provisioning: Provisioning, node: NodeName, recorded: No
     });
     return successors.length > 0 ? successors : [{ ...ran, latestDigest: null }];
   });
-  return { ...recorded, results };
+  const { isIncomplete: _, ...complete } = recorded;
+  return { ...(coversEveryStep(provisioning, node, results) ? complete : recorded), results };
+}
+
+/** Once that holds, a rebuilt state has caught up, and a step without a result is new. */
+function coversEveryStep({ steps }: Provisioning, node: NodeName, results: readonly StepResult[]): boolean {
+  const own = steps.filter(({ action, digests }) => action.kind !== 'settings' && digests.has(node));
+  return own.length > 0 && own.every(({ name }) => results.some(({ step }) => step === name));
 }

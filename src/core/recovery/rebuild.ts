@@ -262,7 +262,7 @@ export function recoverNodeConfig(file: NodeFile, history: readonly OperationWit
     spec: requests
       .filter(({ done }) => done)
       .reduceRight((spec, { node }) => applyInPlaceChanges(spec, node), file.spec),
-    protect: last?.node.protect === true || newer.some(({ node }) => node.protect),
+    protect: (last?.node.protect ?? file.origin?.wasProtected) === true || newer.some(({ node }) => node.protect),
     ports: last?.node.ports ?? [],
     isArchived: last !== undefined,
   };

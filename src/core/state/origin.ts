@@ -1,7 +1,7 @@
 // What a copied node inherits from the node that it was copied from.
 import * as z from 'zod';
 import type { Uuid } from '../base/primitives.ts';
-import { type Infer, matching, nonNegativeInt, recordOf, uuid } from '../base/schema.ts';
+import { flag, type Infer, matching, nonNegativeInt, recordOf, uuid } from '../base/schema.ts';
 import { frozenFileSchema } from './frozen-files.ts';
 import { savedMemorySchema } from './saved-vm.ts';
 
@@ -34,6 +34,8 @@ export const originSchema = inheritanceSchema.extend({
   rootLayer: frozenFileSchema('layer'),
   /** By DiskSpec.id. */
   dataLayers: recordOf(/^[a-z][a-z0-9-]*$/u, frozenFileSchema('layer')),
+  /** The copy began with `vm_protect`. It has no saved manifest from which a rebuilt state could learn that. */
+  wasProtected: flag.exactOptional(),
 });
 
 /** The ID that the guest reports. It differs from the VM's UUID only in a copy. */

@@ -8,6 +8,7 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import type { GuestInfo, StepRequest } from '../../ports/guest.ts';
 import { readyTimeoutMs } from '../inspect/guests.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
+import { mayHaveRunUnmarked } from './evidence.ts';
 import { buildLaunch, type JobContext, loginRoundMs, runPlaybookOnHost } from './launch.ts';
 import { StepOutput } from './output.ts';
 
@@ -38,6 +39,11 @@ async function runAttempt(context: JobContext, job: Job, output: StepOutput): Pr
   }
   const work = step === null ? ok('follow' as const) : await buildLaunch(context, { ...job, step }, site);
   if (!work.ok) return { job, status: 'absent', failures: work.failures };
+  if (step !== null && work.value !== 'follow' && work.value.isFirst && step.action.kind !== 'playbook') {
+    const { provisioning, signal } = context.run;
+    if (await mayHaveRunUnmarked(context.ports, site, { step, steps: provisioning.steps, signal }))
+      return { job, status: signal.aborted ? 'absent' : 'unknown', failures: [] };
+  }
   const end = await runInGuest(context, site, { id: attempt.id, work: work.value }, output);
   return end.ok ? toOutcome(job, end.value, output) : unfinished(job, end.failures);
 }

@@ -20,6 +20,7 @@ import type { Secrets } from './preflight.ts';
 import type { PackRequest } from '../../ports/provision.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { evidenceKey } from './evidence.ts';
 
 /** The longest wait for a login to a guest that has answered before. */
 export const loginRoundMs = 60_000;
@@ -57,8 +58,7 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
       ...stepVariables(context, step),
     },
     timeoutSeconds: step.timeoutSeconds,
-    // Root and the login user cannot replace each other's files.
-    key: context.ports.identifiers.sha256(JSON.stringify([step.name, sudo, records.map(({ uuid }) => uuid)])),
+    key: evidenceKey({ name: step.name, sudo }, records, context.ports.identifiers.sha256),
     isFirst: hasNoResult && step.rerun === 'never' && forced !== step.name,
     hasSecrets: secrets.byStep.has(step.name) || provisioning.proxyPasswords.length > 0,
   });
