@@ -13,6 +13,7 @@ export interface SnapshotFailures {
     readonly snapshot: string;
     readonly nodes: readonly NodeName[];
     readonly intact: readonly NodeName[];
+    readonly purpose: 'restore' | 'copy';
   };
   snapshot_damaged: { readonly snapshot: string; readonly node: NodeName; readonly file: string };
   snapshot_restore_unfinished: { readonly snapshot: string; readonly node: NodeName };
@@ -53,8 +54,13 @@ export const snapshotTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `snapshot ${f.snapshot} cannot restore destroyed or recreated nodes: ${f.nodes.join(', ')}. ${f.intact.length === 0 ? 'Use disk restore to rewind a reattached persistent disk' : 'Name the other nodes to restore only them'}`,
-    next: (f) => [f.intact.length === 0 ? ['disk', 'list'] : ['snapshot', 'restore', f.snapshot, ...f.intact]],
+      f.purpose === 'copy'
+        ? `snapshot ${f.snapshot} cannot be copied, because it has destroyed or recreated nodes: ${f.nodes.join(', ')}. Save a new snapshot, or omit --snapshot to copy the lab as it is now`
+        : `snapshot ${f.snapshot} cannot restore destroyed or recreated nodes: ${f.nodes.join(', ')}. ${f.intact.length === 0 ? 'Use disk restore to rewind a reattached persistent disk' : 'Name the other nodes to restore only them'}`,
+    next: (f) => {
+      if (f.purpose === 'copy') return [['snapshot', 'list']];
+      return [f.intact.length === 0 ? ['disk', 'list'] : ['snapshot', 'restore', f.snapshot, ...f.intact]];
+    },
     explanation:
       'A node of the snapshot was destroyed or recreated, which deleted its saved memory and root disk. The other nodes can be restored by name.',
     commands: ['snapshot restore <name> <node>'],

@@ -89,7 +89,7 @@ export function authorizeRestore(
 ): Result<AuthorizedSnapshot<RestoreGrant>> {
   const snapshot = findLabSnapshot(state, name);
   if (snapshot?.complete !== true) return notFound(state, name);
-  const chosen = selectSavedNodes(state, snapshot, scope);
+  const chosen = selectSavedNodes(state, snapshot, scope, 'restore');
   if (!chosen.ok) return chosen;
   const nodes = chosen.value;
   const names = nodes.map((saved) => saved.name);
@@ -110,7 +110,7 @@ export function authorizeFreeze(
 ): Result<AuthorizedSnapshot<SnapshotGrant>> {
   const snapshot = findLabSnapshot(state, name);
   if (snapshot?.complete !== true) return notFound(state, name);
-  const chosen = selectSavedNodes(state, snapshot, scope);
+  const chosen = selectSavedNodes(state, snapshot, scope, 'copy');
   if (!chosen.ok) return chosen;
   const isChosen = ({ record }: SnapshotGrant): boolean => chosen.value.some(({ uuid }) => uuid === record.uuid);
   return ok({ snapshot, grants: dataHolders(state, snapshot).filter(isChosen) });
@@ -121,6 +121,7 @@ function selectSavedNodes(
   state: LabState,
   snapshot: LabSnapshot,
   scope: readonly string[] | null,
+  purpose: 'restore' | 'copy',
 ): Result<readonly SavedNode[]> {
   const saved: readonly string[] = snapshot.nodes.map(({ name }) => name);
   const requested = scope ?? saved;
@@ -134,9 +135,9 @@ function selectSavedNodes(
   const intact = restorable.filter((name) => requested.includes(name));
   const unfinished = restorable.filter((name) => state.nodes[name]?.restoring === snapshot.name);
   // If a node was destroyed during an unfinished restore, its peers must still be able to finish.
-  const isFinishing = intact.some((name) => unfinished.includes(name));
+  const isFinishing = purpose === 'restore' && intact.some((name) => unfinished.includes(name));
   if (lost.length > 0 && !isFinishing)
-    return fail(failure('snapshot_unusable', { snapshot: snapshot.name, nodes: lost, intact }));
+    return fail(failure('snapshot_unusable', { snapshot: snapshot.name, nodes: lost, intact, purpose }));
   const selected = isFinishing ? [...intact, ...unfinished] : intact;
   return ok(snapshot.nodes.filter(({ name }) => selected.includes(name)));
 }
