@@ -12,6 +12,10 @@ export const archiveWarningTexts = {
   architecture_pinned: (f: { arch: string }) =>
     `vm_arch changed from native to ${f.arch}, so the guests use slow software emulation`,
   firmware_vars_replaced: () => 'its UEFI variables were reset, because they do not fit the firmware of this host',
+  retained_disk_not_exported: (f: OnNode & { path: string }, run: CommandFormatter) =>
+    `its retained disk ${f.path} is not in the archive. To copy it, run ${run(['disk', 'export', f.node, f.path, `${f.node}${f.path.replaceAll('/', '-')}.qcow2`])}`,
+  source_key_exported: (f: { nodes: readonly string[] }) =>
+    `the disks of ${f.nodes.join(', ')} were copied from another lab, so the archive may contain that lab's control key. To replace the key, run export in that lab too`,
   control_key_not_replaced: (f: OnNode & Caused, run: CommandFormatter) => {
     const cause = f.causes.length === 0 ? '' : `: ${describeCauses(f)}`;
     return `the guest still accepts the control key that is in the archive${cause}. To replace it, run ${run(['up', f.node])}`;

@@ -1,4 +1,5 @@
 // Warnings about disks: their files on the host, their growth and their reformats.
+import { displaySize } from '../base/text.ts';
 import type { CommandFormatter } from '../errors/classes.ts';
 import { describeTruncatedDisk, type EngineFailures } from '../errors/engine.ts';
 import type { OnNode } from './fields.ts';
@@ -31,6 +32,10 @@ export const diskWarningTexts = {
     return `${summary}, or create an empty disk with ${run(['destroy', f.node])}, then ${run(['up', f.node])}`;
   },
   disk_cut_off: (f: EngineFailures['disk_cut_off'], run: CommandFormatter) => describeTruncatedDisk(f, run),
+  layer_truncated: (f: { path: string; sizeBytes: number; copiedBytes: number }) =>
+    `disk ${f.path} received only the first ${displaySize(f.copiedBytes)} of its source's ${displaySize(f.sizeBytes)}, so its files may be corrupt. Clone the snapshot again, and move any new data to that clone`,
+  steps_pending_after_import: (f: OnNode & { steps: readonly string[] }, run: CommandFormatter) =>
+    `the next up runs these steps on the imported data: ${f.steps.join(', ')}. To skip a step, run ${run(['provision', '--step', f.steps[0] ?? 'NAME', '--mark-done', f.node])}`,
   file_system_not_grown: (f: { variable: string; problem: string }) => `${f.variable}: ${f.problem}`,
   disk_not_reformatted: (f: { path: string; problem: string }) =>
     `disks: ${f.path}: it was not reformatted: ${f.problem}`,

@@ -4,9 +4,12 @@ import { fail, failure, type Failure, ok, type Result } from '../../core/errors/
 import type { DiskFileInfo, ImageInfo } from '../../core/image/facts.ts';
 import { type AuthorizedImport, authorizeImport, importAction } from '../../core/plan/authorize-disk.ts';
 import { formatLastWritten } from '../../core/plan/describe.ts';
+import { settingsStepName } from '../../core/provision/model.ts';
+import { parseSavedManifest } from '../../core/recovery/rebuild.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { formatSize } from '../../core/spec/units.ts';
 import type { LabState } from '../../core/state/model.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { isDiskTruncated, readModificationTimes } from '../inspect/disks.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { inspectDiskImage, requireDiskIdle, type ReviewedChange, runDiskChange } from './disk.ts';
@@ -22,9 +25,9 @@ export interface DiskImportRequest {
 }
 
 /** Prompts, then replaces the contents of a disk atomically. The disk keeps its size and its snapshots. */
-export function importDisk(ports: EnginePorts, request: DiskImportRequest): Promise<Result<OperationReport>> {
+export async function importDisk(ports: EnginePorts, request: DiskImportRequest): Promise<Result<OperationReport>> {
   const { node, path, file, yes, signal } = request;
-  return runDiskChange(ports, {
+  const report = await runDiskChange(ports, {
     command: 'disk import',
     node,
     args: [path, file],
@@ -36,6 +39,25 @@ export function importDisk(ports: EnginePorts, request: DiskImportRequest): Prom
     isSameChange: () => false,
     alreadyDoneReason: null,
   });
+  if (report.ok && report.value.status === 'complete') await warnAboutPendingSteps(ports, node);
+  return report;
+}
+
+/** The command reads no manifest, so this takes the steps from the last one that an operation saved. */
+async function warnAboutPendingSteps({ events, store }: EnginePorts, name: string): Promise<void> {
+  const [state, history] = await Promise.all([store.read(), store.operations()]);
+  const record = state.ok ? state.value?.nodes[name] : undefined;
+  const last = history.ok ? history.value.operations.find(({ inputs }) => inputs !== null) : undefined;
+  if (record === undefined || last === undefined) return;
+  const { name: node, provisioning } = record;
+  const manifest = parseSavedManifest((await store.readSavedManifest(last.operation)) ?? '');
+  const own = manifest?.steps?.filter(({ nodes }) => nodes.includes(node)).map((step) => step.name) ?? [];
+  const ran =
+    provisioning?.results.filter(({ step, status }) => step !== settingsStepName && status !== 'failed') ?? [];
+  // A rename needs no operation, so equal counts mean that no step is pending.
+  if (ran.length >= own.length) return;
+  const steps = own.filter((step) => ran.every((result) => result.step !== step));
+  events.emit({ kind: 'warning', node, warning: warning('steps_pending_after_import', { node, steps }) });
 }
 
 async function reviewImport(

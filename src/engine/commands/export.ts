@@ -16,6 +16,7 @@ import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { converge } from './apply.ts';
 import { requireOutsideLab } from './disk-read.ts';
 import { freezeLab } from './freeze.ts';
+import { mayBeCommitted } from './image-commit.ts';
 
 type ExportPorts = EnginePorts & { readonly archives: Archives };
 
@@ -44,9 +45,25 @@ export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<R
     if (!frozen.ok) return frozen;
     const problem = findLabProblem(frozen.value);
     if (problem !== null) return fail(failure('lab_not_exportable', { problem }));
+    await warnAboutContents(ports);
     const replaced = await replaceControlKey(ports, request);
     return replaced.ok ? writeArchive(ports, frozen.value, { ...request, directory }) : replaced;
   });
+}
+
+/** Names the data that the archive lacks, and the keys in it that this lab cannot replace. */
+async function warnAboutContents({ events, images, store }: EnginePorts): Promise<void> {
+  const state = await store.read();
+  if (!state.ok || state.value === null) return;
+  for (const { node, path } of state.value.retained)
+    events.emit({ kind: 'warning', node, warning: warning('retained_disk_not_exported', { node, path }) });
+  const nodes: NodeName[] = [];
+  for (const { name, phase, origin, image, machine } of Object.values(state.value.nodes)) {
+    if (phase !== 'committed' || image === null || machine === null) continue;
+    if (origin !== undefined || (await mayBeCommitted(images, image, machine.arch))) nodes.push(name);
+  }
+  if (nodes.length > 0)
+    events.emit({ kind: 'warning', node: null, warning: warning('source_key_exported', { nodes }) });
 }
 
 async function writeArchive(

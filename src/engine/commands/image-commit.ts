@@ -4,13 +4,14 @@ import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import { selectNodes } from '../../core/plan/desired.ts';
-import type { LabState, MachineRecord } from '../../core/state/model.ts';
+import type { ImageRecord, LabState, MachineRecord } from '../../core/state/model.ts';
 import { requireState } from '../runtime/mutation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { orDiskFull } from '../steps/disk-full.ts';
 import { freezeLab } from './freeze.ts';
 
 const command = 'image commit';
+const originPrefix = 'committed from node ';
 
 export interface CommitRequest {
   readonly node: string;
@@ -32,9 +33,22 @@ export async function commitImage(ports: EnginePorts, request: CommitRequest): P
     name: request.name.replace(/^local-/u, ''),
     arch: machine.value.arch,
     boot: machine.value.firmware,
-    origin: `committed from node ${node}${snapshot === null ? '' : `, snapshot ${snapshot}`}`,
+    origin: `${originPrefix}${node}${snapshot === null ? '' : `, snapshot ${snapshot}`}`,
   };
   return ports.images.create(image, (directory) => writeRootDisk(ports, request, directory));
+}
+
+/** True if the image was made from a node, or is a local image that has left the cache and so cannot be checked. */
+export async function mayBeCommitted(
+  images: EnginePorts['images'],
+  { selector }: ImageRecord,
+  arch: MachineRecord['arch'],
+): Promise<boolean> {
+  if (!selector.startsWith('local-')) return false;
+  const image = await images.resolve(selector, arch);
+  return image.ok
+    ? image.value.origin.startsWith(originPrefix)
+    : image.failures.some(({ reason }) => reason === 'image_unknown');
 }
 
 function findMachine(state: LabState, node: string): Result<MachineRecord> {

@@ -28,6 +28,7 @@ import type { VmInfo } from '../../ports/backend.ts';
 import { diskFileWarnings } from '../inspect/disks.ts';
 import { probeGuests, type GuestProbeOptions } from '../inspect/guests.ts';
 import { forwardWarnings } from '../inspect/forwards.ts';
+import { layerWarnings } from '../inspect/layers.ts';
 import { inspectNetwork } from '../inspect/network.ts';
 import { readStateOrLastValid, scanNodeDirectories, findOrphanedDisks, findOrphanedNodes } from '../inspect/orphans.ts';
 import { readBestEffortState, type BestEffortState } from '../inspect/state.ts';
@@ -243,6 +244,7 @@ async function nodeWarnings(
 ): Promise<readonly Warning[]> {
   const { sha256 } = ports.identifiers;
   return [
+    ...(await layerWarnings(ports, record)),
     ...sharedAddressWarnings(state?.nodes ?? {}, record),
     ...guestWarnings(record, state ?? { lab: null, nodes: {} }),
     ...(state === null ? [] : staleHostsWarnings(record, { state, sha256 })),
