@@ -2,6 +2,7 @@
 import { plainCommand } from '../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
+import { type CallName, traits } from '../core/traits.ts';
 import { warning } from '../core/warnings/catalog.ts';
 import { labRegistry } from './compose.ts';
 import type { Environment, SelectedLab } from './environment.ts';
@@ -10,7 +11,7 @@ import { locateLab, requestedServer, noServer } from './remote/locate.ts';
 import { type LabQuery, selectLab } from './select-lab.ts';
 
 interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams' | 'home'> {
-  readonly command: string;
+  readonly command: CallName;
   readonly lab: string | null;
   /** The value of `--remote`. */
   readonly remote: string | null;
@@ -30,52 +31,13 @@ export interface LabChoice {
   readonly conflict: ProjectConflict | null;
 }
 
-/** The first words of the commands that work before their lab exists. */
-const newLabCommands: ReadonlySet<string> = new Set([
-  'up',
-  'import',
-  'plan',
-  'validate',
-  'doctor',
-  'setup',
-  'image',
-  'update',
-  'network',
-]);
-
-/** The first words of the commands that act on a machine, and use no lab. */
-const hostCommands: ReadonlySet<string> = new Set(['doctor', 'setup', 'image', 'update', 'init', 'list']);
-
-const changingCommands: ReadonlySet<string> = new Set([
-  'up',
-  'resize',
-  'recreate',
-  'reload',
-  'start',
-  'stop',
-  'restart',
-  'suspend',
-  'resume',
-  'destroy',
-  'purge',
-  'snapshot restore',
-  'import',
-]);
-
-/** Whether the command may change the nodes or their addresses. */
-export function changesLab(command: string): boolean {
-  return changingCommands.has(command);
-}
-
 /** Selects the lab. For `up`, also creates it or offers a separate lab. */
 export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>> {
   const { command, env, cwd, file, needsManifest, home } = request;
   const server = requestedServer(request.remote, env);
   if (!server.ok) return server;
-  const isIn = (commands: ReadonlySet<string>): boolean =>
-    commands.has(command.split(' ')[0] ?? '') && command !== 'image commit';
   // The server may have a lab that this machine does not know.
-  const allowNew = isIn(newLabCommands) || (server.value ?? noServer) !== noServer;
+  const allowNew = traits[command].lab !== 'required' || (server.value ?? noServer) !== noServer;
   const query = { env, cwd, file, allowNew, needsManifest, home, lab: request.lab };
   const selected = await selectLab(query);
   if (!selected.ok) return selected;
@@ -86,9 +48,9 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
       node: null,
       warning: warning('lab_option_ignored', { lab: query.lab, home: lab.home }),
     });
-  if (changesLab(command)) await preserveProject(lab, query);
+  if (traits[command].changes === 'nodes') await preserveProject(lab, query);
   const locate = (): Promise<Result<SelectedLab>> =>
-    locateLab(lab, { server: server.value, env, cwd, ignoresLab: isIn(hostCommands) });
+    locateLab(lab, { server: server.value, env, cwd, ignoresLab: traits[command].lab === 'unused' });
   if (command === 'up') return chooseForUp(lab, query, request, locate);
   const located = await locate();
   return located.ok ? ok(await completeChoice(located.value, query, request)) : located;
@@ -146,9 +108,10 @@ export async function rememberServerOf(
 async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabRequest): Promise<LabChoice> {
   const { command } = request;
   const choice = { lab, labOption: await labOption(lab, query), conflict: null };
+  const { changes } = traits[command];
+  const concernsChange = changes === 'lab' || changes === 'nodes' || command === 'plan';
   // `import` refuses another project's lab.
-  const usesLab = (changesLab(command) && command !== 'import') || command === 'plan';
-  const shouldWarn = lab.selectedBy === 'directory' && usesLab;
+  const shouldWarn = lab.selectedBy === 'directory' && concernsChange && command !== 'import';
   const conflict = shouldWarn ? await findProjectConflict(lab, query) : null;
   if (conflict === null) return choice;
   await suggestAttach(conflict, request);

@@ -1,11 +1,11 @@
 // Builds the context of a call on the chosen lab, and does the work that follows a call.
 import { type Result, type Failure, ok } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
+import { type CallName, traits } from '../core/traits.ts';
 import { warning } from '../core/warnings/catalog.ts';
 import { compose, composeReadOnly, composeSshConfig } from './compose.ts';
 import { type OperationContext, type RemoteCalls } from './context.ts';
 import type { Environment } from './environment.ts';
-import { changesLab } from './lab-choice.ts';
 import { userSshConfig } from './operations/connections.ts';
 
 /** A failure to choose the lab is reported only if the operation asks for the lab's ports. */
@@ -37,8 +37,8 @@ function lazyRemoteCalls(environment: Environment): RemoteCalls {
 }
 
 /** Updates the SSH configuration after a change. Returns failures as warnings, because the call has already finished. */
-export async function finishCall(command: string, context: OperationContext): Promise<readonly Event[]> {
-  if (!changesLab(command)) return [];
+export async function finishCall(command: CallName, context: OperationContext): Promise<readonly Event[]> {
+  if (traits[command].changes !== 'nodes') return [];
   const failures = await (context.remote?.finish(command, context) ?? finishLocally(command, context));
   return failures.map((cause) => ({
     kind: 'warning',

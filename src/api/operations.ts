@@ -1,5 +1,6 @@
 // The table of operations. Every request and result is plain data that survives JSON; the rest is in the context.
 import type { Result } from '../core/errors/result.ts';
+import type { CallName } from '../core/traits.ts';
 import type { OperationContext } from './context.ts';
 import * as access from './operations/access.ts';
 import * as apply from './operations/apply.ts';
@@ -73,7 +74,7 @@ const table = {
   console: access.attachConsole,
   cp: access.copy,
   provision,
-  'provision script': access.provision,
+  'provision --script': access.provision,
   port: port.findPort,
   forwards: port.listForwards,
   proxy: access.serveProxy,
@@ -96,7 +97,7 @@ const table = {
   'ansible hosts': connections.listAnsibleHosts,
   'open forwards': port.listOpenForwards,
   'remove if empty': removeIfEmpty,
-};
+} satisfies Partial<Record<CallName, unknown>>;
 
 export type OperationName = keyof typeof table;
 

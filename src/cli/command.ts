@@ -3,6 +3,7 @@ import { type OperationContext } from '../api/context.ts';
 import type { Environment } from '../api/environment.ts';
 import { suggestedManifest } from '../api/operations.ts';
 import { fail, type Failed, failure } from '../core/errors/result.ts';
+import type { CallName } from '../core/traits.ts';
 import type { NewFiles } from '../ports/host.ts';
 import type { InvocationOptions } from '../ui/errors.ts';
 import type { Outcome, SuggestionContext } from '../ui/outcomes.ts';
@@ -10,7 +11,7 @@ import type { OtherProject } from '../ui/results.ts';
 
 /** A command definition. The parser, the help, shell completion and docs/commands.md are derived from it. */
 export interface Command {
-  readonly name: string;
+  readonly name: CallName;
   /** One line, for `--help`. */
   readonly summary: string;
   /** Additional text for the command's own help page. */

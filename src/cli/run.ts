@@ -1,12 +1,13 @@
 // Runs one command line, from parsing to output and exit status.
 import { composeNewFiles } from '../api/compose.ts';
 import { describeLab, type Environment, type Streams, type SelectedLab } from '../api/environment.ts';
-import { changesLab, chooseLab, type LabChoice } from '../api/lab-choice.ts';
+import { chooseLab, type LabChoice } from '../api/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
 import { selectLab } from '../api/select-lab.ts';
 import { oneLine } from '../core/base/text.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
+import { type CallName, readsManifest, traits } from '../core/traits.ts';
 import { escapeForTerminal } from '../ui/format.ts';
 import { failureOptions, success, type Output } from '../ui/outcomes.ts';
 import { eventLine } from '../ui/progress.ts';
@@ -24,7 +25,7 @@ import {
 } from './command.ts';
 import { versionCommand } from './commands/setup.ts';
 import { type EventView, openEventView, withInterruptNotice } from './event-view.ts';
-import { fileOption, flag, textOption } from './options.ts';
+import { flag, textOption } from './options.ts';
 import { present, type Presentation, writeAll } from './output.ts';
 import {
   type CommandInput,
@@ -104,8 +105,7 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
     remote: global.remote ?? null,
     command: command.name,
     file: textOption(input, 'file'),
-    needsManifest:
-      command.options.some(({ flags }) => flags === fileOption.flags) && command.ignoresManifest?.(input) !== true,
+    needsManifest: needsManifest(command, input),
     interactive: isInteractive(input, presentation),
     streams,
     notify,
@@ -145,10 +145,12 @@ export async function suggestionOptionsAfter(
   { command, invocation }: Call,
 ): Promise<Presentation['commandOptions']> {
   if (outcome.kind !== 'failed') return invocation.commandOptions;
-  const readsManifest = command.options.includes(fileOption) && command.ignoresManifest?.(invocation) !== true;
-  return (
-    outcome.commandOptions ?? failureOptions(outcome.failures, { ...suggestionContext(invocation), readsManifest })
-  );
+  const context = { ...suggestionContext(invocation), readsManifest: needsManifest(command, invocation) };
+  return outcome.commandOptions ?? failureOptions(outcome.failures, context);
+}
+
+function needsManifest(command: Command, input: CommandInput): boolean {
+  return readsManifest(command.name) && command.ignoresManifest?.(input) !== true;
 }
 
 /** Adds the lab's details, and starts the text of some commands with the lab's name or its server. */
@@ -164,10 +166,10 @@ function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command: { name 
     : detailed;
 }
 
-function headingOf(lab: SelectedLab, command: string, isDryRun: boolean): string | null {
+function headingOf(lab: SelectedLab, command: CallName, isDryRun: boolean): string | null {
   const { name, remote } = lab;
   if (command === 'doctor' || command === 'setup') return remote === undefined ? null : `server: ${remote.server}`;
-  const describesLab = command === 'status' || command === 'plan' || (changesLab(command) && isDryRun);
+  const describesLab = command === 'status' || command === 'plan' || (traits[command].changes === 'nodes' && isDryRun);
   return describesLab && (name !== null || remote !== undefined) ? describeLab(lab) : null;
 }
 

@@ -3,6 +3,7 @@ import type { RequestOf, ResultOf } from '../api/operations.ts';
 import type { WorkerOperation } from '../api/worker-protocol.ts';
 import type { ConnectionInventory } from '../core/guest/ansible.ts';
 import type { OperationReport, StatusReport, WithWarningText } from '../core/report/reports.ts';
+import type { NameWith } from '../core/traits.ts';
 import type { planJson } from '../ui/plan.ts';
 import { type ArgumentName, checked, checkOptions } from './arguments.ts';
 import { type Call, openSession, type Session } from './session.ts';
@@ -38,7 +39,11 @@ const commands = {
   'network partition': { accepts: [] },
   'network delay': { accepts: ['lossPercent'] },
   'network heal': { accepts: ['nodes'] },
-} satisfies Record<WorkerOperation, Pick<Call, 'readsManifest' | 'concurrent'> & { accepts: ArgumentName[] }>;
+} satisfies { [Name in WorkerOperation]: ManifestUse<Name> & Pick<Call, 'concurrent'> & { accepts: ArgumentName[] } };
+
+/** The library loads no other layer, so the compiler checks its copy of this trait. */
+type ManifestUse<Name> =
+  Name extends NameWith<{ manifest: 'none' }> ? { readsManifest?: never } : { readsManifest: true };
 
 /** The results that differ from the operation's own. The compiler checks the public types against them. */
 interface Rendered {

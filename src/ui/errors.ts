@@ -5,6 +5,7 @@ import type { FailureClass, NextCommand } from '../core/errors/classes.ts';
 import { orderSuggestions } from '../core/errors/hints.ts';
 import type { Failure } from '../core/errors/result.ts';
 import type { FailedCommand } from '../core/state/step-status.ts';
+import { type CallName, isCallName, readsManifest } from '../core/traits.ts';
 
 /** One failure in JSON output. */
 interface FailureJson {
@@ -108,7 +109,7 @@ export function stderrLines(stderr: string): readonly string[] {
 
 /** Formats a suggested command for pasting into a shell, with the current `--home`, `--lab` and `-f` options. */
 export function formatCommand(next: NextCommand, options: InvocationOptions): string {
-  const nameLength = manifestCommands.has(next.slice(0, 2).join(' ')) ? 2 : 1;
+  const nameLength = commandOf(next)?.split(' ').length ?? 1;
   // A command that names its own lab needs no other.
   const program = next.includes('--lab') ? ['paddock'] : programArgv(options);
   const { remote = null } = options;
@@ -124,20 +125,12 @@ function programArgv({ home, lab = null }: Pick<InvocationOptions, 'home' | 'lab
   return lab === null ? ['paddock'] : ['paddock', '--lab', lab];
 }
 
-const manifestCommands = new Set([
-  'validate',
-  'plan',
-  'up',
-  'resize',
-  'reload',
-  'recreate',
-  'provision',
-  'inventory',
-  'network install',
-  'hosts install',
-]);
-
 /** Whether the command accepts `-f`. Other commands work from the state alone. */
 export function takesManifest(next: NextCommand): boolean {
-  return [1, 2].some((length) => manifestCommands.has(next.slice(0, length).join(' ')));
+  const command = commandOf(next);
+  return command !== undefined && readsManifest(command);
+}
+
+function commandOf(next: NextCommand): CallName | undefined {
+  return [2, 1].map((length) => next.slice(0, length).join(' ')).find(isCallName);
 }

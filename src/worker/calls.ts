@@ -47,10 +47,6 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
   'network heal': unchanged,
 };
 
-export function readsManifest(operation: WorkerOperation): boolean {
-  return ['plan', 'up', 'resize', 'reload', 'recreate', 'provision', 'inventory'].includes(operation);
-}
-
 export async function callOperation<Name extends WorkerOperation>(
   { operation, request }: OperationCall<Name>,
   context: OperationContext,

@@ -15,12 +15,13 @@ import type {
 } from '../api/worker-protocol.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
+import { readsManifest } from '../core/traits.ts';
 import type { Answer, Confirmation } from '../ports/host.ts';
 import { commandFailureJson, type InvocationOptions } from '../ui/errors.ts';
 import { failedOutcomeJson, failureOptions } from '../ui/outcomes.ts';
 import { otherProjectOf, withLabDetails } from '../ui/results.ts';
 import { toDisplayEvent } from '../ui/warnings.ts';
-import { callOperation, readsManifest } from './calls.ts';
+import { callOperation } from './calls.ts';
 
 /** Resolves once the reply is sent. If the caller exits, the command stops as it does after Ctrl-C. */
 export async function serveCall(stop: AbortController): Promise<void> {
@@ -33,7 +34,8 @@ export async function serveCall(stop: AbortController): Promise<void> {
   if (message === null) return;
   const { request } = message;
   try {
-    await send(await (request.call === null ? select(request) : run(request.call, request, stop.signal)));
+    const reply = request.call === null ? select(request) : run(request.call, request, stop.signal);
+    await send(await reply);
   } catch (error) {
     await send(failed([failure('internal_error', { problem: describeException(error).problem })]));
   }

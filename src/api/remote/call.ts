@@ -1,6 +1,7 @@
 // Runs one operation on the server, and connects it to the user's terminal and files.
 import { failureTexts } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result, type Failure } from '../../core/errors/result.ts';
+import { traits } from '../../core/traits.ts';
 import { composeDiscardGuard, composeReadOnly, composeState, withLabName } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import { type Streams, describeLab } from '../environment.ts';
@@ -22,24 +23,6 @@ interface FileTransfer {
   readonly functions: Partial<TransferFunctions>;
 }
 
-/** The fields of requests that name a large file on this machine. */
-const fileFields: { readonly [Name in OperationName]?: Pick<Transfer, 'direction' | 'field'> } = {
-  'image import': { direction: 'upload', field: 'file' },
-  'disk import': { direction: 'upload', field: 'file' },
-  import: { direction: 'upload', field: 'file' },
-  'disk export': { direction: 'download', field: 'to' },
-  export: { direction: 'download', field: 'file' },
-};
-
-/** After these, a lost connection leaves no doubt about the lab. */
-const readOnlyOperations: ReadonlySet<OperationName> = new Set([
-  ...(['plan', 'status', 'summary', 'overview', 'history', 'history show', 'destroy preview', 'doctor'] as const),
-  ...(['snapshot list', 'disk list', 'disk export', 'image list', 'image info', 'network status'] as const),
-  ...(['event log', 'node log', 'follow event log', 'follow node log', 'console'] as const),
-  ...(['groups', 'group members', 'node names', 'check access', 'find guest', 'manifest path'] as const),
-  ...(['port', 'forwards', 'open forwards', 'ssh hosts', 'ansible hosts', 'hosts'] as const),
-]);
-
 export async function callServer<Name extends OperationName>(
   lab: RemoteLab,
   operation: Name,
@@ -47,9 +30,9 @@ export async function callServer<Name extends OperationName>(
   context: OperationContext,
 ): Promise<Result<ResultOf<Name>>> {
   const call = { operation, request, context };
-  const file = fileFields[operation];
-  const path: unknown = file === undefined ? null : Reflect.get(request, file.field);
-  if (file === undefined || typeof path !== 'string') return send(lab, call, null);
+  const file = traits[operation].transfer;
+  const path: unknown = file === null ? null : Reflect.get(request, file.field);
+  if (file === null || typeof path !== 'string') return send(lab, call, null);
   const { direction, field } = file;
   if (direction === 'upload') {
     return withChunkSource(path, (source) => {
@@ -125,8 +108,9 @@ async function send<Name extends OperationName>(
         text: `note: the paths, ports and programs in this error are those of ${record.server}`,
       });
     if (result !== null) return result;
-    if (readOnlyOperations.has(operation)) return connection.lost();
-    return fail(failure('remote_connection_lost', { server: record.server, command: commandOf(operation) }));
+    const { changes, reportedAs } = traits[operation];
+    if (changes === 'nothing') return connection.lost();
+    return fail(failure('remote_connection_lost', { server: record.server, command: reportedAs ?? operation }));
   } finally {
     terminal?.attachConsole(false);
     await project.idle();
@@ -138,12 +122,6 @@ function concernsServer(each: Failure): boolean {
   const isAboutHost =
     ['capability', 'resource'].includes(failureTexts[each.reason].class) || each.reason.startsWith('share_');
   return isAboutHost && !(each.reason === 'tool_missing' && each.tool === 'ansible-playbook');
-}
-
-function commandOf(operation: OperationName): string {
-  if (operation === 'exec nodes') return 'exec';
-  if (operation === 'provision script') return 'provision';
-  return operation === 'adopt' ? 'recover' : operation;
 }
 
 function consoleFunctions({ stdin, stdout }: Streams, worker: Worker): ConsoleFunctions {

@@ -1,5 +1,6 @@
 // Decides where each operation of a remote lab runs. Most run on the server; those below also work on this machine.
 import { fail, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { type NameWith, traits } from '../../core/traits.ts';
 import type { EventSink } from '../../ports/host.ts';
 import { labRegistry } from '../compose.ts';
 import type { OperationContext, RemoteCalls } from '../context.ts';
@@ -38,9 +39,7 @@ const clientOperations: { readonly [Name in OperationName]?: ClientOperation<Nam
     await retireConnection(lab.connection.access);
     return callServer(lab, 'doctor', request, context);
   },
-};
-
-const offlineOperations: ReadonlySet<OperationName> = new Set(['validate', 'ssh-config remove']);
+} satisfies { readonly [Name in OperationName & NameWith<{ runsOn: 'both' }>]: ClientOperation<Name> };
 
 export function openRemoteCalls(environment: Environment): RemoteCalls {
   const { selected } = environment;
@@ -68,7 +67,7 @@ async function run<Name extends OperationName>(
   request: RequestOf<Name>,
   context: OperationContext,
 ): Promise<Result<ResultOf<Name> | null>> {
-  if (offlineOperations.has(name)) return localOperations[name](request, context);
+  if (traits[name].runsOn === 'client') return localOperations[name](request, context);
   // A suggestion is not worth another attempt to connect.
   if (name === 'manifest path' && lab.connection.hasFailed) return ok(null);
   const own = needsOwnName(lab, name) ? await requireOwnName(lab) : ok(undefined);
@@ -82,10 +81,13 @@ async function run<Name extends OperationName>(
  * that create a lab check its name themselves, and others act only on the server.
  */
 function needsOwnName({ selected }: RemoteLab, name: OperationName): boolean {
-  const usesNoLab =
-    name.startsWith('doctor') || name === 'setup' || (name.startsWith('image ') && name !== 'image commit');
   const isNamed = selected.selectedBy === 'name' && selected.name === selected.remote?.name;
-  return !usesNoLab && !isNamed && name !== 'import' && !(name === 'up' && selected.remote?.isRecorded === true);
+  return (
+    traits[name].lab !== 'unused' &&
+    !isNamed &&
+    name !== 'import' &&
+    !(name === 'up' && selected.remote?.isRecorded === true)
+  );
 }
 
 function inSession<Name extends 'exec' | 'session' | 'cp' | 'proxy'>(name: Name): ClientOperation<Name> {

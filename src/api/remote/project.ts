@@ -5,6 +5,7 @@ import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { InventorySource, Provisioning, Step } from '../../core/provision/model.ts';
 import { canonicalJson } from '../../core/spec/spec.ts';
+import { traits } from '../../core/traits.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
 import { loadManifest, locateManifest } from '../manifest.ts';
@@ -23,15 +24,6 @@ interface ProjectCall {
   readonly operation: OperationName;
   readonly request: object;
 }
-
-const applyingOperations: ReadonlySet<OperationName> = new Set([
-  'plan',
-  'up',
-  'resize',
-  'recreate',
-  'reload',
-  'provision',
-]);
 
 /** `idle` resolves when no playbook runs. */
 export function serveProject(call: ProjectCall): { functions: ProjectFunctions; idle: () => Promise<unknown> } {
@@ -58,7 +50,7 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
       const server = { name: lab.record.server, home: serverHome };
       const loaded = await loadManifest(source, { file: source.file, cwd }, server);
       if (!loaded.ok) return loaded;
-      const isApplied = isRequested && applyingOperations.has(operation) && (savedText === null || file !== null);
+      const isApplied = isRequested && traits[operation].manifest === 'files' && (savedText === null || file !== null);
       if (isApplied) applied = loaded.value;
       const { inventory, userData } = loaded.value;
       return ok({ ...loaded.value, inventory: { ...inventory, text: '' }, userData: isApplied ? userData : new Map() });

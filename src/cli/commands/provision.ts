@@ -79,7 +79,7 @@ async function runScript(invocation: Invocation, file: string, parallel: number 
   const request = { nodes: selectedNodes(invocation), script: script.value, timeoutSeconds, sudo, parallel };
   const { nodesOutcome, streamNodeOutput } = await import('../node-output.ts');
   const run = async (context: OperationContext) =>
-    nodesOutcome(await operations['provision script'](request, context), summarizeScript);
+    nodesOutcome(await operations['provision --script'](request, context), summarizeScript);
   if (invocation.global.format !== 'text') return run(invocation);
   return streamNodeOutput({ labelSingleNode: false }, (onOutput) => run({ ...invocation, onOutput }));
 }

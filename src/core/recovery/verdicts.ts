@@ -12,6 +12,7 @@ import type { ProcessIdentity } from '../state/process-identity.ts';
 import { findInstance } from '../state/queries.ts';
 import { type Resource, mapResources } from '../state/resources.ts';
 import { isActionTarget, stateAfterSuccess, stateAfterFailure } from '../state/steps.ts';
+import { traits } from '../traits.ts';
 import type { Evidence, FileEvidence, StepEvidence } from './evidence.ts';
 
 /**
@@ -195,17 +196,6 @@ export function recoverOperation(state: LabState, input: RecoveryInput): Recover
   return { state: closeOperation(next, { status: closed.status, at }), closed };
 }
 
-/** These commands stop VMs anyway, so they can take over an interrupted start or stop. */
-const stoppingCommands: ReadonlySet<MutatingCommand> = new Set([
-  'stop',
-  'restart',
-  'reload',
-  'recreate',
-  'destroy',
-  'purge',
-  'snapshot restore',
-]);
-
 interface ClosingCommands {
   /** The command that is performing the recovery. `recover` itself retries no steps. */
   readonly by: MutatingCommand | 'recover';
@@ -224,7 +214,7 @@ function mayClose({ step, verdict, evidence }: ClassifiedStep, { by, interrupted
       // The guest may be shutting down right now. A start would see it running and wrongly succeed.
       const { recovery } = stepKinds[step.action.kind];
       const mayBeStopping = recovery === 'stops_vm' || recovery === 'starts_vm';
-      return !mayBeStopping || stoppingCommands.has(by) || by === interrupted;
+      return !mayBeStopping || traits[by].history.stopsVms || by === interrupted;
     }
     default:
       return true;

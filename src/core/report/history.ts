@@ -6,6 +6,7 @@ import { compareEnvelope } from '../plan/diff.ts';
 import { stepKinds } from '../plan/step-kinds.ts';
 import type { ClassifiedStep } from '../recovery/verdicts.ts';
 import type { CommandOption, ArchivedOperation, NodeRecord, Operation, LabState, StepRecord } from '../state/model.ts';
+import { readsManifest, traits } from '../traits.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import type { OperationHistory, PastOperation, PastStep, RecoveredOperation, RecoveredStep } from './reports.ts';
 
@@ -66,7 +67,7 @@ function commandAfterVerdict(context: RecoveryContext): readonly string[] | null
 /** Operations do not record mount paths, so disk commands point to `disk list`. */
 function retryCommand(context: RecoveryContext): readonly string[] {
   const { command } = context.operation;
-  if (isDiskCommand(command)) return ['disk', 'list'];
+  if (traits[command].history.omits === 'disk') return ['disk', 'list'];
   // `purge` takes no node arguments.
   return command === 'purge' || context.classified.step.action.node === noNode ? [command] : resumeCommand(context);
 }
@@ -153,42 +154,12 @@ function pastStep({ id, action, state, startedAt, endedAt, error }: StepRecord):
   };
 }
 
-const readsManifest = {
-  up: true,
-  reload: true,
-  resize: true,
-  recreate: true,
-  start: false,
-  stop: false,
-  restart: false,
-  suspend: false,
-  resume: false,
-  destroy: false,
-  purge: false,
-  'disk restore': false,
-  'disk import': false,
-  'disk delete-snapshot': false,
-  'disk delete': false,
-  'snapshot save': false,
-  'snapshot restore': false,
-  'snapshot delete': false,
-  clone: false,
-  export: false,
-  import: false,
-  'image commit': false,
-} as const satisfies { readonly [C in MutatingCommand]: boolean };
-
-const copyCommands: readonly MutatingCommand[] = ['clone', 'export', 'import', 'image commit'];
-
 /** Names the nodes explicitly, so that nodes added later are not affected. */
 function repeatCommand({ operation, inputs }: ArchivedOperation): readonly string[] | null {
   const { command, scope } = operation;
-  // Disk commands are not repeatable: the contents, or the disk at that path, may have changed.
-  if (isDiskCommand(command)) return null;
-  // The history of a copy command lacks its other side.
-  if (copyCommands.includes(command)) return null;
+  if (traits[command].history.omits !== null) return null;
   if (command === 'purge') return scope.length === 0 ? null : [command];
-  const manifestArgs = readsManifest[command] && inputs !== null ? ['-f', inputs] : [];
+  const manifestArgs = readsManifest(command) && inputs !== null ? ['-f', inputs] : [];
   // A scoped recreate is refused if lab-wide settings changed.
   const isWhole = command === 'recreate' && operation.asked?.whole === true;
   return [...originalCommand(operation, isWhole ? [] : scope), ...manifestArgs];
@@ -280,7 +251,3 @@ export function destructionWarnings({ name, phase }: Pick<NodeRecord, 'name' | '
 }
 
 export type DiskCommandName = Extract<MutatingCommand, `disk ${string}`>;
-
-function isDiskCommand(command: MutatingCommand): command is DiskCommandName {
-  return command.startsWith('disk ');
-}

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { changesLab } from '../../../src/api/lab-choice.ts';
+import { operations } from '../../../src/api/operations.ts';
 import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
+import { mutatingCommandSchema } from '../../../src/core/plan/actions.ts';
+import { readsManifest, traits } from '../../../src/core/traits.ts';
 
 const promised =
   'init validate plan up resize recreate destroy purge start stop restart reload status recover history ssh exec console cp provision logs ssh-config hosts doctor setup explain completion version'.split(
@@ -41,7 +43,20 @@ describe('command table', () => {
     const changing = 'up resize recreate reload start stop restart destroy purge'.split(' ');
     const there = commands.filter((command) => changing.includes(command.name));
     expect(there.length).toBeGreaterThan(4);
-    expect(there.filter((command) => !changesLab(command.name)).map((command) => command.name)).toEqual([]);
+    expect(there.filter((command) => traits[command.name].changes !== 'nodes').map((command) => command.name)).toEqual(
+      [],
+    );
+  });
+
+  it('agrees with the traits about names, -f and the history', () => {
+    const names = Object.keys(traits);
+    expect(new Set(names)).toEqual(new Set([...commands.map(({ name }) => name), ...Object.keys(operations)]));
+    // `init` writes its file.
+    for (const { name, options } of commands.filter((command) => command.name !== 'init'))
+      expect(readsManifest(name), name).toBe(options.some(({ flags }) => flags.includes('--file')));
+    expect(new Set(names.filter((name) => traits[name].history !== null))).toEqual(
+      new Set(mutatingCommandSchema.options),
+    );
   });
 
   it('gives each command a one-line summary', () => {

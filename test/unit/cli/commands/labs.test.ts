@@ -135,6 +135,21 @@ describe('messages', () => {
     expect((await run('clone', 'plan')).stdout.match(/^next: .*/gmu)).toEqual(['next: paddock up --lab clone']);
   });
 
+  it.each([
+    ['provision', true],
+    ['provision --step init', true],
+    ['provision --script absent.sh', true],
+    ['snapshot delete absent', true],
+    ['network partition absent', true],
+    ['provision --lab default', false],
+    ['snapshot list', false],
+  ])("of %s in a copy of a project warn about the original's lab: %s", async (line, warns) => {
+    await storeLab('.paddock');
+    mkdirSync(at('copy'));
+    writeFileSync(at('copy/paddock.yml'), twoNodes);
+    expect((await run('copy', line)).stderr.includes(`lab default belongs to ${at('first')}`)).toBe(warns);
+  });
+
   it("suggest attach only when the default lab's project directory is gone", async () => {
     await storeLab('.paddock');
     mkdirSync(at('clone'));
