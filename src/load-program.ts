@@ -1,4 +1,4 @@
-// Loads the bundled program, using V8's code cache for a faster start.
+// Loads and runs the bundled program, using V8's code cache for a faster start.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -61,6 +61,17 @@ export function loadProgram(directory: string): LoadedProgram {
       return Buffer.concat([digest(bytes, payload), payload]);
     },
   };
+}
+
+/** Exits with the program's status. The program reports its own stalls, but that report can stall as well. */
+export async function exitAfter(status: Promise<number>): Promise<never> {
+  const onExit = (code: number): void => {
+    if (code !== 0) return;
+    process.exitCode = 1;
+    process.stderr.write('error: this is a bug in paddock: the process ended before it had a result\n');
+  };
+  process.once('exit', onExit);
+  process.exit(await status.finally(() => process.off('exit', onExit)));
 }
 
 function readCache(file: string, program: Buffer): Buffer | null {

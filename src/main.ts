@@ -10,8 +10,8 @@ const isVersionRequest = argv.length === 1 && (argv[0] === '--version' || argv[0
 if (!isVersionRequest || !printVersion()) void run();
 
 async function run(): Promise<void> {
-  const { loadProgram } = await import('./load-program.ts');
-  process.exit(await loadProgram(import.meta.dirname).runProgram(argv));
+  const { exitAfter, loadProgram } = await import('./load-program.ts');
+  await exitAfter(loadProgram(import.meta.dirname).runProgram(argv));
 }
 
 /** Bypasses process.stdout, which takes a tenth of the start-up time to open. Returns false if the write failed. */

@@ -1,13 +1,14 @@
 // The entry point of dist/remote-worker.cjs, which a client starts on a server through SSH.
 import { renameSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type LoadedProgram, loadProgram } from './load-program.ts';
+import { exitAfter, type LoadedProgram, loadProgram } from './load-program.ts';
 
 const program = loadProgram(import.meta.dirname);
-void program.runRemoteWorker().then(() => {
+const status = program.runRemoteWorker().then(() => {
   maintainBuild(program);
-  process.exit(0);
+  return 0;
 });
+void exitAfter(status);
 
 /** Marks the build as in use, and writes the code cache that fits this server's Node.js. Neither is essential. */
 function maintainBuild(loaded: LoadedProgram): void {

@@ -1,6 +1,5 @@
 // The entry point of dist/worker.cjs, which the library starts for each call.
-import { loadProgram } from './load-program.ts';
+import { exitAfter, loadProgram } from './load-program.ts';
 
-void loadProgram(import.meta.dirname)
-  .runWorker()
-  .then(() => process.exit(0));
+const served = loadProgram(import.meta.dirname).runWorker();
+void exitAfter(served.then(() => 0));

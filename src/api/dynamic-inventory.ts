@@ -15,6 +15,7 @@ import { operations } from './operations.ts';
 import { ansibleHosts } from './operations/connections.ts';
 import { locateLab, requestedServer } from './remote/locate.ts';
 import { selectLab } from './select-lab.ts';
+import { rejectOnStall } from './stall.ts';
 
 export interface InventoryReport {
   readonly inventory: DynamicInventory;
@@ -26,7 +27,7 @@ type Caller = Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams'>;
 
 export async function readDynamicInventory(caller: Caller): Promise<InventoryReport> {
   try {
-    return await readHosts(caller);
+    return await rejectOnStall(readHosts(caller));
   } catch (error) {
     return blockAll([failure('internal_error', { problem: describeException(error).problem })]);
   }

@@ -4,6 +4,7 @@ import { describeLab, type Environment, type Streams, type SelectedLab } from '.
 import { chooseLab, type LabChoice } from '../api/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
 import { selectLab } from '../api/select-lab.ts';
+import { rejectOnStall } from '../api/stall.ts';
 import { oneLine } from '../core/base/text.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
@@ -62,7 +63,7 @@ interface Context {
   readonly choice: Result<LabChoice>;
 }
 
-/** Runs a command line and returns its exit status. An exception becomes `internal_error`. */
+/** Runs a command line and returns its exit status. An exception or a stall becomes `internal_error`. */
 export async function runCli(argv: readonly string[], host: CliHost): Promise<number> {
   const line = readCommandLine(argv);
   const presentation = createPresentation(line, argv, host);
@@ -74,8 +75,8 @@ export async function runCli(argv: readonly string[], host: CliHost): Promise<nu
       return await present({ kind: 'failed', failures: line.failures, report: null }, presentation);
     const { command, input } =
       line.kind === 'run' ? line : { command: versionCommand, input: { arguments: [], options: {} } };
-    const { outcome, commandOptions } = await execute(command, input, { host, presentation, views });
-    return await present(outcome, { ...presentation, commandOptions });
+    const { outcome, commandOptions } = await rejectOnStall(execute(command, input, { host, presentation, views }));
+    return await rejectOnStall(present(outcome, { ...presentation, commandOptions }));
   } catch (error) {
     closeViews(views);
     const { problem, stack } = describeException(error);

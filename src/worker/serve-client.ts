@@ -1,7 +1,8 @@
 // The worker on a server: runs the operations of one client, with SSH's standard streams in place of the terminal.
 import { once } from 'node:events';
+import type { Socket } from 'node:net';
 import { basename, join } from 'node:path';
-import { PassThrough, type Readable, type Writable } from 'node:stream';
+import { PassThrough, type Writable } from 'node:stream';
 import { composeState, labRegistry } from '../api/compose.ts';
 import { describeException } from '../api/open-context.ts';
 import { localOperations } from '../api/operations.ts';
@@ -25,6 +26,7 @@ import {
 import { mapStrings } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { readyLine } from '../core/remote/scripts.ts';
+import { CallerLink } from './caller-link.ts';
 import { ask, type ClientSession, openClientContext } from './client-context.ts';
 
 interface Session extends ClientSession {
@@ -36,14 +38,15 @@ interface Session extends ClientSession {
  * Resolves when the client is gone and its operation has ended. Losing the client acts like Ctrl-C: the operation stops
  * at its next safe point and releases the lock.
  */
-export async function serveClient(input: Readable, output: Writable, stop: AbortController): Promise<void> {
+export async function serveClient(input: Socket, output: Writable, stop: AbortController): Promise<void> {
   const { env } = process;
+  const caller = new CallerLink(input);
   let running: Promise<unknown> = Promise.resolve();
   const functions: ServerFunctions = {
     run(call) {
-      const result = run(call, session).catch((error: unknown) =>
-        fail(failure('internal_error', { problem: describeException(error).problem })),
-      );
+      const result = caller
+        .awaitOperation(run(call, session))
+        .catch((error: unknown) => fail(failure('internal_error', { problem: describeException(error).problem })));
       running = result;
       return result;
     },
@@ -67,7 +70,7 @@ export async function serveClient(input: Readable, output: Writable, stop: Abort
   const named = new Map<string, unknown>(Object.entries(functions));
   const client = openChannel<ClientFunctions>((name) => named.get(name), { input, output, silenceLimitMs });
   const session: Session = {
-    client,
+    client: { ...client, call: (name, ...args) => caller.awaitAnswer(client.call(name, ...args)) },
     signal: stop.signal,
     consoleInput: new PassThrough(),
     playbooks: new Map(),

@@ -21,7 +21,10 @@ import { commandFailureJson, type InvocationOptions } from '../ui/errors.ts';
 import { failedOutcomeJson, failureOptions } from '../ui/outcomes.ts';
 import { otherProjectOf, withLabDetails } from '../ui/results.ts';
 import { toDisplayEvent } from '../ui/warnings.ts';
+import { CallerLink } from './caller-link.ts';
 import { callOperation } from './calls.ts';
+
+const caller = new CallerLink(process.channel);
 
 /** Resolves once the reply is sent. If the caller exits, the command stops as it does after Ctrl-C. */
 export async function serveCall(stop: AbortController): Promise<void> {
@@ -35,7 +38,7 @@ export async function serveCall(stop: AbortController): Promise<void> {
   const { request } = message;
   try {
     const reply = request.call === null ? select(request) : run(request.call, request, stop.signal);
-    await send(await reply);
+    await send(await caller.awaitOperation(reply));
   } catch (error) {
     await send(failed([failure('internal_error', { problem: describeException(error).problem })]));
   }
@@ -109,7 +112,10 @@ async function sendEvent(event: Event, options: InvocationOptions): Promise<void
 }
 
 async function confirm({ command, lines }: Confirmation, signal: AbortSignal): Promise<Answer> {
-  const [answer] = await Promise.all([receive('answer', signal), send({ kind: 'confirm', command, lines })]);
+  const [answer] = await Promise.all([
+    caller.awaitAnswer(receive('answer', signal)),
+    send({ kind: 'confirm', command, lines }),
+  ]);
   return answer?.approved === true ? { kind: 'approved' } : { kind: 'declined', typed: null };
 }
 

@@ -35,4 +35,5 @@ function exitWith(problem: string): never {
 const [flag, control, monitor] = process.argv.slice(2);
 if (flag !== relayFlag || control === undefined || monitor === undefined)
   exitWith(`expected ${relayFlag} CONTROL MONITOR`);
+process.once('beforeExit', () => exitWith('stopped before its VM did'));
 void serve(control, monitor);

@@ -2,7 +2,7 @@
 import type { Readable, Writable } from 'node:stream';
 import { decode, encode, ExtensionCodec } from '@msgpack/msgpack';
 import { createBirpc } from 'birpc';
-import { startActiveTimeout } from '../../core/base/timeout.ts';
+import { startActiveTimeout, type Timers } from '../../core/base/timeout.ts';
 
 type Functions<T> = { readonly [Name in keyof T]: (...args: never[]) => unknown };
 
@@ -31,6 +31,14 @@ interface ChannelOptions {
 const headerBytes = 4;
 /** The largest message is the archive of a `copy` step, of up to 256 MiB. */
 const maxFrameBytes = 320 * 2 ** 20;
+
+/** The input stream decides whether the channel keeps the process alive. */
+const backgroundTimers: Timers<NodeJS.Timeout> = {
+  setTimeout: (callback, ms) => setTimeout(callback, ms).unref(),
+  clearTimeout: (timer) => {
+    clearTimeout(timer);
+  },
+};
 
 /** `findFunction` returns the local function of that name, if the peer may call it. */
 export function openChannel<Peer extends Functions<Peer>>(
@@ -68,7 +76,7 @@ export function openChannel<Peer extends Functions<Peer>>(
   let cancelTimeout = (): void => undefined;
   const restartTimeout = (): void => {
     cancelTimeout();
-    if (silenceLimitMs !== undefined) cancelTimeout = startActiveTimeout(silenceLimitMs, globalThis, close);
+    if (silenceLimitMs !== undefined) cancelTimeout = startActiveTimeout(silenceLimitMs, backgroundTimers, close);
   };
   restartTimeout();
   input.on('data', restartTimeout).on('end', close).on('close', close).on('error', close).resume();

@@ -40,6 +40,8 @@ function startDrawing(terminal: NodeJS.WriteStream): LiveView {
   const timer = setInterval(() => {
     app.rerender(frame());
   }, redrawIntervalMs);
+  // The view must not keep a stalled command alive.
+  timer.unref();
   return {
     emit(event) {
       model = nextLiveModel(model, event, performance.now());

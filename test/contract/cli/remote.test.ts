@@ -1,8 +1,9 @@
 // The connection to a server, through a real sshd. No VM runs here.
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { copyFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { checkout } from '../../lab/checkout.ts';
 import { remoteCli } from '../../lab/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts, serverAddress } from '../../lab/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
@@ -84,6 +85,19 @@ test('image import uploads a sparse file, and errors name the local path', async
   expect((await json('image list')).images).toEqual([]);
   expect(hosts.onServer('ls -A .paddock-remote/.transfers')).toBe('');
   expect(await json('image import absent.raw --remote server', { exit: 2 })).toMatchObject({ reason: 'path_unusable' });
+});
+
+test('an operation that stalls on the server fails', async () => {
+  const preload = join(hosts.folder, 'stall.cjs');
+  copyFileSync(join(checkout, 'test/fakes/stall.cjs'), preload);
+  hosts.onServer(
+    `echo 'export NODE_OPTIONS=--require=${preload} STALL_IN=remote-worker STALL_AT=/.cache/paddock/' >>.bashrc`,
+  );
+  onTestFinished(() => hosts.onServer('sed -i /STALL/d .bashrc'));
+  expect(await json('image list --remote server', { exit: 1 })).toMatchObject({
+    reason: 'internal_error',
+    message: expect.stringContaining('before it had a result'),
+  });
 });
 
 test('a shortage names the server as the host', async () => {
