@@ -55,6 +55,7 @@ need_test_packages() {
   need shellcheck shellcheck
   need dosfstools fsck.fat
   need file file
+  need fish fish
   need xfsprogs mkfs.xfs
   need faketime faketime
   need git git

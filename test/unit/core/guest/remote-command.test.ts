@@ -12,6 +12,12 @@ describe('remoteCommand', () => {
     expect(remoteCommand(words)).toBe(line);
   });
 
+  it.each([['sh'], ['fish', '--no-config']])('keeps backslashes in %s', (shell, ...options) => {
+    const words = ['a\\\\b', 'end\\', "\\'", '\\n'];
+    const command = remoteCommand(['printf', '%s\\n', ...words]);
+    expect(execFileSync(shell, [...options, '-c', command], { encoding: 'utf8' })).toBe(`${words.join('\n')}\n`);
+  });
+
   it('round-trips through a shell', () => {
     const word = fc.string({ unit: 'grapheme' }).filter((text) => !text.includes('\0'));
     fc.assert(
