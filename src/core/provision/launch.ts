@@ -100,7 +100,7 @@ const extract =
 
 /**
  * Replaces the regular file `$to` by a rename, so that a running program keeps its file and a failed write loses
- * nothing. Continues if that is impossible, as for a mount point, a file in /proc or a file of another user.
+ * nothing. Continues if that is impossible, as for a mount point, a kernel setting or a file of another user.
  */
 const replaceAndExit = [
   `if [ -f "$to" ] && new=$(mktemp "\${to%/*}/.paddock.XXXXXX" 2>/dev/null); then trap 'rm -f "$new"' EXIT`,
