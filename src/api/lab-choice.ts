@@ -125,9 +125,9 @@ async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabReq
 }
 
 /** Suggests `attach` if the lab's project may have moved here, because a new lab would not have its nodes. */
-async function suggestAttach({ name, owner, movedTo }: ProjectConflict, request: LabRequest): Promise<void> {
-  if (movedTo === undefined) return;
-  const attach = plainCommand(['attach', name, movedTo]);
+async function suggestAttach({ owner, move }: ProjectConflict, request: LabRequest): Promise<void> {
+  if (move === undefined) return;
+  const attach = plainCommand(['attach', move.selectedLab, move.directory]);
   await request.notify({
     kind: 'note',
     text: `note: ${owner} no longer exists. If you moved that project here, run: ${attach}`,

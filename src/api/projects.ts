@@ -3,12 +3,21 @@ import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { defaultLabName } from '../core/state/paths.ts';
+import type { RegisteredLab } from '../ports/labs.ts';
 import { directories, labRegistry } from './compose.ts';
 import { composeState, askUser } from './compose.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { unusedLabName } from './lab-name.ts';
 import { forgetServer } from './remote/registry.ts';
-import { isWithin, labOfProject, type LabQuery, readLabs, selectByName } from './select-lab.ts';
+import {
+  isWithin,
+  labOfProject,
+  type LabQuery,
+  labsBeforeMove,
+  labsOfProject,
+  readLabs,
+  selectByName,
+} from './select-lab.ts';
 
 type Location = Pick<LabQuery, 'env' | 'cwd'>;
 
@@ -16,8 +25,8 @@ export interface ProjectConflict {
   readonly name: string;
   /** The project directory that the lab belongs to. */
   readonly owner: string;
-  /** The manifest's directory if `owner` no longer exists, because the project may have moved there. */
-  readonly movedTo?: string;
+  /** Set if the project may have moved to the manifest's directory. Attaching `selectedLab` keeps the order of its labs. */
+  readonly move?: { readonly directory: string; readonly selectedLab: string };
   /** An unused name for a separate lab. */
   readonly suggestedName: string;
 }
@@ -34,9 +43,11 @@ export async function findProjectConflict(lab: SelectedLab, query: LabQuery): Pr
   const isAbandoned =
     (await labRegistry.contents(lab.home)) === 'nothing' && (await directories.findManifest(project)) === null;
   if (name === defaultLabName && isAbandoned) return null;
-  const labs = await labRegistry.read(query.env);
-  const suggestedName = unusedLabName(directory, labs.ok ? labs.value : []);
-  return { name, owner: project, suggestedName, ...(existsSync(project) ? {} : { movedTo: directory }) };
+  const read = await readLabs(query);
+  const labs = read.ok ? read.value : [];
+  const conflict = { name, owner: project, suggestedName: unusedLabName(directory, labs) };
+  if (existsSync(project)) return conflict;
+  return { ...conflict, move: { directory, selectedLab: labOfProject(labs, project)?.name ?? name } };
 }
 
 /** Asks whether to create a separate lab. Returns null if the input ends or the prompt is interrupted. */
@@ -96,12 +107,23 @@ export async function preserveProject({ name, project }: SelectedLab, { env }: L
     await labRegistry.write(env, { name, project, priority: 0 });
 }
 
-/** Makes `directory` the project of an existing lab, and that lab the one that the directory selects. */
-export async function attachLab(
-  location: Location,
-  name: string,
-  directory: string,
-): Promise<Result<{ readonly lab: string; readonly project: string; readonly previous: string | null }>> {
+/** Field names are public JSON keys. */
+interface Attachment {
+  readonly lab: string;
+  readonly project: string;
+  /** The lab's earlier project directory. */
+  readonly previous: string | null;
+  /** The other labs that moved with the project. */
+  readonly moved: readonly string[];
+  /** The lab that the project selected before, if that is another lab. */
+  readonly switchedFrom: string | null;
+}
+
+/**
+ * Makes `directory` the project of an existing lab, and that lab the one that the directory selects. The other labs of a
+ * moved project follow in their order.
+ */
+export async function attachLab(location: Location, name: string, directory: string): Promise<Result<Attachment>> {
   const labs = await readLabs(location);
   if (!labs.ok) return labs;
   const lab = selectByName(labs.value, name, location);
@@ -109,9 +131,32 @@ export async function attachLab(
   if (!existsSync(directory) || !statSync(directory).isDirectory())
     return fail(failure('usage_error', { problem: `${directory}: not a directory` }));
   const project = directories.realPath(directory);
-  const priority = (labOfProject(labs.value, project)?.priority ?? 0) + 1;
-  const written = await labRegistry.write(location.env, { name, project, priority });
-  return written.ok ? ok({ lab: name, project, previous: lab.value.project }) : written;
+  const present = labsOfProject(labs.value, project);
+  const arriving = movedLabs(labs.value, lab.value, project);
+  const moved = arriving.map((each) => each.name).filter((other) => other !== name);
+  // The named lab comes first, so that an interruption cannot leave another lab selected.
+  const records = [
+    { name, project, priority: (present[0]?.priority ?? 0) + 1 },
+    ...moved.map((other, index) => ({ name: other, project, priority: (present.at(-1)?.priority ?? 0) - 1 - index })),
+  ];
+  for (const record of records) {
+    const written = await labRegistry.write(location.env, record);
+    if (!written.ok) return written;
+  }
+  const before = (present[0] ?? arriving[0])?.name ?? name;
+  return ok({ lab: name, project, previous: lab.value.project, moved, switchedFrom: before === name ? null : before });
+}
+
+/** After a move to another file system, the only evidence is that the old directory is gone and the new one has no lab. */
+function movedLabs(
+  labs: readonly RegisteredLab[],
+  { project }: RegisteredLab,
+  directory: string,
+): readonly RegisteredLab[] {
+  const renamed = labsBeforeMove(labs, directory);
+  if (renamed.length > 0) return renamed;
+  const hasMoved = project !== null && !existsSync(project) && labOfProject(labs, directory) === undefined;
+  return hasMoved ? labsOfProject(labs, project) : [];
 }
 
 /** Releases the name and the project directory of an empty lab. */

@@ -67,7 +67,21 @@ export function selectByName(
 
 /** Returns the lab that a project directory selects, without considering its parents. */
 export function labOfProject(labs: readonly RegisteredLab[], directory: string): RegisteredLab | undefined {
-  return labs.filter(({ project }) => project === directory).sort((a, b) => b.priority - a.priority)[0];
+  return labsOfProject(labs, directory)[0];
+}
+
+/** The selected lab comes first. */
+export function labsOfProject(labs: readonly RegisteredLab[], directory: string): readonly RegisteredLab[] {
+  return labs.filter(({ project }) => project === directory).sort((a, b) => b.priority - a.priority);
+}
+
+/** The labs that are still attached to an earlier path of the directory, with the selected lab first. */
+export function labsBeforeMove(labs: readonly RegisteredLab[], directory: string): readonly RegisteredLab[] {
+  const identity = directories.identity(directory);
+  const oldPath = labs.find((lab) => lab.identity === identity && lab.project !== directory)?.project ?? null;
+  if (identity === null || oldPath === null) return [];
+  // Another project may have taken the old path.
+  return labsOfProject(labs, oldPath).filter((lab) => lab.identity === identity || lab.identity === null);
 }
 
 function selectByProject(labs: readonly RegisteredLab[], query: LabQuery): Result<RegisteredLab> {
@@ -77,9 +91,11 @@ function selectByProject(labs: readonly RegisteredLab[], query: LabQuery): Resul
   for (const directory of starts.flatMap((start) => directories.ancestorsOf(directories.realPath(start)))) {
     const lab = labOfProject(labs, directory);
     if (lab !== undefined) return ok(lab);
-    const identity = directories.identity(directory);
-    const moved = named.find((each) => identity !== null && each.identity === identity);
-    if (moved !== undefined) return fail(failure('project_moved', { name: moved.name, directory }));
+    const [moved, ...others] = labsBeforeMove(labs, directory);
+    if (moved === undefined) continue;
+    // A project whose only lab is the default needs no `attach`.
+    if (moved.name === defaultLabName && others.length === 0) return ok(moved);
+    return fail(failure('project_moved', { name: moved.name, directory }));
   }
   // The deleted directory may have been the project of any lab.
   if (query.cwd === null && named.length > 0)

@@ -43,9 +43,12 @@ const attachCommand: Command = {
     const { attachLab } = await import('../../api/projects.ts');
     const attached = await attachLab(invocation, name, directory.value);
     if (!attached.ok) return attached;
-    const { project, previous } = attached.value;
+    const { project, previous, moved, switchedFrom } = attached.value;
     const change = previous === null || previous === project ? '' : ` (was ${previous})`;
-    return success({ json: attached.value, text: `attached lab ${name} to ${project}${change}` });
+    const lines = [`attached lab ${name} to ${project}${change}`];
+    if (moved.length > 0) lines.push(`also attached the project's other labs: ${moved.join(', ')}`);
+    if (switchedFrom !== null) lines.push(`commands there now use lab ${name} instead of lab ${switchedFrom}`);
+    return success({ json: attached.value, text: lines.join('\n') });
   },
 };
 

@@ -4,7 +4,8 @@ import { didYouMean } from './hints.ts';
 
 export interface LabFailures {
   lab_unknown: { readonly name: string; readonly nearest: string | null };
-  lab_name_taken: { readonly name: string; readonly owner: string };
+  /** `move` is set if `owner` no longer exists. */
+  lab_name_taken: { readonly name: string; readonly owner: string; readonly move?: { readonly selectedLab: string } };
   /** `directory` is the project of the working directory. */
   lab_of_other_project: {
     readonly name: string;
@@ -32,7 +33,7 @@ export const labTexts = {
     left: 'nothing',
     message: (f) =>
       `lab ${f.name} belongs to ${f.owner}. Choose another name, or attach the lab here if the project has moved`,
-    next: (f) => [['list'], ['attach', f.name]],
+    next: (f) => [['list'], ['attach', f.move?.selectedLab ?? f.name]],
     explanation: 'The lab belongs to another project. Choose another name, or attach the lab to this project.',
     commands: ['list'],
   },

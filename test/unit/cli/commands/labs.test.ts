@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { createStateStore } from '../../../../src/host/state/store.ts';
@@ -121,6 +121,48 @@ describe('lab selection', () => {
     expect(await json('web', 'status')).toMatchObject({ lab: 'web' });
     await run('web', 'forget web');
     expect(await json('web', 'status')).toMatchObject({ lab: 'default' });
+  });
+});
+
+describe('a moved project with several labs', () => {
+  const projects = async () =>
+    Object.fromEntries((await json('.', 'list')).labs.map(({ name, project }) => [name, project]));
+
+  beforeEach(async () => {
+    await storeLab('.paddock');
+    for (const name of ['exp', 'trial']) await run('first', `init -f ${name}.yml --lab ${name}`);
+  });
+
+  it.each(['default', 'trial'])('keeps selecting %s after the suggested attach', async (lab) => {
+    await run('first', `attach ${lab}`);
+    renameSync(at('first'), at('moved'));
+    const attach = `attach ${lab} ${at('moved')}`;
+    expect(await json('moved', 'status')).toMatchObject({ reason: 'project_moved', next: [`paddock ${attach}`] });
+    expect((await json('moved', 'up --lab exp')).next).toContain(`paddock attach ${lab}`);
+    expect(await json('moved', attach)).toMatchObject({ switchedFrom: null });
+    expect(await json('moved', 'status')).toMatchObject({ lab });
+    expect(await projects()).toEqual({ default: at('moved'), exp: at('moved'), trial: at('moved'), web: at('web') });
+  });
+
+  it('reports a switch, and keeps the order of the other labs, also on another file system', async () => {
+    await run('first', 'attach trial');
+    cpSync(at('first'), at('moved'), { recursive: true });
+    rmSync(at('first'), { recursive: true });
+    expect(await json('moved', 'attach exp')).toMatchObject({ moved: ['trial', 'default'], switchedFrom: 'trial' });
+    await run('moved', 'forget exp');
+    expect(await json('moved', 'status')).toMatchObject({ lab: 'trial' });
+  });
+
+  it('leaves the lab of a new project at the old path', async () => {
+    renameSync(at('first'), at('moved'));
+    await run('first', 'init --lab newcomer');
+    await run('moved', 'attach default');
+    expect(await projects()).toMatchObject({ exp: at('moved'), newcomer: at('first') });
+  });
+
+  it('differs from a single lab that is given to another project', async () => {
+    expect(await json('other', 'attach exp')).toMatchObject({ moved: [] });
+    expect(await projects()).toMatchObject({ default: at('first'), exp: at('other') });
   });
 });
 
