@@ -7,8 +7,9 @@ import { labOfProject, readLabs, selectByName } from './select-lab.ts';
 
 export interface NewLab {
   readonly name: string;
-  /** The project directory. It keeps selecting the lab that it selects now. */
   readonly project: string | null;
+  /** The project switches to the new lab if its current lab is empty. Otherwise it keeps its selection. */
+  readonly replacesEmptyLab?: true;
 }
 
 /** The machine that gets the new lab. */
@@ -40,7 +41,7 @@ export function thisMachine(context: OperationContext): LabSite<LabPorts> {
 /** Runs `run` on a named lab that has no data. If `run` fails and leaves none, a lab that is new is removed again. */
 export async function withNewLab<Target, T>(
   context: OperationContext,
-  { name, project, site }: NewLab & { readonly site: LabSite<Target> },
+  { name, project, replacesEmptyLab, site }: NewLab & { readonly site: LabSite<Target> },
   run: (target: Target) => Promise<Result<T>>,
 ): Promise<Result<T>> {
   const { env } = context;
@@ -54,10 +55,20 @@ export async function withNewLab<Target, T>(
   // That project's commands would act on the copy.
   if (owner !== null && owner !== project) return fail(failure('lab_name_taken', { name, owner }));
   const isNew = owner === null && (await labRegistry.contents(home)) === 'nothing';
-  const priority = (labOfProject(labs.value, project ?? '')?.priority ?? 0) - 1;
+  const current = labOfProject(labs.value, project ?? '');
+  const priority = (current?.priority ?? 0) - 1;
   const registered =
     owner === null && project !== null ? await labRegistry.write(env, { name, project, priority }) : ok(undefined);
   const result = registered.ok ? await run(target.value) : registered;
   if (!result.ok && isNew && (await site.removeIfEmpty(target.value))) await labRegistry.remove(env, name);
-  return result;
+  if (!result.ok || replacesEmptyLab !== true || project === null || current === undefined) return result;
+  if (!(await isEmpty(current.home))) return result;
+  const selected = await labRegistry.write(env, { name, project, priority: current.priority + 1 });
+  return selected.ok ? result : selected;
+}
+
+/** A purged remote lab keeps the record of its server. */
+async function isEmpty(home: string): Promise<boolean> {
+  const remote = await labRegistry.readRemote(home);
+  return (remote.ok && remote.value?.inUse === false) || (await labRegistry.contents(home)) === 'nothing';
 }

@@ -48,5 +48,5 @@ export function importTarget({ selected, cwd }: OperationContext): NewLab | null
   const isInProject = selected.project !== null && cwd !== null && isWithin(join(cwd, '-'), selected.project);
   const ownProject = isInProject ? selected.project : null;
   const project = manifest === null ? ownProject : directories.realPath(dirname(manifest));
-  return { name, project };
+  return { name, project, replacesEmptyLab: true };
 }

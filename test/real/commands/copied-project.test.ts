@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync } from 'node:fs';
+import { cpSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { paddock } from '../../contract/library/built-library.ts';
@@ -7,7 +7,7 @@ import { oneNode } from '../../lab/two-nodes.ts';
 
 const lab = openLab({ manifest: oneNode, homeName: '.paddock' });
 afterAll(() => lab.close());
-const [original, copy] = ['original', 'copy'].map((name) => join(lab.folder, name));
+const [original, copy, moved] = ['original', 'copy', 'moved'].map((name) => join(lab.folder, name));
 
 async function run(cwd, line, env = {}) {
   const { exit, stdout } = await lab.run(['--json', ...line.split(' ')], {
@@ -34,8 +34,33 @@ test("a copy of a project cannot delete the original's lab by accident", async (
   const opened = await paddock.openLab({ cwd: join(copy, 'test'), env: { ...lab.env, PADDOCK_HOME: undefined } });
   await expect(opened.purge({ yes: true })).rejects.toMatchObject({ reason: 'lab_of_other_project' });
   expect([lab.state().version, lab.vms().length]).toEqual([version, 1]);
+});
 
+test('provision in the copy warns before its step runs', async () => {
+  const step = 'vm_provision: [{ name: init, run: echo step-output }]';
+  writeFileSync(join(copy, 'paddock.yml'), oneNode.replace('vm_disks: []', `vm_disks: [], ${step}`));
+  const { exit, stderr } = await lab.run(['provision'], { cwd: copy, env: { PADDOCK_HOME: undefined } });
+  expect([exit, stderr]).toEqual([0, expect.stringMatching(new RegExp(`belongs to ${original}.*step-output`, 'su'))]);
+});
+
+test('a moved project keeps its lab, and its clone follows', async () => {
+  for (const line of ['stop', 'export lab.tar.gz', 'clone exp'])
+    expect(await run(original, line)).toMatchObject({ exit: 0 });
+  renameSync(original, moved);
+  expect((await run(moved, 'status')).next).toEqual([`paddock attach default ${moved}`]);
+  expect(await run(moved, 'attach default')).toMatchObject({ moved: ['exp'], switchedFrom: null });
+  expect(await run(moved, 'status')).toMatchObject({ lab: 'default' });
+});
+
+test('a command that names the lab may delete it from the copy', async () => {
   expect(await run(copy, 'destroy --yes', { PADDOCK_LAB: 'default' })).toMatchObject({ exit: 0 });
   expect(await run(copy, 'purge --yes --lab default')).toMatchObject({ exit: 0 });
   expect(lab.vms()).toEqual([]);
+});
+
+test("an import replaces the project's lab only if that is empty", async () => {
+  for (const name of ['again', 'another']) {
+    expect(await run(moved, `import lab.tar.gz --no-start --lab ${name}`)).toMatchObject({ exit: 0 });
+    expect(await run(moved, 'status')).toMatchObject({ lab: 'again', nodes: [{ name: 'meta' }] });
+  }
 });
