@@ -71,9 +71,10 @@ export async function loadManifest(
 /** Loads the manifest. If none was specified or found and the lab exists, falls back to the applied specs. */
 export async function loadManifestOrApplied(
   ports: ManifestPorts,
-  location: ManifestLocation,
+  { ignoresProtection, ...location }: ManifestLocation & ProtectionRequest,
 ): Promise<Result<LoadedManifest | AppliedSpecs>> {
   const desired = await loadManifest(ports, location);
+  if (desired.ok && ignoresProtection === true) return ok(withoutProtection(desired.value));
   if (desired.ok || location.file !== null) return desired;
   const absent = desired.failures.every(
     ({ reason }) => reason === 'manifest_not_found' || reason === 'working_directory_gone',
@@ -84,6 +85,16 @@ export async function loadManifestOrApplied(
   if (!state.value?.lab) return desired;
   const groups = restrictGroups(recordedGroups(state.value), existingNodeNames(state.value));
   return ok({ desired: null, source: { kind: 'applied' }, groups, userData: new Map() });
+}
+
+export interface ProtectionRequest {
+  /** Ignores `vm_protect`, which would prevent the disposal of a temporary lab. */
+  readonly ignoresProtection?: boolean | undefined;
+}
+
+function withoutProtection(manifest: LoadedManifest): LoadedManifest {
+  const nodes = manifest.desired.nodes.map((node) => ({ ...node, protect: false }));
+  return { ...manifest, desired: { ...manifest.desired, nodes } };
 }
 
 /**

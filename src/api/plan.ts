@@ -19,10 +19,10 @@ import { selectShareTransport } from '../engine/inspect/shares.ts';
 import { checkPlanImages, type ImageLookup } from '../engine/preflight/images.ts';
 import { checkShareTransport, type TransportPorts } from '../engine/preflight/share-transport.ts';
 import type { ReadOnlyPorts } from './environment.ts';
-import { loadManifestOrApplied } from './manifest.ts';
+import { loadManifestOrApplied, type ProtectionRequest } from './manifest.ts';
 import { loadProvisioning } from './provisioning.ts';
 
-interface PlanOptions extends ManifestLocation {
+interface PlanOptions extends ManifestLocation, ProtectionRequest {
   /** The names of the nodes or groups to plan, or null for all nodes. */
   readonly scope: readonly string[] | null;
   /** Supplies the host's proxy variables. */

@@ -132,11 +132,11 @@ export class Session {
   }
 
   #run(call: Call, signal: AbortSignal): Promise<unknown> {
-    const { location, env, file, manifest, onEvent } = this.#settings;
+    const { location, env, file, manifest, temporary, onEvent } = this.#settings;
     const { operation, request } = call;
     const [message, input] =
       call.readsManifest === true
-        ? [{ call: { operation, request: { ...request, file } }, file }, manifest]
+        ? [{ call: { operation, request: { ...request, file, ignoresProtection: temporary } }, file }, manifest]
         : [{ call: { operation, request } }, call.input];
     return callWorker(
       { ...location, ...message },

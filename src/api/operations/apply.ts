@@ -14,12 +14,12 @@ import type { Prefetch } from '../../engine/commands/apply.ts';
 import type { PlannedRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
-import { type AppliedSpecs, loadManifest, loadManifestOrApplied } from '../manifest.ts';
+import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type ProtectionRequest } from '../manifest.ts';
 import type { LabPlan } from '../plan.ts';
 import type { Change, ChangeRequest, WaitRequest } from './changes.ts';
 import type { NodesRequest } from './nodes.ts';
 
-export interface ManifestRequest {
+export interface ManifestRequest extends ProtectionRequest {
   /** A path, or `-` for stdin. Null or absent to search for the manifest. */
   readonly file?: string | null | undefined;
 }
@@ -79,13 +79,19 @@ export async function validate(
 }
 
 export async function plan(
-  { file = null, nodes = null }: ManifestRequest & NodesRequest,
+  { file = null, nodes = null, ignoresProtection }: ManifestRequest & NodesRequest,
   context: OperationContext,
 ): Promise<Result<Planned>> {
   const ports = context.readOnlyPorts();
   if (!ports.ok) return ports;
   const { planLab } = await import('../plan.ts');
-  const planned = await planLab(ports.value, { file, cwd: context.cwd, scope: nodes, env: context.env });
+  const planned = await planLab(ports.value, {
+    file,
+    cwd: context.cwd,
+    scope: nodes,
+    env: context.env,
+    ignoresProtection,
+  });
   if (!planned.ok) return planned;
   return ok({ ...planned.value, probed: await ports.value.cachedAccelerator(planned.value.plan.envelope.arch) });
 }
@@ -98,7 +104,8 @@ export function applyOperation(command: PlannedCommand) {
       // Probe the lab while the manifest is loading.
       const prefetch = await startPrefetch(ports, { command, scope: request.nodes ?? null });
       try {
-        const manifest = await loadManifestOrApplied(ports, { file: request.file ?? null, cwd: context.cwd });
+        const { file = null, ignoresProtection } = request;
+        const manifest = await loadManifestOrApplied(ports, { file, cwd: context.cwd, ignoresProtection });
         if (!manifest.ok) return manifest;
         return await applyManifest(ports, { command, request, manifest: manifest.value, prefetch }, context);
       } finally {

@@ -21,6 +21,7 @@ test('clones of a protected lab run side by side, and are deleted when they are 
   const ports = await Promise.all([source, one, two].map((lab) => lab.node('meta').port(22)));
   expect(new Set(ports).size).toBe(3);
 
+  expect(await one.up()).toMatchObject({ operationId: null });
   await one.snapshots.save('own');
   const restored = await one.snapshots.restore('own', { nodes: ['db'], yes: true });
   expect(restored.nodes).toMatchObject([{ name: 'db', action: 'restored' }]);
@@ -31,4 +32,16 @@ test('clones of a protected lab run side by side, and are deleted when they are 
   }
   await expect(source.clone({ snapshot: 'absent' })).rejects.toMatchObject({ reason: 'snapshot_not_found' });
   expect(cli.vms()).toHaveLength(2);
+});
+
+test('a temporary lab ignores vm_protect', async () => {
+  const cli = openLab({ manifest });
+  onTestFinished(() => cli.close());
+  const lab = await paddock.openLab({ cwd: cli.folder, env: { ...cli.env, TMPDIR: cli.folder }, temporary: true });
+  const nodes = ['meta'];
+  await lab.up({ nodes });
+  expect((await lab.plan({ nodes })).nodes).toMatchObject([{ outcome: 'unchanged', changes: [] }]);
+  expect(cli.vms()).toHaveLength(1);
+  await lab.dispose();
+  expect([existsSync(lab.home), cli.vms()]).toEqual([false, []]);
 });
