@@ -30,6 +30,7 @@ const table = {
   destroy: changes.destroyOperation('destroy'),
   purge: changes.destroyOperation('purge'),
   'destroy preview': changes.previewDestruction,
+  unprotect: changes.unprotect,
   'snapshot save': changes.saveSnapshot,
   'snapshot list': inspect.listSnapshots,
   'snapshot restore': changes.restoreSnapshot,

@@ -27,6 +27,7 @@ import {
   startCommand,
   stopCommand,
   suspendCommand,
+  unprotectCommand,
 } from './commands/lifecycle.ts';
 import { logsCommand } from './commands/logs.ts';
 import { hostNetworkCommands, hostsFileCommands, networkFaultCommands } from './commands/network.ts';
@@ -51,6 +52,7 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
     resumeCommand,
     destroyCommand,
     purgeCommand,
+    unprotectCommand,
   ],
   'Save, restore and copy a lab': [...snapshotCommands, cloneCommand, ...archiveCommands],
   'Connect to nodes': [

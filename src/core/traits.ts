@@ -71,6 +71,7 @@ export const traits = {
   destroy: stoppingChange,
   purge: stoppingChange,
   'destroy preview': query,
+  unprotect: labChange,
 
   'snapshot save': snapshotChange,
   'snapshot list': query,

@@ -107,6 +107,16 @@ export function previewDestruction(
   });
 }
 
+export function unprotect(
+  request: NodesRequest,
+  context: OperationContext,
+): Promise<Result<{ readonly unprotected: readonly string[] }>> {
+  return withScope(request, context, async (ports, scope) => {
+    const engine = await import('../../engine/commands/unprotect.ts');
+    return engine.unprotect(ports, { scope, signal: context.signal });
+  });
+}
+
 export function saveSnapshot(
   request: ChangeRequest & SnapshotName & { readonly diskOnly?: boolean | undefined },
   context: OperationContext,

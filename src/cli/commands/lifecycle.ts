@@ -1,4 +1,4 @@
-// Lifecycle commands that need no manifest: `start`, `stop`, `restart`, `suspend`, `resume`, `destroy` and `purge`.
+// Lifecycle commands that need no manifest, such as `start`, `stop` and `destroy`.
 import { operations } from '../../api/operations.ts';
 import { success } from '../../ui/outcomes.ts';
 import { destructionJson, destructionText } from '../../ui/plan.ts';
@@ -18,6 +18,7 @@ import {
   ignoredYesOption,
   nodesArgument,
   noWaitOption,
+  selectedNodes,
   stepParallelOption,
   yesOption,
 } from '../options.ts';
@@ -120,6 +121,22 @@ export const purgeCommand: Command = {
   examples: ['paddock purge', 'paddock purge --dry-run'],
   showsProgress: true,
   run: (invocation) => runLifecycle(invocation, 'purge'),
+};
+
+export const unprotectCommand: Command = {
+  name: 'unprotect',
+  summary: 'Remove vm_protect from nodes without applying a manifest',
+  details: 'The next up protects the nodes again if the manifest still sets vm_protect.',
+  arguments: [nodesArgument],
+  options: [],
+  examples: ['paddock unprotect db', 'paddock unprotect --lab trial'],
+  async run(invocation) {
+    const result = await operations.unprotect({ nodes: selectedNodes(invocation) }, invocation);
+    if (!result.ok) return result;
+    const { unprotected } = result.value;
+    const text = unprotected.length === 0 ? 'no selected node is protected' : `unprotected ${unprotected.join(', ')}`;
+    return success({ json: result.value, text });
+  },
 };
 
 type LifecycleCommand = 'start' | 'stop' | 'restart' | 'suspend' | 'resume' | 'destroy' | 'purge';

@@ -169,7 +169,7 @@ export const planTexts = {
     // There is no command to suggest until the user edits the manifest.
     message: (f) => `${f.nodes.join(', ')}: vm_protect is set, so ${f.command} is not allowed. ${unprotectAdvice(f)}`,
     explanation:
-      'The command would delete data of a protected node. To allow it, set vm_protect: false and run up first.',
+      'The command would delete data of a protected node. To allow it, set vm_protect: false and run up, or run unprotect.',
   },
   whole_only: {
     class: 'usage',
@@ -342,7 +342,7 @@ function describeJointRecreate({ outdatedNodes }: PlanFailures['envelope_changed
 function unprotectAdvice({ command }: PlanFailures['node_protected']): string {
   return command === 'recreate'
     ? 'Set vm_protect: false explicitly in the manifest'
-    : 'Set vm_protect: false in the manifest, adding the node back if you removed it, then run up in this lab';
+    : 'Set vm_protect: false in the manifest and run up in this lab, or run unprotect in this lab';
 }
 
 /** A smaller disk size is usually a mistake, so show the settings that keep the disk. */
