@@ -15,7 +15,7 @@ import type { Archives } from '../ports/archives.ts';
 import type { Console, Hypervisor } from '../ports/backend.ts';
 import type { ClientProject } from '../ports/client.ts';
 import type { HostPackages, Identifiers, LogFiles, ManifestFiles, Processes, ScriptFiles } from '../ports/host.ts';
-import type { StateStore } from '../ports/state.ts';
+import type { Layout, StateStore } from '../ports/state.ts';
 
 /** Ansible passes no options to an inventory script, so this variable takes the place of `-f`. */
 export const manifestVariable = 'PADDOCK_INVENTORY_MANIFEST';
@@ -85,6 +85,7 @@ export interface ReadOnlyPorts {
   readonly manifests: ManifestFiles;
   /** On a server, takes the place of `manifests`. */
   readonly client?: ClientProject;
+  readonly layout: Layout;
   readonly store: StateStore;
   readonly processes: Processes;
   /** Read-only access to the lab directory and the image cache, loaded on demand. */

@@ -6,6 +6,7 @@ import type { LoadedManifest } from '../core/manifest/loaded.ts';
 import type { Provisioning } from '../core/provision/model.ts';
 import { prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
+import { directorySource, type FileTree, sentTree } from '../core/provision/trees.ts';
 import type { StepFiles } from '../engine/commands/cached-up.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import type { AppliedSpecs } from './manifest.ts';
@@ -13,7 +14,7 @@ import type { AppliedSpecs } from './manifest.ts';
 /** The certificates reach the guest in one environment variable, which Linux limits to 128 KiB. */
 const maxCertificateBytes = 96 * 1024;
 
-type Ports = Pick<ReadOnlyPorts, 'manifests' | 'client' | 'identifiers'>;
+type Ports = Pick<ReadOnlyPorts, 'manifests' | 'client' | 'identifiers' | 'layout'>;
 
 /** Returns undefined without a manifest, because the state holds no step definitions. */
 export async function loadProvisioning(
@@ -31,13 +32,34 @@ export async function readProvisioning(
 ): Promise<Result<Provisioning>> {
   if (ports.client !== undefined) return ports.client.loadProvisioning(env);
   const { desired, inventory } = manifest;
-  const [files, certificates] = await Promise.all([readStepFiles(ports, manifest), readCaFiles(ports, manifest)]);
+  const excluded = await findExcluded(ports, manifest);
+  const [files, certificates] = await Promise.all([
+    readStepFiles(ports, manifest, excluded),
+    readCaFiles(ports, manifest),
+  ]);
   if (!files.ok || !certificates.ok)
     return fail(...[files, certificates].flatMap((each) => (each.ok ? [] : each.failures)));
   const { sha256 } = ports.identifiers;
   return ok(
-    prepareProvisioning(desired, { files: files.value, certificates: certificates.value, inventory, env, sha256 }),
+    prepareProvisioning(desired, {
+      files: files.value,
+      certificates: certificates.value,
+      inventory,
+      excluded,
+      env,
+      sha256,
+    }),
   );
+}
+
+async function findExcluded({ manifests, layout }: Ports, { desired, inventory }: LoadedManifest): Promise<string[]> {
+  if (desired.steps === undefined) return [];
+  const excluded = [layout.home, layout.cache];
+  for (const source of desired.steps.flatMap(({ env }) => Object.values(env))) {
+    if (typeof source === 'string' || !('fromFile' in source)) continue;
+    excluded.push((await manifests.expandPath(source.fromFile, inventory.directory)) ?? source.fromFile);
+  }
+  return excluded;
 }
 
 /** Ansible reads these by itself, beside the inventory or the playbook. */
@@ -57,24 +79,31 @@ export async function readSteps(
 }
 
 export async function readPlaybookInputs(
-  { manifests, client, identifiers }: Ports,
-  { steps, inventory }: Provisioning,
+  { manifests, client, identifiers, layout }: Ports,
+  provisioning: Provisioning,
 ): Promise<Result<StepFiles['playbooks']>> {
   if (client !== undefined) return client.readPlaybookInputs();
+  const { steps, inventory } = provisioning;
   const playbooks = new Map<string, PlaybookInputs>();
-  for (const { name, action, inputs } of steps) {
+  for (const step of steps) {
+    const { name, action, inputs } = step;
     if (action.kind !== 'playbook' || inputs === undefined) continue;
-    const inspect = async (written: string, base: string): Promise<Result<string>> => {
-      const path = (await manifests.expandPath(written, base)) ?? written;
-      const file = await manifests.inspectStepFile({ subject: `step ${name}`, path }, 'copy');
+    const input = { subject: `step ${name}`, source: 'input', excluded: [layout.home, layout.cache] } as const;
+    const inspect = async (written: string, filter?: Pick<FileTree, 'only'>): Promise<Result<string>> => {
+      const path = (await manifests.expandPath(written, inventory.directory)) ?? written;
+      const file = await manifests.inspectTree({ ...input, ...filter, path });
       return file.ok ? ok(file.value.digest) : file;
     };
-    const declared = all(await Promise.all(inputs.map((path) => inspect(path, inventory.directory))));
+    const declared = all(await Promise.all(inputs.map((path) => inspect(path))));
     if (!declared.ok) return declared;
-    const directories = [inventory.directory, dirname(action.path)];
-    const implicit = await Promise.all(directories.flatMap((base) => ansibleFiles.map((path) => inspect(path, base))));
-    const digests = implicit.map((each) => (each.ok ? each.value : null));
-    const digest = identifiers.sha256(JSON.stringify([inventory.text, digests]));
+    const directories = [...new Set([inventory.directory, dirname(action.path)])];
+    const implicit = all(await Promise.all(directories.map((path) => inspect(path, { only: ansibleFiles }))));
+    if (!implicit.ok) return implicit;
+    const project = sentTree(provisioning, step);
+    const sent = project === null ? null : await manifests.inspectTree(project);
+    // A project that cannot be read matches no template, and fails the step if that runs.
+    const projectDigest = sent?.ok === true ? sent.value.digest : null;
+    const digest = identifiers.sha256(JSON.stringify([inventory.text, implicit.value, projectDigest]));
     playbooks.set(name, { declared: declared.value, inventory: digest });
   }
   return ok(playbooks);
@@ -83,6 +112,7 @@ export async function readPlaybookInputs(
 async function readStepFiles(
   { manifests }: Ports,
   { desired, inventory }: LoadedManifest,
+  excluded: readonly string[],
 ): Promise<Result<ReadonlyMap<string, StepFile>>> {
   const files = new Map<string, StepFile>();
   const failures: Failure[] = [];
@@ -91,7 +121,10 @@ async function readStepFiles(
 
     const path = (await manifests.expandPath(action.path, inventory.directory)) ?? action.path;
     const named = { subject: `step ${name}`, path };
-    const file = await manifests.inspectStepFile(named, action.kind);
+    const file =
+      action.kind === 'copy'
+        ? await manifests.inspectTree({ ...named, source: directorySource(action.path), excluded })
+        : await manifests.inspectStepFile(named);
     if (file.ok) files.set(name, file.value);
     else failures.push(...file.failures);
     if (action.kind === 'playbook' && action.runOn === 'control' && isOutside(path, inventory.directory)) {

@@ -8,6 +8,7 @@ import type { Event } from '../core/events.ts';
 import type { UserData } from '../core/guest/cloud-init.ts';
 import type { VarsFile, VarsOwners } from '../core/manifest/vars-files.ts';
 import type { StepFile } from '../core/provision/prepare.ts';
+import type { FileTree } from '../core/provision/trees.ts';
 import type { ImageLock } from '../core/recovery/evidence.ts';
 import type { NeededTool, ToolHost } from '../core/spec/host-tools.ts';
 import type { Protocol } from '../core/spec/spec.ts';
@@ -101,8 +102,10 @@ export interface ManifestFiles {
     files: readonly UserDataFile[],
     directory: string | null,
   ): Promise<Result<ReadonlyMap<string, UserData>>>;
-  /** Reads a script, or computes the digest of a playbook or a copy. Fails with `step_file_unusable`. */
-  inspectStepFile(file: NamedFile, kind: 'script' | 'copy' | 'playbook'): Promise<Result<StepFile>>;
+  /** Reads a script or a playbook. Fails with `step_file_unusable`. */
+  inspectStepFile(file: NamedFile): Promise<Result<StepFile>>;
+  /** Checks the size of a tree and computes its digest. Fails with `step_file_unusable`. */
+  inspectTree(tree: FileTree): Promise<Result<StepFile>>;
   /** Returns the certificates of a PEM or DER file as PEM. Fails with `step_file_unusable`. */
   readCertificates(file: NamedFile): Promise<Result<string>>;
   /** Makes a relative or `~` path absolute. Null if the path is relative and `directory` is null. */

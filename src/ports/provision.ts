@@ -3,12 +3,15 @@ import type { Result } from '../core/errors/result.ts';
 import type { AnsibleHost } from '../core/guest/ansible.ts';
 import type { StepEnd } from '../core/provision/launch.ts';
 import type { InventorySource, SecretSource, Variables } from '../core/provision/model.ts';
+import type { FileTree } from '../core/provision/trees.ts';
 
 export interface StepHost {
   /** A file loses its byte order mark and its last line break. `directory` is the base of a relative path. */
   readSecret(source: SecretSource, directory: string): Promise<Secret>;
   /** Returns a file's bytes, or a tar archive of a directory. Fails with `step_file_unusable`. */
-  pack(request: PackRequest): Promise<Result<Uint8Array>>;
+  pack(tree: FileTree): Promise<Result<Uint8Array>>;
+  /** Fails like `pack` if the tree is too large or cannot be listed. Reads no data. */
+  checkSize(tree: FileTree): Promise<Result<void>>;
   /** Fails with `tool_missing`. Starts no process. */
   requireAnsible(): Result<void>;
   /** Runs ansible-playbook with the user's environment. If this process dies, only the current task finishes. */
@@ -17,23 +20,17 @@ export interface StepHost {
   appendLog(path: string, text: string): void;
 }
 
-export type Secret = { readonly value: string; readonly file: string | null } | { readonly problem: string };
-
-export interface PackRequest {
-  /** Names the step in errors. */
-  readonly subject: string;
-  readonly path: string;
-  /** A `project` is the contents of a directory, without version control data and npm packages. */
-  readonly source: 'file' | 'directory' | 'contents' | 'project';
-  /** Absolute paths to leave out. */
-  readonly excluded: readonly string[];
-}
+export type Secret = { readonly value: string } | { readonly problem: string };
 
 export interface PlaybookRequest {
   readonly inventory: InventorySource;
   /** Their connections form a second inventory, which outranks the first. */
   readonly hosts: readonly AnsibleHost[];
-  /** The arguments that follow the inventories. */
+  /** The inventory names of the machines that the playbook must not reach. */
+  readonly blockedHosts: readonly string[];
+  /** The inventory names of the nodes outside the limit whose facts the playbook gets. */
+  readonly peers: readonly string[];
+  /** The arguments that follow the inventories. The last is the playbook. */
   readonly arguments: readonly string[];
   readonly variables: Variables;
   readonly timeoutSeconds: number;

@@ -101,9 +101,10 @@ function clientStepHost({ ansible }: ServerCall, { client, playbooks }: ClientSe
   return {
     readSecret: async (source) =>
       (await client.call('readSecret', source))?.answer ?? { problem: 'the connection to the client was lost' },
-    pack: (request) => ask(client.call('pack', request)),
+    pack: (tree) => ask(client.call('pack', tree)),
+    checkSize: (tree) => ask(client.call('checkSize', tree)),
     requireAnsible: () => ansible,
-    async runPlaybook({ inventory: _, signal, onOutput, ...request }) {
+    async runPlaybook({ inventory: _, blockedHosts: _blocked, signal, onOutput, ...request }) {
       const id = playbooks.size;
       playbooks.set(id, onOutput);
       const cancel = (): void => {

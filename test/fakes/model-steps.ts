@@ -32,9 +32,10 @@ export function modelStepHost(host: ModelHost): StepHost {
   return {
     async readSecret(source) {
       const value = host.steps.secrets.get(source.fromEnv ?? source.fromFile);
-      return value === undefined ? { problem: 'it is not set' } : { value, file: null };
+      return value === undefined ? { problem: 'it is not set' } : { value };
     },
     pack: async () => ok(new Uint8Array()),
+    checkSize: async () => ok(undefined),
     requireAnsible: () =>
       host.steps.hasAnsible ? ok(undefined) : fail(failure('tool_missing', { tool: 'ansible-playbook', packages: '' })),
     runPlaybook: async (request) => ok(runOnce(host, `host ${request.arguments.join(' ')}`)),

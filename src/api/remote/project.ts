@@ -4,6 +4,7 @@ import { Readable } from 'node:stream';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { InventorySource, Provisioning, Step } from '../../core/provision/model.ts';
+import { type FileTree, runsOnControl, sentTree } from '../../core/provision/trees.ts';
 import { canonicalJson } from '../../core/spec/spec.ts';
 import { traits } from '../../core/traits.ts';
 import type { Layout } from '../../ports/state.ts';
@@ -38,6 +39,13 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
     step: granted(provisioning?.steps.find(matches), what),
     inventory: granted(provisioning, what).inventory,
   });
+  /** The client decides which files are left out. */
+  const ownTree = ({ subject, path, source }: FileTree): FileTree => {
+    const own = granted(provisioning, path);
+    const trees = own.steps.flatMap((step) => sentTree(own, step) ?? []);
+    const tree = trees.find((each) => each.path === path && each.source === source);
+    return { ...granted(tree, path), subject };
+  };
 
   const functions: ProjectFunctions = {
     async loadManifest({ file, savedText, serverHome }) {
@@ -71,15 +79,9 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
         Object.values(env).some((each) => canonicalJson(each) === canonicalJson(source));
       return ports.stepHost.readSecret(source, findStep('a secret', usesSecret).inventory.directory);
     },
-    pack(packed) {
-      findStep(packed.path, (step) =>
-        packed.source === 'project'
-          ? runsOnControl(step) && packed.path === provisioning?.inventory.directory
-          : step.action.kind === 'copy' && step.action.path === packed.path,
-      );
-      return ports.stepHost.pack({ ...packed, excluded: [...packed.excluded, ports.layout.home, ports.layout.cache] });
-    },
-    runPlaybook(id, { hosts, arguments: args, variables, timeoutSeconds }) {
+    pack: (tree) => ports.stepHost.pack(ownTree(tree)),
+    checkSize: (tree) => ports.stepHost.checkSize(ownTree(tree)),
+    runPlaybook(id, { hosts, peers, arguments: args, variables, timeoutSeconds }) {
       const options = args.slice(0, -1);
       const { inventory } = findStep(
         `ansible-playbook ${args.join(' ')}`,
@@ -89,12 +91,14 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
           options.every((option) => option === '--become' || option.startsWith('--limit=')) &&
           Object.keys(variables).every((name) => Object.hasOwn(env, name)),
       );
+      const { nodes, blockedHosts } = granted(provisioning, 'a playbook');
+      if (!peers.every((peer) => nodes.some(({ hostKey }) => hostKey === peer))) refuse('the facts of another host');
       const cancel = new AbortController();
       const run = async (): ReturnType<ProjectFunctions['runPlaybook']> => {
         const keys = await fetchKeys(lab);
         if (!keys.ok) return keys;
         return ports.stepHost.runPlaybook({
-          ...{ inventory, arguments: args, variables, timeoutSeconds },
+          ...{ inventory, blockedHosts, peers, arguments: args, variables, timeoutSeconds },
           hosts: routeHosts(lab, hosts),
           signal: AbortSignal.any([cancel.signal, worker.closed]),
           onOutput: (text) => {
@@ -111,10 +115,6 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
       ports.scripts.read(typeof request.script === 'string' ? request.script : refuse('a script'), signal),
   };
   return { functions, idle: () => Promise.allSettled([...playbooks.values()].map(({ end }) => end)) };
-}
-
-function runsOnControl({ action }: Step): boolean {
-  return action.kind === 'playbook' && action.runOn === 'control';
 }
 
 function granted<T>(value: T | undefined, what: string): T {

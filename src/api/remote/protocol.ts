@@ -6,11 +6,12 @@ import type { Event } from '../../core/events.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
 import type { SecretSource } from '../../core/provision/model.ts';
+import type { FileTree } from '../../core/provision/trees.ts';
 import type { LabState } from '../../core/state/model.ts';
 import type { NodeOutput } from '../../engine/commands/exec.ts';
 import type { ClientProject } from '../../ports/client.ts';
 import type { Answer, Confirmation } from '../../ports/host.ts';
-import type { PackRequest, PlaybookRequest, Secret } from '../../ports/provision.ts';
+import type { PlaybookRequest, Secret } from '../../ports/provision.ts';
 import type { StateStore } from '../../ports/state.ts';
 import type { LogAddition } from '../context.ts';
 import type { OperationName } from '../operations.ts';
@@ -79,10 +80,11 @@ export interface ProjectFunctions extends Pick<ClientProject, 'loadProvisioning'
   loadManifest(query: ManifestQuery): Promise<Result<LoadedManifest>>;
   locateManifest(file: string | null): Promise<string | null>;
   readSecret(source: SecretSource): Promise<Secret>;
-  pack(request: PackRequest): Promise<Result<Uint8Array>>;
+  pack(tree: FileTree): Promise<Result<Uint8Array>>;
+  checkSize(tree: FileTree): Promise<Result<void>>;
   runPlaybook(
     id: number,
-    request: Omit<PlaybookRequest, 'inventory' | 'signal' | 'onOutput'>,
+    request: Omit<PlaybookRequest, 'inventory' | 'blockedHosts' | 'signal' | 'onOutput'>,
   ): Promise<Result<StepEnd>>;
   cancelPlaybook(id: number): void;
   /** Reads the script of `provision --script`. */

@@ -32,7 +32,7 @@ export const templateKeySchema = z.strictObject({ inputs: z.array(keyInputSchema
 export interface PlaybookInputs {
   /** The digests of the declared paths. */
   readonly declared: readonly string[];
-  /** Identifies the manifest and the variable files, which may hold passwords. */
+  /** Identifies the manifest, the variable files and any project that is sent to the control node, which may hold passwords. */
   readonly inventory: string;
 }
 
@@ -61,6 +61,9 @@ interface Digests {
 /** The first input of every key. Templates that share it belong to the same lab. */
 export const nodeListInput = 'the list of nodes';
 
+/** Raise it when the templates of earlier builds may differ from a fresh lab although their keys match. */
+const templateFormat = '2';
+
 export function templateKey(source: KeySource, { sha256, digestSecret }: Digests): TemplateKey {
   const { envelope, runtime, groups, host } = source;
   const lab = {
@@ -76,15 +79,16 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
     ...nodeInputs(source.nodes),
     ...Object.entries(lab).map(([name, value]) => input('nodes', name, canonicalJson(value))),
     ...Object.entries(host).map(([name, value]) => input('host', name, value)),
+    input('host', 'the template format', templateFormat),
   ];
   const salt = sha256(canonicalJson(inputs));
   const steps: KeyStep[] = [];
   for (const step of source.steps) {
-    const { name, action, reboot } = step;
+    const { name, reboot } = step;
     const nodes = [...step.digests].flatMap(([node, digest]) => (digest === noSettings ? [] : { name: node, digest }));
     if (nodes.length === 0) continue;
     const declared = source.playbooks.get(name)?.declared ?? null;
-    const extras = sha256(canonicalJson({ reboot, declared, mode: action.kind === 'copy' ? action.mode : null }));
+    const extras = sha256(canonicalJson({ reboot, declared }));
     const secret = secretText(step, source);
     steps.push({ name, nodes, extras, secrets: secret === null ? null : digestSecret(secret, `${salt} ${name}`) });
   }

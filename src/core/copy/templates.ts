@@ -142,6 +142,9 @@ function describeStepChange(stored: KeyStep, wanted: KeyStep | undefined): Miss 
   if (wanted.name !== name)
     return { reason: 'step_changed', message: `step ${wanted.name} took the place of step ${name}` };
   if (isSame({ ...stored, secrets: null }, { ...wanted, secrets: null }))
-    return { reason: 'secret_changed', message: `a secret or inventory variable of step ${name} changed` };
+    return {
+      reason: 'secret_changed',
+      message: `a secret, inventory variable or project file of step ${name} changed`,
+    };
   return { reason: 'step_changed', message: `step ${name} changed` };
 }

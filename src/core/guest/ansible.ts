@@ -1,4 +1,4 @@
-// Generates the Ansible inventory that routes each managed host to its node's forwarded SSH port.
+// Generates Ansible's inventories, which route each managed host to its node, and the play that precedes a playbook step.
 import { Document, Scalar, visit } from 'yaml';
 import { type SshConnection, type SshFiles, sshOptions } from './ssh.ts';
 
@@ -24,9 +24,55 @@ export function connectionInventory(hosts: readonly AnsibleHost[], files: SshFil
   return { all: { hosts: Object.fromEntries(hosts.map((host) => [host.hostKey, hostVariables(host, files)])) } };
 }
 
-/** Renders YAML 1.1, which Ansible reads. Text that resembles a Jinja template is tagged so that it stays literal. */
 export function renderConnectionInventory(inventory: ConnectionInventory): string {
-  const document = new Document(inventory, { schema: 'yaml-1.1' });
+  return renderYaml(inventory);
+}
+
+interface StepHosts {
+  readonly hosts: readonly AnsibleHost[];
+  readonly blockedHosts: readonly string[];
+}
+
+/** For a step on the host. `--limit` does not apply to `delegate_to`, so SSH to anything but a node must fail. */
+export function renderStepInventory({ hosts, blockedHosts }: StepHosts, files: SshFiles): string {
+  // The variable would outrank the `connection: local` of a play.
+  const { ansible_connection: _, ...vars } = blockedByDefault;
+  return renderYaml({
+    all: { vars, hosts: { ...block(blockedHosts), ...connectionInventory(hosts, files).all.hosts } },
+  });
+}
+
+/** For a step on the control node. `all` stays open, because tasks there reach a node by any of its names. */
+export function renderControlInventory({ hosts, blockedHosts }: StepHosts): string {
+  const nodes = hosts.map(
+    ({ hostKey, privateInterface }) => [hostKey, { paddock_private_interface: privateInterface }] as const,
+  );
+  return renderYaml({ all: { hosts: { ...block(blockedHosts), ...Object.fromEntries(nodes) } } });
+}
+
+/** The hosts share one object, which YAML writes once. */
+function block(hostKeys: readonly string[]): Readonly<Record<string, Variables>> {
+  return Object.fromEntries(hostKeys.map((hostKey) => [hostKey, blockedByDefault]));
+}
+
+export const factsTaskName = 'Paddock gathers the facts of another node';
+
+/** Ansible gathers no facts outside `--limit`. A peer that gives none fails only a playbook that needs them. */
+export function renderFactsPlaybook(peers: readonly string[]): string {
+  const tasks = peers.map((hostKey) => ({
+    name: factsTaskName,
+    setup: {},
+    delegate_to: hostKey,
+    delegate_facts: true,
+    ignore_unreachable: true,
+    failed_when: false,
+  }));
+  return renderYaml([{ hosts: 'localhost', gather_facts: false, tags: ['always'], tasks }]);
+}
+
+/** Renders YAML 1.1, which Ansible reads. Text that resembles a Jinja template is tagged so that it stays literal. */
+function renderYaml(value: object): string {
+  const document = new Document(value, { schema: 'yaml-1.1' });
   visit(document, {
     Scalar(key, scalar) {
       if (key !== 'value' || !mayBeTemplate(scalar.value)) return;

@@ -83,7 +83,7 @@ function addressOf(hostKey: string, vars: HostVariables): string | null {
 }
 
 /** A host with a lab address is a node even with a local connection: Pigsty runs Ansible on its first node. */
-function isLocalMachine(hostKey: string, address: string | null, vars: HostVariables): boolean {
+export function isLocalMachine(hostKey: string, address: string | null, vars: HostVariables): boolean {
   if (address !== null && !address.startsWith('127.')) return false;
   return (
     ['localhost', '127.0.0.1', '::1'].includes(hostKey) || vars.connection('ansible_connection')?.value === 'local'

@@ -20,7 +20,13 @@ export interface ResolvedLab {
   /** `vm_provision`, which no spec hash covers. Absent if there are no steps. */
   readonly steps?: readonly ResolvedStep[];
   /** Hosts that get no node. The key stands in for a missing address or an invalid name. */
-  readonly skipped: readonly { readonly name: NodeName; readonly hostKey: string; readonly address: string }[];
+  readonly skipped: readonly {
+    readonly name: NodeName;
+    readonly hostKey: string;
+    readonly address: string;
+    /** Stands for the machine that runs Ansible. */
+    readonly isLocal?: true;
+  }[];
   /** Warnings and notes about the manifest. Never hashed or stored. */
   readonly notices: readonly Notice[];
 }

@@ -6,7 +6,7 @@ import { formatSize, subnetOf } from '../spec/units.ts';
 import type { Descriptor } from './descriptor.ts';
 import { collectErrors, collectNotices } from './diagnostics.ts';
 import { groupMembers } from './groups.ts';
-import { checkConnection, type Host, type HostVariables, resolveHosts } from './hosts.ts';
+import { checkConnection, type Host, type HostVariables, isLocalMachine, resolveHosts } from './hosts.ts';
 import type { AssignmentOf, Manifest } from './inventory.ts';
 import { explainWithLookAlikes } from './look-alikes.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
@@ -59,7 +59,12 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
   const members = {
     nodes,
     groups: groupMembers(manifest, nodes),
-    skipped: skipped.map(({ named, hostKey, address }) => ({ name: named.name, hostKey, address })),
+    skipped: skipped.map(({ named, hostKey, address, vars }) => ({
+      name: named.name,
+      hostKey,
+      address,
+      ...(isLocalMachine(hostKey, null, vars) && { isLocal: true as const }),
+    })),
   };
   const steps = resolveSteps(globalAssignment(manifest, 'vm_provision')?.value ?? [], members, report);
   return {

@@ -53,9 +53,11 @@ function followManifest(provisioning: Provisioning, node: NodeName, recorded: No
   const record = { provisioning: recorded };
   const results = recorded.results.flatMap((result): readonly StepResult[] => {
     const { latestDigest: _, ...ran } = result;
-    const successors = provisioning.steps.flatMap(({ name, digests }) => {
+    const successors = provisioning.steps.flatMap(({ name, digests, legacyDigest }) => {
       const digest = digests.get(node);
       if (digest === undefined || findResult(provisioning, { name, digest }, record) !== result) return [];
+      // From now on, a change of mode counts as an edit.
+      if (ran.digest === legacyDigest) return [{ ...ran, step: name, digest }];
       return [{ ...ran, step: name, ...(digest !== ran.digest && { latestDigest: digest }) }];
     });
     return successors.length > 0 ? successors : [{ ...ran, latestDigest: null }];

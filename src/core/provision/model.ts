@@ -73,6 +73,8 @@ export interface Step extends StepOptions {
   readonly summary: string;
   /** The step's nodes in manifest order, each with a digest of what would run there. */
   readonly digests: ReadonlyMap<NodeName, string>;
+  /** The digest that Paddock 0.3 recorded for the same copy. It ignores most mode bits. */
+  readonly legacyDigest?: string;
 }
 
 /** Everything that the steps of a manifest need. */
@@ -82,6 +84,10 @@ export interface Provisioning {
   readonly nodes: readonly ProvisionedHost[];
   readonly groups: ReadonlyMap<string, readonly NodeName[]>;
   readonly inventory: InventorySource;
+  /** The inventory names of the skipped hosts, except those that stand for the machine that runs Ansible. */
+  readonly blockedHosts: readonly string[];
+  /** Never sent as part of a directory: the secret files of all steps, the lab directory and the image cache. */
+  readonly excluded: readonly string[];
   /** Passwords in the host's proxy variables, to be masked. */
   readonly proxyPasswords: readonly string[];
 }

@@ -4,13 +4,17 @@ import type { ResolvedLab } from '../manifest/model.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import type { InventorySource, LoadedAction, Provisioning, ResolvedStep, Step, StepAction } from './model.ts';
 import { type HostEnvironment, proxyPasswords, proxyVariables, settingsStep } from './settings.ts';
+import { directorySource } from './trees.ts';
 
 /** What is known about the file or directory of a step. */
 export interface StepFile {
   /** Absolute. */
   readonly path: string;
   readonly digest: string;
+  /** Of a copy: the digest as Paddock 0.3 computed it. */
+  readonly legacyDigest?: string;
   readonly isDirectory: boolean;
+  /** Of a copy. */
   readonly mode: number;
   /** The text of a script. Empty for other steps. */
   readonly bytes: Uint8Array;
@@ -22,12 +26,13 @@ export interface StepInputs {
   /** PEM text, by the path as written. */
   readonly certificates: ReadonlyMap<string, string>;
   readonly inventory: InventorySource;
+  readonly excluded: readonly string[];
   readonly env: HostEnvironment;
   readonly sha256: Sha256;
 }
 
 export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provisioning {
-  const { env, inventory } = inputs;
+  const { env, inventory, excluded } = inputs;
   return {
     steps: [settingsStep(lab, inputs), ...(lab.steps ?? []).map((step) => prepareStep(step, inputs))],
     nodes: lab.nodes.map((node) => ({
@@ -38,6 +43,8 @@ export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provi
     })),
     groups: lab.groups,
     inventory,
+    blockedHosts: lab.skipped.filter(({ isLocal }) => isLocal !== true).map(({ hostKey }) => hostKey),
+    excluded,
     proxyPasswords: lab.nodes.some(({ settings }) => settings?.proxy === 'host') ? proxyPasswords(env) : [],
   };
 }
@@ -53,14 +60,21 @@ function prepareStep({ nodes, at: _, ...step }: ResolvedStep, { files, sha256 }:
     ([name, value]) => [name, typeof value === 'string' ? value : null] as const,
   );
   const covered = {
-    action: { ...step.action, path: file?.digest ?? null },
     // A copy keeps the name of its source.
     name: action.kind === 'copy' && action.source !== 'contents' ? action.path.split('/').at(-1) : null,
     sudo: step.sudo,
     env: Object.fromEntries(env),
   };
-  const digest = sha256(canonicalJson(covered)).slice(0, 32);
-  return { ...step, action, summary: summarize(step.action), digests: new Map(nodes.map((node) => [node, digest])) };
+  const digestWith = (path: string | null): string =>
+    sha256(canonicalJson({ ...covered, action: { ...step.action, path } })).slice(0, 32);
+  const digest = digestWith(file?.digest ?? null);
+  return {
+    ...step,
+    action,
+    summary: summarize(step.action),
+    digests: new Map(nodes.map((node) => [node, digest])),
+    ...(file?.legacyDigest !== undefined && { legacyDigest: digestWith(file.legacyDigest) }),
+  };
 }
 
 function loadAction(action: StepAction, file: StepFile | undefined): LoadedAction {
@@ -68,8 +82,12 @@ function loadAction(action: StepAction, file: StepFile | undefined): LoadedActio
   if (file === undefined) throw new Error(`${action.path} was not read`);
   if (action.kind === 'script') return { kind: 'script', bytes: file.bytes };
   if (action.kind === 'playbook') return { ...action, path: file.path };
-  const directory = /(?:^\.|\/\.?)$/u.test(action.path) ? 'contents' : 'directory';
-  return { ...action, path: file.path, mode: file.mode, source: file.isDirectory ? directory : 'file' };
+  return {
+    ...action,
+    path: file.path,
+    mode: file.mode,
+    source: file.isDirectory ? directorySource(action.path) : 'file',
+  };
 }
 
 function summarize(action: StepAction): string {

@@ -32,7 +32,7 @@ export function planStep(
 }
 
 function statusOf(
-  { name, action }: Step,
+  { name, action, legacyDigest }: Step,
   digest: string,
   result: StepResult | undefined,
   record: Recorded,
@@ -41,7 +41,8 @@ function statusOf(
   // Other steps leave a mark in their guest, which replaces a lost record.
   if (result === undefined)
     return record?.provisioning?.isIncomplete === true && action.kind === 'playbook' ? 'unknown' : 'pending';
-  return result.status === 'done' && result.digest !== digest ? 'changed' : result.status;
+  const isEdited = result.digest !== digest && result.digest !== legacyDigest;
+  return result.status === 'done' && isEdited ? 'changed' : result.status;
 }
 
 /** A renamed step keeps its result: that of an identical step whose name has just left the manifest. */
@@ -51,14 +52,15 @@ export function findResult(
   record: Recorded,
 ): StepResult | undefined {
   const results = record?.provisioning?.results ?? [];
+  const digests = [digest, steps.find((step) => step.name === name)?.legacyDigest ?? digest];
   return (
     results.find(({ step }) => step === name) ??
-    results.find((result) => isRenamable(result, digest) && steps.every((step) => step.name !== result.step))
+    results.find((result) => isRenamable(result, digests) && steps.every((step) => step.name !== result.step))
   );
 }
 
-function isRenamable({ digest: ran, latestDigest }: StepResult, digest: string): boolean {
-  return latestDigest !== null && (digest === ran || digest === latestDigest);
+function isRenamable({ digest: ran, latestDigest }: StepResult, digests: readonly string[]): boolean {
+  return latestDigest !== null && digests.some((digest) => digest === ran || digest === latestDigest);
 }
 
 /** True if the node lacks a step. A step with `rerun: always` that has succeeded is no drift. */

@@ -1,6 +1,6 @@
 // Assembles what a step needs to start: its variables, its payload and, for a playbook, its inventory.
 import { ok, type Result } from '../../core/errors/result.ts';
-import type { AnsibleHost } from '../../core/guest/ansible.ts';
+import { type AnsibleHost, renderControlInventory, renderFactsPlaybook } from '../../core/guest/ansible.ts';
 import {
   controlPlaybookCommand,
   copyCommand,
@@ -11,13 +11,12 @@ import {
   type StepLaunch,
 } from '../../core/provision/launch.ts';
 import type { Step, Variables } from '../../core/provision/model.ts';
-import type { Job, Selection } from '../../core/provision/progress.ts';
+import { isRunning, type Job, type Selection } from '../../core/provision/progress.ts';
 import { findResult } from '../../core/provision/status.ts';
+import { sentTree } from '../../core/provision/trees.ts';
 import { type Nic, nodeMac } from '../../core/spec/devices.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import type { Secrets } from './preflight.ts';
-
-import type { PackRequest } from '../../ports/provision.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { evidenceKey } from './evidence.ts';
@@ -65,7 +64,7 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
 }
 
 async function buildContent(context: JobContext, job: NewJob, site: NodeRecord): Promise<Result<Content>> {
-  const { action, name } = job.step;
+  const { action } = job.step;
   switch (action.kind) {
     case 'run':
     case 'wait': {
@@ -86,7 +85,7 @@ async function buildContent(context: JobContext, job: NewJob, site: NodeRecord):
       });
     }
     case 'copy': {
-      const payload = await packOnce(context, { subject: `step ${name}`, path: action.path, source: action.source });
+      const payload = await packOnce(context, job.step);
       return payload.ok ? ok({ command: copyCommand(action), payload: payload.value }) : payload;
     }
     case 'playbook':
@@ -95,26 +94,28 @@ async function buildContent(context: JobContext, job: NewJob, site: NodeRecord):
 }
 
 async function controlPlaybook(context: JobContext, job: NewJob, playbook: string): Promise<Result<Content>> {
-  const { directory, path, text } = context.run.provisioning.inventory;
-  const payload = await packOnce(context, { subject: `step ${job.step.name}`, path: directory, source: 'project' });
+  const { inventory, blockedHosts } = context.run.provisioning;
+  const { directory, path, text } = inventory;
+  const payload = await packOnce(context, job.step);
   if (!payload.ok) return payload;
-  const interfaces = (await ansibleHosts(context)).map(
-    ({ hostKey, privateInterface }) => [hostKey, { paddock_private_interface: privateInterface }] as const,
-  );
-  const extra = {
-    name: '.paddock-interfaces.yml',
-    text: JSON.stringify({ all: { hosts: Object.fromEntries(interfaces) } }),
-  };
   const manifest = path?.slice(path.lastIndexOf('/') + 1) ?? '.paddock-manifest.yml';
-  const files = { [extra.name]: extra.text, ...(path === null && { [manifest]: text }) };
-  const relativePlaybook = `./${playbook.slice(directory.length + 1)}`;
+  const overrides = '.paddock-interfaces.yml';
+  const peers = findPeers(context, job);
+  const facts = peers.length === 0 ? {} : { '.paddock-facts.yml': renderFactsPlaybook(peers) };
+  const files = {
+    [overrides]: renderControlInventory({ hosts: await ansibleHosts(context), blockedHosts }),
+    ...facts,
+    ...(path === null && { [manifest]: text }),
+  };
+  const playbooks = [...Object.keys(facts), playbook.slice(directory.length + 1)].map((name) => `./${name}`);
   const argv = [
     'ansible-playbook',
     '-i',
     `./${manifest}`,
     '-i',
-    extra.name,
-    ...playbookArguments(context, job, relativePlaybook),
+    overrides,
+    ...playbookOptions(context, job),
+    ...playbooks,
   ];
   // Only the login user has the key to the other nodes.
   return ok({ command: controlPlaybookCommand(files, argv), payload: payload.value, sudo: false });
@@ -133,7 +134,9 @@ export async function runPlaybookOnHost(
   return ports.stepHost.runPlaybook({
     inventory: run.provisioning.inventory,
     hosts: await ansibleHosts(context),
-    arguments: playbookArguments(context, job, step.action.path),
+    blockedHosts: run.provisioning.blockedHosts,
+    peers: findPeers(context, job),
+    arguments: [...playbookOptions(context, job), step.action.path],
     variables: stepVariables(context, step),
     timeoutSeconds: step.timeoutSeconds,
     signal: run.signal,
@@ -142,10 +145,21 @@ export async function runPlaybookOnHost(
 }
 
 /** The limit keeps the playbook away from nodes that have run it, and from the real machines of the inventory. */
-function playbookArguments({ run }: JobContext, { step, records }: NewJob, playbook: string): readonly string[] {
+function playbookOptions({ run }: JobContext, { step, records }: NewJob): readonly string[] {
   const hosts = run.provisioning.nodes.filter(({ name }) => records.some((record) => record.name === name));
   const limit = [...hosts.map(({ hostKey }) => hostKey), 'localhost'].join(',');
-  return [`--limit=${limit}`, ...(step.sudo ? ['--become'] : []), playbook];
+  return [`--limit=${limit}`, ...(step.sudo ? ['--become'] : [])];
+}
+
+/** The step's running nodes outside the limit. A run on all of its nodes would have their facts. */
+function findPeers({ run, state }: JobContext, { step, records }: NewJob): readonly string[] {
+  const peers = run.provisioning.nodes.filter(({ name }) => {
+    const record = state.nodes[name];
+    return (
+      step.digests.has(name) && record !== undefined && isRunning(record) && records.every((due) => due.name !== name)
+    );
+  });
+  return peers.map(({ hostKey }) => hostKey);
 }
 
 function ansibleHosts(context: JobContext): Promise<readonly AnsibleHost[]> {
@@ -179,12 +193,10 @@ function stepVariables({ run }: JobContext, { name, env }: Step): Variables {
   return { ...Object.fromEntries(literal), ...run.secrets.byStep.get(name) };
 }
 
-function packOnce(
-  { ports, run, payloads }: JobContext,
-  request: Omit<PackRequest, 'excluded'>,
-): Promise<Result<Uint8Array>> {
-  const excluded = [ports.layout.home, ports.layout.cache, ...run.secrets.files];
-  const payload = payloads.get(request.path) ?? ports.stepHost.pack({ ...request, excluded });
-  payloads.set(request.path, payload);
+function packOnce({ ports, run, payloads }: JobContext, step: Step): Promise<Result<Uint8Array>> {
+  const tree = sentTree(run.provisioning, step);
+  if (tree === null) throw new Error(`step ${step.name} sends no files`);
+  const payload = payloads.get(tree.path) ?? ports.stepHost.pack(tree);
+  payloads.set(tree.path, payload);
   return payload;
 }

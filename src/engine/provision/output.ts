@@ -1,5 +1,6 @@
 // Shows and logs the output of one attempt, with secrets hidden.
 import type { StepPhase } from '../../core/events.ts';
+import { factsTaskName } from '../../core/guest/ansible.ts';
 import { MaskedLines } from '../../core/provision/masking.ts';
 import type { Job, JobOutcome } from '../../core/provision/progress.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -86,7 +87,7 @@ export class StepOutput {
     for (const text of lines)
       this.#context.ports.events.emit({ kind: 'provision_output', nodes, step: attempt.step, text });
     for (const message of Object.values(ansibleMessages))
-      if (lines.some((line) => line.includes(message))) this.#seen.add(message);
+      if (lines.some((line) => line.includes(message) && !line.includes(factsTaskName))) this.#seen.add(message);
     this.#tail = [...this.#tail, ...lines.filter((line) => line.trim() !== '')].slice(-tailLines);
     if (this.#loggedCharacters > maxLoggedCharacters) return;
     const text = `${lines.join('\n')}\n`;

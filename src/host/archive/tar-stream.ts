@@ -9,6 +9,7 @@ const blockBytes = 512;
 const compressionLevel = 1;
 /** Far more than the headers and padding that any tar program adds to a file or to the end. */
 const maxOverheadBytes = 2 ** 20;
+const fitsHeader = /^[ -~]{0,99}$/u;
 
 type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>;
 
@@ -17,6 +18,11 @@ export interface TarEntry {
   readonly sizeBytes: number;
   /** Must yield exactly `sizeBytes`. */
   readonly chunks: Chunks;
+  /** The default is a private file of the current time. */
+  readonly type?: 'File' | 'Directory' | 'SymbolicLink' | 'Link';
+  readonly mode?: number;
+  readonly mtime?: Date;
+  readonly linkpath?: string;
 }
 
 /** The headers have no owner. An entry is requested only after the previous one has been read. */
@@ -24,12 +30,16 @@ export function packTar(entries: Iterable<TarEntry>): AsyncIterable<Buffer> {
   return through(tarBlocks(entries), createGzip({ level: compressionLevel, chunkSize: chunkBytes }));
 }
 
-async function* tarBlocks(entries: Iterable<TarEntry>): AsyncGenerator<Buffer> {
-  const { Header } = await import('tar/header');
-  const mtime = new Date();
-  for (const { name, sizeBytes, chunks } of entries) {
+/** The uncompressed archive. The library's `Pack` is no substitute: it can deadlock on files with hard links. */
+export async function* tarBlocks(entries: Iterable<TarEntry>): AsyncGenerator<Buffer> {
+  const [{ Header }, { Pax }] = await Promise.all([import('tar/header'), import('tar/pax')]);
+  const defaults = { type: 'File', mode: 0o600, uid: 0, gid: 0, mtime: new Date() } as const;
+  for (const { name: path, sizeBytes, chunks, ...attributes } of entries) {
+    const { linkpath } = attributes;
     const block = Buffer.alloc(blockBytes);
-    new Header({ path: name, type: 'File', size: sizeBytes, mode: 0o600, uid: 0, gid: 0, mtime }).encode(block);
+    new Header({ ...defaults, ...attributes, path, size: sizeBytes }).encode(block);
+    if (!fitsHeader.test(path) || !fitsHeader.test(linkpath ?? ''))
+      yield new Pax({ path, ...(linkpath !== undefined && { linkpath }) }).encode();
     yield block;
     yield* chunks;
     yield Buffer.alloc((blockBytes - (sizeBytes % blockBytes)) % blockBytes);

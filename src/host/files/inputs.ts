@@ -39,7 +39,8 @@ export function createManifestFiles(stdin: Readable): ManifestFiles {
     readVarsFiles,
     expandPath,
     readUserData,
-    inspectStepFile: async (file, kind) => (await import('../provision/files.ts')).inspectStepFile(file, kind),
+    inspectStepFile: async (file) => (await import('../provision/files.ts')).inspectStepFile(file),
+    inspectTree: async (tree) => (await import('../provision/files.ts')).inspectTree(tree),
     readCertificates: async (file) => (await import('../provision/files.ts')).readCertificates(file),
   };
 }

@@ -1,41 +1,48 @@
 // Reads the files that provisioning steps and guest settings name.
 import { createHash, X509Certificate } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { lstat, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
-import { basename, join } from 'node:path';
-import { compareText } from '../../core/base/text.ts';
+import { realpath } from 'node:fs/promises';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { StepFile } from '../../core/provision/prepare.ts';
+import type { FileTree } from '../../core/provision/trees.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { NamedFile } from '../../ports/host.ts';
-import type { PackRequest } from '../../ports/provision.ts';
 import { errorCode, readBounded } from '../files/fs.ts';
 import { maxScriptBytes, normalizeScript } from '../files/scripts.ts';
+import { digestTree, listTree, packTree, UnusableFile } from './tree.ts';
 
-/** An archive is held in memory while it is sent to the nodes. */
-const maxCopyBytes = 256 * 2 ** 20;
-
-const projectExclusions: ReadonlySet<string> = new Set(['.git', '.hg', '.venv', 'node_modules']);
-
-/** `problem` follows the path in the message. */
-class UnusableFile extends Error {}
-
-/** Reads a script, or computes the digest of a playbook or of everything that a copy sends. */
-export function inspectStepFile(file: NamedFile, kind: 'script' | 'copy' | 'playbook'): Promise<Result<StepFile>> {
+/** Reads a script or a playbook. Line endings do not count as an edit. */
+export function inspectStepFile(file: NamedFile): Promise<Result<StepFile>> {
   return reportingProblems(file, async () => {
-    const { path } = file;
-    const stats = await stat(path);
-    const facts = { path, isDirectory: stats.isDirectory(), mode: stats.mode & 0o777, bytes: new Uint8Array() };
-    if (kind === 'copy') {
-      const real = await realpath(path);
-      const entries = facts.isDirectory ? await listTree(real, () => false) : [await describeEntry(real, '')];
-      return { ...facts, digest: await digestEntries(real, entries) };
-    }
-    // Line endings do not count as an edit.
-    const script = normalizeScript(await readSmallFile(path, maxScriptBytes));
+    const script = normalizeScript(await readSmallFile(file.path, maxScriptBytes));
     if ('problem' in script) throw new UnusableFile(script.problem);
-    return { ...facts, bytes: script.bytes, digest: createHash('sha256').update(script.bytes).digest('hex') };
+    const digest = createHash('sha256').update(script.bytes).digest('hex');
+    return { path: file.path, isDirectory: false, mode: 0, bytes: script.bytes, digest };
   });
+}
+
+export function inspectTree(tree: FileTree): Promise<Result<StepFile>> {
+  return reportingProblems(tree, async () => {
+    const listing = await listTree(tree);
+    const { whole, contents } = await digestTree(listing);
+    const { kind, mode } = listing.root;
+    const facts = { path: tree.path, isDirectory: kind === 'directory', mode: mode & 0o777, bytes: new Uint8Array() };
+    if (tree.source === 'project' || tree.source === 'input') return { ...facts, digest: whole };
+    // Paddock 0.3 also digested the files that it did not send.
+    const legacy = listing.hasOmissions
+      ? await reportingProblems(tree, async () => digestTree(await listTree({ ...tree, excluded: [] })))
+      : ok({ contents });
+    return { ...facts, digest: whole, ...(legacy.ok && { legacyDigest: legacy.value.contents }) };
+  });
+}
+
+export function checkSize(tree: FileTree): Promise<Result<void>> {
+  return reportingProblems(tree, async () => {
+    await listTree(tree);
+  });
+}
+
+export function pack(tree: FileTree): Promise<Result<Uint8Array>> {
+  return reportingProblems(tree, async () => packTree(await listTree(tree)));
 }
 
 /** Returns the certificates of a PEM or DER file as PEM. Anything else in the file, such as a key, is dropped. */
@@ -49,74 +56,6 @@ export function readCertificates(file: NamedFile): Promise<Result<string>> {
       throw new UnusableFile('is not a certificate in PEM or DER format');
     }
   });
-}
-
-export function pack(request: PackRequest): Promise<Result<Uint8Array>> {
-  const { path, source } = request;
-  return reportingProblems(request, async () => {
-    const real = await realpath(path);
-    if (source === 'file') return readFile(real);
-    const excluded = await Promise.all(request.excluded.map((each) => realpath(each).catch(() => each)));
-    const isExcluded = (entry: string): boolean =>
-      excluded.includes(entry) || (source === 'project' && projectExclusions.has(basename(entry)));
-    const names = (await listTree(real, isExcluded)).map(({ name }) => `./${name}`);
-    const { Pack } = await import('tar/pack');
-    const prefix = source === 'directory' ? { prefix: basename(path) } : {};
-    const archive = new Pack({ cwd: real, portable: true, noDirRecurse: true, strict: true, ...prefix });
-    // An archive without entries is not valid everywhere.
-    for (const name of source === 'directory' || names.length === 0 ? ['.', ...names] : names) archive.add(name);
-    return archive.end().concat();
-  });
-}
-
-interface TreeEntry {
-  /** Relative to the root of the tree. */
-  readonly name: string;
-  readonly kind: 'file' | 'program' | 'directory' | 'link' | 'special';
-  readonly sizeBytes: number;
-}
-
-/** Lists a directory recursively, in a fixed order. Links are not followed, and sockets and devices are skipped. */
-async function listTree(root: string, isExcluded: (path: string) => boolean): Promise<readonly TreeEntry[]> {
-  const entries: TreeEntry[] = [];
-  const directories = [''];
-  let totalBytes = 0;
-  for (const directory of directories) {
-    for (const child of (await readdir(join(root, directory))).sort(compareText)) {
-      const name = join(directory, child);
-      if (isExcluded(join(root, name))) continue;
-      const entry = await describeEntry(root, name);
-      if (entry.kind === 'special') continue;
-      if (entry.kind === 'directory') directories.push(name);
-      entries.push(entry);
-      totalBytes += entry.sizeBytes + 512;
-      requireCopySize(totalBytes);
-    }
-  }
-  return entries;
-}
-
-async function describeEntry(root: string, name: string): Promise<TreeEntry> {
-  const stats = await lstat(join(root, name));
-  requireCopySize(stats.size);
-  if (stats.isFile()) return { name, kind: (stats.mode & 0o100) === 0 ? 'file' : 'program', sizeBytes: stats.size };
-  if (name === '') throw new UnusableFile('is not a regular file or a directory');
-  if (stats.isDirectory()) return { name, kind: 'directory', sizeBytes: 0 };
-  return { name, kind: stats.isSymbolicLink() ? 'link' : 'special', sizeBytes: 0 };
-}
-
-function requireCopySize(bytes: number): void {
-  if (bytes > maxCopyBytes) throw new UnusableFile('holds more than 256 MiB; use vm_shares for large data');
-}
-
-async function digestEntries(root: string, entries: readonly TreeEntry[]): Promise<string> {
-  const hash = createHash('sha256');
-  for (const { name, kind, sizeBytes } of entries) {
-    const path = join(root, name);
-    hash.update(JSON.stringify([name, kind, kind === 'link' ? await readlink(path) : sizeBytes]));
-    if (sizeBytes > 0) for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
-  }
-  return hash.digest('hex');
 }
 
 async function readSmallFile(path: string, maxBytes: number): Promise<Uint8Array> {

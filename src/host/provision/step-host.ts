@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { connectionInventory, renderConnectionInventory } from '../../core/guest/ansible.ts';
+import { renderFactsPlaybook, renderStepInventory } from '../../core/guest/ansible.ts';
 import { absoluteSshFiles, checkSshPath } from '../../core/guest/ssh.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
 import type { SecretSource } from '../../core/provision/model.ts';
@@ -15,7 +15,7 @@ import type { Layout } from '../../ports/state.ts';
 import { fileFailure } from '../files/fs.ts';
 import { expandPath } from '../files/inputs.ts';
 import { anyExitStatus, isInstalled, searchPath } from '../system/exec.ts';
-import { pack, readRegularFile } from './files.ts';
+import { checkSize, pack, readRegularFile } from './files.ts';
 
 const ansible = { executable: 'ansible-playbook', packages: 'ansible-core' } as const;
 /** All variables of a step reach the guest in one environment variable, which Linux limits to 128 KiB. */
@@ -26,6 +26,7 @@ export function createStepHost(programs: Programs, env: HostEnvironment, layout:
   return {
     readSecret: (source, directory) => readSecret(source, directory, env),
     pack,
+    checkSize,
     requireAnsible() {
       return isInstalled(env, ansible.executable)
         ? ok(undefined)
@@ -39,7 +40,7 @@ export function createStepHost(programs: Programs, env: HostEnvironment, layout:
 async function readSecret(source: SecretSource, directory: string, env: HostEnvironment): Promise<Secret> {
   if ('fromEnv' in source) {
     const value = env[source.fromEnv];
-    if (value !== undefined && value !== '') return { value, file: null };
+    if (value !== undefined && value !== '') return { value };
     return { problem: `the variable ${source.fromEnv} is ${value === '' ? 'empty' : 'not set'}` };
   }
   const file = (await expandPath(source.fromFile, directory)) ?? source.fromFile;
@@ -48,7 +49,7 @@ async function readSecret(source: SecretSource, directory: string, env: HostEnvi
   // The decoder drops a byte order mark.
   const value = new TextDecoder().decode(bytes).replace(/\r?\n$/u, '');
   if (/[\0\uFFFD]/u.test(value)) return { problem: `${file} is not UTF-8 text` };
-  return value === '' ? { problem: `${file} is empty` } : { value, file };
+  return value === '' ? { problem: `${file} is empty` } : { value };
 }
 
 async function runPlaybook(
@@ -56,7 +57,7 @@ async function runPlaybook(
   { env, layout }: { readonly env: HostEnvironment; readonly layout: Layout },
   request: PlaybookRequest,
 ): Promise<Result<StepEnd>> {
-  const { inventory, timeoutSeconds, signal } = request;
+  const { inventory, peers, timeoutSeconds, signal } = request;
   const usable = checkSshPath(layout.home);
   if (!usable.ok) return usable;
   let directory: string | null = null;
@@ -65,13 +66,13 @@ async function runPlaybook(
     const manifest = inventory.path ?? join(directory, 'manifest.yml');
     const connections = join(directory, 'connections.yml');
     if (inventory.path === null) await writeFile(manifest, inventory.text);
-    await writeFile(
-      connections,
-      renderConnectionInventory(connectionInventory(request.hosts, absoluteSshFiles(layout))),
-    );
+    await writeFile(connections, renderStepInventory(request, absoluteSshFiles(layout)));
+    const facts = join(directory, 'facts.yml');
+    if (peers.length > 0) await writeFile(facts, renderFactsPlaybook(peers));
+    const args = peers.length > 0 ? request.arguments.toSpliced(-1, 0, facts) : request.arguments;
     const exit = await programs.relay({
       ...ansible,
-      arguments: ['-i', manifest, '-i', connections, ...request.arguments],
+      arguments: ['-i', manifest, '-i', connections, ...args],
       cwd: inventory.directory,
       env: { ...ansibleEnvironment(env), ...request.variables },
       accept: anyExitStatus,

@@ -1,7 +1,8 @@
 // The files of this Paddock that a server needs, and the digest that names their copy there.
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { compareText } from '../../core/base/text.ts';
 
 export interface Build {
@@ -14,21 +15,21 @@ export interface Build {
 const omitted = 'dist/program.cache';
 
 export function readBuild(root: string): Build {
-  const files = ['package.json', ...listFiles(root, 'dist'), ...listFiles(root, 'qemu')].filter(
-    (name) => name !== omitted,
-  );
+  const files = ['package.json', ...listFiles(root, 'dist'), ...listFiles(root, 'qemu')]
+    .filter((name) => name !== omitted)
+    .map((name) => ({ name, bytes: readFileSync(join(root, name)) }));
   const hash = createHash('sha256');
-  for (const name of files) {
-    const bytes = readFileSync(join(root, name));
-    hash.update(`${name} ${bytes.length}\n`).update(bytes);
-  }
+  for (const { name, bytes } of files) hash.update(`${name} ${bytes.length}\n`).update(bytes);
   return {
     digest: hash.digest('hex').slice(0, 32),
     async pack() {
-      const { Pack } = await import('tar/pack');
-      const archive = new Pack({ cwd: root, portable: true, gzip: true, follow: true, noMtime: true, strict: true });
-      for (const name of files) archive.add(name);
-      return archive.end().concat();
+      const { packTar } = await import('../archive/tar-stream.ts');
+      const entries = files.map(({ name, bytes }) => {
+        const mode = (statSync(join(root, name)).mode | 0o600) & 0o755;
+        // The clock of the server may be behind.
+        return { name, mode, mtime: new Date(0), sizeBytes: bytes.length, chunks: [bytes] };
+      });
+      return buffer(packTar(entries));
     },
   };
 }

@@ -57,13 +57,15 @@ test('the answers for up hold the named files and secrets, but no foreign variab
   expect(String(packed.value)).toBe('conf');
 });
 
-const playbook = { hosts: [], arguments: [join(cwd, 'site.yml')], variables: {}, timeoutSeconds: 1 };
+const playbook = { hosts: [], peers: [], arguments: [join(cwd, 'site.yml')], variables: {}, timeoutSeconds: 1 };
 
 test.each([
   ['another variable', (client) => client.readSecret({ fromEnv: 'OTHER' })],
   ['another file as a secret', (client) => client.readSecret({ fromFile: 'private' })],
   ['another file', (client) => client.pack({ path: join(cwd, 'private'), source: 'file', excluded: [] })],
   ['the project', (client) => client.pack({ path: cwd, source: 'project', excluded: [] })],
+  ['the size of the project', (client) => client.checkSize({ path: cwd, source: 'project', excluded: [] })],
+  ['facts of another host', (client) => client.runPlaybook(0, { ...playbook, peers: ['localhost'] })],
   ['another playbook', (client) => client.runPlaybook(0, { ...playbook, arguments: [join(cwd, 'other.yml')] })],
   ['another option', (client) => client.runPlaybook(0, { ...playbook, arguments: ['-vvv', ...playbook.arguments] })],
   ['another environment', (client) => client.runPlaybook(0, { ...playbook, variables: { PATH: '/tmp' } })],

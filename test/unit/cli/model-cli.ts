@@ -136,7 +136,7 @@ interface Running {
 export function contextOf(world: World) {
   const files = manifestsIn(world.manifests);
   const ports = { ...world.ports, manifests: files, logs: null, console: null } as unknown as LabPorts;
-  const { identifiers, store, processes, hypervisor } = ports;
+  const { identifiers, layout, store, processes, hypervisor } = ports;
   const inspection = () => Promise.resolve(ports);
   const cachedAccelerator = () => hypervisor.cachedAccelerator('amd64');
   return {
@@ -145,7 +145,7 @@ export function contextOf(world: World) {
     signal: new AbortController().signal,
 
     sshConfigPorts: () => ok(ports as unknown as SshConfigPorts),
-    readOnlyPorts: () => ok({ identifiers, store, processes, manifests: files, inspection, cachedAccelerator }),
+    readOnlyPorts: () => ok({ identifiers, layout, store, processes, manifests: files, inspection, cachedAccelerator }),
     ports: () => Promise.resolve(ok(ports)),
   };
 }

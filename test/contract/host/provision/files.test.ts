@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { copyCommand, renderStepInput } from '../../../../src/core/provision/launch.ts';
-import { inspectStepFile, pack, readCertificates } from '../../../../src/host/provision/files.ts';
+import { inspectStepFile, inspectTree, pack, readCertificates } from '../../../../src/host/provision/files.ts';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
@@ -23,7 +23,13 @@ import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';
 const odd = `@-a 'b' "$(c)" é\n${'x'.repeat(120)}`;
 let root: string;
 const at = (name) => join(root, name);
-const inspect = (name, kind) => inspectStepFile({ subject: 'step a', path: at(name) }, kind);
+const inspect = (name, kind) =>
+  (kind === 'copy' ? inspectTree : inspectStepFile)({
+    subject: 'step a',
+    path: at(name),
+    source: 'contents',
+    excluded: [],
+  });
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'paddock-steps-'));

@@ -35,7 +35,7 @@ export function provisioningOf(text: string, env = {}) {
   });
   const files = new Map((lab.steps ?? []).map(({ name, action }) => [name, file(action)]));
   const inventory = { directory: '/p', path: '/p/paddock.yml', text };
-  return prepareProvisioning(lab, { files, certificates: new Map(), inventory, env, sha256 });
+  return prepareProvisioning(lab, { files, certificates: new Map(), inventory, excluded: [], env, sha256 });
 }
 
 export function apply(ports, text: string, changes = {}) {

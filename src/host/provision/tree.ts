@@ -1,0 +1,170 @@
+// Lists a file or a directory. The size check, the digest and the archive all use that list, so they cover the same data.
+import { createHash } from 'node:crypto';
+import { type BigIntStats, createReadStream } from 'node:fs';
+import { lstat, readdir, readlink, realpath, stat } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { compareText } from '../../core/base/text.ts';
+import type { FileTree } from '../../core/provision/trees.ts';
+import { type TarEntry, tarBlocks } from '../archive/tar-stream.ts';
+import { errorCode, realPath } from '../files/fs.ts';
+
+/** An archive is held in memory while it is sent to the nodes. */
+const maxArchiveBytes = 256 * 2 ** 20;
+const headerBytes = 512;
+const maxEntries = maxArchiveBytes / headerBytes;
+
+const projectExclusions: ReadonlySet<string> = new Set(['.git', '.hg', '.venv', 'node_modules']);
+
+/** The message follows the path in an error. */
+export class UnusableFile extends Error {}
+
+interface Entry {
+  /** Relative to the root, whose own name is empty. */
+  readonly name: string;
+  readonly path: string;
+  readonly kind: 'file' | 'directory' | 'link';
+  readonly mode: number;
+  readonly sizeBytes: number;
+  /** The text of a symbolic link, also if the link was followed. */
+  readonly target: string | null;
+  /** The name of an earlier entry that is the same file or directory. */
+  readonly sameAs: string | null;
+}
+
+export interface Listing {
+  readonly tree: FileTree;
+  readonly root: Entry;
+  /** Everything below the root, or the root itself if that is a file. */
+  readonly entries: readonly Entry[];
+  readonly hasOmissions: boolean;
+}
+
+interface Walk {
+  readonly tree: FileTree;
+  /** The first name of each directory and of each file with hard links. */
+  readonly names: Map<string, string>;
+}
+
+/** Walks breadth first, in a fixed order. Skips sockets and devices. Throws UnusableFile and file system errors. */
+export async function listTree(tree: FileTree): Promise<Listing> {
+  const walk: Walk = { tree, names: new Map() };
+  const root = await readEntry(walk, '', await realpath(tree.path));
+  if (root === null) throw new UnusableFile('is not a regular file or a directory');
+  const excluded = new Set(tree.excluded.map(realPath));
+  const entries = root.kind === 'file' ? [root] : [];
+  const directories = root.kind === 'file' ? [] : [root];
+  let hasOmissions = false;
+  let totalBytes = root.sizeBytes;
+  requireSize(tree, entries, totalBytes);
+  for (const directory of directories) {
+    for (const child of await listChildren(tree, directory)) {
+      const path = join(directory.path, child);
+      hasOmissions ||= excluded.has(path);
+      const entry = excluded.has(path) ? null : await readEntry(walk, join(directory.name, child), path);
+      if (entry === null) continue;
+      if (entry.kind === 'directory' && entry.sameAs === null) directories.push(entry);
+      entries.push(entry);
+      totalBytes += entry.sizeBytes + headerBytes;
+      requireSize(tree, entries, totalBytes);
+    }
+  }
+  return { tree, root, entries, hasOmissions };
+}
+
+async function listChildren({ source, only }: FileTree, directory: Entry): Promise<readonly string[]> {
+  const names = (await readdir(directory.path)).sort(compareText);
+  if (only !== undefined && directory.name === '') return names.filter((name) => only.includes(name));
+  return source === 'project' ? names.filter((name) => !projectExclusions.has(name)) : names;
+}
+
+async function readEntry({ tree, names }: Walk, name: string, location: string): Promise<Entry | null> {
+  const isInput = tree.source === 'input';
+  const own = await lstat(location, { bigint: true });
+  const target = own.isSymbolicLink() ? await readlink(location) : null;
+  const path = target !== null && isInput ? await resolveLink(location) : location;
+  const stats = path === location ? own : await stat(path, { bigint: true });
+  if (stats.isSymbolicLink()) return { name, path, kind: 'link', mode: 0o755, sizeBytes: 0, target, sameAs: null };
+  if (!stats.isFile() && !stats.isDirectory()) return null;
+
+  const hardLink = stats.nlink > 1n && !isInput ? `${String(stats.dev)}:${String(stats.ino)}` : null;
+  const identity = stats.isDirectory() ? path : hardLink;
+  const sameAs = identity === null ? null : (names.get(identity) ?? null);
+  if (identity !== null && sameAs === null) names.set(identity, name);
+  const mode = isInput ? Number(stats.mode) & 0o7777 : guestMode(stats);
+  const sizeBytes = stats.isFile() ? Number(stats.size) : 0;
+  return { name, path, kind: stats.isFile() ? 'file' : 'directory', mode, sizeBytes, target, sameAs };
+}
+
+/** Returns the link itself if it leads nowhere. */
+async function resolveLink(path: string): Promise<string> {
+  try {
+    return await realpath(path);
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'].includes(errorCode(error))) return path;
+    throw error;
+  }
+}
+
+/** Only the owner may write, whatever the umask of the host. Whoever may read a directory may also enter it. */
+function guestMode(stats: BigIntStats): number {
+  const mode = (Number(stats.mode) | 0o600) & 0o7755;
+  return stats.isDirectory() ? mode | ((mode & 0o444) >> 2) : mode;
+}
+
+function requireSize({ source }: FileTree, entries: readonly Entry[], totalBytes: number): void {
+  if (entries.length > maxEntries) throw new UnusableFile(`holds more than ${maxEntries} files`);
+  if (source === 'input' || totalBytes <= maxArchiveBytes) return;
+  const { name, sizeBytes } = entries.reduce((a, b) => (b.sizeBytes > a.sizeBytes ? b : a));
+  const largest = name === '' ? '' : `, including ${name} with ${Math.ceil(sizeBytes / 2 ** 20)} MiB`;
+  const remedy = source === 'project' ? 'move large files out of the project' : 'use vm_shares for large data';
+  throw new UnusableFile(`holds more than 256 MiB${largest}; ${remedy}`);
+}
+
+/** `whole` covers the listing and its data. `contents` omits modes and hard links, and is the digest of Paddock 0.3. */
+export async function digestTree({ tree, root, entries }: Listing): Promise<{ whole: string; contents: string }> {
+  const [contents, whole] = [createHash('sha256'), createHash('sha256')];
+  for (const entry of entries) {
+    const { name, kind, mode, sizeBytes, target, sameAs } = entry;
+    const isProgram = kind === 'file' && (mode & 0o100) !== 0;
+    contents.update(JSON.stringify([name, isProgram ? 'program' : kind, kind === 'link' ? target : sizeBytes]));
+    for await (const chunk of readData(entry)) contents.update(chunk);
+    whole.update(JSON.stringify([mode, target, sameAs]));
+  }
+  const digest = contents.digest('hex');
+  whole.update(JSON.stringify([tree.source === 'directory' ? root.mode : null, digest]));
+  return { whole: whole.digest('hex'), contents: digest };
+}
+
+/** Returns the bytes of a file, or a tar archive of a directory. */
+export async function packTree(listing: Listing): Promise<Uint8Array> {
+  const { tree, root } = listing;
+  if ((root.kind === 'file') !== (tree.source === 'file')) throw new UnusableFile(`has become a ${root.kind}`);
+  const chunks: Buffer[] = [];
+  for await (const chunk of root.kind === 'file' ? readData(root) : tarBlocks(tarEntries(listing))) chunks.push(chunk);
+  return Buffer.concat(chunks);
+}
+
+function* tarEntries({ tree, root, entries }: Listing): Generator<TarEntry> {
+  const prefix = tree.source === 'directory' ? basename(tree.path) : '.';
+  const noData = { sizeBytes: 0, chunks: [] };
+  if (tree.source === 'directory') yield { ...noData, name: `${prefix}/`, type: 'Directory', mode: root.mode };
+  // An archive without entries is not valid everywhere.
+  else if (entries.length === 0) yield { ...noData, name: './', type: 'Directory', mode: 0o755 };
+  for (const entry of entries) {
+    const { kind, mode, sizeBytes, target, sameAs } = entry;
+    const name = `${prefix}/${entry.name}`;
+    if (kind === 'directory') yield { ...noData, name: `${name}/`, mode, type: 'Directory' };
+    else if (target !== null) yield { ...noData, name, mode, type: 'SymbolicLink', linkpath: target };
+    else if (sameAs !== null) yield { ...noData, name, mode, type: 'Link', linkpath: `${prefix}/${sameAs}` };
+    else yield { name, mode, sizeBytes, chunks: readData(entry) };
+  }
+}
+
+/** Yields exactly the listed size, also of a log that has grown since the walk. */
+async function* readData({ name, path, sizeBytes }: Entry): AsyncGenerator<Buffer> {
+  if (sizeBytes === 0) return;
+  const stream = createReadStream(path, { end: sizeBytes - 1 });
+  yield* stream as AsyncIterable<Buffer>;
+  if (stream.bytesRead < sizeBytes)
+    throw new UnusableFile(`changed while ${name === '' ? 'it' : name} was read; run the command again`);
+}

@@ -1,0 +1,91 @@
+// Real Ansible with a stand-in for ssh, which runs each command here unless OpenSSH would refuse its route.
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, expect, test } from 'vitest';
+import { renderControlInventory } from '../../../../src/core/guest/ansible.ts';
+import { createStepHost } from '../../../../src/host/provision/step-host.ts';
+import { createPrograms } from '../../../../src/host/system/exec.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { valueOf } from '../../../unit/engine/lab.ts';
+import { provisioningOf } from '../../../unit/engine/provision/steps-lab.ts';
+
+const manifest = `all:
+  hosts:
+    a: { ansible_host: 10.10.10.10 }
+    b: { ansible_host: 10.10.10.11 }
+    down: { ansible_host: 10.10.10.12 }
+    balancer: { ansible_host: 10.10.10.98, ansible_ssh_port: 22, ansible_ssh_args: -C, vm_skip: true }
+    10.10.10.99: { vm_skip: true }
+    builder: { ansible_connection: local }
+`;
+// With -G, OpenSSH prints its effective configuration and does not connect.
+const ssh = `#!/bin/sh
+config=$(ssh -G -F /dev/null "$@") || exit 255
+case $config in *'proxycommand false'*) exit 255 ;; esac
+for command; do :; done
+PORT=$(echo "$config" | sed -n 's/^port //p') exec sh -c "$command"
+`;
+const { nodes, blockedHosts } = provisioningOf(manifest);
+const hosts = nodes.map((node, index) => ({
+  ...node,
+  connection: node.name === 'down' ? null : { uuid: node.name, user: 'dba', port: 2200 + index },
+}));
+let cwd = '';
+let env = {};
+
+const write = (name, text) => writeFileSync(join(cwd, name), text, { mode: name === 'ssh' ? 0o755 : 0o644 });
+const writeTasks = (tasks) => write('site.yml', JSON.stringify([{ hosts: 'a', gather_facts: false, tasks }]));
+const delegateTo = (...names) =>
+  writeTasks(names.map((name) => ({ raw: `echo ${name} >>result`, delegate_to: name, ignore_unreachable: true })));
+const result = () => readFileSync(join(cwd, 'result'), 'utf8');
+
+async function runOnHost(peers = []) {
+  let output = '';
+  const layout = { home: cwd, absolute: (path) => join(cwd, path) };
+  const end = await createStepHost(createPrograms(), env, layout).runPlaybook({
+    ...{ hosts, blockedHosts, peers, variables: {}, timeoutSeconds: 110, signal: new AbortController().signal },
+    inventory: { directory: cwd, path: null, text: manifest },
+    arguments: ['--limit=a,localhost', 'site.yml'],
+    onOutput: (text) => (output += text),
+  });
+  expect(valueOf(end), output).toEqual({ kind: 'exit', status: 0 });
+}
+
+beforeEach(() => {
+  cwd = temporaryDirectory('paddock-playbook-');
+  write('ssh', ssh);
+  env = {
+    PATH: process.env.PATH,
+    HOME: cwd,
+    LANG: 'C.UTF-8',
+    ANSIBLE_SSH_EXECUTABLE: join(cwd, 'ssh'),
+    ANSIBLE_REMOTE_TMP: cwd,
+  };
+});
+
+test('on the host, a delegated task reaches only nodes and this machine', async () => {
+  delegateTo('balancer', '10.10.10.99', 'unlisted.invalid', 'b', 'localhost', 'builder');
+  await runOnHost();
+  expect(result()).toBe('b\nlocalhost\nbuilder\n');
+});
+
+test('on the control node, a delegated task reaches no skipped host', () => {
+  delegateTo('balancer', '10.10.10.99', 'b', '10.10.10.11', 'builder');
+  write('paddock.yml', manifest);
+  write('overrides.yml', renderControlInventory({ hosts, blockedHosts }));
+  const args = ['-i', 'paddock.yml', '-i', 'overrides.yml', 'site.yml'];
+  expect(spawnSync('ansible-playbook', args, { cwd, env, encoding: 'utf8' })).toMatchObject({ status: 0 });
+  expect(result()).toBe('b\n10.10.10.11\nbuilder\n');
+});
+
+test('a playbook has the facts of a peer, even if another peer is unreachable', async () => {
+  // The real module would query this machine's name servers.
+  mkdirSync(join(cwd, 'modules'));
+  write('modules/setup', `#!/bin/sh\nprintf '{"ansible_facts": {"port": %s}}' "$PORT"\n`);
+  write('ansible.cfg', '[defaults]\nlibrary = modules\n[ssh_connection]\ntransfer_method = piped\n');
+  const task = { raw: 'echo {{ hostvars.b.ansible_facts.port }} >>result' };
+  write('site.yml', JSON.stringify([{ hosts: 'a,localhost', gather_facts: false, tasks: [task] }]));
+  await runOnHost(['down', 'b']);
+  expect(result()).toBe('2201\n2201\n');
+});
