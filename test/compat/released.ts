@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { openFakeLab } from '../crash/fake-lab.ts';
+import { buildCommand } from '../lab/build-command.ts';
 import { checkout } from '../lab/checkout.ts';
 import { type LabOptions, openLab } from '../lab/open-lab.ts';
 import { releases, type Version } from './releases.ts';
@@ -55,9 +56,14 @@ async function recordFixture(version: string, name: string, record: () => Promis
   const file = fixturePath(version, name);
   if (existsSync(file)) return;
   const text = await record();
-  for (const path of [packageRoot, checkout, `${tmpdir()}/`]) expect(text, name).not.toContain(path);
+  expectPortable(name, text);
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, text);
+}
+
+/** A fixture must hold no path of the recording host. */
+export function expectPortable(name: string, text: string): void {
+  for (const path of [packageRoot, checkout, `${tmpdir()}/`]) expect(text, name).not.toContain(path);
 }
 
 function recordingVersion(): string {
@@ -80,11 +86,9 @@ export async function openCompatLab() {
   return { lab, run, json, close };
 }
 
-/** A lab of mini guests on real QEMU that runs the build under test. The fake QEMU cannot save memory. */
-export function openRealCompatLab(
-  options: Pick<LabOptions, 'isolateHostFiles' | 'isolateNetwork'> = {},
-  name = 'guests',
-) {
+/** A lab on real QEMU that runs the build under test. The fake QEMU cannot save memory. */
+export function openRealCompatLab(options: Omit<LabOptions, 'manifest'> = {}, name = 'guests') {
+  if (recordWith === undefined) buildCommand();
   const manifest = readFileSync(manifestPath(name), 'utf8');
   const lab = openLab({ ...options, manifest, ...(recordWith !== undefined && { script: recordWith }) });
   copyFileSync(join(import.meta.dirname, 'manifests', 'user-data.txt'), join(lab.folder, 'user-data.txt'));

@@ -5,27 +5,28 @@ import type { Version } from '../compat/releases.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { buildCommand } from './build-command.ts';
 import { buildRelease } from './build-release.ts';
-import { openLab } from './open-lab.ts';
+import { type LabOptions, openLab } from './open-lab.ts';
 import { type Finished, spawnCommand } from './run-command.ts';
 
 const timeoutMs = 10 * 60_000;
 
 /** Opens a lab with the mini image of a release. `released` and `current` run a command that must succeed. */
-export function openUpgradeLab(version: Version, manifest: string) {
+export function openUpgradeLab(version: Version, manifest: string, options: Pick<LabOptions, 'isolateNetwork'> = {}) {
   const release = buildRelease(version);
   buildCommand();
   const cache = temporaryDirectory('paddock-upgrade-');
   cpSync(release.images, join(cache, 'images'), { recursive: true });
-  const lab = openLab({ manifest, cache });
+  const lab = openLab({ ...options, manifest, cache });
   onTestFinished(() => lab.close());
   const outputOf = (args: string[], { exit, stdout, stderr }: Finished) => {
     expect(exit, `${args.join(' ')}: ${stdout}${stderr}`).toBe(0);
     return stdout;
   };
-  const released = async (...args: string[]) => {
-    const options = { cwd: lab.folder, env: lab.env, timeoutMs };
-    return outputOf(args, await spawnCommand([process.execPath, release.program, ...args], options).finished);
+  const runRelease = (...args: string[]) => {
+    const argv = [...lab.enterNetwork, process.execPath, release.program, ...args];
+    return spawnCommand(argv, { cwd: lab.folder, env: lab.env, timeoutMs }).finished;
   };
+  const released = async (...args: string[]) => outputOf(args, await runRelease(...args));
   const current = async (...args: string[]) => outputOf(args, await lab.run(args, { timeoutMs }));
   const expectNoDrift = async (names: readonly string[]) => {
     expect(JSON.parse(await current('plan', '--json'))).toMatchObject({
@@ -34,5 +35,14 @@ export function openUpgradeLab(version: Version, manifest: string) {
       nodes: names.map((name) => ({ name, outcome: 'unchanged', changes: [], obstacles: [] })),
     });
   };
-  return { lab, released, current, expectNoDrift };
+  /** The release must recognize a newer format instead of damage, and leave the state alone. */
+  const expectNewerState = async () => {
+    const state = lab.state();
+    for (const command of ['up', 'recover --adopt --yes', 'purge --yes']) {
+      const { stdout } = await runRelease('--json', ...command.split(' '));
+      expect(JSON.parse(stdout), command).toMatchObject({ reason: 'state_newer_schema' });
+    }
+    expect(lab.state()).toEqual(state);
+  };
+  return { lab, released, current, expectNoDrift, expectNewerState };
 }

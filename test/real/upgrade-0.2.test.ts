@@ -21,7 +21,10 @@ const names = ['meta', 'db'];
 test('a running lab of 0.2 with a port forward and a share is taken over without drift', { timeout }, async () => {
   const port = await freePort();
   const share = 'vm_shares: [{ host: ./site, guest: /mnt/site, readonly: false }]';
-  const { lab, released, current, expectNoDrift } = openUpgradeLab('0.2.0', manifest(`${forward(port)}, ${share}`));
+  const { lab, released, current, expectNoDrift, expectNewerState } = openUpgradeLab(
+    '0.2.0',
+    manifest(`${forward(port)}, ${share}`),
+  );
   const sshConfig = () => readFileSync(join(lab.home, labPaths.sshConfig), 'utf8');
   const expectWorking = async (file: string) => {
     writeFileSync(join(lab.folder, 'site', file), file);
@@ -54,6 +57,7 @@ test('a running lab of 0.2 with a port forward and a share is taken over without
   for (const name of names) expect(await current('exec', name, '--', 'cat', 'ran')).toBe('private0\n');
   expect(lab.vms()).toEqual(vms);
 
+  await expectNewerState();
   await current('restart', 'meta');
   await expectWorking('restarted');
   await current('purge', '--yes');

@@ -1,0 +1,76 @@
+// The disks are real qcow2 files on an empty image, so the archive is small and no guest boots.
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
+import { expect, onTestFinished, test } from 'vitest';
+import { labPaths } from '../../src/core/state/paths.ts';
+import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import type { Lab } from '../lab/open-lab.ts';
+import { observeCommands, valuesOf } from './json-lines.ts';
+import { expectPortable, expectReleasedBy, fixtures, openRealCompatLab } from './released.ts';
+
+test('a released archive is imported with its data and steps, and can be copied again', async () => {
+  for (const { version, text } of await fixtures('archive.tar.gz.base64', recordArchive)) {
+    const { lab, json } = openArchiveLab();
+    writeFileSync(join(lab.folder, 'lab.tar.gz'), Buffer.from(text, 'base64'));
+    const { lines, observe } = observeCommands((...args) => lab.run(args));
+    await observe('no lab', ['import lab.tar.gz --no-start']);
+    accessPatterns(lab, 'read');
+    const plan = await json('plan');
+    const done = { status: 'done' };
+    expect(plan).toMatchObject({
+      envelope: { drift: [] },
+      nodes: [{ outcome: 'unchanged' }, { outcome: 'unchanged' }],
+      steps: [{ name: 'first', nodes: [done, done] }],
+    });
+    lines.push(...valuesOf(plan, /\.specHash$/u), ...valuesOf(await json('groups'), /^\.groups/u));
+    await observe('imported', ['plan', 'groups', 'import lab.tar.gz', 'export again.tar.gz', 'clone copy']);
+    await observe('imported', ['disk export db /data data.qcow2', 'disk import db /data data.qcow2 --yes']);
+    accessPatterns(lab, 'read');
+    await expectReleasedBy(version, 'archive.txt', lines);
+  }
+});
+
+function openArchiveLab() {
+  const lab = openRealCompatLab({ cache: temporaryDirectory('paddock-compat-') }, 'archive');
+  onTestFinished(() => lab.close());
+  const json = async (command: string) => {
+    const { exit, stdout, stderr } = await lab.run(['--json', ...command.split(' ')]);
+    expect(exit, `${command}: ${stdout}${stderr}`).toBe(0);
+    return JSON.parse(stdout);
+  };
+  return { lab, json };
+}
+
+/** Writes or verifies a different pattern at the end of each disk. A mismatch throws. */
+function accessPatterns(lab: Lab, verb: 'read' | 'write') {
+  const { meta, db } = lab.state().nodes;
+  const disks = [
+    [labPaths.rootDisk(meta.folder), '-P 1 1023M 1M'],
+    [labPaths.rootDisk(db.folder), '-P 2 1023M 1M'],
+    [labPaths.dataDisk(db.disks[0].diskUuid), '-P 3 63M 1M'],
+  ];
+  for (const [file, pattern] of disks) execFileSync('qemu-io', ['-c', `${verb} ${pattern}`, join(lab.home, file)]);
+}
+
+async function recordArchive(): Promise<string> {
+  const { lab, json } = openArchiveLab();
+  const image = Buffer.alloc(1024 * 1024);
+  // A boot record that halts.
+  image.set([0xfa, 0xf4]);
+  image.set([0x55, 0xaa], 510);
+  writeFileSync(join(lab.folder, 'empty.raw'), image);
+  for (const command of [
+    'image import empty.raw',
+    'up --no-wait',
+    'provision --step first --mark-done',
+    'stop --force',
+  ])
+    await json(command);
+  accessPatterns(lab, 'write');
+  await json('export lab.tar.gz');
+  const archive = readFileSync(join(lab.folder, 'lab.tar.gz'));
+  expectPortable('the archive', gunzipSync(archive).toString('latin1'));
+  return archive.toString('base64').replaceAll(/.{1,120}/gu, '$&\n');
+}
