@@ -30,14 +30,15 @@ export type RemoteHosts = Awaited<ReturnType<typeof openRemoteHosts>>;
 
 export async function openRemoteHosts() {
   const cache = prepareMiniImage();
-  const sshdRoot = unpackSshd();
-  // Each side gets its own /tmp.
+  // Each side gets its own /tmp and /run, which may hide the checkout. Everything that a side runs is copied here.
   const folder = fs.mkdtempSync('/var/tmp/paddock-remote-');
   fs.chmodSync(folder, 0o755);
   const homes = { client: join(folder, "client's home"), server: join(folder, "server's home") };
   const bin = join(folder, 'bin');
   const node = join(bin, 'node');
   const hostKey = join(folder, 'host-key');
+  const sshdRoot = join(folder, 'sshd');
+  fs.cpSync(unpackSshd(), sshdRoot, { recursive: true, verbatimSymlinks: true });
   fs.mkdirSync(bin);
   fs.writeFileSync(node, '');
   for (const part of ['dist', 'qemu', 'package.json'])

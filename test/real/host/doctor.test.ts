@@ -64,7 +64,7 @@ withRealQemu(() => {
 layer=$1 checkout=$2; shift 2
 mount -t tmpfs -o size=700m none "$layer"; mkdir "$layer/up" "$layer/work" "$layer/root"
 mount -t overlay -o "lowerdir=/,upperdir=$layer/up,workdir=$layer/work" none "$layer/root"
-for each in /proc /dev "$checkout"; do mount --rbind "$each" "$layer/root$each"; done
+for each in /proc /dev "$checkout"; do mkdir -p "$layer/root$each"; mount --rbind "$each" "$layer/root$each"; done
 export HOME=/root XDG_RUNTIME_DIR=/root/run PADDOCK_HOME=/root/home PADDOCK_CACHE=/root/cache
 chroot "$layer/root" sh -c 'cd /; apt-get remove -q -y mtools >/dev/null 2>&1; ! command -v mcopy >&2 || exit 9; "$@"; status=$?; command -v mcopy >&2; exit "$status"' sh "$@"
 `,
