@@ -12,8 +12,9 @@ runs:
       run: '"$GITHUB_ACTION_PATH/scripts/prepare-runner.sh"'
       env:
         IMAGES: ${{ inputs.images }}
-    - if: inputs.images != ''
-      uses: actions/cache@v4
+    - id: restore
+      if: inputs.images != ''
+      uses: actions/cache/restore@v5
       with:
         path: ${{ steps.install.outputs.image-directory }}
         key: ${{ steps.install.outputs.cache-key }}
@@ -22,3 +23,9 @@ runs:
       run: xargs paddock image pull -- <<<"$IMAGES"
       env:
         IMAGES: ${{ inputs.images }}
+    # At the end of the job, the directory could also hold imported and committed images, with their secrets.
+    - if: inputs.images != '' && steps.restore.outputs.cache-hit != 'true' && steps.install.outputs.had-images == 'false'
+      uses: actions/cache/save@v5
+      with:
+        path: ${{ steps.install.outputs.image-directory }}
+        key: ${{ steps.install.outputs.cache-key }}

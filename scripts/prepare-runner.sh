@@ -1,6 +1,6 @@
 #!/bin/sh
 # The first step of the GitHub action: installs Paddock and QEMU, and gives the runner's user access to KVM.
-# Writes the outputs `image-directory` and `cache-key`, which depends on IMAGES.
+# Writes the outputs `image-directory`, `had-images` and `cache-key`, which depends on IMAGES.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
 prefix=$RUNNER_TEMP/paddock
@@ -34,8 +34,11 @@ allow_user_namespaces() {
 # A cached image stays pinned, so the key changes each month.
 write_outputs() {
   images=$(printf %s "${IMAGES:-}" | sha256sum | cut -c 1-16)
-  echo "image-directory=${PADDOCK_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/paddock}/images"
-  echo "cache-key=paddock-images-$(uname -m)-$(date -u +%Y-%m)-$images"
+  directory=${PADDOCK_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/paddock}/images
+  echo "image-directory=$directory"
+  # The images of an earlier step or job may be private.
+  if [ -n "$(ls -A "$directory" 2>/dev/null)" ]; then echo had-images=true; else echo had-images=false; fi
+  echo "cache-key=paddock-catalog-$(uname -m)-$(date -u +%Y-%m)-$images"
 }
 
 install_paddock

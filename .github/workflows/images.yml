@@ -29,7 +29,7 @@ jobs:
         env:
           IMAGE: ${{ matrix.image }}
       - if: ${{ !cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: report-${{ matrix.image }}
           path: report.json

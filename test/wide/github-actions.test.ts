@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { parse } from 'yaml';
+import { parse, stringify } from 'yaml';
 import { imageFamilies } from '../../src/core/image/publishers.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { checkout } from '../lab/checkout.ts';
@@ -20,6 +20,24 @@ test("actionlint accepts the workflows, the action's inputs and the manual's exa
   const input = example.replace(/OWNER\/paddock@\S+/u, './');
   const args = ['-stdin-filename', join(checkout, '.github/workflows/verify.yml'), '-'];
   expect(await execa(actionlint, args, { ...options, input })).toMatchObject({ all: '', exitCode: 0 });
+});
+
+test('the action saves the cache right after its downloads, in steps that actionlint accepts', async () => {
+  const { steps } = parse(read('action.yml')).runs;
+  expect(steps.slice(1)).toMatchObject([
+    { uses: expect.stringContaining('actions/cache/restore@') },
+    { run: expect.stringContaining('image pull') },
+    {
+      uses: expect.stringContaining('actions/cache/save@'),
+      with: steps[1].with,
+      if: expect.stringContaining("had-images == 'false'"),
+    },
+  ]);
+  // actionlint checks steps only in a workflow.
+  const on = { workflow_call: { inputs: { images: { type: 'string' } } } };
+  const input = stringify({ on, jobs: { action: { 'runs-on': 'ubuntu-24.04', steps } } });
+  const actionlint = join(prepareCondaPackage('actionlint', '1.7'), 'actionlint');
+  expect(await execa(actionlint, ['-'], { input, reject: false, all: true })).toMatchObject({ all: '', exitCode: 0 });
 });
 
 test('the scheduled workflow boots every image family', () => {
@@ -46,7 +64,15 @@ test("the action's script installs Paddock from a bare checkout, and names the d
   expect((await execa(paddock, ['--version'])).stdout).toBe(JSON.parse(read('package.json')).version);
   expect(readFileSync(env.GITHUB_OUTPUT, 'utf8').split('\n')).toEqual([
     `image-directory=${env.PADDOCK_CACHE}/images`,
-    expect.stringMatching(/^cache-key=paddock-images-\w+-\d{4}-\d\d-[0-9a-f]{16}$/u),
+    'had-images=false',
+    expect.stringMatching(/^cache-key=paddock-catalog-\w+-\d{4}-\d\d-[0-9a-f]{16}$/u),
     '',
   ]);
+
+  // A self-hosted runner keeps its images. The installation is not repeated.
+  writeFileSync(join(runner, 'bin', 'npm'), '#!/bin/sh\n', { mode: 0o755 });
+  mkdirSync(join(env.PADDOCK_CACHE, 'images'), { recursive: true });
+  writeFileSync(join(env.PADDOCK_CACHE, 'images', 'local-private.amd64.json'), '{}');
+  await execa(join(source, 'scripts', 'prepare-runner.sh'), { cwd: runner, env });
+  expect(readFileSync(env.GITHUB_OUTPUT, 'utf8')).toContain('had-images=true');
 });
