@@ -38,5 +38,7 @@ function expectInstalls(spec: string, prefix: string) {
 
 function run(cwd: string, program: string, args: string[]): string {
   const env = { ...process.env, PADDOCK_HOME: join(cwd, 'home'), PADDOCK_CACHE: join(cwd, 'cache') };
+  // npm 12 refuses Git URLs by default.
+  env.npm_config_allow_git = 'all';
   return execFileSync(program, args, { cwd, env, encoding: 'utf8', stdio: 'pipe', timeout: 5 * 60_000 });
 }

@@ -19,7 +19,7 @@ const installations = {
   'its own instructions': `cd ../source && ${installation.text}`,
   'the tarball':
     'cd ../source && npm pack --pack-destination ~ && cd && npm install -g ./paddock-*.tgz && rm -r source',
-  'a Git URL': 'npm install -g "git+file://$HOME/source" && rm -r ../source',
+  'a Git URL': 'npm install -g --allow-git=all "git+file://$HOME/source" && rm -r ../source',
 };
 
 beforeAll(() => {

@@ -30,6 +30,7 @@ async function expectExamplePasses(spec: string, node: string) {
   const cwd = temporaryDirectory('paddock-project-');
   const PATH = `${dirname(node)}:${process.env['PATH']}`;
   writeFileSync(join(cwd, 'package.json'), '{}');
+  if (spec.startsWith('git+')) writeFileSync(join(cwd, '.npmrc'), 'allow-git=root\n');
   const tools = ['vite', 'vitest'].map((name) => `${name}@${devDependencies[name]}`);
   await execa('npm', ['install', '-D', '--prefer-offline', '--no-audit', spec, ...tools], { cwd, env: { PATH } });
   cpSync(join(cwd, 'node_modules/paddock/examples/failover'), join(cwd, 'failover'), { recursive: true });
