@@ -83,7 +83,7 @@ export async function planLab(
   const shares = await checkPlannedShares(inspection, checked, labState);
   const bridge = await checkPlannedBridge(ports, checked);
   const blocked = [...checked.blocked, ...[...shares.failures, ...bridge].map(blockedBy)];
-  const withImages = await checkPlanImages(await ports.inspection(), { ...checked, blocked });
+  const withImages = await checkPlanImages(await ports.inspection(), { ...checked, blocked }, labState);
   const at = desired?.nodes.find(({ spec }) => spec.shares.some(({ readonly }) => !readonly))?.at;
   const warnings = shares.warnings.flatMap((each): Notice[] =>
     at === undefined

@@ -9,7 +9,12 @@ export interface ForeignArch {
 }
 
 export interface ImageFailures {
-  image_unknown: { readonly selector: string; readonly nearest: string | null };
+  image_unknown: {
+    readonly selector: string;
+    readonly nearest: string | null;
+    /** The base image of a node that was made from an image of this name. */
+    readonly labCopy?: { readonly file: string; readonly arch: 'amd64' | 'arm64'; readonly boot: 'bios' | 'uefi' };
+  };
   image_absent: ForeignArch & { readonly selector: string; readonly recipe: string | null };
   /** A catalog image that has not been pulled. */
   image_not_local: ForeignArch & { readonly selector: string };
@@ -51,8 +56,14 @@ export const imageTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
-      `${f.selector.replace(/:stable$/, '').replace(':stable~', '@')}: no such image${didYouMean(f.nearest)}`,
-    next: () => [['image', 'list']],
+      f.labCopy !== undefined
+        ? `${f.selector}: not in the image cache; import the lab's own copy`
+        : `${f.selector.replace(/:stable$/, '').replace(':stable~', '@')}: no such image${didYouMean(f.nearest)}`,
+    next: ({ selector, labCopy }) => {
+      if (labCopy === undefined) return [['image', 'list']];
+      const { file, arch, boot } = labCopy;
+      return [['image', 'import', file, '--name', selector.slice('local-'.length), '--arch', arch, '--boot', boot]];
+    },
     explanation: 'No catalog or local image matches the name.',
     commands: ['image list'],
   },

@@ -8,9 +8,11 @@ import type { Plan } from '../../core/plan/model.ts';
 import { blockedBy } from '../../core/plan/planner.ts';
 import type { MissingImage } from '../../core/report/schemas.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
+import type { LabState } from '../../core/state/model.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { findBaseImage } from '../steps/base-images.ts';
 import type { PreflightResult, PreflightRequest } from './findings.ts';
+import { type LabImagePorts, withLabCopy } from './lab-images.ts';
 
 /** Verifies the cached image of every node to create, and lists the images to download or build. */
 export async function findImages(
@@ -33,7 +35,10 @@ export async function findImages(
   const missingImages = [...bySelector]
     .filter(([, found]) => found.ok && found.value === null)
     .map(([selector]) => ({ selector, arch: needs.arch }));
-  return failures.length === 0 ? ok({ images, missingImages }) : fail(...failures);
+  if (failures.length === 0) return ok({ images, missingImages });
+  const read = await ports.store.read();
+  const state = read.ok ? read.value : null;
+  return fail(...(await Promise.all(failures.map((cause) => withLabCopy(ports, state, needs.arch, cause)))));
 }
 
 /** Returns null for an image that must first be downloaded or built. */
@@ -116,18 +121,22 @@ export interface ImageLookup {
 
 /** Checks the images of the nodes that need a new root disk, and adds any blockers to the plan. */
 export async function checkPlanImages(
-  lookup: ImageLookup,
+  lookup: ImageLookup & LabImagePorts,
   plan: Plan,
+  state: LabState | null,
 ): Promise<{ readonly plan: Plan; readonly missingImages: readonly MissingImage[] }> {
   const specs = plan.nodes
     .filter(({ outcome, committed }) => committed === null || outcome === 'recreate' || outcome === 'envelope-drift')
     .flatMap(({ desired }) => desired?.spec ?? []);
-  const { missingImages, refusals } = await findMissingImages(lookup, specs, plan.envelope.arch);
+  const arch = plan.envelope.arch === 'native' ? lookup.resources.arch() : plan.envelope.arch;
+  const { missingImages, refusals } = await findMissingImages(lookup, specs, arch);
   const refused = new Set(refusals.flatMap(({ nodes }) => nodes));
-  const blocked = [
-    ...plan.blocked.map((block) => ({ ...block, next: block.next.filter((next) => !recreatesAny(next, refused)) })),
-    ...refusals.map(({ nodes, cause }) => ({ ...blockedBy(cause), nodes })),
-  ];
+  const blocked = plan.blocked.map((block): Plan['blocked'][number] => ({
+    ...block,
+    next: block.next.filter((next) => !recreatesAny(next, refused)),
+  }));
+  for (const { nodes, cause } of refusals)
+    blocked.push({ ...blockedBy(await withLabCopy(lookup, state, arch, cause)), nodes });
   const nodes = plan.nodes.map((node) => (refused.has(node.name) ? { ...node, next: null } : node));
   return { plan: { ...plan, nodes, blocked }, missingImages };
 }

@@ -81,7 +81,7 @@ test.each([
 ])('the plan reports %s as %s', async (image, status, nearest, blocked) => {
   const { ports } = lab();
   const planned = valueOf(computePlan(ports, { ...upRequest(withImage(image)), state: null }));
-  const { plan, missingImages } = await checkPlanImages(ports, planned);
+  const { plan, missingImages } = await checkPlanImages(ports, planned, null);
   expect(missingImages).toEqual([{ image, nodes: ['meta', 'node-1'], status, nearest }]);
   expect(plan.blocked.map(({ reason }) => reason)).toEqual(blocked);
 });
@@ -93,6 +93,6 @@ test.each([
   const fixture = await watchedLab(twoNodes);
   const state = valueOf(await fixture.ports.store.read());
   const planned = valueOf(computePlan(fixture.ports, { ...upRequest(withImage(image)), state }));
-  const { plan } = await checkPlanImages(fixture.ports, planned);
+  const { plan } = await checkPlanImages(fixture.ports, planned, state);
   expect(plan.blocked.flatMap(({ next }) => next.map((argv) => argv.join(' ')))).toEqual(suggested);
 });
