@@ -82,6 +82,7 @@ const changes = {
   labSwitch: { isMulticastInUse: false, inspect: false, connect: true, stopIfUnused: true },
   home: {
     listNodeDirectories: false,
+    listNodeFiles: false,
     diskFiles: false,
     isUnused: false,
     controlKeys: false,

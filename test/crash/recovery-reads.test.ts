@@ -21,7 +21,7 @@ const reads = [
   ...['store.read', 'store.readLastGood', 'store.schemaBackupOf', 'store.lastClosed', 'store.operations'],
   ...['store.readSavedManifest', 'store.savedManifestPath'],
   ...['nodeFiles.probe', 'nodeFiles.readHostKey', 'nodeFiles.missing', 'nodeFiles.lastWritten'],
-  ...['home.listNodeDirectories', 'home.diskFiles', 'home.controlKeys'],
+  ...['home.listNodeDirectories', 'home.listNodeFiles', 'home.diskFiles', 'home.controlKeys'],
   ...['hypervisor.observe', 'hypervisor.inspectImage'],
   ...['identifiers.token', 'identifiers.uuid', 'identifiers.sha256'],
 ] as const satisfies readonly MethodOf<EnginePorts>[];

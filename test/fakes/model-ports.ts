@@ -216,6 +216,10 @@ function modelHome(host: ModelHost): LabDirectory {
       };
       return Promise.resolve(ok([...new Set(folders)].sort().map(look)));
     },
+    listNodeFiles: (directory) => {
+      const files = [...host.files.keys()].filter((file) => file.startsWith(`${modelLayout.absolute(directory)}/`));
+      return Promise.resolve(ok(files.map((file) => basename(file)).sort()));
+    },
     diskFiles: () =>
       Promise.resolve(
         ok([...host.files.keys()].flatMap((file) => /disks\/[0-9a-f-]{36}\.qcow2$/u.exec(file)?.[0] ?? []).sort()),

@@ -61,7 +61,12 @@ export const labPaths = {
 
 /** True for the files of a saved VM in a node directory, including temporary files. */
 export function isSavedVmFile(name: string): boolean {
-  return /^paddock-[\w.-]+(?:\.memory|\.vars|\+\d+\.layer)(?:\.new|\.[0-9a-f-]{36})?$/u.test(name);
+  return parseSavedVmTag(name) !== null;
+}
+
+/** Extracts the tag from the name of a saved VM's file. Returns null for any other name. */
+export function parseSavedVmTag(name: string): string | null {
+  return /^(paddock-[\w.-]+)(?:\.memory|\.vars|\+\d+\.layer)(?:\.new|\.[0-9a-f-]{36})?$/u.exec(name)?.[1] ?? null;
 }
 
 /** Extracts the node name from `<name>-<uuid8>`. Returns null for any other name. */

@@ -1,4 +1,5 @@
 // `recover --adopt`: rebuilds lost, damaged or outdated state from node.json files and running VMs.
+import { displaySize } from '../../core/base/text.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
 import type { CurrentPlan } from '../../core/plan/hash.ts';
@@ -19,10 +20,12 @@ import { withoutLogTruncation } from '../recovery/resolve.ts';
 import {
   type AppliedSettings,
   findUntrackedDisks,
+  findUntrackedSavedFiles,
   findNodes,
   type FoundNodes,
   observeForwards,
   type UntrackedDisks,
+  type UntrackedSavedFile,
   readAppliedSettings,
 } from '../recovery/scan.ts';
 import { requireConfirmation, fingerprintChange, requireUnchanged } from '../runtime/confirmation.ts';
@@ -52,6 +55,7 @@ interface Adoption {
   /** Nodes that are not adopted because their VMs may or may not be running. */
   readonly unverifiable: readonly FoundNode[];
   readonly disks: UntrackedDisks;
+  readonly savedFiles: readonly UntrackedSavedFile[];
   /** The last applied spec, protection and port forwards of each instance, recovered from the saved manifests. */
   readonly appliedConfigs: AppliedSettings['appliedConfigs'];
   readonly vmsWithoutDirectory: readonly OrphanedNode[];
@@ -150,6 +154,8 @@ async function planAdoption(
     adoptable,
     unverifiable,
     disks: disks.value,
+    // An open operation may have written a file that it has yet to record.
+    savedFiles: rebuilt.value.operation === null ? await findUntrackedSavedFiles(ports, rebuilt.value) : [],
     appliedConfigs: settings.value.appliedConfigs,
     vmsWithoutDirectory: orphans.value.found.filter(({ folder }) => folder === null),
     rebuiltState: acknowledgeHistory(rebuilt.value, await ports.store.lastClosed(), ports.clock.now()),
@@ -259,6 +265,7 @@ function adoptionReport({
   adoptable,
   unverifiable,
   disks,
+  savedFiles,
   found,
   appliedConfigs,
   vmsWithoutDirectory,
@@ -277,7 +284,7 @@ function adoptionReport({
       agreedOnFile: appliedConfigs.get(file.uuid)?.isArchived ?? false,
     })),
     retained: disks.known.map(({ node, disk, file }) => ({ node, disk, file })),
-    // The VMs, directories and disks that are not adopted, each with the reason.
+    // The VMs, directories and files that are not adopted, each with the reason.
     leftAlone: [
       ...vmsWithoutDirectory.map((vm) => ({ path: describeOrphanedNode(vm), problem: missingDirectoryHint(vm) })),
       ...misplaced.map(({ folder, problem }) => ({ path: folder, problem })),
@@ -287,6 +294,10 @@ function adoptionReport({
       })),
       ...found.unreadable.map(({ folder, problem }) => ({ path: folder, problem })),
       ...disks.unidentified.map((path) => ({ path, problem: 'the history does not show which node owned this disk' })),
+      ...savedFiles.map(({ path, sizeBytes }) => ({
+        path,
+        problem: `the state has no record of this snapshot or suspension, so the file (${displaySize(sizeBytes)}) can be deleted`,
+      })),
     ],
   };
 }

@@ -13,10 +13,12 @@ import {
 } from '../../core/recovery/rebuild.ts';
 import type { DiskSpec, PortForward } from '../../core/spec/spec.ts';
 import type { ArchivedOperation, RetainedDisk, LabState } from '../../core/state/model.ts';
-import { labPaths } from '../../core/state/paths.ts';
+import { labPaths, parseSavedVmTag } from '../../core/state/paths.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { type ResourceKind, allResources } from '../../core/state/resources.ts';
+import { snapshotTag } from '../../core/state/saved-vm.ts';
 import { type NodeFile, decodeNodeFile } from '../../core/state/serialize.ts';
+import { labSnapshots } from '../../core/state/snapshots.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { type VmProbePorts, probeUntrackedVm } from './resolve.ts';
 
@@ -103,6 +105,32 @@ export async function observeForwards(
     if (forwards.ok) observed.set(uuid, forwards.value);
   }
   return observed;
+}
+
+export interface UntrackedSavedFile {
+  /** Relative to the lab directory. */
+  readonly path: string;
+  readonly sizeBytes: number;
+}
+
+/** Finds the memory and layers of snapshots and suspensions that the state does not list. Skips unreadable directories. */
+export async function findUntrackedSavedFiles(
+  ports: NodeScanPorts,
+  state: LabState,
+): Promise<readonly UntrackedSavedFile[]> {
+  const snapshotTags = labSnapshots(state).map(({ name }) => snapshotTag(name));
+  const untracked: UntrackedSavedFile[] = [];
+  for (const { folder, suspended } of Object.values(state.nodes).filter(({ phase }) => phase === 'committed')) {
+    const names = await ports.home.listNodeFiles(folder);
+    for (const name of names.ok ? names.value : []) {
+      const tag = parseSavedVmTag(name);
+      if (tag === null || tag === suspended?.tag || snapshotTags.includes(tag)) continue;
+      const path = `${folder}/${name}`;
+      const file = await ports.nodeFiles.probe(ports.layout.absolute(path));
+      if (file.kind === 'file') untracked.push({ path, sizeBytes: file.sizeBytes });
+    }
+  }
+  return untracked;
 }
 
 export interface UntrackedDisks {

@@ -35,6 +35,7 @@ const maxNodeJsonBytes = 4 * 1024 * 1024;
 export function createLabDirectory(layout: Pick<Layout, 'absolute' | 'cache' | 'sockets'>): LabDirectory {
   return {
     listNodeDirectories: () => listNodeDirectories(layout.absolute(labDirectories.nodes)),
+    listNodeFiles: (directory) => listDirectory(layout.absolute(directory)),
     diskFiles: () => listDiskFiles(layout.absolute(labDirectories.disks)),
     isUnused: () => Promise.resolve(![layout.absolute('.'), socketDirectory(layout)].some((path) => existsSync(path))),
     controlKeys: () => listControlKeys(layout.absolute(labDirectories.keys)),
