@@ -1,10 +1,12 @@
 // The operations that write a lab to an archive, and create the selected lab from an archive.
 import { dirname, join } from 'node:path';
 import type { Result } from '../../core/errors/result.ts';
+import { runsOnControl } from '../../core/provision/trees.ts';
 import type { ExportReport } from '../../engine/commands/export.ts';
 import type { ImportReport } from '../../engine/commands/import.ts';
 import { directories } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
+import { lastManifestPath, loadManifest } from '../manifest.ts';
 import type { NewLab } from '../new-lab.ts';
 import { isWithin } from '../select-lab.ts';
 import type { ChangeRequest } from './changes.ts';
@@ -21,7 +23,13 @@ export async function exportLab(
   context: OperationContext,
 ): Promise<Result<ExportReport>> {
   const engine = await import('../../engine/commands/export.ts');
-  return withPorts(context, (ports) => engine.exportLab(ports, { ...request, signal: context.signal }));
+  return withPorts(context, async (ports) => {
+    const { cwd, signal } = context;
+    const manifest = await loadManifest(ports, { file: await lastManifestPath(ports, cwd), cwd });
+    const steps = manifest.ok ? (manifest.value.desired.steps ?? []) : [];
+    const controlSteps = steps.filter(runsOnControl).map(({ name }) => name);
+    return engine.exportLab(ports, { ...request, controlSteps, signal });
+  });
 }
 
 export async function importLab(

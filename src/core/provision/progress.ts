@@ -4,10 +4,11 @@ import { failure, type Failure } from '../errors/result.ts';
 import { type LabState, type NodeRecord, recordEvent } from '../state/model.ts';
 import { updateInstance } from '../state/nodes.ts';
 import { recordedPower } from '../state/power.ts';
-import { withAttempt, withResult } from '../state/provisioning.ts';
+import { withAttempt, withProject, withResult } from '../state/provisioning.ts';
 import type { StepAttempt, StepResult } from '../state/step-records.ts';
 import type { Provisioning, Step } from './model.ts';
 import { planStep } from './status.ts';
+import { runsOnControl } from './trees.ts';
 
 /** The work that a command was asked to do. */
 export interface Selection {
@@ -124,9 +125,12 @@ export function findOpenJobs(state: LabState, nodes: readonly NodeName[]): reado
   return [...jobs.values()];
 }
 
-export function beginJob(state: LabState, { attempt, records }: Job): LabState {
+export function beginJob(state: LabState, { attempt, records, step }: Job): LabState {
   const begin = (record: NodeRecord): NodeRecord => withAttempt(record, attempt);
-  return records.reduce((next, { name, uuid }) => updateInstance({ node: name, uuid }, begin)(next), state);
+  const begun = records.reduce((next, { name, uuid }) => updateInstance({ node: name, uuid }, begin)(next), state);
+  if (step === null || !runsOnControl(step)) return begun;
+  const site = Object.values(state.nodes).find(({ uuid }) => uuid === attempt.runsIn);
+  return site === undefined ? begun : updateInstance({ node: site.name, uuid: site.uuid }, withProject)(begun);
 }
 
 /** Ignores a node whose VM has been replaced since the attempt began, because the outcome describes the old VM. */

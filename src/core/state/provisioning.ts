@@ -14,6 +14,10 @@ export function withResult(record: NodeRecord, result: StepResult): NodeRecord {
   return { ...record, provisioning: { ...record.provisioning, results: [...others, result] } };
 }
 
+export function withProject(record: NodeRecord): NodeRecord {
+  return { ...record, provisioning: { results: [], ...record.provisioning, hasProject: true } };
+}
+
 export function withProvisioning(
   { provisioning: _, ...record }: NodeRecord,
   provisioning: NodeProvisioning | undefined,

@@ -40,5 +40,7 @@ export const nodeProvisioningSchema = z.lazy(() =>
     attempt: stepAttemptSchema.exactOptional(),
     /** The state was rebuilt, so a step without a result may have run. */
     isIncomplete: flag.exactOptional(),
+    /** A step with `run_on: control` has sent the manifest's directory here. Paddock 0.3 and archives omit this. */
+    hasProject: flag.exactOptional(),
   }),
 );

@@ -25,6 +25,8 @@ interface ExportRequest extends RunOptions {
   readonly file: string;
   /** Null exports the lab as it is now. */
   readonly snapshot: string | null;
+  /** The names of the steps with `run_on: control`, if the manifest is known. */
+  readonly controlSteps?: readonly string[];
 }
 
 export interface ExportReport {
@@ -46,6 +48,7 @@ export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<R
     const problem = findLabProblem(frozen.value);
     if (problem !== null) return fail(failure('lab_not_exportable', { problem }));
     await warnAboutContents(ports);
+    warnAboutProject(ports, frozen.value, request);
     const replaced = await replaceControlKey(ports, request);
     return replaced.ok ? writeArchive(ports, frozen.value, { ...request, directory }) : replaced;
   });
@@ -64,6 +67,22 @@ async function warnAboutContents({ events, images, store }: EnginePorts): Promis
   }
   if (nodes.length > 0)
     events.emit({ kind: 'warning', node: null, warning: warning('source_key_exported', { nodes }) });
+}
+
+/** In an imported lab or a lab of Paddock 0.3, only the results of the steps show that the project was sent. */
+function warnAboutProject(
+  { events }: EnginePorts,
+  { nodes, control }: FrozenLab,
+  { controlSteps = [] }: ExportRequest,
+): void {
+  const hasRun = nodes.some(({ provisioning }) =>
+    provisioning?.results.some(({ step }) => controlSteps.includes(step)),
+  );
+  for (const { applied, provisioning } of nodes) {
+    const node = applied.spec.name;
+    if (provisioning?.hasProject === true || (hasRun && node === control))
+      events.emit({ kind: 'warning', node, warning: warning('project_exported', {}) });
+  }
 }
 
 async function writeArchive(

@@ -65,6 +65,12 @@ describe('a template misses', () => {
   });
 });
 
+test('a template of Paddock 0.3 misses, because its key has no format', () => {
+  const key = keyOf(manifest);
+  const released = { ...key, inputs: key.inputs.filter(({ name }) => name !== 'the template format') };
+  expect(choose(released, key)).toMatchObject({ reason: 'host_changed' });
+});
+
 test('the longest intact prefix is chosen', () => {
   const prefix = (count: number) => keyOf(withSteps(steps.slice(0, count)));
   const edited = template('edited', keyOf(manifest.replace('three', 'four')));
