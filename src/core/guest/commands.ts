@@ -175,7 +175,7 @@ export function splitSessionOutput(stdout: string): SessionOutput | null {
  * these files from `qemu/guest`. All files but the last only define functions.
  */
 export const guestScripts = {
-  'cloud-init-errors': ['set-up-user-data', 'cloud-init-errors'],
+  'cloud-init-errors': ['set-up-cloud-init', 'cloud-init-errors'],
   report: ['report'],
   'online-cpus': ['online-cpus'],
   'online-memory': ['online-memory'],
@@ -196,6 +196,7 @@ export const guestScripts = {
     'set-up-check',
     'set-up-disks',
     'set-up-shares',
+    'set-up-cloud-init',
     'set-up-user-data',
     'set-up',
   ],
