@@ -11,6 +11,7 @@ const suites = [
   { name: 'wide', timeoutMs: 10 * minute, maxWorkers: 1 },
   { name: 'smoke', timeoutMs: 10 * minute, maxWorkers: 2 },
   { name: 'real', timeoutMs: 10 * minute, maxWorkers: 2 },
+  { name: 'sequence', timeoutMs: 10 * minute },
   { name: 'crash', timeoutMs: 10 * minute, isolate: false },
   // Importing the source costs more than most of these tests, so the files in a worker share their modules.
   { name: 'unit', timeoutMs: minute, isolate: false },

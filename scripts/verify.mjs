@@ -33,6 +33,7 @@ const suites = [
   ['unit', 15 * minute],
   ['compat', 15 * minute],
   ['contract', 20 * minute],
+  ['sequence', 20 * minute],
   ['crash', (full ? 240 : 20) * minute],
   ['smoke', 15 * minute],
   ...(full ? ['real', 'wide'].map((name) => [name, 360 * minute]) : []),

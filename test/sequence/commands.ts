@@ -1,0 +1,340 @@
+// The commands that a sequence draws from. Each has its effect on the model next to its real execution.
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import {
+  blockBytes,
+  createNode,
+  dataOffsets,
+  destroyNode,
+  hasNodes,
+  isEmpty,
+  type Lab,
+  labNames,
+  type Model,
+  newLab,
+  nextNumber,
+  nodeDefinitions,
+  type Nodes,
+  provision,
+} from './model.ts';
+import type { World } from './world.ts';
+
+export type Command = { readonly kind: string } & Record<string, unknown>;
+
+interface CommandKind {
+  /** How often the command is drawn, relative to the others. */
+  readonly weight: number;
+  /** The values of each argument. A repeated value is drawn more often. */
+  readonly choices: (model: Model) => Record<string, readonly unknown[]>;
+  /**
+   * Changes the model, and returns the action that does the same to the real labs. Returns null if the command makes no
+   * sense in this state. `refuse` predicts a refusal instead, which discards the changes to the model.
+   */
+  readonly apply: (command, context: Context) => ((world: World) => unknown) | null;
+}
+
+interface Context {
+  readonly model: Model;
+  /** The lab that the command names. */
+  readonly lab: Lab;
+  readonly refuse: (reason: string) => void;
+}
+
+const lab = labNames;
+const node = Object.keys(nodeDefinitions);
+const disk = ['/data', '/'];
+const flag = [false, true];
+const maxSteps = 3;
+const image = (model) => Object.keys(model.images);
+const snapshots = (model) => [...new Set(Object.values(model.labs).flatMap((each) => Object.keys(each.snapshots)))];
+const sources = (model) => [null, ...snapshots(model)];
+const option = (name, value) => (value ? `--${name} ${value === true ? '' : value}` : '');
+const selected = ({ nodes }: Lab, name) => Object.keys(nodes).filter((each) => name === null || each === name);
+
+export const commandKinds: Record<string, CommandKind> = {
+  up: {
+    weight: 4,
+    choices: (model) => ({ lab, image: image(model), nodes: [1, 1, 1, 1, 2], cache: flag }),
+    apply(command, { model, lab }) {
+      for (const name of node.slice(0, command.nodes))
+        if (lab.nodes[name] === undefined) createNode(model, lab, name, command.image);
+      for (const [name, each] of Object.entries(lab.nodes)) {
+        each.power = 'running';
+        provision(model, lab, name);
+      }
+      return (world) => bringUp(world, command, model);
+    },
+  },
+  power: {
+    weight: 1,
+    choices: () => ({ lab, node: [null, ...node], verb: ['stop', 'start', 'suspend'] }),
+    apply(command, { lab }) {
+      const nodes = selected(lab, command.node).map((name) => lab.nodes[name]);
+      if (nodes.length === 0 || nodes.some(({ power }) => (power === 'running') === (command.verb === 'start')))
+        return null;
+      for (const each of nodes) each.power = { stop: 'stopped', start: 'running', suspend: 'suspended' }[command.verb];
+      return (world) => world.paddock(command.lab, `${command.verb} ${command.node ?? ''}`);
+    },
+  },
+  write: {
+    weight: 4,
+    choices: () => ({ lab, node, disk, at: ['end', 'end', ...dataOffsets], zeros: [false, false, ...flag] }),
+    apply(command, { model, lab }) {
+      if (lab.nodes[command.node]?.power !== 'running') return null;
+      const { sizeMiB, blocks } = lab.nodes[command.node].disks[command.disk];
+      const offset = command.at === 'end' ? sizeMiB * 2 ** 20 - blockBytes : command.at;
+      blocks[offset] = command.zeros ? 0 : nextNumber(model);
+      return (world) => world.write(command, offset, blocks[offset]);
+    },
+  },
+  resize: {
+    weight: 3,
+    choices: () => ({ lab, node, disk, byMiB: [1, 2, -1] }),
+    apply(command, { model, lab, refuse }) {
+      const resized = lab.nodes[command.node];
+      if (resized === undefined) return null;
+      resized.disks[command.disk].sizeMiB += command.byMiB;
+      if (resized.disks[command.disk].sizeMiB < model.images[resized.image].sizeMiB) return null;
+      if (command.byMiB < 0) refuse('recreate_required');
+      if (resized.power === 'suspended') refuse('node_suspended');
+      return (world) => world.paddock(command.lab, `resize ${command.node}`);
+    },
+  },
+  save: {
+    weight: 4,
+    choices: () => ({ lab, snapshot: ['s1', 's2', 's3'], node: [null, null, ...node], diskOnly: flag }),
+    apply(command, context) {
+      const { lab, refuse } = context;
+      const nodes = readNodes({ ...command, snapshot: null }, context);
+      if (nodes === null || lab.unlisted.includes(command.snapshot)) return null;
+      if (command.snapshot in lab.snapshots) refuse('snapshot_name_taken');
+      lab.snapshots[command.snapshot] = nodes;
+      const line = `snapshot save ${command.snapshot} ${command.node ?? ''} ${option('disk-only', command.diskOnly)}`;
+      return (world) => world.paddock(command.lab, line);
+    },
+  },
+  restore: {
+    weight: 6,
+    choices: (model) => ({ lab, snapshot: snapshots(model), node: [null, null, ...node] }),
+    apply(command, context) {
+      const nodes = readNodes(command, context);
+      if (nodes === null) return null;
+      Object.assign(context.lab.nodes, nodes);
+      return (world) => world.paddock(command.lab, `snapshot restore ${command.snapshot} ${command.node ?? ''} --yes`);
+    },
+  },
+  deleteSnapshot: {
+    weight: 1,
+    choices: (model) => ({ lab, snapshot: snapshots(model) }),
+    apply(command, { lab }) {
+      if (!(command.snapshot in lab.snapshots)) return null;
+      if (Object.values(lab.snapshots[command.snapshot]).includes(null)) lab.unlisted.push(command.snapshot);
+      Reflect.deleteProperty(lab.snapshots, command.snapshot);
+      return (world) => world.paddock(command.lab, `snapshot delete ${command.snapshot} --yes`);
+    },
+  },
+  clone: {
+    weight: 2,
+    choices: (model) => ({ lab, to: lab, snapshot: sources(model), diskOnly: flag }),
+    apply(command, context) {
+      const { model, refuse } = context;
+      const nodes = readNodes(command, context);
+      if (nodes === null || command.to === command.lab) return null;
+      if (!isEmpty(model.labs[command.to])) refuse('lab_not_empty');
+      model.labs[command.to] = newLab(nodes);
+      const options = `${option('snapshot', command.snapshot)} ${option('disk-only', command.diskOnly)}`;
+      return (world) => world.paddock(command.lab, `clone ${command.to} ${options}`);
+    },
+  },
+  export: {
+    weight: 1,
+    choices: (model) => ({ lab, snapshot: sources(model) }),
+    apply(command, context) {
+      const nodes = readNodes(command, context);
+      if (nodes === null) return null;
+      const file = `../output/${nextNumber(context.model)}.tar.gz`;
+      context.model.archive = { file, nodes };
+      return (world) => world.paddock(command.lab, `export ${file} ${option('snapshot', command.snapshot)}`);
+    },
+  },
+  import: {
+    weight: 3,
+    choices: () => ({ lab, noStart: flag }),
+    apply(command, { model, lab, refuse }) {
+      if (model.archive === null) return null;
+      if (!isEmpty(lab)) refuse('lab_not_empty');
+      Object.assign(lab, newLab(model.archive.nodes));
+      for (const each of Object.values(lab.nodes)) each.power = command.noStart ? 'stopped' : 'running';
+      return (world) =>
+        world.paddock(command.lab, `import ${model.archive.file} ${option('no-start', command.noStart)}`);
+    },
+  },
+  exportDisk: {
+    weight: 2,
+    choices: (model) => ({ lab, node, disk, snapshot: sources(model) }),
+    apply(command, { model, lab }) {
+      const source = (command.snapshot === null ? lab.nodes : lab.snapshots[command.snapshot])?.[command.node];
+      if (!source || (command.snapshot === null && source.power !== 'stopped')) return null;
+      const file = `../output/${nextNumber(model)}.qcow2`;
+      return async (world) => {
+        const line = `disk export ${command.node} ${command.disk} ${file} ${option('snapshot', command.snapshot)}`;
+        await world.paddock(command.lab, line);
+        await world.expectDisk('the exported disk', join(world.paths.project, file), source.disks[command.disk]);
+      };
+    },
+  },
+  commit: {
+    weight: 1,
+    choices: (model) => ({ lab, node, image: ['i1', 'i2'], snapshot: sources(model) }),
+    apply(command, context) {
+      const { model, lab, refuse } = context;
+      const nodes = readNodes(command, context);
+      if (nodes === null || !(command.node in lab.nodes)) return null;
+      if (command.image in model.images) refuse('image_exists');
+      model.images[command.image] = nodes[command.node]?.disks['/'];
+      return async (world) => {
+        const line = `image commit ${command.node} ${command.image} ${option('snapshot', command.snapshot)}`;
+        const { image } = await world.paddock(command.lab, line);
+        await world.expectDisk('the image', image.file, model.images[command.image]);
+      };
+    },
+  },
+  recreate: {
+    weight: 1,
+    choices: (model) => ({ lab, node, image: image(model) }),
+    apply(command, { model, lab }) {
+      if (!(command.node in lab.nodes)) return null;
+      destroyNode(lab, command.node);
+      createNode(model, lab, command.node, command.image);
+      provision(model, lab, command.node);
+      return (world) => world.paddock(command.lab, `recreate ${command.node} --yes`);
+    },
+  },
+  destroy: {
+    weight: 1,
+    choices: () => ({ lab, node: [null, ...node] }),
+    apply(command, { lab }) {
+      const names = selected(lab, command.node);
+      if (names.length === 0) return null;
+      for (const name of names) destroyNode(lab, name);
+      if (!hasNodes(lab)) forgetSnapshots(lab);
+      return (world) => world.paddock(command.lab, `destroy ${command.node ?? ''} --yes`);
+    },
+  },
+  purge: {
+    weight: 1,
+    choices: () => ({ lab, verb: ['purge', 'destroy --delete-persistent'] }),
+    apply(command, { lab }) {
+      if (isEmpty(lab)) return null;
+      Object.assign(lab, newLab());
+      return (world) => world.paddock(command.lab, `${command.verb} --yes`);
+    },
+  },
+  prune: {
+    weight: 1,
+    choices: () => ({ all: flag }),
+    apply: (command) => (world) => world.paddock(null, `image prune ${option('all', command.all)}`),
+  },
+  addStep: {
+    weight: 1,
+    choices: () => ({}),
+    apply(_command, { model }) {
+      if (model.steps.length === maxSteps) return null;
+      const byte = nextNumber(model);
+      model.steps.push({ offset: model.steps.at(-1).offset + blockBytes, name: `step-${byte}`, byte });
+      return (world) => world.log.push(`# add the step step-${byte}`);
+    },
+  },
+  changeStep: {
+    weight: 3,
+    choices: (model) => ({ step: [...model.steps.keys()], verb: ['edit', 'rename'] }),
+    apply(command, { model }) {
+      const step = model.steps[command.step];
+      const { name } = step;
+      if (command.verb === 'edit') step.byte = nextNumber(model);
+      else step.name = `step-${nextNumber(model)}`;
+      return (world) =>
+        world.log.push(`# ${command.verb} the step ${name}${name === step.name ? '' : ` to ${step.name}`}`);
+    },
+  },
+  move: {
+    weight: 1,
+    choices: () => ({ directory: ['home', 'home', 'cache', 'project'] }),
+    apply({ directory }, { model }) {
+      const running = [];
+      // The home directory holds the labs, and a running VM would lose its monitor.
+      for (const [name, { nodes }] of directory === 'home' ? Object.entries(model.labs) : []) {
+        const names = Object.keys(nodes).filter((each) => nodes[each].power === 'running');
+        for (const each of names) nodes[each].power = 'stopped';
+        if (names.length > 0) running.push([name, names.join(' ')]);
+      }
+      return async (world) => {
+        for (const [name, nodes] of running) await world.paddock(name, `stop ${nodes}`);
+        world.move(directory);
+        if (directory === 'project')
+          for (const name of world.createdLabs()) await world.paddock(null, `attach ${name}`);
+      };
+    },
+  },
+  adopt: {
+    weight: 1,
+    choices: () => ({ lab }),
+    apply(command, { lab }) {
+      if (isEmpty(lab)) return null;
+      forgetSnapshots(lab);
+      for (const each of Object.values(lab.nodes)) {
+        each.wasAdopted = true;
+        if (each.power === 'suspended') each.power = 'stopped';
+      }
+      return (world) => {
+        world.log.push(`# delete the state of lab ${command.lab}`);
+        rmSync(join(world.labDirectory(command.lab), 'state'), { recursive: true });
+        return world.paddock(command.lab, 'recover --adopt --yes');
+      };
+    },
+  },
+};
+
+/** Predicts a command without changing `before`. Null if the command does not apply. */
+export function predict(before: Model, command: Command) {
+  const { choices, apply } = commandKinds[command.kind];
+  if (Object.entries(choices(before)).some(([name, values]) => !values.includes(command[name]))) return null;
+  const requested = { ...structuredClone(before), runs: [] };
+  const refusals = [];
+  const refuse = (reason) => refusals.push(reason);
+  const action = apply(command, { model: requested, lab: requested.labs[command.lab], refuse });
+  if (action === null) return null;
+  return { action, refusals, requested, after: refusals.length > 0 ? { ...before, runs: [] } : requested };
+}
+
+/** An adopted node may not know whether a step has run. Paddock then asks the user, who answers from the model. */
+async function bringUp(world: World, { lab, cache }, model: Model, answered = []): Promise<void> {
+  try {
+    await world.paddock(lab, `up ${option('cache', cache)}`);
+  } catch (error) {
+    if (error.reason !== 'step_outcome_unknown') throw error;
+    const [{ next, nodes }] = error.failures;
+    const [, step] = /--step (\S+)/u.exec(next.join(' '));
+    for (const name of nodes) {
+      const run = `${step} on ${name}`;
+      if (!model.labs[lab].nodes[name].wasAdopted || answered.includes(run)) throw error;
+      answered.push(run);
+      await world.paddock(lab, `provision ${name} --step ${step} ${option('mark-done', !model.runs.includes(run))}`);
+    }
+    await bringUp(world, { lab, cache }, model, answered);
+  }
+}
+
+/** Copies the nodes that a command reads from a lab or its snapshot. Null if it selects none. */
+function readNodes({ snapshot, node = null }, { lab, refuse }: Context): Nodes | null {
+  const all = snapshot === null ? lab.nodes : (lab.snapshots[snapshot] ?? {});
+  const entries = Object.entries(all).filter(([name]) => node === null || name === node);
+  if (entries.some(([, each]) => each === null)) refuse('snapshot_unusable');
+  if (entries.some(([, each]) => each?.power === 'suspended')) refuse('node_suspended');
+  return entries.length === 0 ? null : structuredClone(Object.fromEntries(entries.filter(([, each]) => each !== null)));
+}
+
+function forgetSnapshots(lab: Lab): void {
+  lab.unlisted.push(...Object.keys(lab.snapshots));
+  lab.snapshots = {};
+}

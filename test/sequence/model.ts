@@ -1,0 +1,137 @@
+// What the manual promises about labs, as plain data. It shares no code with the source, and knows no layer or template.
+
+export const blockBytes = 4096;
+const minSizeMiB = 16;
+/** Two of the blocks share a qcow2 cluster. The base image has data in the first. */
+export const dataOffsets = [2 ** 21, 2 ** 21 + blockBytes, 2 ** 22];
+export const baseImage: Disk = { sizeMiB: minSizeMiB, blocks: { [dataOffsets[0]]: 255 } };
+
+/** The data disks of each node that a lab can have. */
+export const nodeDefinitions = {
+  db: { address: '10.10.10.10', disks: [{ path: '/data', persistent: true }] },
+  web: { address: '10.10.10.11', disks: [{ path: '/data', persistent: false }] },
+};
+
+export interface Disk {
+  sizeMiB: number;
+  /** The byte that fills the block at each offset. All other blocks are zero. */
+  blocks: Record<number, number>;
+}
+
+/** A provisioning step fills one block of every disk of its node. Only `offset` survives both a rename and an edit. */
+export interface Step {
+  readonly offset: number;
+  name: string;
+  byte: number;
+}
+
+export interface Node {
+  image: string;
+  power: 'running' | 'stopped' | 'suspended';
+  /** By mount path. */
+  disks: Record<string, Disk>;
+  /** The finished steps: as each ran, and as the last manifest that the node has seen defined it. */
+  steps: { ran: Step; seen: Step }[];
+  wasAdopted?: boolean;
+}
+
+export type Nodes = Record<string, Node>;
+
+export interface Lab {
+  nodes: Nodes;
+  /** By node and mount path. */
+  retained: Record<string, Record<string, Disk>>;
+  /** A saved node is null once it has been destroyed or recreated. */
+  snapshots: Record<string, Record<string, Node | null>>;
+  /** Snapshots that a data disk may still hold although the lab no longer lists them. Their names are not drawn again. */
+  unlisted: string[];
+}
+
+export interface Model {
+  labs: Record<string, Lab>;
+  /** All labs belong to one project, and so have the same steps. */
+  steps: Step[];
+  images: Record<string, Disk>;
+  archive: { file: string; nodes: Nodes } | null;
+  /** The steps that the current command may run. */
+  runs: string[];
+  /** The source of new names and contents. */
+  counter: number;
+}
+
+export const labNames = ['a', 'b', 'c'];
+
+export function initialModel(): Model {
+  return {
+    labs: Object.fromEntries(labNames.map((name) => [name, newLab()])),
+    steps: [{ offset: 2 ** 23, name: 'init', byte: 254 }],
+    images: { base: baseImage },
+    archive: null,
+    runs: [],
+    counter: 0,
+  };
+}
+
+export function newLab(nodes: Nodes = {}): Lab {
+  return { nodes: structuredClone(nodes), retained: {}, snapshots: {}, unlisted: [] };
+}
+
+export const hasNodes = (lab: Lab) => Object.keys(lab.nodes).length > 0;
+export const isEmpty = (lab: Lab) => !hasNodes(lab) && Object.keys(lab.retained).length === 0;
+
+export function nextNumber(model: Model): number {
+  model.counter += 1;
+  return model.counter;
+}
+
+export function createNode(model: Model, lab: Lab, name: string, image: string): void {
+  const disks = { '/': structuredClone(model.images[image]) };
+  for (const { path } of nodeDefinitions[name].disks)
+    disks[path] = lab.retained[name]?.[path] ?? { sizeMiB: minSizeMiB, blocks: {} };
+  Reflect.deleteProperty(lab.retained, name);
+  lab.nodes[name] = { image, power: 'running', disks, steps: [] };
+}
+
+export function destroyNode(lab: Lab, name: string): void {
+  for (const { path, persistent } of nodeDefinitions[name].disks)
+    if (persistent) lab.retained[name] = { ...lab.retained[name], [path]: lab.nodes[name].disks[path] };
+  for (const saved of Object.values(lab.snapshots)) if (name in saved) saved[name] = null;
+  Reflect.deleteProperty(lab.nodes, name);
+}
+
+/** Runs each step that the node has not finished. Its snapshots learn of renames and edits too. */
+export function provision(model: Model, lab: Lab, name: string): void {
+  const node = lab.nodes[name];
+  const saved = Object.values(lab.snapshots).flatMap((nodes) => nodes[name] ?? []);
+  for (const each of [node, ...saved]) followSteps(model, each);
+  for (const step of model.steps) {
+    if (node.steps.some(({ ran }) => ran.offset === step.offset)) continue;
+    node.steps.push({ ran: { ...step }, seen: { ...step } });
+    for (const disk of Object.values(node.disks)) disk.blocks[step.offset] = step.byte;
+    model.runs.push(`${step.name} on ${name}`);
+  }
+}
+
+/** A step that is renamed and edited at once is new. */
+function followSteps(model: Model, node: Node): void {
+  node.steps = node.steps.flatMap(({ ran, seen }) => {
+    const step = model.steps.find(({ name, byte }) => name === seen.name || byte === seen.byte);
+    return step === undefined ? [] : [{ ran, seen: { ...step } }];
+  });
+}
+
+/** The manifest that describes the nodes without drift. It always has the control node. */
+export function renderManifest(model: Model, lab: Lab): string {
+  const described = structuredClone(lab);
+  if (described.nodes.db === undefined) createNode(model, described, 'db', 'base');
+  const hosts = {};
+  for (const [nodename, { address, disks }] of Object.entries(nodeDefinitions)) {
+    const node = described.nodes[nodename];
+    if (node === undefined) continue;
+    const size = (path) => `${node.disks[path].sizeMiB}MiB`;
+    const vm_disks = disks.map((disk) => ({ ...disk, size: size(disk.path) }));
+    hosts[address] = { nodename, vm_image: `local-${node.image}`, vm_disk: size('/'), vm_disks };
+  }
+  const vm_provision = model.steps.map(({ name, offset, byte }) => ({ name, run: `fill ${offset} ${byte}` }));
+  return JSON.stringify({ all: { vars: { vm_cpu: 1, vm_mem: '256MiB', vm_provision }, hosts } });
+}
