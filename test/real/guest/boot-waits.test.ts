@@ -72,4 +72,10 @@ withRealQemu(() => {
     writeFileSync(lab.manifest, manifestOf({ vm_boot_timeout: '10 min' }));
     expect(JSON.parse(await run(0, 'up', '--json')).nodes).toMatchObject([{ outcome: 'unchanged', ready: true }]);
   });
+
+  test("doctor --boot uses the project's vm_boot_timeout", { timeout }, async () => {
+    writeFileSync(lab.manifest, manifestOf({ vm_boot_timeout: '1s' }));
+    const { steps } = JSON.parse(await run(1, 'doctor', '--boot', '--json'));
+    expect(steps.find(({ name }) => name === 'boot').problems[0]).toMatchObject({ reason: 'guest_not_ready' });
+  });
 });
