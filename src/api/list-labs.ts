@@ -54,7 +54,8 @@ async function summarize(environment: Environment, unreachable: Map<string, Fail
   if (remote === undefined) return operations.summary({}, context);
   const summary = unreachable.get(remote.server) ?? (await operations.summary({}, context));
   await context.remote?.close();
-  if (!summary.ok && summary.failures.some((each) => 'server' in each)) unreachable.set(remote.server, summary);
+  if (!summary.ok && summary.failures.some((each) => 'server' in each && each.reason !== 'remote_lab_replaced'))
+    unreachable.set(remote.server, summary);
   return summary;
 }
 

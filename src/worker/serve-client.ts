@@ -41,6 +41,7 @@ interface Session extends ClientSession {
 export async function serveClient(input: Socket, output: Writable, stop: AbortController): Promise<void> {
   const { env } = process;
   const caller = new CallerLink(input);
+  const statePorts = (lab: string) => composeState({ env, cwd: process.cwd(), home: serverLabDirectory(env, lab) });
   let running: Promise<unknown> = Promise.resolve();
   const functions: ServerFunctions = {
     run(call) {
@@ -54,10 +55,16 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
       stop.abort(reason);
     },
     labExists: async (lab) => ok((await labRegistry.contents(serverLabDirectory(env, lab))) !== 'nothing'),
+    async readLabId(lab) {
+      const ports = statePorts(lab);
+      const state = ports.ok ? await ports.value.store.read() : ports;
+      // The operation reports a damaged state, or repairs it.
+      return ok(state.ok ? (state.value?.lab?.id ?? null) : null);
+    },
     readKeys: (lab, inheritedKey) => readLabKeys(serverLabDirectory(env, lab), inheritedKey),
     readBanner: async (port, timeoutMs) => ok(await readBanner(port, timeoutMs)),
     async readHistory(lab) {
-      const ports = composeState({ env, cwd: process.cwd(), home: serverLabDirectory(env, lab) });
+      const ports = statePorts(lab);
       return ports.ok ? ports.value.store.operations() : ports;
     },
     readChunk: (offset) => session.download?.read(offset) ?? Promise.reject(new Error('no download is in progress')),

@@ -7,7 +7,7 @@ import { type LabSite, withNewLab } from '../new-lab.ts';
 import type { RequestOf, ResultOf } from '../operations.ts';
 import { importTarget } from '../operations/archive.ts';
 import { callServer } from './call.ts';
-import { recordUse, type RemoteLab, requireOwnName } from './lab.ts';
+import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from './lab.ts';
 import { locateLab } from './locate.ts';
 
 export async function up(
@@ -59,12 +59,16 @@ export async function clone(
 
 /** Gives up a new claim only if `create` fails and the same worker then shows that it has left nothing. */
 async function whileClaimed<T>(lab: RemoteLab, create: () => Promise<Result<T>>): Promise<Result<T>> {
-  const claimed = await recordUse(lab, true);
+  const before = await requireSameLab(lab);
+  const claimed = before.ok ? await recordUse(lab, before.value) : before;
   if (!claimed.ok) return claimed;
   const result = await create();
+  // If this fails, a later command records the ID.
+  const after = await lab.connection.askOpen('readLabId', lab.record.name);
+  if (after.ok && after.value !== null) await recordUse(lab, after.value);
   if (result.ok || lab.record.inUse) return result;
   const exists = await lab.connection.askOpen('labExists', lab.record.name);
-  if (exists.ok && !exists.value) await recordUse(lab, false);
+  if (exists.ok && !exists.value) await recordRemoval(lab);
   return result;
 }
 

@@ -1,11 +1,12 @@
 // A remote lab as its client sees it: the record of its server, the claim on its name there, and the copy of its keys.
-import { basename } from 'node:path';
+import { basename, join } from 'node:path';
 import * as z from 'zod';
+import type { Uuid } from '../../core/base/primitives.ts';
 import { uuid } from '../../core/base/schema.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { AnsibleHost } from '../../core/guest/ansible.ts';
 import type { SshConnection } from '../../core/guest/ssh.ts';
-import type { RemoteRecord } from '../../core/remote/record.ts';
+import { isReplaced, type RemoteRecord, remoteRecordName, usedRecord } from '../../core/remote/record.ts';
 import { proxyCommand } from '../../core/remote/server.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { EventSink } from '../../ports/host.ts';
@@ -36,9 +37,26 @@ export async function requireOwnName({ selected, record, connection }: RemoteLab
   return fail(failure('remote_lab_exists', { server: record.server, name: record.name }));
 }
 
-/** Call it with `true` before anything is created on the server. */
-export function recordUse({ selected, record: { server, name } }: RemoteLab, inUse: boolean): Promise<Result<void>> {
-  return labRegistry.writeRemote(selected.home, { server, name, inUse });
+/** Returns the ID of the lab on the server, or null if it has none. Fails if this machine has recorded another ID. */
+export async function requireSameLab({ selected, record, connection }: RemoteLab): Promise<Result<Uuid | null>> {
+  const found = await connection.ask('readLabId', record.name);
+  if (!found.ok) return found;
+  // This command or a concurrent one may have created the lab since `record` was read.
+  const current = await labRegistry.readRemote(selected.home);
+  if (!current.ok) return current;
+  if (current.value === null || !isReplaced(current.value, found.value)) return found;
+  const path = join(selected.home, remoteRecordName);
+  return fail(failure('remote_lab_replaced', { server: record.server, name: record.name, lab: selected.name, path }));
+}
+
+/** Call it before anything is created on the server. */
+export function recordUse({ selected, record }: RemoteLab, labId: Uuid | null): Promise<Result<void>> {
+  return labRegistry.writeRemote(selected.home, usedRecord(record, labId));
+}
+
+/** Call it only when the server has shown that the lab is gone. */
+export function recordRemoval({ selected, record: { server, name } }: RemoteLab): Promise<Result<void>> {
+  return labRegistry.writeRemote(selected.home, { server, name, inUse: false });
 }
 
 /**
@@ -50,8 +68,11 @@ export async function fetchKeys(lab: RemoteLab, guest?: SshConnection): Promise<
   if (!keys.ok) return keys;
   if (keys.value === null) return ok(null);
   // A directory with a server's keys must never become a local lab.
-  const recorded = await recordUse(lab, true);
-  if (!recorded.ok) return recorded;
+  if (!lab.record.inUse) {
+    const labId = await lab.connection.askOpen('readLabId', lab.record.name);
+    const recorded = labId.ok ? await recordUse(lab, labId.value) : labId;
+    if (!recorded.ok) return recorded;
+  }
   const { login, knownHosts, inherited } = keys.value;
   const files = new Map([
     [basename(labPaths.loginKey), login],

@@ -12,7 +12,7 @@ import { callServer } from './call.ts';
 import { ServerConnection } from './connection.ts';
 import { clone, importLab, up } from './creation.ts';
 import { readInventory, readSshConfig, refreshSshConfig, withRemoteGuests } from './guests.ts';
-import { recordUse, type RemoteLab, requireOwnName } from './lab.ts';
+import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from './lab.ts';
 import { serveTunnel } from './tunnel.ts';
 
 type ClientOperation<Name extends OperationName> = (
@@ -70,24 +70,28 @@ async function run<Name extends OperationName>(
   if (traits[name].runsOn === 'client') return localOperations[name](request, context);
   // A suggestion is not worth another attempt to connect.
   if (name === 'manifest path' && lab.connection.hasFailed) return ok(null);
-  const own = needsOwnName(lab, name) ? await requireOwnName(lab) : ok(undefined);
+  const own = await requireOwnLab(lab, name);
   if (!own.ok) return own;
   const onClient: ClientOperation<Name> | undefined = clientOperations[name];
   return onClient === undefined ? callServer(lab, name, request, context) : onClient(lab, request, context);
 }
 
-/**
- * A name that was derived from a directory does not clearly select a lab that another machine created. The operations
- * that create a lab check its name themselves, and others act only on the server.
- */
-function needsOwnName({ selected }: RemoteLab, name: OperationName): boolean {
-  const isNamed = selected.selectedBy === 'name' && selected.name === selected.remote?.name;
-  return (
-    traits[name].lab !== 'unused' &&
-    !isNamed &&
-    name !== 'import' &&
-    !(name === 'up' && selected.remote?.isRecorded === true)
-  );
+/** Fails if the lab on the server may not be the lab that the user means. */
+async function requireOwnLab(lab: RemoteLab, name: OperationName): Promise<Result<unknown>> {
+  const { selected, record } = lab;
+  // The operations that create a lab check it themselves.
+  const createsLab = name === 'import' || (name === 'up' && selected.remote?.isRecorded === true);
+  if (traits[name].lab === 'unused' || createsLab) return ok(undefined);
+  if (!record.inUse) {
+    // A name that was derived from a directory does not clearly select a lab that another machine created.
+    const isNamed = selected.selectedBy === 'name' && selected.name === record.name;
+    return isNamed ? ok(undefined) : requireOwnName(lab);
+  }
+  const labId = await requireSameLab(lab);
+  // `plan` and the queries behind its suggestions write nothing.
+  const mayWrite = traits[name].changes !== 'nothing' || name === 'status';
+  if (labId.ok && labId.value !== null && record.labId === undefined && mayWrite) await recordUse(lab, labId.value);
+  return labId;
 }
 
 function inSession<Name extends 'exec' | 'session' | 'cp' | 'proxy'>(name: Name): ClientOperation<Name> {
@@ -107,12 +111,13 @@ async function finish(lab: RemoteLab, command: string, context: OperationContext
   const recorded = await labRegistry.readRemote(lab.selected.home);
   if (!lab.connection.isOpen || !recorded.ok || recorded.value?.inUse !== true) return [];
   const current = { ...lab, record: recorded.value };
+  if (!(await requireSameLab(current)).ok) return [];
   const exists = command === 'purge' ? await lab.connection.askOpen('labExists', current.record.name) : ok(true);
   if (!exists.ok || exists.value) return refreshSshConfig(current, context);
   const results = [
     await localOperations['ssh-config remove']({ config: userSshConfig(context.env).path }, context),
     await removeKeys(lab.selected.home),
-    await recordUse(current, false),
+    await recordRemoval(current),
   ];
   return results.flatMap((result) => (result.ok ? [] : result.failures));
 }

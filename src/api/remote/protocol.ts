@@ -57,6 +57,8 @@ export interface ServerFunctions {
   abort(reason: string): void;
   /** True if the lab has a state, nodes or disks. */
   labExists(lab: string): Promise<Result<boolean>>;
+  /** Returns null if the lab has no readable state. */
+  readLabId(lab: string): Promise<Result<Uuid | null>>;
   /** `inheritedKey` is that of a `GuestTarget`. Returns null if the lab has no keys. */
   readKeys(lab: string, inheritedKey: string | null): Promise<Result<LabKeys | null>>;
   readBanner(port: number, timeoutMs: number): Promise<Result<string | null>>;

@@ -1,6 +1,7 @@
 // `attach` and `forget` for remote labs. Both need the server's word that the lab exists, or that it is gone.
+import type { Uuid } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { remoteLabsDirectory, type RemoteRecord } from '../../core/remote/record.ts';
+import { isReplaced, remoteLabsDirectory, type RemoteRecord, usedRecord } from '../../core/remote/record.ts';
 import type { RegisteredLab } from '../../ports/labs.ts';
 import { labRegistry } from '../compose.ts';
 import type { Environment } from '../environment.ts';
@@ -36,9 +37,9 @@ export async function attachServer(
     const problem = `lab ${record.name} of the server is this machine's lab ${other}; attach that lab instead`;
     return fail(failure('usage_error', { problem }));
   }
-  const exists = await existsOnServer(environment, record);
-  if (!exists.ok) return exists;
-  if (exists.value) return labRegistry.writeRemote(home, record);
+  const found = await findOnServer(environment, record);
+  if (!found.ok) return found;
+  if (found.value !== null) return labRegistry.writeRemote(home, usedRecord(record, found.value.labId));
   const problem = `${record.server} has no lab named ${record.name}; its labs are the directories in ~/${remoteLabsDirectory}`;
   return fail(failure('usage_error', { problem }));
 }
@@ -51,15 +52,26 @@ export async function forgetServer(
   const record = await labRegistry.readRemote(home);
   if (!record.ok) return record;
   if (record.value === null) return ok(undefined);
-  const exists = record.value.inUse && !detach ? await existsOnServer(environment, record.value) : ok(false);
-  if (!exists.ok) return exists;
-  return exists.value ? fail(failure('lab_not_empty', { name, isRemote: true })) : labRegistry.removeRemote(home);
+  const found = record.value.inUse && !detach ? await findOnServer(environment, record.value) : ok(null);
+  if (!found.ok) return found;
+  const isGone = found.value === null || isReplaced(record.value, found.value.labId);
+  return isGone ? labRegistry.removeRemote(home) : fail(failure('lab_not_empty', { name, isRemote: true }));
 }
 
-async function existsOnServer(environment: Environment, { server, name }: RemoteRecord): Promise<Result<boolean>> {
+/** Returns null if the server has no lab of that name. */
+async function findOnServer(
+  environment: Environment,
+  { server, name }: RemoteRecord,
+): Promise<Result<{ readonly labId: Uuid | null } | null>> {
   const { ServerConnection } = await import('./connection.ts');
   const connection = new ServerConnection(server, environment);
-  const exists = await connection.ask('labExists', name);
-  connection.close();
-  return exists;
+  try {
+    const exists = await connection.ask('labExists', name);
+    if (!exists.ok) return exists;
+    if (!exists.value) return ok(null);
+    const labId = await connection.askOpen('readLabId', name);
+    return labId.ok ? ok({ labId: labId.value }) : labId;
+  } finally {
+    connection.close();
+  }
 }

@@ -6,7 +6,7 @@ import type { OperationContext } from '../context.ts';
 import type { RequestOf } from '../operations.ts';
 import { openTunnel, type Tunnel } from './adapters.ts';
 import { callServer } from './call.ts';
-import type { RemoteLab } from './lab.ts';
+import { type RemoteLab, requireSameLab } from './lab.ts';
 
 const pollIntervalMs = 2000;
 const maxRetryDelayMs = 15_000;
@@ -19,7 +19,10 @@ export async function serveTunnel(
   context: OperationContext,
 ): Promise<Result<null>> {
   const { signal } = context;
-  const list = (): Promise<Result<readonly OpenForward[]>> => callServer(lab, 'open forwards', request, context);
+  const list = async (): Promise<Result<readonly OpenForward[]>> => {
+    const same = await requireSameLab(lab);
+    return same.ok ? callServer(lab, 'open forwards', request, context) : same;
+  };
   let forwards = await list();
   if (!forwards.ok) return forwards;
   const events = await lab.events();

@@ -14,6 +14,13 @@ export interface RemoteFailures {
   /** `server` is null for this machine. */
   lab_on_other_machine: { readonly lab: string; readonly server: string | null; readonly requested: string | null };
   remote_lab_exists: { readonly server: string; readonly name: string };
+  /** `lab` is the name on this machine, and `path` is its record. */
+  remote_lab_replaced: {
+    readonly server: string;
+    readonly name: string;
+    readonly lab: string | null;
+    readonly path: string;
+  };
   remote_record_damaged: { readonly path: string };
 }
 
@@ -105,6 +112,18 @@ export const remoteTexts = {
     next: (f) => [['up', '--lab', `${f.name.slice(0, 38)}-2`, '--remote', f.server]],
     explanation:
       'Another machine or project created a lab of that name on the server. Attach it, or choose another name.',
+  },
+  remote_lab_replaced: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f, run) =>
+      `lab ${f.name} on ${f.server} was deleted, and another lab now has its name. ${
+        f.lab === null
+          ? `To use the new lab, remove labId from ${f.path}`
+          : `To leave the new lab alone, run ${run(['forget', f.lab])}. To use it, run ${run(['attach', f.lab, '--remote', f.server])}`
+      }`,
+    explanation:
+      'Another client purged the lab and created a lab of the same name. Forget the old lab, or attach the new lab.',
   },
   remote_record_damaged: {
     class: 'integrity',
