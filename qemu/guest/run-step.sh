@@ -67,7 +67,7 @@ follow() {
   [ -e "$output" ] || output=$MEMORY_DIR/$id.out
   exec 3<>"$output"
   if [ -e "$record" ] || { make_directory "$STEPS_DIR" && true >>"$record"; }; then
-    print_output "$output" &
+    print_output &
     PRINTER=$!
     exec 9>>"$record"
     [ "$mode" != cancel ] || cancel "$record"
@@ -86,12 +86,17 @@ report() {
     kill "$PRINTER" 2>/dev/null
     wait "$PRINTER" 2>/dev/null
   fi
-  [ ! -s "$output" ] || cat <&3 || exit 1
+  ! has_output || cat <&3 || exit 1
   [ -d "$disk" ] || disk=/var/lib
   [ "$REPLY" = 'exit 0' ] || { df -Pk "$disk" && df -Pi "$disk"; } >&2
   echo "paddock-step: $REPLY" >&2
-  [ ! -s "$output" ] || read -r answer
+  ! has_output || read -r answer
   [ "$answer" != received ] || rm -f "$output" "$record.in" "$record.pipe"
+}
+
+# Tests the open file, because another session may have deleted its name.
+has_output() {
+  [ -s /proc/self/fd/3 ]
 }
 
 make_directory() {
@@ -104,12 +109,12 @@ link_descriptors() {
   sudo -n sh -c 'cd /dev && ln -s /proc/self/fd fd && ln -sf fd/0 stdin && ln -sf fd/1 stdout && ln -sf fd/2 stderr'
 }
 
-# print_output OUTPUT [WATCHDOG]: the trap lets a running `cat` finish, so that no output is lost or repeated.
+# print_output [WATCHDOG]: the trap lets a running `cat` finish, so that no output is lost or repeated.
 print_output() {
-  local output="$1" watchdog="${2:-}"
+  local watchdog="${1:-}"
   trap '[ -z "$watchdog" ] || kill "$watchdog" 2>/dev/null; exit' TERM
   while kill -0 $$ 2>/dev/null; do
-    [ ! -s "$output" ] || cat <&3 || exit
+    ! has_output || cat <&3 || exit
     pause
   done
 }
@@ -134,7 +139,7 @@ run() {
   local record="$1" output="$2" limit="$3" launch="$4" deadline status collector
   read_centiseconds
   deadline=$((REPLY + limit * 100))
-  watch_step "$record" "$output" "$deadline" &
+  watch_step "$record" "$deadline" &
   PRINTER=$!
   collect "$record.pipe" "$output" &
   collector=$!
@@ -181,11 +186,11 @@ collect() {
 # A short step ends during the pause, and needs no watchdog. The watchdog is a separate process, because printing blocks
 # or fails with the connection.
 watch_step() {
-  local record="$1" output="$2" deadline="$3"
+  local record="$1" deadline="$2"
   exec 9>&-
   pause
   enforce_limit "$record" "$deadline" &
-  print_output "$output" $!
+  print_output $!
 }
 
 # Does not use timeout(1), whose version in uutils cannot signal another session.

@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -67,6 +67,15 @@ test.each(['run', 'wait'])(
     expect(readFileSync(at('disk/a.out'), 'utf8')).toBe(stdout);
   },
 );
+
+test('an attempt of Paddock 0.3 is followed, although its session deletes the output', async () => {
+  const attempt = `exec 9>>a; flock 9; echo started >&9; exec >>a.out; echo first
+    until [ -e ../memory/a.followed ]; do sleep 0.1; done
+    sleep 1; rm a.out; echo last; echo exit 0 >&9`;
+  spawn('sh', ['-c', attempt], { cwd: at('disk'), stdio: 'ignore', timeout: 25_000 });
+  await until('the attempt to start', () => existsSync(at('disk/a.out')));
+  expect(session('follow', 'a', 'received\n')).toEqual({ stdout: 'first\nlast\n', end: success });
+});
 
 test('wait prints a repeated failure once', () => {
   const command = 'echo >>tries; [ $(wc -l <tries) = 3 ] || { printf no >&2; exit 10; }; echo yes';
