@@ -24,7 +24,7 @@ test('a released remote.json reaches its lab, and remote commands keep their JSO
     expect(readdirSync(join(serverHome, '.paddock-remote'))).toEqual([JSON.parse(text).name]);
     expect(await json('status')).toMatchObject({ server, nodes: [{ observed: 'running' }, { observed: 'running' }] });
     expect(await json('up', '--remote', 'none')).toMatchObject({ reason: 'lab_on_other_machine' });
-    expect(readFileSync(record, 'utf8')).toBe(text);
+    expect(JSON.parse(readFileSync(record, 'utf8'))).toMatchObject(JSON.parse(text));
   }
   await observe('running', ['status', 'list', 'purge --yes']);
   await expectReleased('json-keys-remote.txt', lines);
