@@ -1,0 +1,52 @@
+// The files of steps stay on the client, which therefore measures, digests and packs them.
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { remoteCli } from '../../lab/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+
+const manifest = `all:
+  vars:
+    vm_image: local-mini
+    vm_cpu: 1
+    vm_mem: 256MiB
+    vm_disk: 1GiB
+    vm_disks: []
+    vm_provision:
+      - { name: conf, copy: conf/, to: /etc/app, rerun: changed }
+      - { name: host, playbook: site.yml, inputs: [], env: { TOKEN: { from_file: conf/token } } }
+      - { name: ansible, copy: ansible-playbook, to: /usr/bin/ }
+      - { name: control, playbook: site.yml, inputs: [], run_on: control }
+  hosts:
+    10.10.10.10: { nodename: meta }
+    balancer: { vm_skip: true, ansible_ssh_port: 22 }
+`;
+
+let hosts: RemoteHosts;
+const { run, json, shell } = remoteCli(() => hosts);
+const inGuest = async (script) => (await run(['exec', 'meta', '--', 'sh', '-c', script])).stdout;
+
+beforeAll(async () => {
+  hosts = await openRemoteHosts();
+  const tasks = [{ raw: 'echo {{ hostvars.balancer.ansible_ssh_port }} >port' }];
+  hosts.write('paddock.yml', manifest);
+  hosts.write('site.yml', JSON.stringify([{ hosts: 'all', gather_facts: false, tasks }]));
+  hosts.write('conf/token', 'token-4711');
+  hosts.write('ansible-playbook', '#!/bin/sh\n');
+  await shell('chmod +x ansible-playbook; echo k >conf/key; ln conf/key conf/link');
+});
+afterAll(() => hosts.close());
+
+test('steps send no secret file, and block skipped hosts', async () => {
+  expect((await json('up --cache --remote server', { timeoutMs: 400_000 })).cache.saved).not.toBeNull();
+  expect(await inGuest('ls /etc/app; ls paddock-project/conf; cat port')).toBe('key\nlink\nkey\nlink\n0\n');
+});
+
+test('a project that is too large stops a recreate, and a chmod is an edit', async () => {
+  await shell('truncate -s 300M large; chmod 600 conf/key');
+  expect(await json('recreate --yes', { exit: 2 })).toMatchObject({ reason: 'step_file_unusable' });
+  await run('up');
+  expect(await inGuest('stat -c "%a %h" /etc/app/link')).toBe('600 2\n');
+});
+
+test('export warns about the project', async () => {
+  expect((await run('export lab.tar.gz')).stderr).toContain('~/paddock-project');
+});
