@@ -156,8 +156,8 @@ export type RemoveFileAction = ActionOf<
 export interface LabDirectory {
   /** Lists `nodes/` without following symlinks. */
   listNodeDirectories(): Promise<Result<readonly NodeDirectory[]>>;
-  /** Lists the names in a node directory, which is relative to the lab directory. Empty if it does not exist. */
-  listNodeFiles(directory: string): Promise<Result<readonly string[]>>;
+  /** Maps the regular files in a node directory to their sizes in bytes. `directory` is relative to the lab directory. */
+  listNodeFiles(directory: string): Promise<Result<ReadonlyMap<string, number>>>;
   /** Lists the data disks in `disks/`, relative to the lab directory. */
   diskFiles(): Promise<Result<readonly string[]>>;
   /** True if neither the lab directory nor a socket of one of its VMs exists. */

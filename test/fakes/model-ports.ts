@@ -217,8 +217,8 @@ function modelHome(host: ModelHost): LabDirectory {
       return Promise.resolve(ok([...new Set(folders)].sort().map(look)));
     },
     listNodeFiles: (directory) => {
-      const files = [...host.files.keys()].filter((file) => file.startsWith(`${modelLayout.absolute(directory)}/`));
-      return Promise.resolve(ok(files.map((file) => basename(file)).sort()));
+      const files = [...host.files].filter(([file]) => file.startsWith(`${modelLayout.absolute(directory)}/`));
+      return Promise.resolve(ok(new Map(files.map(([file, text]) => [basename(file), text.length]))));
     },
     diskFiles: () =>
       Promise.resolve(

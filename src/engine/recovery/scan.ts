@@ -121,13 +121,11 @@ export async function findUntrackedSavedFiles(
   const snapshotTags = labSnapshots(state).map(({ name }) => snapshotTag(name));
   const untracked: UntrackedSavedFile[] = [];
   for (const { folder, suspended } of Object.values(state.nodes).filter(({ phase }) => phase === 'committed')) {
-    const names = await ports.home.listNodeFiles(folder);
-    for (const name of names.ok ? names.value : []) {
+    const files = await ports.home.listNodeFiles(folder);
+    for (const [name, sizeBytes] of files.ok ? files.value : []) {
       const tag = parseSavedVmTag(name);
       if (tag === null || tag === suspended?.tag || snapshotTags.includes(tag)) continue;
-      const path = `${folder}/${name}`;
-      const file = await ports.nodeFiles.probe(ports.layout.absolute(path));
-      if (file.kind === 'file') untracked.push({ path, sizeBytes: file.sizeBytes });
+      untracked.push({ path: `${folder}/${name}`, sizeBytes });
     }
   }
   return untracked;

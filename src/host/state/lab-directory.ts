@@ -35,7 +35,7 @@ const maxNodeJsonBytes = 4 * 1024 * 1024;
 export function createLabDirectory(layout: Pick<Layout, 'absolute' | 'cache' | 'sockets'>): LabDirectory {
   return {
     listNodeDirectories: () => listNodeDirectories(layout.absolute(labDirectories.nodes)),
-    listNodeFiles: (directory) => listDirectory(layout.absolute(directory)),
+    listNodeFiles: (directory) => listFileSizes(layout.absolute(directory)),
     diskFiles: () => listDiskFiles(layout.absolute(labDirectories.disks)),
     isUnused: () => Promise.resolve(![layout.absolute('.'), socketDirectory(layout)].some((path) => existsSync(path))),
     controlKeys: () => listControlKeys(layout.absolute(labDirectories.keys)),
@@ -102,6 +102,17 @@ async function listDiskFiles(directory: string): Promise<Result<readonly string[
   if (!names.ok) return names;
   const files = names.value.filter((name) => /^[0-9a-f-]{36}\.qcow2$/u.test(name));
   return ok(files.map((name) => `${basename(directory)}/${name}`));
+}
+
+async function listFileSizes(directory: string): Promise<Result<ReadonlyMap<string, number>>> {
+  const names = await listDirectory(directory);
+  if (!names.ok) return names;
+  const sizes = new Map<string, number>();
+  for (const name of names.value) {
+    const stats = await lstat(join(directory, name)).catch(() => null);
+    if (stats?.isFile() === true) sizes.set(name, stats.size);
+  }
+  return ok(sizes);
 }
 
 /** Lists the UUIDs of the control keys that have both a private and a public file. */
