@@ -32,7 +32,12 @@ beforeAll(async () => {
 }, 300_000);
 afterAll(() => lab.close());
 
-test('lines written to /dev/stderr are shown, also after a change of user', async () => {
+test('the mini image has /dev/fd and /dev/stdout', async () => {
+  expect(await asRoot('echo x | cat /dev/fd/0 >/dev/stdout')).toBe('x\n');
+});
+
+test('lines written to /dev/stderr are shown, also on an older mini image and after a change of user', async () => {
+  await asRoot('rm -f /dev/fd /dev/stdin /dev/stdout /dev/stderr');
   const steps = [
     { name: 'e1', run: 'echo one; echo two >/dev/stderr; cat <(echo three)' },
     { name: 'e2', sudo: true, run: 'echo a long line; sleep 2; sudo -u dba sh -c "echo why >/dev/stderr"; exit 1' },
