@@ -62,6 +62,7 @@ export const commandKinds: Record<string, CommandKind> = {
         each.power = 'running';
         provision(model, lab, name);
       }
+      lab.awaitsSetup = false;
       return (world) => bringUp(world, command, model);
     },
   },
@@ -189,7 +190,7 @@ export const commandKinds: Record<string, CommandKind> = {
     apply(command, context) {
       const { model, lab, refuse } = context;
       const nodes = readNodes(command, context);
-      if (nodes === null || !(command.node in lab.nodes)) return null;
+      if (nodes === null || lab.awaitsSetup || !(command.node in lab.nodes)) return null;
       if (command.image in model.images) refuse('image_exists');
       model.images[command.image] = nodes[command.node]?.disks['/'];
       return async (world) => {
@@ -282,6 +283,7 @@ export const commandKinds: Record<string, CommandKind> = {
     apply(command, { lab }) {
       if (isEmpty(lab)) return null;
       forgetSnapshots(lab);
+      lab.awaitsSetup = true;
       for (const each of Object.values(lab.nodes)) {
         each.wasAdopted = true;
         if (each.power === 'suspended') each.power = 'stopped';
@@ -329,6 +331,7 @@ async function bringUp(world: World, { lab, cache }, model: Model, answered = []
 function readNodes({ snapshot, node = null }, { lab, refuse }: Context): Nodes | null {
   const all = snapshot === null ? lab.nodes : (lab.snapshots[snapshot] ?? {});
   const entries = Object.entries(all).filter(([name]) => node === null || name === node);
+  if (lab.awaitsSetup && entries.some(([, each]) => each?.power === 'running')) return null;
   if (entries.some(([, each]) => each === null)) refuse('snapshot_unusable');
   if (entries.some(([, each]) => each?.power === 'suspended')) refuse('node_suspended');
   return entries.length === 0 ? null : structuredClone(Object.fromEntries(entries.filter(([, each]) => each !== null)));

@@ -45,6 +45,8 @@ export interface Lab {
   snapshots: Record<string, Record<string, Node | null>>;
   /** Snapshots that a data disk may still hold although the lab no longer lists them. Their names are not drawn again. */
   unlisted: string[];
+  /** After an adoption, Paddock may ask for guest setup before it saves a running node or commits an image. */
+  awaitsSetup: boolean;
 }
 
 export interface Model {
@@ -73,7 +75,7 @@ export function initialModel(): Model {
 }
 
 export function newLab(nodes: Nodes = {}): Lab {
-  return { nodes: structuredClone(nodes), retained: {}, snapshots: {}, unlisted: [] };
+  return { nodes: structuredClone(nodes), retained: {}, snapshots: {}, unlisted: [], awaitsSetup: false };
 }
 
 export const hasNodes = (lab: Lab) => Object.keys(lab.nodes).length > 0;
