@@ -20,7 +20,7 @@ export interface FoundNode {
   readonly present: { readonly kinds: ReadonlySet<ResourceKind>; readonly disks: ReadonlySet<string> };
   /** Public half of its host key. */
   readonly publicKey: string | null;
-  /** The guest has written to its serial console. */
+  /** The guest has written to its serial console, or the node is a complete copy of another node. */
   readonly hasRun: boolean;
   /** Null if no VM process was found. */
   readonly vm: {

@@ -11,7 +11,7 @@ import {
   type OperationWithManifest,
   parseSavedManifest,
 } from '../../core/recovery/rebuild.ts';
-import type { DiskSpec, PortForward } from '../../core/spec/spec.ts';
+import type { DiskSpec, NodeSpec, PortForward } from '../../core/spec/spec.ts';
 import type { ArchivedOperation, RetainedDisk, LabState } from '../../core/state/model.ts';
 import { labPaths, parseSavedVmTag } from '../../core/state/paths.ts';
 import { allInstances } from '../../core/state/queries.ts';
@@ -63,14 +63,21 @@ async function scanNodeDirectory(ports: NodeScanPorts, folder: string): Promise<
   const key = await ports.nodeFiles.readHostKey(ports.layout.absolute(labPaths.hostKey(file.uuid)));
   const log = await ports.nodeFiles.probe(ports.layout.absolute(labPaths.serialLog(folder)));
   const vmStatus = await probeUntrackedVm(ports, folder, file);
+  const present = await presentFiles(ports, folder, file);
   return {
     folder,
     file,
-    present: await presentFiles(ports, folder, file),
+    present,
     publicKey: key.ok ? key.value.publicKey : null,
-    hasRun: log.kind === 'file' && log.sizeBytes > 0,
+    hasRun: (log.kind === 'file' && log.sizeBytes > 0) || isCompleteCopy(file, present),
     ...vmStatus,
   };
+}
+
+/** A copy holds data before its first start, and a guest that continues from memory prints nothing to its console. */
+function isCompleteCopy({ origin, machine, spec }: NodeFile, { kinds, disks }: FoundNode['present']): boolean {
+  if (origin === undefined || (machine?.firmware === 'uefi' && !kinds.has('firmware_vars'))) return false;
+  return kinds.has('root_disk') && kinds.has('seed') && spec.disks.every(({ id }) => disks.has(id));
 }
 
 async function presentFiles(ports: NodeScanPorts, directory: string, file: NodeFile): Promise<FoundNode['present']> {
@@ -204,9 +211,10 @@ export interface AppliedSettings {
 
 /** Recovers the applied settings of these nodes, and the control role, from the saved manifests. */
 export async function readAppliedSettings(
-  { store, home }: Pick<EnginePorts, 'store' | 'home'>,
+  ports: DiskScanPorts,
   nodes: readonly FoundNode[],
 ): Promise<Result<AppliedSettings>> {
+  const { store, home } = ports;
   if (nodes.length === 0) return ok({ appliedConfigs: new Map(), control: { holder: null, key: null } });
   const archive = await store.operations();
   if (!archive.ok) return archive;
@@ -215,12 +223,35 @@ export async function readAppliedSettings(
     const text = inputs === null ? null : await store.readSavedManifest(operation);
     if (text !== null) manifests.push({ operation, manifestText: text });
   }
+  const steps = archive.value.operations.flatMap(({ operation }) => operation.steps);
+  const appliedConfigs = new Map<Uuid, RecoveredConfig>();
+  for (const node of nodes) {
+    const { uuid } = node.file;
+    const config = recoverNodeConfig(node.file, manifests);
+    const wasRestored = steps.some(({ action }) => action.kind === 'revert_disks' && action.uuid === uuid);
+    appliedConfigs.set(uuid, wasRestored ? { ...config, spec: await withDiskSizes(ports, node, config.spec) } : config);
+  }
   const keys = await home.controlKeys();
   if (!keys.ok) return keys;
   // A new control node gets a new key and the old keys are deleted. If several remain, the current key is unknown.
   const [key = null, ...otherKeys] = keys.value;
   return ok({
-    appliedConfigs: new Map(nodes.map(({ file }) => [file.uuid, recoverNodeConfig(file, manifests)])),
+    appliedConfigs,
     control: { holder: recoverControlNode(manifests), key: otherKeys.length === 0 ? key : null },
   });
+}
+
+/** A snapshot restore changes the sizes of disks without a manifest, so only the files show them. */
+async function withDiskSizes(ports: DiskScanPorts, { file, folder }: FoundNode, spec: NodeSpec): Promise<NodeSpec> {
+  const readSize = async (path: string): Promise<number | null> => {
+    const image = await ports.hypervisor.inspectImage(ports.layout.absolute(path));
+    return image.ok && image.value.format === 'qcow2' ? image.value.virtualSizeBytes : null;
+  };
+  const disks: DiskSpec[] = [];
+  for (const disk of spec.disks) {
+    const uuid = file.disks[disk.id];
+    const sizeBytes = uuid === undefined ? null : await readSize(labPaths.dataDisk(uuid));
+    disks.push({ ...disk, sizeBytes: sizeBytes ?? disk.sizeBytes });
+  }
+  return { ...spec, rootDiskBytes: (await readSize(labPaths.rootDisk(folder))) ?? spec.rootDiskBytes, disks };
 }

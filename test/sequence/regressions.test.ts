@@ -1,0 +1,27 @@
+// Sequences that once broke an invariant. The random sample need not contain them.
+import { afterAll, expect, test } from 'vitest';
+import { openRig, runSequence } from './run-sequence.ts';
+
+const rig = await openRig();
+afterAll(rig.close);
+
+const up = { kind: 'up', lab: 'a', image: 'base', nodes: 1, cache: false };
+const save = { kind: 'save', lab: 'a', snapshot: 's1', node: null, diskOnly: false };
+const restore = { kind: 'restore', lab: 'a', snapshot: 's1', node: null };
+const resize = { kind: 'resize', lab: 'a', node: 'db', disk: '/data', byMiB: 1 };
+const clone = { kind: 'clone', lab: 'a', to: 'b', snapshot: null, diskOnly: false };
+const adopt = { kind: 'adopt', lab: 'a' };
+const stop = { kind: 'power', lab: 'a', node: null, verb: 'stop' };
+const inClone = (...commands) => commands.map((command) => ({ ...command, lab: 'b' }));
+
+test.each([
+  [
+    'adopting a node whose resize a restore has undone',
+    [up, save, resize, { ...resize, disk: '/' }, restore, adopt, up, resize],
+  ],
+  ['adopting a stopped clone that has never run', [up, stop, clone, ...inClone(adopt, up)]],
+  ['adopting a clone that has only continued from memory', [up, clone, ...inClone(stop, adopt, up)]],
+])('%s', async (_name, commands) => {
+  const { problem, log } = await runSequence(rig, commands);
+  expect(problem, log.join('\n')).toBeNull();
+});
