@@ -22,6 +22,8 @@ import type { World } from './world.ts';
 export type Command = { readonly kind: string } & Record<string, unknown>;
 
 interface CommandKind {
+  /** A sequence concentrates on a few features. Null for a command that every sequence needs. */
+  readonly feature: string | null;
   /** How often the command is drawn, relative to the others. */
   readonly weight: number;
   /** The values of each argument. A repeated value is drawn more often. */
@@ -53,8 +55,9 @@ const selected = ({ nodes }: Lab, name) => Object.keys(nodes).filter((each) => n
 
 export const commandKinds: Record<string, CommandKind> = {
   up: {
-    weight: 4,
-    choices: (model) => ({ lab, image: image(model), nodes: [1, 1, 1, 1, 2], cache: flag }),
+    feature: null,
+    weight: 6,
+    choices: (model) => ({ lab, image: image(model), nodes: [1, 2], cache: flag }),
     apply(command, { model, lab }) {
       for (const name of node.slice(0, command.nodes))
         if (lab.nodes[name] === undefined) createNode(model, lab, name, command.image);
@@ -67,7 +70,8 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   power: {
-    weight: 1,
+    feature: 'life cycle',
+    weight: 2,
     choices: () => ({ lab, node: [null, ...node], verb: ['stop', 'start', 'suspend'] }),
     apply(command, { lab }) {
       const nodes = selected(lab, command.node).map((name) => lab.nodes[name]);
@@ -78,7 +82,8 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   write: {
-    weight: 4,
+    feature: null,
+    weight: 2,
     choices: () => ({ lab, node, disk, at: ['end', 'end', ...dataOffsets], zeros: [false, false, ...flag] }),
     apply(command, { model, lab }) {
       if (lab.nodes[command.node]?.power !== 'running') return null;
@@ -89,21 +94,25 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   resize: {
-    weight: 3,
-    choices: () => ({ lab, node, disk, byMiB: [1, 2, -1] }),
+    feature: 'sizes',
+    weight: 5,
+    choices: () => ({ lab, node, disk: [null, ...disk], byMiB: [1, 2, -1] }),
     apply(command, { model, lab, refuse }) {
       const resized = lab.nodes[command.node];
       if (resized === undefined) return null;
-      resized.disks[command.disk].sizeMiB += command.byMiB;
-      if (resized.disks[command.disk].sizeMiB < model.images[resized.image].sizeMiB) return null;
+      for (const path of command.disk === null ? disk : [command.disk]) {
+        resized.disks[path].sizeMiB += command.byMiB;
+        if (resized.disks[path].sizeMiB < model.images[path === '/' ? resized.image : 'base'].sizeMiB) return null;
+      }
       if (command.byMiB < 0) refuse('recreate_required');
       if (resized.power === 'suspended') refuse('node_suspended');
       return (world) => world.paddock(command.lab, `resize ${command.node}`);
     },
   },
   save: {
+    feature: 'snapshots',
     weight: 4,
-    choices: () => ({ lab, snapshot: ['s1', 's2', 's3'], node: [null, null, ...node], diskOnly: flag }),
+    choices: () => ({ lab, snapshot: ['s1', 's2', 's3', 's4', 's5'], node: [null, null, ...node], diskOnly: flag }),
     apply(command, context) {
       const { lab, refuse } = context;
       const nodes = readNodes({ ...command, snapshot: null }, context);
@@ -115,7 +124,8 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   restore: {
-    weight: 6,
+    feature: 'snapshots',
+    weight: 7,
     choices: (model) => ({ lab, snapshot: snapshots(model), node: [null, null, ...node] }),
     apply(command, context) {
       const nodes = readNodes(command, context);
@@ -125,6 +135,7 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   deleteSnapshot: {
+    feature: 'snapshots',
     weight: 1,
     choices: (model) => ({ lab, snapshot: snapshots(model) }),
     apply(command, { lab }) {
@@ -135,7 +146,8 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   clone: {
-    weight: 2,
+    feature: 'copies',
+    weight: 3,
     choices: (model) => ({ lab, to: lab, snapshot: sources(model), diskOnly: flag }),
     apply(command, context) {
       const { model, refuse } = context;
@@ -148,6 +160,7 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   export: {
+    feature: 'copies',
     weight: 1,
     choices: (model) => ({ lab, snapshot: sources(model) }),
     apply(command, context) {
@@ -159,18 +172,21 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   import: {
-    weight: 3,
-    choices: () => ({ lab, noStart: flag }),
-    apply(command, { model, lab, refuse }) {
+    feature: 'copies',
+    weight: 2,
+    choices: () => ({ to: lab, noStart: flag }),
+    apply(command, { model, refuse }) {
+      const lab = model.labs[command.to];
       if (model.archive === null) return null;
       if (!isEmpty(lab)) refuse('lab_not_empty');
       Object.assign(lab, newLab(model.archive.nodes));
       for (const each of Object.values(lab.nodes)) each.power = command.noStart ? 'stopped' : 'running';
       return (world) =>
-        world.paddock(command.lab, `import ${model.archive.file} ${option('no-start', command.noStart)}`);
+        world.paddock(command.to, `import ${model.archive.file} ${option('no-start', command.noStart)}`);
     },
   },
   exportDisk: {
+    feature: 'copies',
     weight: 2,
     choices: (model) => ({ lab, node, disk, snapshot: sources(model) }),
     apply(command, { model, lab }) {
@@ -185,6 +201,7 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   commit: {
+    feature: 'copies',
     weight: 1,
     choices: (model) => ({ lab, node, image: ['i1', 'i2'], snapshot: sources(model) }),
     apply(command, context) {
@@ -201,6 +218,7 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   recreate: {
+    feature: 'life cycle',
     weight: 1,
     choices: (model) => ({ lab, node, image: image(model) }),
     apply(command, { model, lab }) {
@@ -212,6 +230,7 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   destroy: {
+    feature: 'life cycle',
     weight: 1,
     choices: () => ({ lab, node: [null, ...node] }),
     apply(command, { lab }) {
@@ -223,7 +242,8 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   purge: {
-    weight: 1,
+    feature: 'life cycle',
+    weight: 2,
     choices: () => ({ lab, verb: ['purge', 'destroy --delete-persistent'] }),
     apply(command, { lab }) {
       if (isEmpty(lab)) return null;
@@ -232,11 +252,16 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   prune: {
+    feature: 'host',
     weight: 1,
     choices: () => ({ all: flag }),
-    apply: (command) => (world) => world.paddock(null, `image prune ${option('all', command.all)}`),
+    apply(command, { model }) {
+      model.hostChanges += 1;
+      return (world) => world.paddock(null, `image prune ${option('all', command.all)}`);
+    },
   },
   addStep: {
+    feature: 'steps',
     weight: 1,
     choices: () => ({}),
     apply(_command, { model }) {
@@ -247,7 +272,8 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   changeStep: {
-    weight: 3,
+    feature: 'steps',
+    weight: 5,
     choices: (model) => ({ step: [...model.steps.keys()], verb: ['edit', 'rename'] }),
     apply(command, { model }) {
       const step = model.steps[command.step];
@@ -259,9 +285,11 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   move: {
-    weight: 1,
+    feature: 'host',
+    weight: 2,
     choices: () => ({ directory: ['home', 'home', 'cache', 'project'] }),
     apply({ directory }, { model }) {
+      model.hostChanges += 1;
       const running = [];
       // The home directory holds the labs, and a running VM would lose its monitor.
       for (const [name, { nodes }] of directory === 'home' ? Object.entries(model.labs) : []) {
@@ -278,6 +306,7 @@ export const commandKinds: Record<string, CommandKind> = {
     },
   },
   adopt: {
+    feature: 'host',
     weight: 1,
     choices: () => ({ lab }),
     apply(command, { lab }) {

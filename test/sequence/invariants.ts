@@ -81,6 +81,19 @@ function copyDirectory(from: string, to: string): void {
   }
 }
 
+/** A sequence need not use its snapshots, so each is read once at the end. */
+export async function checkSnapshots(world: World, lab: string, { snapshots }: Lab): Promise<void> {
+  const file = join(world.paths.output, 'saved.qcow2');
+  for (const [snapshot, nodes] of Object.entries(snapshots))
+    for (const [node, saved] of Object.entries(nodes))
+      for (const [path, disk] of Object.entries(saved?.disks ?? {})) {
+        await world.paddock(lab, `disk export ${node} ${path} ../output/saved.qcow2 --snapshot ${snapshot}`);
+        await world.expectDisk('the exported disk', file, disk);
+        world.log.pop();
+        rmSync(file);
+      }
+}
+
 /** Everything that a refusal must leave as it was. Taking the lock is no change. */
 export async function observe(world: World) {
   const states = {};

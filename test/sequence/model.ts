@@ -59,6 +59,8 @@ export interface Model {
   runs: string[];
   /** The source of new names and contents. */
   counter: number;
+  /** Counts the commands that change the host but no lab, so that they are not taken for idle commands. */
+  hostChanges: number;
 }
 
 export const labNames = ['a', 'b', 'c'];
@@ -71,6 +73,7 @@ export function initialModel(): Model {
     archive: null,
     runs: [],
     counter: 0,
+    hostChanges: 0,
   };
 }
 

@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Command, predict } from './commands.ts';
-import { checkLabs, checkNothingRemains, checkStepRuns, observe } from './invariants.ts';
+import { checkLabs, checkNothingRemains, checkSnapshots, checkStepRuns, observe } from './invariants.ts';
 import { baseImage, initialModel, renderManifest } from './model.ts';
 import { startQemuIo } from './qemu-io.ts';
 import { installStandIns } from './stand-ins.ts';
@@ -29,6 +29,7 @@ export async function runSequence(rig: Rig, commands: readonly Command[]) {
       checkStepRuns(world, model);
       await checkLabs(world, model, checked);
     }
+    for (const [name, lab] of Object.entries(model.labs)) await checkSnapshots(world, name, lab);
     for (const lab of world.createdLabs()) await world.paddock(lab, 'purge --yes');
     await world.paddock(null, 'image prune --all');
     // A prune keeps local images, because they cannot be downloaded again.
