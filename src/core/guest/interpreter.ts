@@ -1,11 +1,15 @@
 // Scripts are started through their interpreter, because a guest may store them on a `noexec` mount.
 
+/** The core is compiled without the types of Node.js. This global has no effects. */
+declare const TextDecoder: new () => { decode(bytes: Uint8Array): string };
+
 /** Linux reads no more of a file to find its `#!` line. */
 const headerBytes = 256;
 
 /** The words that precede the script's path. As in Linux, a `#!` line gives at most one argument. A binary has none. */
-export function interpreterOf(script: Uint8Array): readonly string[] {
-  const [line = ''] = new TextDecoder().decode(script.subarray(0, headerBytes)).split('\n', 1);
+export function interpreterOf(script: Uint8Array | string): readonly string[] {
+  const header = script.slice(0, headerBytes);
+  const [line = ''] = (typeof header === 'string' ? header : new TextDecoder().decode(header)).split('\n', 1);
   if (line.includes('\0')) return [];
   const [, program = '/bin/sh', argument = ''] = /^#![ \t]*([^ \t]+)[ \t]*(.*?)[ \t]*$/su.exec(line) ?? [];
   return argument === '' ? [program] : [program, argument];

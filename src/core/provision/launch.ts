@@ -53,7 +53,7 @@ function quote(text: string): string {
 }
 
 /** The payload is `script`. It is made executable, because a script may run itself again. */
-export function executeCommand(script: Uint8Array): string {
+export function executeCommand(script: Uint8Array | string): string {
   return `chmod 700 "$1" && exec ${interpreterOf(script).map(quote).join(' ')} "$1"`;
 }
 
@@ -71,7 +71,7 @@ export function shellStep(action: ShellAction): { readonly command: string; read
 
 function shellStepCommand({ kind, command }: ShellAction): string {
   if (kind === 'wait') return repeatUntilSuccess;
-  return command.startsWith('#!') ? executeCommand(new TextEncoder().encode(command)) : 'exec bash -e "$1"';
+  return command.startsWith('#!') ? executeCommand(command) : 'exec bash -e "$1"';
 }
 
 /**
