@@ -44,5 +44,5 @@ export function openUpgradeLab(version: Version, manifest: string, options: Pick
     }
     expect(lab.state()).toEqual(state);
   };
-  return { lab, released, current, expectNoDrift, expectNewerState };
+  return { lab, runRelease, released, current, expectNoDrift, expectNewerState };
 }

@@ -9,7 +9,7 @@ const timeout = 20 * 60_000;
 const ranOnce = 'run\nscript\nplaybook\n';
 
 test('a provisioned lab, a snapshot, a clone and an archive of 0.3 work and repeat no step', { timeout }, async () => {
-  const { lab, released, current, expectNewerState } = openProvisionedLab();
+  const { lab, runRelease, released, current, expectNewerState } = openProvisionedLab();
   const inLab =
     (run, name) =>
     (...args) =>
@@ -44,7 +44,10 @@ test('a provisioned lab, a snapshot, a clone and an archive of 0.3 work and repe
 
   await current('import', 'lab.tar.gz');
   expect((await takeOver(current)).files).toBe(latest.files);
+  await current('export', 'new.tar.gz');
   await current('purge', '--yes');
+  const refused = await runRelease('import', 'new.tar.gz', '--json');
+  expect(JSON.parse(refused.stdout)).toMatchObject({ reason: 'archive_newer' });
   expect(lab.vms()).toEqual([]);
 });
 
@@ -73,6 +76,8 @@ test('a template of 0.3 is used or cleanly missed, and a lab that was made from 
 
   // The two versions can share a cache.
   expect(await released('image', 'list', '--json')).toContain(cache.saved ?? saved);
+  expect(JSON.parse(await released('up', '--cache', '--json')).cache).toMatchObject({ template: saved });
+  await current('purge', '--yes');
   await current('image', 'prune');
   expect(JSON.parse(await current('image', 'list', '--json')).templates).toEqual([]);
   expect(lab.vms()).toEqual([]);

@@ -11,8 +11,11 @@ export const checksumsName = 'SHA256SUMS';
 /** The limit for the description and for the checksums. */
 export const maxTextBytes = 4 * 2 ** 20;
 
-/** Increase the version with every change that an earlier release would refuse, and keep reading the earlier versions. */
-export const archiveFormat = { format: 'paddock-lab', version: 1 } as const;
+/**
+ * Increase the version with every change that an earlier release would refuse or misread, and keep reading the earlier
+ * versions. Version 2 has other digests for `copy` steps, which Paddock 0.3 would take for edits.
+ */
+export const archiveFormat = { format: 'paddock-lab', version: 2 } as const;
 
 const headSchema = z.object({ format: z.literal(archiveFormat.format), version: positiveInt, writtenBy: text });
 

@@ -20,11 +20,8 @@ export function withoutHost(lab: FrozenLab, sha256: Sha256): PortableLab {
 
 function nodeWithoutHost({ bootTimeoutSeconds: _, ...node }: FrozenNode): FrozenNode {
   const { applied, machine, disks } = node;
-  // Paddock 0.3 refuses an archive with this key.
-  const { hasProject: _hasProject, ...provisioning } = node.provisioning ?? { results: [] };
   return {
     ...node,
-    ...(node.provisioning && { provisioning }),
     applied: { ...withHostPorts(applied, {}), spec: { ...applied.spec, shares: [] } },
     // The guest's mount table still has the old tags, so later shares must not reuse them.
     firstShareTag: node.firstShareTag + applied.spec.shares.length,

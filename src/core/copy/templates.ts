@@ -12,7 +12,8 @@ import { type KeyInput, type KeyStep, nodeListInput, type TemplateKey, templateK
 /** The contents of `template.json`. */
 export type TemplateRecord = Infer<typeof templateRecordSchema>;
 export const templateRecordSchema = z.strictObject({
-  schema: z.literal(1),
+  /** Schema 2 only adds optional keys. */
+  schema: z.literal([1, 2]),
   createdAt: instant,
   key: templateKeySchema,
   frozen: frozenLabSchema,

@@ -121,7 +121,7 @@ const nodeFileSchema = storedNodeSchema
     macSeed: true,
   })
   .extend({
-    format: z.literal(1),
+    format: z.literal([1, 2]),
     deploymentId: uuid,
     machine: machineRecordSchema.pick({ type: true, arch: true, firmware: true }).nullable(),
     /** The UUID of each data disk, by DiskSpec.id. */
@@ -139,7 +139,7 @@ export function encodeNodeFile(record: NodeRecord, deploymentId: Uuid): string {
 function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
   const { uuid, name, spec, createdAt, labSettings, machine, image, sshPort, disks } = record;
   return {
-    format: 1,
+    format: nodeFileFormat(record),
     deploymentId,
     uuid,
     name,
@@ -155,6 +155,11 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
     ...(record.macSeed && { macSeed: record.macSeed }),
     disks: Object.fromEntries(disks.map(({ disk, diskUuid }) => [disk, diskUuid])),
   };
+}
+
+/** The oldest format that has all keys of the node, so that a creation that an earlier release began can resume. */
+function nodeFileFormat({ origin }: NodeRecord): NodeFile['format'] {
+  return origin?.wasProtected === undefined && origin?.memory?.saved.cpuIdentity === undefined ? 1 : 2;
 }
 
 export function decodeNodeFile(content: string): NodeFile | { readonly problem: string } {

@@ -40,7 +40,7 @@ export const nodeProvisioningSchema = z.lazy(() =>
     attempt: stepAttemptSchema.exactOptional(),
     /** The state was rebuilt, so a step without a result may have run. */
     isIncomplete: flag.exactOptional(),
-    /** A step with `run_on: control` has sent the manifest's directory here. Paddock 0.3 and archives omit this. */
+    /** A step with `run_on: control` has sent the manifest's directory here. Paddock 0.3 omits this. */
     hasProject: flag.exactOptional(),
   }),
 );

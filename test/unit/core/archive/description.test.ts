@@ -42,8 +42,8 @@ describe('an untrusted description', () => {
   });
 
   test('in a newer format names the version to install', () => {
-    const parsed = parseEdited(({ description }) => Object.assign(description, { version: 2, more: true }));
-    expect(parsed.failures).toMatchObject([{ reason: 'archive_newer', version: 2, writtenBy: '0.3.0' }]);
+    const parsed = parseEdited(({ description }) => Object.assign(description, { version: 999, more: true }));
+    expect(parsed.failures).toMatchObject([{ reason: 'archive_newer', version: 999, writtenBy: '0.3.0' }]);
   });
 
   test.each([
