@@ -15,7 +15,7 @@ export const archiveWarningTexts = {
   retained_disk_not_exported: (f: OnNode & { path: string }, run: CommandFormatter) =>
     `its retained disk ${f.path} is not in the archive. To copy it, run ${run(['disk', 'export', f.node, f.path, `${f.node}${f.path.replaceAll('/', '-')}.qcow2`])}`,
   source_key_exported: (f: { nodes: readonly string[] }) =>
-    `the disks of ${f.nodes.join(', ')} were copied from another lab, so the archive may contain that lab's control key. To replace the key, run export in that lab too`,
+    `the disks of ${f.nodes.join(', ')} were copied from another lab, so the archive may contain that lab's control key. To replace the key, export that lab too`,
   project_exported: () =>
     "a step with run_on: control copied the manifest's directory to ~/paddock-project. The archive therefore contains the manifest and files such as .env. Check them for passwords before you share it",
   control_key_not_replaced: (f: OnNode & Caused, run: CommandFormatter) => {
