@@ -38,7 +38,7 @@ export function openUpgradeLab(version: Version, manifest: string, options: Pick
   /** The release must recognize a newer format instead of damage, and leave the state alone. */
   const expectNewerState = async () => {
     const state = lab.state();
-    for (const command of ['up', 'recover --adopt --yes', 'purge --yes']) {
+    for (const command of ['start', 'recover --adopt --yes', 'purge --yes']) {
       const { stdout } = await runRelease('--json', ...command.split(' '));
       expect(JSON.parse(stdout), command).toMatchObject({ reason: 'state_newer_schema' });
     }
