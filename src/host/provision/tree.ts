@@ -29,6 +29,7 @@ interface Entry {
   readonly target: string | null;
   /** The name of an earlier entry that is the same file or directory. */
   readonly sameAs: string | null;
+  readonly inode: string;
 }
 
 export interface Listing {
@@ -51,6 +52,9 @@ export async function listTree(tree: FileTree): Promise<Listing> {
   const root = await readEntry(walk, '', await realpath(tree.path));
   if (root === null) throw new UnusableFile('is not a regular file or a directory');
   const excluded = new Set(tree.excluded.map(realPath));
+  const excludedInodes = await Promise.all(
+    tree.excluded.map((path) => stat(path, { bigint: true }).then(inodeOf, () => null)),
+  );
   const entries = root.kind === 'file' ? [root] : [];
   const directories = root.kind === 'file' ? [] : [root];
   let hasOmissions = false;
@@ -59,9 +63,11 @@ export async function listTree(tree: FileTree): Promise<Listing> {
   for (const directory of directories) {
     for (const child of await listChildren(tree, directory)) {
       const path = join(directory.path, child);
-      hasOmissions ||= excluded.has(path);
       const entry = excluded.has(path) ? null : await readEntry(walk, join(directory.name, child), path);
-      if (entry === null) continue;
+      // A hard link is another name for an excluded file.
+      const isOmitted = excluded.has(path) || (entry?.target === null && excludedInodes.includes(entry.inode));
+      hasOmissions ||= isOmitted;
+      if (entry === null || isOmitted) continue;
       if (entry.kind === 'directory' && entry.sameAs === null) directories.push(entry);
       entries.push(entry);
       totalBytes += entry.sizeBytes + headerBytes;
@@ -83,16 +89,22 @@ async function readEntry({ tree, names }: Walk, name: string, location: string):
   const target = own.isSymbolicLink() ? await readlink(location) : null;
   const path = target !== null && isInput ? await resolveLink(location) : location;
   const stats = path === location ? own : await stat(path, { bigint: true });
-  if (stats.isSymbolicLink()) return { name, path, kind: 'link', mode: 0o755, sizeBytes: 0, target, sameAs: null };
+  const inode = inodeOf(stats);
+  if (stats.isSymbolicLink())
+    return { name, path, kind: 'link', mode: 0o755, sizeBytes: 0, target, sameAs: null, inode };
   if (!stats.isFile() && !stats.isDirectory()) return null;
 
-  const hardLink = stats.nlink > 1n && !isInput ? `${String(stats.dev)}:${String(stats.ino)}` : null;
+  const hardLink = stats.nlink > 1n && !isInput ? inode : null;
   const identity = stats.isDirectory() ? path : hardLink;
   const sameAs = identity === null ? null : (names.get(identity) ?? null);
   if (identity !== null && sameAs === null) names.set(identity, name);
   const mode = isInput ? Number(stats.mode) & 0o7777 : guestMode(stats);
   const sizeBytes = stats.isFile() ? Number(stats.size) : 0;
-  return { name, path, kind: stats.isFile() ? 'file' : 'directory', mode, sizeBytes, target, sameAs };
+  return { name, path, kind: stats.isFile() ? 'file' : 'directory', mode, sizeBytes, target, sameAs, inode };
+}
+
+function inodeOf({ dev, ino }: BigIntStats): string {
+  return `${String(dev)}:${String(ino)}`;
 }
 
 /** Returns the link itself if it leads nowhere. */

@@ -53,6 +53,7 @@ test.each([
   ['conf/', 'chmod -R g+w conf; touch conf/key; ln conf/key elsewhere', false],
   ['conf/', 'echo x >outside; mkfifo conf/pipe', false],
   ['conf/', 'echo new >conf/token', false],
+  ['conf/', 'ln conf/token conf/sub/alias', false],
   ['conf/', 'mkdir conf/.lab; truncate -s 1G conf/.lab/disk', false],
 ])('the digest of %s changes exactly if its archive does: %s', async (path, edit, isChanged) => {
   const before = await send(copy(path), secretStep);
