@@ -155,7 +155,7 @@ function standInGuest(real, host, io) {
     pinHostKeys: (entries) => model.pinHostKeys(entries).then(() => real.pinHostKeys(entries)),
     awaitReady: (...args) => callGuest('awaitReady', ...args),
     async capture(target, request) {
-      if (!request.command.at(-1).endsWith('ls /var/lib/paddock/steps')) return model.capture(target, request);
+      if (!request.command.at(-1).includes('ls steps')) return model.capture(target, request);
       const { evidence } = await io.readDocument(host.vms.get(target.uuid).config.rootDisk);
       await request.onOutput({ from: 'stdout', text: evidence.map(([name]) => `${name}\n`).join('') });
       return ok(0);

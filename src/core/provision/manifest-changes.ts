@@ -8,7 +8,7 @@ import type { SavedNode } from '../state/saved-vm.ts';
 import type { NodeProvisioning, StepResult } from '../state/step-records.ts';
 import type { Provisioning } from './model.ts';
 import type { Selection } from './progress.ts';
-import { findResult } from './status.ts';
+import { matchResults } from './results.ts';
 
 /**
  * Records renames, edits and removals, so that the next manifest is compared with this one. That includes the results in
@@ -50,12 +50,12 @@ function withCurrentNames(saved: NodeProvisioning, current: readonly StepResult[
 }
 
 function followManifest(provisioning: Provisioning, node: NodeName, recorded: NodeProvisioning): NodeProvisioning {
-  const record = { provisioning: recorded };
+  const matches = matchResults(provisioning, node, recorded.results);
   const results = recorded.results.flatMap((result): readonly StepResult[] => {
     const { latestDigest: _, ...ran } = result;
     const successors = provisioning.steps.flatMap(({ name, digests, legacyDigest }) => {
       const digest = digests.get(node);
-      if (digest === undefined || findResult(provisioning, { name, digest }, record) !== result) return [];
+      if (digest === undefined || matches.get(name) !== result) return [];
       // From now on, a change of mode counts as an edit.
       if (ran.digest === legacyDigest) return [{ ...ran, step: name, digest }];
       return [{ ...ran, step: name, ...(digest !== ran.digest && { latestDigest: digest }) }];

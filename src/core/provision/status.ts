@@ -3,6 +3,7 @@ import type { NodeName } from '../base/primitives.ts';
 import type { NodeRecord } from '../state/model.ts';
 import type { StepResult } from '../state/step-records.ts';
 import type { Provisioning, Step, NodeStepPlan, StepStatus, StepDescription } from './model.ts';
+import { findResult } from './results.ts';
 import { noSettings } from './settings.ts';
 
 type Recorded = Pick<NodeRecord, 'provisioning'> | null | undefined;
@@ -22,7 +23,7 @@ export function planStep(
   const { name, rerun, action } = step;
   const digest = step.digests.get(node);
   if (digest === undefined) return null;
-  const result = findResult(provisioning, { name, digest }, record);
+  const result = findResult(provisioning, step, node, record?.provisioning);
   const status = statusOf(step, digest, result, record);
   if (digest === noSettings && (status === 'pending' || status === 'done')) return null;
   // Unlike a user's step, the built-in step is safe to repeat.
@@ -43,24 +44,6 @@ function statusOf(
     return record?.provisioning?.isIncomplete === true && action.kind === 'playbook' ? 'unknown' : 'pending';
   const isEdited = result.digest !== digest && result.digest !== legacyDigest;
   return result.status === 'done' && isEdited ? 'changed' : result.status;
-}
-
-/** A renamed step keeps its result: that of an identical step whose name has just left the manifest. */
-export function findResult(
-  { steps }: Provisioning,
-  { name, digest }: Pick<NodeStepPlan, 'name' | 'digest'>,
-  record: Recorded,
-): StepResult | undefined {
-  const results = record?.provisioning?.results ?? [];
-  const digests = [digest, steps.find((step) => step.name === name)?.legacyDigest ?? digest];
-  return (
-    results.find(({ step }) => step === name) ??
-    results.find((result) => isRenamable(result, digests) && steps.every((step) => step.name !== result.step))
-  );
-}
-
-function isRenamable({ digest: ran, latestDigest }: StepResult, digests: readonly string[]): boolean {
-  return latestDigest !== null && digests.some((digest) => digest === ran || digest === latestDigest);
 }
 
 /** True if the node lacks a step. A step with `rerun: always` that has succeeded is no drift. */

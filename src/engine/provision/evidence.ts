@@ -6,30 +6,41 @@ import { instanceIdOf } from '../../core/state/origin.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
-const listCommand = ['sudo', '-n', 'sh', '-c', '[ ! -d /var/lib/paddock/steps ] || ls /var/lib/paddock/steps'];
+/** The file `disowned` shows that the root disk came from another node, and that its marks were deleted. */
+const listCommand = ['sudo', '-n', 'sh', '-c', 'cd /var/lib/paddock && ls && { [ ! -d steps ] || ls steps; }'];
 const listTimeoutMs = 120_000;
 const maxListingLength = 4 * 2 ** 20;
 
-/** Names the mark of a step. A copy keeps the name. Root and the login user cannot replace each other's files. */
+/**
+ * Names the mark of a step. A copy keeps the name. Root and the login user cannot replace each other's files. The mark of
+ * a step that runs once covers its contents, so that it never passes for that of another step with the same name.
+ */
 export function evidenceKey(
-  { name, sudo }: Pick<Step, 'name' | 'sudo'>,
+  { name, sudo, rerun, digests }: Step,
   records: readonly NodeRecord[],
   sha256: Sha256,
 ): string {
-  return sha256(JSON.stringify([name, sudo, records.map(instanceIdOf)]));
+  const contents = rerun === 'never' ? records.map((record) => digests.get(record.name)) : [];
+  return sha256(JSON.stringify([name, sudo, records.map(instanceIdOf), ...contents]));
+}
+
+/** Paddock 0.3 named a mark after the VM that ran the step, and left out the contents. */
+function legacyKeys({ name, sudo }: Step, record: NodeRecord, sha256: Sha256): readonly string[] {
+  return [record.uuid, instanceIdOf(record)].map((uuid) => sha256(JSON.stringify([name, sudo, [uuid]])));
 }
 
 /**
- * True if the node has lost its results, and the step has no mark although it may have run: the guest has a mark that
- * belongs to no current step, as a rename leaves. Also true if the guest cannot be asked.
+ * For a node that has lost its results: returns the name of the step's mark, or the name that it will get. Returns null
+ * if the step may have run without a mark, because the guest cannot be asked or has a mark that belongs to no current
+ * step, as a rename or an edit leaves.
  */
-export async function mayHaveRunUnmarked(
+export async function recoverEvidenceKey(
   { guest, identifiers }: EnginePorts,
   record: NodeRecord,
   { step, steps, signal }: { readonly step: Step; readonly steps: readonly Step[]; readonly signal: AbortSignal },
-): Promise<boolean> {
+): Promise<string | null> {
   const target = guestTarget(record);
-  if (record.provisioning?.isIncomplete !== true || !target.ok) return false;
+  if (!target.ok) return null;
   let listing = '';
   const status = await guest.capture(target.value, {
     command: listCommand,
@@ -40,9 +51,15 @@ export async function mayHaveRunUnmarked(
       return Promise.resolve();
     },
   });
-  if (!status.ok || status.value !== 0) return true;
-  const marks: readonly string[] = listing.match(/^[0-9a-f]{64}$/gmu) ?? [];
-  const keyOf = (each: Step): string => evidenceKey(each, [record], identifiers.sha256);
-  const known = new Set(steps.map(keyOf));
-  return !marks.includes(keyOf(step)) && marks.some((mark) => !known.has(mark));
+  if (!status.ok || status.value !== 0) return null;
+  const marks: readonly string[] = listing.match(/^(?:[0-9a-f]{64}|disowned)$/gmu) ?? [];
+  const { sha256 } = identifiers;
+  const keysOf = (each: Step): readonly string[] => [
+    evidenceKey(each, [record], sha256),
+    ...legacyKeys(each, record, sha256),
+  ];
+  const own = keysOf(step).find((key) => marks.includes(key));
+  if (own !== undefined) return own;
+  const known = new Set(steps.flatMap(keysOf));
+  return marks.every((mark) => known.has(mark)) ? evidenceKey(step, [record], sha256) : null;
 }

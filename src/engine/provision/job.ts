@@ -8,7 +8,7 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import type { GuestInfo, StepRequest } from '../../ports/guest.ts';
 import { readyTimeoutMs } from '../inspect/guests.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
-import { mayHaveRunUnmarked } from './evidence.ts';
+import { recoverEvidenceKey } from './evidence.ts';
 import { buildLaunch, type JobContext, loginRoundMs, runPlaybookOnHost } from './launch.ts';
 import { StepOutput } from './output.ts';
 
@@ -37,14 +37,20 @@ async function runAttempt(context: JobContext, job: Job, output: StepOutput): Pr
     const end = await runPlaybookOnHost(context, { ...job, step }, output);
     return end.ok ? toOutcome(job, end.value, output) : { job, status: 'absent', failures: end.failures };
   }
-  const work = step === null ? ok('follow' as const) : await buildLaunch(context, { ...job, step }, site);
-  if (!work.ok) return { job, status: 'absent', failures: work.failures };
-  if (step !== null && work.value !== 'follow' && work.value.isFirst && step.action.kind !== 'playbook') {
+  let work: StepRequest['work'] = 'follow';
+  if (step !== null) {
+    const launch = await buildLaunch(context, { ...job, step }, site);
+    if (!launch.ok) return { job, status: 'absent', failures: launch.failures };
     const { provisioning, signal } = context.run;
-    if (await mayHaveRunUnmarked(context.ports, site, { step, steps: provisioning.steps, signal }))
-      return { job, status: signal.aborted ? 'absent' : 'unknown', failures: [] };
+    const hasLostResult =
+      launch.value.isFirst && step.action.kind !== 'playbook' && site.provisioning?.isIncomplete === true;
+    const key = hasLostResult
+      ? await recoverEvidenceKey(context.ports, site, { step, steps: provisioning.steps, signal })
+      : launch.value.key;
+    if (key === null) return { job, status: signal.aborted ? 'absent' : 'unknown', failures: [] };
+    work = { ...launch.value, key };
   }
-  const end = await runInGuest(context, site, { id: attempt.id, work: work.value }, output);
+  const end = await runInGuest(context, site, { id: attempt.id, work }, output);
   return end.ok ? toOutcome(job, end.value, output) : unfinished(job, end.failures);
 }
 
@@ -62,6 +68,7 @@ async function runInGuest(
   for (let round = 0; ; round += 1) {
     const end = await ports.guest.runStep(target.value, { ...request, onOutput: output.openSession() });
     if (end.ok && end.value.kind === 'earlier') {
+      output.reportEarlierRun();
       request = { ...request, id: end.value.id, work: 'follow' };
       continue;
     }

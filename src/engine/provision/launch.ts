@@ -12,7 +12,7 @@ import {
 } from '../../core/provision/launch.ts';
 import type { Step, Variables } from '../../core/provision/model.ts';
 import { isRunning, type Job, type Selection } from '../../core/provision/progress.ts';
-import { findResult } from '../../core/provision/status.ts';
+import { findResult } from '../../core/provision/results.ts';
 import { sentTree } from '../../core/provision/trees.ts';
 import { type Nic, nodeMac } from '../../core/spec/devices.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
@@ -39,12 +39,12 @@ type Content = Pick<StepLaunch, 'command' | 'payload'> & Partial<Pick<StepLaunch
 /** `site` is the node in which the step runs. */
 export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRecord): Promise<Result<StepLaunch>> {
   const { provisioning, secrets, forced } = context.run;
-  const { step, attempt, records } = job;
+  const { step, records } = job;
   const content = await buildContent(context, job, site);
   if (!content.ok) return content;
   const { sudo = step.sudo, variables, ...rest } = content.value;
   const hasNoResult = records.every(
-    (record) => findResult(provisioning, { name: step.name, digest: attempt.digest }, record) === undefined,
+    (record) => findResult(provisioning, step, record.name, record.provisioning) === undefined,
   );
   return ok({
     ...rest,
@@ -57,7 +57,7 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
       ...stepVariables(context, step),
     },
     timeoutSeconds: step.timeoutSeconds,
-    key: evidenceKey({ name: step.name, sudo }, records, context.ports.identifiers.sha256),
+    key: evidenceKey({ ...step, sudo }, records, context.ports.identifiers.sha256),
     isFirst: hasNoResult && step.rerun === 'never' && forced !== step.name,
     hasSecrets: secrets.byStep.has(step.name) || provisioning.proxyPasswords.length > 0,
   });

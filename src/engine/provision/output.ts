@@ -51,6 +51,10 @@ export class StepOutput {
     };
   }
 
+  reportEarlierRun(): void {
+    this.#show(['paddock: the guest has already run this step; taking over its result']);
+  }
+
   reportLostConnection(): void {
     this.#show(['paddock: the connection was lost; reconnecting']);
   }

@@ -102,6 +102,17 @@ withRealQemu(() => {
     edit({ more, step: 'added', run: 'echo added >>/data/db' });
     await copy.run('up');
     expect(await copy.guest('db', 'cat /data/db')).toBe('precious\nadded');
+
+    const expectUnknown = async () => {
+      await adopt();
+      expect(await copy.failure('up')).toMatchObject({ reason: 'step_outcome_unknown' });
+      expect(await copy.guest('db', 'cat /data/db')).toBe('precious\nadded');
+    };
+    edit({ more, step: 'added', run: 'echo edited >>/data/db' });
+    await expectUnknown();
+    // This is how the import of another node's root disk leaves the guest.
+    await copy.guest('db', 'cd /var/lib/paddock; rm -r steps; touch disowned');
+    await expectUnknown();
   });
 
   test('a snapshot survives a renamed step and a moved lab directory', { timeout }, async () => {

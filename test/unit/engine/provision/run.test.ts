@@ -207,6 +207,25 @@ test.each([
   expect(it.runs).toEqual([]);
 });
 
+test.each([
+  ['a new step takes the old name', ['a=1', 'b=1 a=2'], ['a']],
+  ['a new step takes the old name later', ['a=1', 'b=1', 'b=1 a=2'], ['a']],
+  ['an insertion renumbers the steps', ['a=1 b=2', 'a=3 b=1 c=2'], ['a']],
+  ['an insertion renumbers identical steps', ['a=1 b=2 c=1', 'a=3 b=1 c=2 d=1'], ['a']],
+  ['a removal renumbers the steps and is undone', ['a=1 b=2', 'a=2', 'a=1 b=2'], []],
+  ['two steps swap names', ['a=1 b=2', 'b=1 a=2'], []],
+  ['a new step repeats a command', ['a=1', 'b=1 a=1'], ['b']],
+])('only new steps run if %s', async (_change, versions, expected) => {
+  const toStep = (each) => each.replace(/(.)=(.)/u, 'name: $1, hosts: meta, run: echo $2');
+  const [first, ...later] = versions.map((version) => withSteps(version.split(' ').map(toStep)));
+  const it = await provisioned(first);
+  for (const text of later) {
+    const report = valueOf(await apply(it.ports, text));
+    expect(new Set(Object.values(statuses(report)))).toEqual(new Set(['done']));
+  }
+  expect(it.runs).toEqual(expected.map((name) => `meta ${name}`));
+});
+
 test('a lost record repeats neither a step nor a playbook', async () => {
   const text = withSteps([...steps, 'name: p, playbook: site.yml']);
   const it = await provisioned(text);
