@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { manifestPath } from '../compat/released.ts';
@@ -40,6 +40,12 @@ test('a provisioned lab, a snapshot, a clone and an archive of 0.3 work and repe
   expect(await takeOver(old)).toEqual(cloned);
   await old('restart');
   expect((await takeOver(old)).files).toBe(cloned.files);
+  // The marks that the release left in the source's guest replace the lost results.
+  rmSync(join(lab.folder, '.paddock-labs', 'old', 'state'), { recursive: true });
+  await old('recover', '--adopt', '--yes');
+  await old('provision', '-f', 'paddock.yml', '--step', 'playbook', '--mark-done');
+  await old('up', '-f', 'paddock.yml');
+  expect(await old('exec', 'meta', '--', 'cat', 'ran')).toBe(ranOnce);
   await old('purge', '--yes');
 
   await current('import', 'lab.tar.gz');
