@@ -1,4 +1,4 @@
-import { readFileSync, rmSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { manifestPath } from '../compat/released.ts';
@@ -43,8 +43,9 @@ test('a provisioned lab, a snapshot, a clone and an archive of 0.3 work and repe
   // The marks that the release left in the source's guest replace the lost results.
   rmSync(join(lab.folder, '.paddock-labs', 'old', 'state'), { recursive: true });
   await old('recover', '--adopt', '--yes');
-  await old('provision', '-f', 'paddock.yml', '--step', 'playbook', '--mark-done');
-  await old('up', '-f', 'paddock.yml');
+  writeFileSync(join(lab.folder, 'once.yml'), readFileSync(lab.manifest, 'utf8').replaceAll(', rerun: changed', ''));
+  await old('provision', '-f', 'once.yml', '--step', 'playbook', '--mark-done');
+  await old('up', '-f', 'once.yml');
   expect(await old('exec', 'meta', '--', 'cat', 'ran')).toBe(ranOnce);
   await old('purge', '--yes');
 
