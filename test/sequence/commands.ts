@@ -263,12 +263,16 @@ export const commandKinds: Record<string, CommandKind> = {
   addStep: {
     feature: 'steps',
     weight: 1,
-    choices: () => ({}),
-    apply(_command, { model }) {
+    choices: (model) => ({ takesNameOf: [null, ...model.steps.keys()] }),
+    apply({ takesNameOf }, { model }) {
       if (model.steps.length === maxSteps) return null;
       const byte = nextNumber(model);
-      model.steps.push({ offset: model.steps.at(-1).offset + blockBytes, name: `step-${byte}`, byte });
-      return (world) => world.log.push(`# add the step step-${byte}`);
+      const added = { offset: model.steps.at(-1).offset + blockBytes, name: `step-${byte}`, byte };
+      const renamed = model.steps[takesNameOf];
+      if (renamed) [added.name, renamed.name] = [renamed.name, added.name];
+      model.steps.push(added);
+      return (world) =>
+        world.log.push(`# add the step ${added.name}${renamed ? `; the old one is now ${renamed.name}` : ''}`);
     },
   },
   changeStep: {

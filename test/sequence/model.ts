@@ -30,8 +30,8 @@ export interface Node {
   power: 'running' | 'stopped' | 'suspended';
   /** By mount path. */
   disks: Record<string, Disk>;
-  /** The finished steps: as each ran, and as the last manifest that the node has seen defined it. */
-  steps: { ran: Step; seen: Step }[];
+  /** The finished steps, as the last manifest that the node has seen defined them. */
+  steps: Step[];
   wasAdopted?: boolean;
 }
 
@@ -110,18 +110,19 @@ export function provision(model: Model, lab: Lab, name: string): void {
   const saved = Object.values(lab.snapshots).flatMap((nodes) => nodes[name] ?? []);
   for (const each of [node, ...saved]) followSteps(model, each);
   for (const step of model.steps) {
-    if (node.steps.some(({ ran }) => ran.offset === step.offset)) continue;
-    node.steps.push({ ran: { ...step }, seen: { ...step } });
+    if (node.steps.some(({ offset }) => offset === step.offset)) continue;
+    node.steps.push({ ...step });
     for (const disk of Object.values(node.disks)) disk.blocks[step.offset] = step.byte;
     model.runs.push(`${step.name} on ${name}`);
   }
 }
 
-/** A step that is renamed and edited at once is new. */
+/** Contents count before names. A step that is renamed and edited at once is new. */
 function followSteps(model: Model, node: Node): void {
-  node.steps = node.steps.flatMap(({ ran, seen }) => {
-    const step = model.steps.find(({ name, byte }) => name === seen.name || byte === seen.byte);
-    return step === undefined ? [] : [{ ran, seen: { ...step } }];
+  node.steps = node.steps.flatMap((seen) => {
+    const step =
+      model.steps.find(({ byte }) => byte === seen.byte) ?? model.steps.find(({ name }) => name === seen.name);
+    return step === undefined ? [] : [{ ...step }];
   });
 }
 

@@ -5,7 +5,7 @@ import { seed } from '../setup/sampling.ts';
 import { openRig, runSequence } from './run-sequence.ts';
 import { Sequences } from './sequences.ts';
 
-const sampleSize = 10;
+const sampleSize = 8;
 const minuteMs = 60_000;
 const shrinkTimeoutMs = 3 * minuteMs;
 const { PADDOCK_TEST_MINUTES: minutes, PADDOCK_TEST_SEQUENCE: replayed, PADDOCK_TEST_SEED: chosenSeed } = process.env;

@@ -12,9 +12,20 @@ const resize = { kind: 'resize', lab: 'a', node: 'db', disk: '/data', byMiB: 1 }
 const clone = { kind: 'clone', lab: 'a', to: 'b', snapshot: null, diskOnly: false };
 const adopt = { kind: 'adopt', lab: 'a' };
 const stop = { kind: 'power', lab: 'a', node: null, verb: 'stop' };
+const rename = { kind: 'changeStep', step: 0, verb: 'rename' };
 const inClone = (...commands) => commands.map((command) => ({ ...command, lab: 'b' }));
 
 test.each([
+  [
+    'cloning a snapshot that is larger than the disk',
+    [up, save, resize, { ...save, snapshot: 's2' }, restore, { ...clone, snapshot: 's2' }],
+  ],
+  ['restoring in a moved lab directory', [up, save, { kind: 'move', directory: 'home' }, restore]],
+  [
+    'restoring after a step was renamed and later edited',
+    [up, save, rename, up, { ...rename, verb: 'edit' }, restore, up],
+  ],
+  ['giving a new step the name of a renamed step', [up, save, { kind: 'addStep', takesNameOf: 0 }, up, restore, up]],
   [
     'adopting a node whose resize a restore has undone',
     [up, save, resize, { ...resize, disk: '/' }, restore, adopt, up, resize],
