@@ -100,7 +100,11 @@ export async function openRemoteHosts() {
       kill(side === 'server' ? sessions : processesOf(client).filter(({ name }) => name === 'ssh'));
     },
     /** Drops every packet, so that neither side learns of it. */
-    setLink: (state: 'up' | 'down') => inSide(server, `ip link set v1 ${state}`),
+    setLink(state: 'up' | 'down') {
+      inSide(server, `ip link set v1 ${state}`);
+      // An address lookup that began while the link was down would fail the next connection.
+      if (state === 'up') inSide(client, 'ip neighbour flush dev v0');
+    },
     async startSshd() {
       const [first, ...rest] = [...server.enter, ...sshdArgv(sshdRoot, hostKey)];
       execFileSync(first, rest, {
