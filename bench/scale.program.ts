@@ -1,9 +1,9 @@
 // Runs `up`, `snapshot save` and `destroy` on simulated VMs with the real state store. Prints what each one cost.
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { converge } from '../src/engine/commands/apply.ts';
-import { destroy } from '../src/engine/commands/destroy.ts';
-import { saveSnapshot } from '../src/engine/commands/snapshot-save.ts';
+import { converge } from '../src/engine/commands/nodes/apply.ts';
+import { destroy } from '../src/engine/commands/nodes/destroy.ts';
+import { saveSnapshot } from '../src/engine/commands/snapshots/save.ts';
 import { createStateStore } from '../src/host/state/store.ts';
 import { createIdentifiers } from '../src/host/system/clock-ids.ts';
 import { createProcesses } from '../src/host/system/linux.ts';

@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { qemuHypervisor } from '../backends/qemu/backend.ts';
-import { hasFirmware } from '../backends/qemu/capabilities.ts';
-import { qemuConsole } from '../backends/qemu/console.ts';
+import { hasFirmware } from '../backends/qemu/host/capabilities.ts';
+import { qemuConsole } from '../backends/qemu/process/console.ts';
 import { ensureSocketDirectory } from '../backends/qemu/files.ts';
 import { createLabSwitch } from '../backends/switch/supervisor.ts';
 import { labDirectories } from '../core/state/paths.ts';

@@ -1,8 +1,8 @@
 // The composition root: builds the ports that each kind of command needs.
 import { join, relative } from 'node:path';
-import { listVms } from '../backends/qemu/process-table.ts';
+import { listVms } from '../backends/qemu/process/process-table.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
-import type { SshConfigPorts } from '../engine/commands/access.ts';
+import type { SshConfigPorts } from '../engine/commands/guests/access.ts';
 import type { ImageLookup } from '../engine/preflight/images.ts';
 import type { TransportPorts } from '../engine/preflight/share-transport.ts';
 import { realPath } from '../host/files/fs.ts';
@@ -102,7 +102,7 @@ export function composeReadOnly(environment: Environment): Result<ReadOnlyPorts>
       },
     },
     async cachedAccelerator(arch) {
-      const { readCachedAccelerator } = await import('../backends/qemu/capabilities.ts');
+      const { readCachedAccelerator } = await import('../backends/qemu/host/capabilities.ts');
       const host = { ...hostInfo(environment), processes, cache: layout.cache };
       return readCachedAccelerator(arch === 'native' ? host.arch : arch, host);
     },
@@ -213,7 +213,7 @@ function lazyHypervisor(
   };
   return {
     async isTruncated(file) {
-      const { isTruncatedImage } = await import('../backends/qemu/volumes.ts');
+      const { isTruncatedImage } = await import('../backends/qemu/storage/volumes.ts');
       return isTruncatedImage(file);
     },
     listVms: () => listVms(system.createProcesses()),

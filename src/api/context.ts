@@ -1,8 +1,8 @@
 // The context of an operation: everything that it needs and that cannot be part of a request.
 import { ok, type Result, type Failure } from '../core/errors/result.ts';
 import type { RecordedEvent } from '../core/state/model.ts';
-import { type SshConfigPorts, type GuestAccess } from '../engine/commands/access.ts';
-import type { NodeOutput } from '../engine/commands/exec.ts';
+import { type SshConfigPorts, type GuestAccess } from '../engine/commands/guests/access.ts';
+import type { NodeOutput } from '../engine/commands/guests/exec.ts';
 import type { StateStore } from '../ports/state.ts';
 import { type Environment, type LabPorts, type ReadOnlyPorts, type SelectedLab } from './environment.ts';
 

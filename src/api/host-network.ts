@@ -15,8 +15,8 @@ import {
 import { editHostsBlock, type HostsEntry, hostsFile } from '../core/network/hosts-block.ts';
 import { allInstances } from '../core/state/queries.ts';
 import { type Warning, warning } from '../core/warnings/catalog.ts';
-import { labHosts } from '../engine/commands/access.ts';
-import { status } from '../engine/commands/status.ts';
+import { labHosts } from '../engine/commands/guests/access.ts';
+import { status } from '../engine/commands/state/status.ts';
 import { failWithoutLab } from '../engine/runtime/mutation.ts';
 import { requireConfirmation } from '../engine/runtime/confirmation.ts';
 import type { Confirmation } from '../ports/host.ts';

@@ -10,7 +10,7 @@ import { varsOwners, withVarsFiles } from '../core/manifest/vars-files.ts';
 import type { PlanSource } from '../core/plan/model.ts';
 import type { ShareSpec } from '../core/spec/spec.ts';
 import { existingNodeNames, recordedGroups, restrictGroups } from '../core/state/groups.ts';
-import type { LabHost } from '../engine/commands/access.ts';
+import type { LabHost } from '../engine/commands/guests/access.ts';
 import type { ManifestFiles } from '../ports/host.ts';
 import type { StateStore } from '../ports/state.ts';
 import type { ReadOnlyPorts } from './environment.ts';
@@ -146,7 +146,7 @@ export async function readExtraHosts(
 export async function lastManifest(
   store: StateStore,
 ): Promise<{ path: string; sha256: string; savedCopy: string | null } | null> {
-  const { findOperations } = await import('../engine/commands/history.ts');
+  const { findOperations } = await import('../engine/commands/state/history.ts');
   const history = await findOperations({ store });
   for (const { operation, inputs } of history.ok ? history.value.operations : []) {
     if (operation.manifest !== null) return { ...operation.manifest, savedCopy: inputs };

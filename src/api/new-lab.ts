@@ -30,11 +30,11 @@ export function thisMachine(context: OperationContext): LabSite<LabPorts> {
       }
       const ports = await context.contextOf(lab).ports();
       if (!ports.ok) return ports;
-      const { requireCopyTarget } = await import('../engine/commands/copy.ts');
+      const { requireCopyTarget } = await import('../engine/commands/copies/copy.ts');
       const empty = await requireCopyTarget(ports.value);
       return empty.ok ? ports : empty;
     },
-    removeIfEmpty: async (ports) => (await import('../engine/commands/copy.ts')).removeIfEmpty(ports),
+    removeIfEmpty: async (ports) => (await import('../engine/commands/copies/copy.ts')).removeIfEmpty(ports),
   };
 }
 

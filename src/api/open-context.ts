@@ -50,7 +50,7 @@ export async function finishCall(command: CallName, context: OperationContext): 
 async function finishLocally(command: string, context: OperationContext): Promise<readonly Failure[]> {
   const ports = context.sshConfigPorts();
   if (!ports.ok) return [];
-  const { refreshSshConfig } = await import('../engine/commands/access.ts');
+  const { refreshSshConfig } = await import('../engine/commands/guests/access.ts');
   return refreshSshConfig(ports.value, { command, config: userSshConfig(context.env).path });
 }
 

@@ -13,7 +13,7 @@ import { cacheNotices, lockNotices, type SharingNode } from '../core/spec/share-
 import type { LabState } from '../core/state/model.ts';
 import { describeWarning } from '../core/warnings/catalog.ts';
 import { addFileBlockers } from '../engine/preflight/plan-blockers.ts';
-import { computePlan } from '../engine/commands/apply.ts';
+import { computePlan } from '../engine/commands/nodes/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
 import { selectShareTransport } from '../engine/inspect/shares.ts';
 import { checkPlanImages, type ImageLookup } from '../engine/preflight/images.ts';

@@ -7,7 +7,7 @@ import type { Provisioning } from '../core/provision/model.ts';
 import { prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { directorySource, type FileTree, sentTree } from '../core/provision/trees.ts';
-import type { StepFiles } from '../engine/commands/cached-up.ts';
+import type { StepFiles } from '../engine/commands/copies/cached-up.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import type { AppliedSpecs } from './manifest.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { frozenFiles } from '../../src/core/copy/model.ts';
 import { failure } from '../../src/core/errors/result.ts';
-import { destroy } from '../../src/engine/commands/destroy.ts';
+import { destroy } from '../../src/engine/commands/nodes/destroy.ts';
 import { modelPorts } from '../fakes/model-ports.ts';
 import { isFull, seed } from '../setup/sampling.ts';
 import { cachedUp, labWithTemplate } from '../unit/engine/cached-lab.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../src/engine/commands/apply.ts';
+import { converge } from '../../src/engine/commands/nodes/apply.ts';
 import { modelPorts } from '../fakes/model-ports.ts';
 import { copyInto, otherLab, sendFrozen } from '../unit/engine/copy.ts';
 import { bringUp, lab, twoNodes, upRequest, valueOf } from '../unit/engine/lab.ts';

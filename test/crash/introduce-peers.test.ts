@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { LabState } from '../../src/core/state/model.ts';
 import { pendingGuestUpdates } from '../../src/core/guest/pending.ts';
-import { converge } from '../../src/engine/commands/apply.ts';
+import { converge } from '../../src/engine/commands/nodes/apply.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import { bringUp, lab, twoNodes, upRequest, valueOf } from '../unit/engine/lab.ts';
 import { modelPorts } from '../fakes/model-ports.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ok } from '../../src/core/errors/result.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import { acquireLock } from '../../src/engine/runtime/lock.ts';
-import { recover, type RecoverRequest } from '../../src/engine/commands/recover.ts';
+import { recover, type RecoverRequest } from '../../src/engine/commands/state/recover.ts';
 import type { EvidencePorts, ResolvePorts } from '../../src/engine/recovery/resolve.ts';
 import { recoverInterrupted } from '../../src/engine/runtime/mutation.ts';
 import { lab, type Lab } from '../unit/engine/lab.ts';

@@ -7,7 +7,7 @@ import { modelSavedVms } from './model-saved-vms.ts';
 import { connectShares, modelShares } from './model-shares.ts';
 import { modelSnapshots } from './model-snapshots.ts';
 import { recordEffect, type ModelHost, modelIdentity } from './model-host.ts';
-import { hotplugLimits } from '../../src/backends/qemu/args.ts';
+import { hotplugLimits } from '../../src/backends/qemu/process/args.ts';
 
 export const modelFeatures: HostFeatures = {
   emulator: '/usr/bin/qemu-system-x86_64',

@@ -1,4 +1,4 @@
-import { listVms } from '../../src/backends/qemu/process-table.ts';
+import { listVms } from '../../src/backends/qemu/process/process-table.ts';
 
 /** Replaces the process table and lets the QEMU backend list the VMs in it. */
 export function withProcesses(ports, overrides) {

@@ -1,5 +1,5 @@
 import { test } from 'vitest';
-import { findTool } from '../../src/backends/qemu/capabilities.ts';
+import { findTool } from '../../src/backends/qemu/host/capabilities.ts';
 
 /** Declares tests that need a real QEMU, or one skipped test that says why there are none. */
 export function withRealQemu(declare: () => void): void {

@@ -5,7 +5,7 @@ import { createProcesses } from '../../src/host/system/linux.ts';
 import { createPrograms } from '../../src/host/system/exec.ts';
 import type { ImageStore } from '../../src/ports/images.ts';
 import type { StoredImage } from '../../src/core/image/records.ts';
-import { inspectImage } from '../../src/backends/qemu/volumes.ts';
+import { inspectImage } from '../../src/backends/qemu/storage/volumes.ts';
 
 const root = join(import.meta.dirname, '../..');
 

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { vi } from 'vitest';
 import * as backend from '../../src/backends/qemu/backend.ts';
-import * as processTable from '../../src/backends/qemu/process-table.ts';
+import * as processTable from '../../src/backends/qemu/process/process-table.ts';
 import * as supervisor from '../../src/backends/switch/supervisor.ts';
 import { ok } from '../../src/core/errors/result.ts';
 import { labPaths } from '../../src/core/state/paths.ts';

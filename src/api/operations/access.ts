@@ -5,8 +5,8 @@ import type { CopyRequest } from '../../core/guest/commands.ts';
 import type { Forwarding } from '../../core/guest/session.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
-import type { GuestAccess, LabOverview } from '../../engine/commands/access.ts';
-import type { CapturedOutput } from '../../engine/commands/exec.ts';
+import type { GuestAccess, LabOverview } from '../../engine/commands/guests/access.ts';
+import type { CapturedOutput } from '../../engine/commands/guests/exec.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
 import type { ChangeRequest } from './changes.ts';
@@ -64,7 +64,7 @@ export async function checkAccess(
 ): Promise<Result<null>> {
   const selected = await selectOptionalNode(node, command, context);
   if (!selected.ok) return selected;
-  const access = await import('../../engine/commands/access.ts');
+  const access = await import('../../engine/commands/guests/access.ts');
   const find = command === 'ssh' ? access.findGuest : access.findVm;
   const found = await withPorts<unknown>(context, (ports) =>
     find(ports, { node: selected.value, command, signal: context.signal }),
@@ -83,7 +83,7 @@ export function overview(_request: EmptyRequest, context: OperationContext): Pro
 /** Runs a command on one node and captures its output. */
 export function exec({ node, argv }: GuestCommand, context: OperationContext): Promise<Result<CapturedOutput>> {
   return withGuest({ node, command: 'exec' }, context, async (ports, guest) => {
-    const { captureCommand } = await import('../../engine/commands/exec.ts');
+    const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
     return captureCommand(ports, guest, { argv, signal: context.signal });
   });
 }
@@ -117,7 +117,7 @@ export async function execOnNodes(
   const context = readingStateOnce(caller);
   const scope = await selectNodes(request, context);
   if (!scope.ok) return scope;
-  const engine = await import('../../engine/commands/exec.ts');
+  const engine = await import('../../engine/commands/guests/exec.ts');
   const { argv, parallel } = request;
   return withPorts(context, (ports) =>
     engine.execOnNodes(ports, { scope: scope.value, argv, parallel, ...outputOptions(context) }),
@@ -134,7 +134,7 @@ export async function provision(
   return withPorts(context, async (ports) => {
     const script = await ports.scripts.read(request.script, context.signal);
     if (!script.ok) return script;
-    const engine = await import('../../engine/commands/exec.ts');
+    const engine = await import('../../engine/commands/guests/exec.ts');
     const command = { scope: scope.value, script: script.value, timeoutSeconds, sudo, parallel };
     return engine.provision(ports, { ...command, ...outputOptions(context) });
   });
@@ -149,7 +149,7 @@ export async function attachConsole(
   const selected = await selectNode({ name: node, command: 'console' }, context);
   if (!selected.ok) return selected;
   return withPorts(context, async (ports) => {
-    const { findVm } = await import('../../engine/commands/access.ts');
+    const { findVm } = await import('../../engine/commands/guests/access.ts');
     const found = await findVm(ports, { node: selected.value, command: 'console' });
     if (!found.ok) return found;
     const { target } = found.value;
@@ -184,7 +184,7 @@ export async function serveProxy(
   context: OperationContext,
 ): Promise<Result<null>> {
   const { signal, onListening = () => Promise.resolve() } = context;
-  const proxy = await import('../../engine/commands/proxy.ts');
+  const proxy = await import('../../engine/commands/network/proxy.ts');
   const served = await withAccess({ node, command: 'proxy' }, context, (access, selected) =>
     proxy.serveProxy(access, { node: selected, port, signal, onListening }),
   );
@@ -212,7 +212,7 @@ async function withAccess<T>(
   const context = readingStateOnce(caller);
   const selected = await selectOptionalNode(node, command, context);
   if (!selected.ok) return selected;
-  const { localGuestAccess } = await import('../../engine/commands/access.ts');
+  const { localGuestAccess } = await import('../../engine/commands/guests/access.ts');
   return withPorts(context, (ports) => run(localGuestAccess(ports), selected.value));
 }
 
@@ -227,7 +227,7 @@ async function checkDestination(
   { recursive }: { readonly recursive: boolean },
 ): Promise<Result<unknown>> {
   if (direction === 'to_node') return ok(null);
-  const { requireNotAboveLab, requireOutsideLab } = await import('../../engine/commands/disk-read.ts');
+  const { requireNotAboveLab, requireOutsideLab } = await import('../../engine/commands/disks/read.ts');
   const targets = sources.map((source) => join(destination, basename(source)));
   const checked = await requireOutsideLab(ports, [destination, ...targets]);
   // A recursive copy merges into existing directories, which may contain the lab directory.

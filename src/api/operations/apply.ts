@@ -10,7 +10,7 @@ import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import type { MissingImage } from '../../core/report/schemas.ts';
 import { labPaths } from '../../core/state/paths.ts';
-import type { Prefetch } from '../../engine/commands/apply.ts';
+import type { Prefetch } from '../../engine/commands/nodes/apply.ts';
 import type { PlannedRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
@@ -100,7 +100,7 @@ export async function plan(
 export function applyOperation(command: PlannedCommand) {
   return (request: ApplyRequest, context: OperationContext): Promise<Result<Applied>> =>
     withPorts(context, async (ports) => {
-      const { startPrefetch } = await import('../../engine/commands/apply.ts');
+      const { startPrefetch } = await import('../../engine/commands/nodes/apply.ts');
       // Probe the lab while the manifest is loading.
       const prefetch = await startPrefetch(ports, { command, scope: request.nodes ?? null });
       try {
@@ -171,10 +171,10 @@ async function applyManifest(
   };
   let report: Result<OperationReport>;
   if (command === 'up' && request.cache === true) {
-    const { convergeWithCache } = await import('../../engine/commands/cached-up.ts');
+    const { convergeWithCache } = await import('../../engine/commands/copies/cached-up.ts');
     report = await convergeWithCache(ports, { ...planned, readSteps: () => readSteps(ports, manifest, env) }, prefetch);
   } else {
-    const { converge } = await import('../../engine/commands/apply.ts');
+    const { converge } = await import('../../engine/commands/nodes/apply.ts');
     report = await converge(ports, planned, prefetch);
   }
   if (!report.ok) return report;

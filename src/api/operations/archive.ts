@@ -2,8 +2,8 @@
 import { dirname, join } from 'node:path';
 import type { Result } from '../../core/errors/result.ts';
 import { runsOnControl } from '../../core/provision/trees.ts';
-import type { ExportReport } from '../../engine/commands/export.ts';
-import type { ImportReport } from '../../engine/commands/import.ts';
+import type { ExportReport } from '../../engine/commands/copies/export.ts';
+import type { ImportReport } from '../../engine/commands/copies/import.ts';
 import { directories } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { lastManifestPath, loadManifest } from '../manifest.ts';
@@ -22,7 +22,7 @@ export async function exportLab(
   request: ArchiveRequest & { readonly snapshot: string | null },
   context: OperationContext,
 ): Promise<Result<ExportReport>> {
-  const engine = await import('../../engine/commands/export.ts');
+  const engine = await import('../../engine/commands/copies/export.ts');
   return withPorts(context, async (ports) => {
     const { cwd, signal } = context;
     const manifest = await loadManifest(ports, { file: await lastManifestPath(ports, cwd), cwd });
@@ -36,7 +36,7 @@ export async function importLab(
   request: ArchiveRequest & { readonly start: boolean; readonly allowsBridge: boolean },
   context: OperationContext,
 ): Promise<Result<ImportReport>> {
-  const engine = await import('../../engine/commands/import.ts');
+  const engine = await import('../../engine/commands/copies/import.ts');
   const withLab = async <T>(create: () => Promise<Result<T>>): Promise<Result<T>> => {
     const lab = importTarget(context);
     if (lab === null) return create();

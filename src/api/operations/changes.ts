@@ -2,8 +2,8 @@
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { AdoptReport, OperationReport, RecoverReport } from '../../core/report/reports.ts';
 import type { NetworkFault } from '../../core/state/network-faults.ts';
-import type { previewDestruction as previewInEngine } from '../../engine/commands/destroy.ts';
-import type { FaultChange } from '../../engine/commands/network.ts';
+import type { previewDestruction as previewInEngine } from '../../engine/commands/nodes/destroy.ts';
+import type { FaultChange } from '../../engine/commands/network/faults.ts';
 import type { StateRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
@@ -66,7 +66,7 @@ type Scope = Change['scope'];
 export function powerOperation(command: 'start' | 'stop' | 'restart' | 'suspend') {
   return (request: PowerRequest, context: OperationContext): Promise<Result<Change>> =>
     changeNodes(request, context, async (ports, scope) => {
-      const lifecycle = await import('../../engine/commands/lifecycle.ts');
+      const lifecycle = await import('../../engine/commands/nodes/lifecycle.ts');
       return lifecycle[command](ports, stateRequest(request, scope, context));
     });
 }
@@ -82,7 +82,7 @@ export async function resume(
   }
   const kept = keepClock ? 'keep' : undefined;
   return changeNodes(request, context, async (ports, scope) => {
-    const lifecycle = await import('../../engine/commands/lifecycle.ts');
+    const lifecycle = await import('../../engine/commands/nodes/lifecycle.ts');
     const change = { ...stateRequest(request, scope, context), wait: wait ? 'ready' : 'running' } as const;
     return lifecycle.resume(ports, change, setClock ? 'set' : kept);
   });
@@ -91,7 +91,7 @@ export async function resume(
 export function destroyOperation(command: 'destroy' | 'purge') {
   return (request: DestroyRequest, context: OperationContext): Promise<Result<Change>> =>
     changeNodes(request, context, async (ports, scope) => {
-      const destruction = await import('../../engine/commands/destroy.ts');
+      const destruction = await import('../../engine/commands/nodes/destroy.ts');
       return destruction[command](ports, stateRequest(request, scope, context));
     });
 }
@@ -101,7 +101,7 @@ export function previewDestruction(
   context: OperationContext,
 ): ReturnType<typeof previewInEngine> {
   return withScope(request, context, async (ports, scope) => {
-    const destruction = await import('../../engine/commands/destroy.ts');
+    const destruction = await import('../../engine/commands/nodes/destroy.ts');
     const change = { command: request.command, request: stateRequest(request, scope, context) };
     return destruction.previewDestruction(ports, change);
   });
@@ -112,7 +112,7 @@ export function unprotect(
   context: OperationContext,
 ): Promise<Result<{ readonly unprotected: readonly string[] }>> {
   return withScope(request, context, async (ports, scope) => {
-    const engine = await import('../../engine/commands/unprotect.ts');
+    const engine = await import('../../engine/commands/nodes/unprotect.ts');
     return engine.unprotect(ports, { scope, signal: context.signal });
   });
 }
@@ -123,7 +123,7 @@ export function saveSnapshot(
 ): Promise<Result<Change>> {
   const { name, diskOnly = false, parallel } = request;
   return changeNodes(request, context, async (ports, scope) => {
-    const snapshots = await import('../../engine/commands/snapshot-save.ts');
+    const snapshots = await import('../../engine/commands/snapshots/save.ts');
     const change = { name, scope, diskOnly, parallel, signal: context.signal };
     return snapshots.saveSnapshot(ports, change);
   });
@@ -136,7 +136,7 @@ export function restoreSnapshot(
   const { name, yes = false, keepClock = false, parallel } = request;
   const wait = request.wait === false ? 'running' : 'ready';
   return changeNodes(request, context, async (ports, scope) => {
-    const snapshots = await import('../../engine/commands/snapshot-restore.ts');
+    const snapshots = await import('../../engine/commands/snapshots/restore.ts');
     return snapshots.restoreSnapshot(ports, { name, scope, yes, keepClock, wait, parallel, signal: context.signal });
   });
 }
@@ -146,7 +146,7 @@ export function deleteSnapshot(
   context: OperationContext,
 ): Promise<Result<Change>> {
   return changeNodes({}, context, async (ports) => {
-    const snapshots = await import('../../engine/commands/snapshot.ts');
+    const snapshots = await import('../../engine/commands/snapshots/snapshot.ts');
     return snapshots.deleteSnapshot(ports, { name, yes, parallel, signal: context.signal });
   });
 }
@@ -156,7 +156,7 @@ export function diskOperation(command: string, action: 'restoreDisk' | 'deleteDi
     const { path, snapshot, yes = false } = request;
     const node = await selectNode({ name: request.node, command, ownsDisk: true }, context);
     if (!node.ok) return node;
-    const disks = await import('../../engine/commands/disk.ts');
+    const disks = await import('../../engine/commands/disks/disk.ts');
     const change = { node: node.value, path, snapshot, yes, signal: context.signal };
     const report = await withPorts(context, (ports) => disks[action](ports, change));
     return report.ok ? ok({ report: report.value, scope: [node.value] }) : report;
@@ -169,7 +169,7 @@ export async function importDisk(
 ): Promise<Result<Change>> {
   const node = await selectNode({ name, command: 'disk import', ownsDisk: true }, context);
   if (!node.ok) return node;
-  const disks = await import('../../engine/commands/disk-import.ts');
+  const disks = await import('../../engine/commands/disks/import.ts');
   const change = { node: node.value, path, file, yes, signal: context.signal };
   const report = await withPorts(context, (ports) => disks.importDisk(ports, change));
   return report.ok ? ok({ report: report.value, scope: [node.value] }) : report;
@@ -204,7 +204,7 @@ export function recover(
 ): Promise<Result<RecoverReport>> {
   const { dryRun, accept, yes = false } = request;
   return withScope(request, context, async (ports, nodes) => {
-    const recovery = await import('../../engine/commands/recover.ts');
+    const recovery = await import('../../engine/commands/state/recover.ts');
     return recovery.recover(ports, { dryRun, accept: accept ? { nodes } : null, yes, signal: context.signal });
   });
 }
@@ -215,7 +215,7 @@ export function adopt(
   context: OperationContext,
 ): Promise<Result<{ readonly report: AdoptReport; readonly failures: readonly Failure[] }>> {
   return withPorts(context, async (ports) => {
-    const adoption = await import('../../engine/commands/adopt.ts');
+    const adoption = await import('../../engine/commands/state/adopt.ts');
     const report = await adoption.adopt(ports, { yes, dryRun, signal: context.signal });
     if (!report.ok) return report;
     const verified = dryRun ? ok(undefined) : await adoption.requireAdopted(ports);
@@ -224,7 +224,7 @@ export function adopt(
 }
 
 async function changeFaults(change: FaultChange, context: OperationContext): Promise<Result<Faults>> {
-  const network = await import('../../engine/commands/network.ts');
+  const network = await import('../../engine/commands/network/faults.ts');
   return withPorts(context, (ports) => network.changeFaults(ports, change, context.signal));
 }
 

@@ -28,7 +28,7 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
   const { target, snapshot = null, diskOnly = false, keepClock = false, writableShares = false, parallel } = request;
   const options = { snapshot, diskOnly, keepClock, writableShares, parallel, signal: context.signal };
   return withPorts(context, async (source) => {
-    const { cloneLab } = await import('../../engine/commands/clone.ts');
+    const { cloneLab } = await import('../../engine/commands/copies/clone.ts');
     const fill = async (ports: LabPorts): Promise<Result<Cloned>> => {
       const isTemporary = 'sibling' in target ? target.isTemporary : 'home' in target;
       const report = await cloneLab(source, ports, { ...options, isTemporary });
@@ -47,6 +47,6 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
 
 /** Removes what a failed clone or import has left, unless that is a usable lab. Returns true if nothing remains. */
 export async function removeIfEmpty(_request: EmptyRequest, context: OperationContext): Promise<Result<boolean>> {
-  const engine = await import('../../engine/commands/copy.ts');
+  const engine = await import('../../engine/commands/copies/copy.ts');
   return withPorts(context, async (ports) => ok(await engine.removeIfEmpty(ports)));
 }

@@ -6,7 +6,7 @@ import type { AnsibleHost } from '../../core/guest/ansible.ts';
 import { checkSshPath, absoluteSshFiles, type SshConfigHost } from '../../core/guest/ssh.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { LabState } from '../../core/state/model.ts';
-import type { LabHost, SshConfigPorts } from '../../engine/commands/access.ts';
+import type { LabHost, SshConfigPorts } from '../../engine/commands/guests/access.ts';
 import type { SshNameConflict } from '../../ports/host.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { OperationContext } from '../context.ts';
@@ -48,7 +48,7 @@ export async function readSshConfig(_request: EmptyRequest, context: OperationCo
   const lab = await readLab(context, 'ssh-config');
   if (!lab.ok) return lab;
   const { layout, state } = lab.value;
-  const { sshConfigHosts, renderLabSshConfig } = await import('../../engine/commands/access.ts');
+  const { sshConfigHosts, renderLabSshConfig } = await import('../../engine/commands/guests/access.ts');
   const text = renderLabSshConfig(layout, state);
   return text.ok ? ok({ text: text.value, hosts: sshConfigHosts(state, layout.name) }) : text;
 }
@@ -58,7 +58,7 @@ export async function listSshHosts(
   context: OperationContext,
 ): Promise<Result<readonly SshConfigHost[]>> {
   const lab = await readLab(context, 'ssh-config');
-  const { sshConfigHosts } = await import('../../engine/commands/access.ts');
+  const { sshConfigHosts } = await import('../../engine/commands/guests/access.ts');
   return lab.ok ? ok(sshConfigHosts(lab.value.state)) : lab;
 }
 
@@ -102,7 +102,7 @@ export async function listHosts(
   if (!ports.ok) return ports;
   const extra = await readExtraHosts(ports.value, { file, cwd: context.cwd });
   if (!extra.ok) return extra;
-  const { labHosts } = await import('../../engine/commands/access.ts');
+  const { labHosts } = await import('../../engine/commands/guests/access.ts');
   return ok([...labHosts(lab.value.state), ...extra.value]);
 }
 
@@ -131,7 +131,7 @@ export async function listAnsibleHosts(
 
 /** Pairs each host of the manifest with the connection to its node. Without a state, no host has a connection. */
 export async function ansibleHosts({ nodes }: ResolvedLab, state: LabState | null): Promise<readonly AnsibleHost[]> {
-  const { sshConfigHosts } = await import('../../engine/commands/access.ts');
+  const { sshConfigHosts } = await import('../../engine/commands/guests/access.ts');
   const connections = sshConfigHosts(state);
   return nodes.map(({ hostKey, spec }) => ({
     hostKey,

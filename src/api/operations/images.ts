@@ -118,7 +118,7 @@ export async function commitImage(
 ): Promise<Result<CachedImage>> {
   const node = await selectNode({ name: request.node, command: 'image commit' }, context);
   if (!node.ok) return node;
-  const engine = await import('../../engine/commands/image-commit.ts');
+  const engine = await import('../../engine/commands/copies/image-commit.ts');
   return withPorts(context, async (ports) => {
     const image = await engine.commitImage(ports, { ...request, node: node.value, signal: context.signal });
     return cached(image, ports.resources.arch());

@@ -6,8 +6,8 @@ import type { StatusReport } from '../../core/report/reports.ts';
 import type { SnapshotListReport } from '../../core/report/snapshots.ts';
 import type { RecordedEvent } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
-import type * as Disks from '../../engine/commands/disk-read.ts';
-import type * as History from '../../engine/commands/history.ts';
+import type * as Disks from '../../engine/commands/disks/read.ts';
+import type * as History from '../../engine/commands/state/history.ts';
 import { labRegistry } from '../compose.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
 import { lastManifestPath } from '../manifest.ts';
@@ -58,7 +58,7 @@ export async function status(
   const context = readingStateOnce(caller);
   const scope = await selectNodes(request, context);
   if (!scope.ok) return scope;
-  const engine = await import('../../engine/commands/status.ts');
+  const engine = await import('../../engine/commands/state/status.ts');
   const query = { scope: scope.value, ...(request.check === true && { guestProbe: { signal: context.signal } }) };
   return withPorts(context, (ports) => engine.status(ports, query));
 }
@@ -66,7 +66,7 @@ export async function status(
 /** What `list` shows of a lab. */
 export function summarize(_request: EmptyRequest, context: OperationContext): Promise<Result<Summary>> {
   return withPorts(context, async (ports) => {
-    const engine = await import('../../engine/commands/status.ts');
+    const engine = await import('../../engine/commands/state/status.ts');
     const report = await engine.status(ports, { scope: null });
     if (!report.ok) return report;
     const { note, unregistered } = report.value;
@@ -96,7 +96,7 @@ export async function findManifestPath(
 
 export async function history(_request: EmptyRequest, context: OperationContext): ReturnType<typeof History.history> {
   const ports = context.readOnlyPorts();
-  const engine = await import('../../engine/commands/history.ts');
+  const engine = await import('../../engine/commands/state/history.ts');
   return ports.ok ? engine.history(ports.value) : ports;
 }
 
@@ -105,7 +105,7 @@ export async function showOperation(
   context: OperationContext,
 ): ReturnType<typeof History.operationDetails> {
   const ports = context.readOnlyPorts();
-  const { operationDetails } = await import('../../engine/commands/history.ts');
+  const { operationDetails } = await import('../../engine/commands/state/history.ts');
   return ports.ok ? operationDetails(ports.value, id) : ports;
 }
 
@@ -113,11 +113,11 @@ export async function listSnapshots(
   _request: EmptyRequest,
   context: OperationContext,
 ): Promise<Result<SnapshotListReport>> {
-  return withPorts(context, (await import('../../engine/commands/snapshot.ts')).listSnapshots);
+  return withPorts(context, (await import('../../engine/commands/snapshots/snapshot.ts')).listSnapshots);
 }
 
 export async function listDisks(_request: EmptyRequest, context: OperationContext): ReturnType<typeof Disks.listDisks> {
-  return withPorts(context, (await import('../../engine/commands/disk-read.ts')).listDisks);
+  return withPorts(context, (await import('../../engine/commands/disks/read.ts')).listDisks);
 }
 
 export async function exportDisk(
@@ -126,7 +126,7 @@ export async function exportDisk(
 ): ReturnType<typeof Disks.exportDisk> {
   const node = await selectNode({ name: request.node, command: 'disk export', ownsDisk: true }, context);
   if (!node.ok) return node;
-  const disks = await import('../../engine/commands/disk-read.ts');
+  const disks = await import('../../engine/commands/disks/read.ts');
   return withPorts(context, (ports) =>
     disks.exportDisk(ports, { ...request, node: node.value, signal: context.signal }),
   );
@@ -140,7 +140,7 @@ export async function readEventLog({ node, lines }: LogRequest, caller: Operatio
   const ports = await context.ports();
   if (!ports.ok) return ports;
   const { readStateOrLastValid, requireRegistered } = await import('../../engine/inspect/orphans.ts');
-  const { matchesEventQuery } = await import('../../engine/commands/history.ts');
+  const { matchesEventQuery } = await import('../../engine/commands/state/history.ts');
   const read = await readStateOrLastValid(ports.value);
   if (!read.ok) return read;
   const { state, note } = read.value;
@@ -159,7 +159,7 @@ export async function followEventLog(request: LogRequest, context: OperationCont
   const log = await readEventLog(request, context);
   if (!log.ok) return log;
   const { nodes, recent, seen } = log.value;
-  const { followEvents } = await import('../../engine/commands/history.ts');
+  const { followEvents } = await import('../../engine/commands/state/history.ts');
   return withPorts(context, async (ports) => {
     if (recent.length > 0) await context.onLog?.({ events: recent });
     for await (const events of followEvents(ports, { nodes, seen, signal: context.signal }))
@@ -177,7 +177,7 @@ export async function readNodeLog(
   if (!selected.ok) return selected;
   const ports = await context.ports();
   if (!ports.ok) return ports;
-  const { findNode } = await import('../../engine/commands/access.ts');
+  const { findNode } = await import('../../engine/commands/guests/access.ts');
   const found = await findNode(ports.value, { node: selected.value, command: 'logs' });
   if (!found.ok) return found;
   const { name, folder } = found.value.record;

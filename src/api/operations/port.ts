@@ -1,7 +1,12 @@
 // Operations that look up the host ports of a node's forwards.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Protocol } from '../../core/spec/spec.ts';
-import { type ForwardList, type GuestPort, type PortReport, type OpenForward } from '../../engine/commands/port.ts';
+import {
+  type ForwardList,
+  type GuestPort,
+  type PortReport,
+  type OpenForward,
+} from '../../engine/commands/network/port.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
 import { selectNode, type NodesRequest, selectNodes } from './nodes.ts';
 
@@ -20,7 +25,7 @@ export async function listForwards({ node }: NodeRequest, caller: OperationConte
   const context = readingStateOnce(caller);
   const selected = await selectNode({ name: node, command: 'port' }, context);
   if (!selected.ok) return selected;
-  const engine = await import('../../engine/commands/port.ts');
+  const engine = await import('../../engine/commands/network/port.ts');
   return withPorts(context, (ports) => engine.listForwards(ports, selected.value));
 }
 
@@ -33,7 +38,7 @@ export async function findPort(
   const context = readingStateOnce(caller);
   const selected = await selectNode({ name: node, command: 'port' }, context);
   if (!selected.ok) return selected;
-  const engine = await import('../../engine/commands/port.ts');
+  const engine = await import('../../engine/commands/network/port.ts');
   return withPorts(context, (ports) => engine.findPort(ports, selected.value, wanted.value));
 }
 
@@ -45,7 +50,7 @@ export async function listOpenForwards(
   const context = readingStateOnce(caller);
   const scope = await selectNodes(request, context);
   if (!scope.ok) return scope;
-  const engine = await import('../../engine/commands/port.ts');
+  const engine = await import('../../engine/commands/network/port.ts');
   return withPorts(context, (ports) => engine.listOpenForwards(ports, scope.value));
 }
 

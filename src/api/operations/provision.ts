@@ -26,7 +26,7 @@ export async function provision(request: ProvisionRequest, context: OperationCon
     const { groups, source } = manifest.value;
     const scope = expandGroups(nodes, groups, null);
     if (!scope.ok) return scope;
-    const { provisionSteps } = await import('../../engine/commands/provision.ts');
+    const { provisionSteps } = await import('../../engine/commands/guests/provision.ts');
     const work = { provisioning: provisioning.value, scope: scope.value, step, markDone };
     const report = await provisionSteps(ports, { ...work, parallel, signal: context.signal });
     return report.ok

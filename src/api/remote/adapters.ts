@@ -19,7 +19,7 @@ import { createPrograms } from '../../host/system/exec.ts';
 import { system } from '../../host/system/platform.ts';
 import { createTerminalApprover } from '../../host/system/prompt.ts';
 import { createHostResources } from '../../host/system/resources.ts';
-import type { GuestAccess } from '../../engine/commands/access.ts';
+import type { GuestAccess } from '../../engine/commands/guests/access.ts';
 import type { Layout } from '../../ports/state.ts';
 import { type Environment, type LabPorts, packageRoot } from '../environment.ts';
 import type { LabKeys } from './protocol.ts';

@@ -2,7 +2,7 @@
 import { type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { absoluteSshFiles, checkSshPath, renderSshConfig } from '../../core/guest/ssh.ts';
 import { hostOf } from '../../core/remote/server.ts';
-import type { GuestAccess } from '../../engine/commands/access.ts';
+import type { GuestAccess } from '../../engine/commands/guests/access.ts';
 import { composeState } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import type { RequestOf, ResultOf } from '../operations.ts';

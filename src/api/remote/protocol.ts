@@ -8,7 +8,7 @@ import type { StepEnd } from '../../core/provision/launch.ts';
 import type { SecretSource } from '../../core/provision/model.ts';
 import type { FileTree } from '../../core/provision/trees.ts';
 import type { LabState } from '../../core/state/model.ts';
-import type { NodeOutput } from '../../engine/commands/exec.ts';
+import type { NodeOutput } from '../../engine/commands/guests/exec.ts';
 import type { ClientProject } from '../../ports/client.ts';
 import type { Answer, Confirmation } from '../../ports/host.ts';
 import type { PlaybookRequest, Secret } from '../../ports/provision.ts';

@@ -1,7 +1,7 @@
 // `tunnel`: mirrors the TCP forwards of a remote lab on this machine's loopback interface, as they come and go.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { OpenForward } from '../../engine/commands/port.ts';
+import type { OpenForward } from '../../engine/commands/network/port.ts';
 import type { OperationContext } from '../context.ts';
 import type { RequestOf } from '../operations.ts';
 import { openTunnel, type Tunnel } from './adapters.ts';

@@ -1,20 +1,20 @@
 // Assembles the QEMU backend. The contract of each method is documented in ports/backend.ts.
 import { runIfLockHeld } from '../../core/state/permits.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
-import { hotplugLimits } from './args.ts';
-import { detectFeatures, probeAccelerator, readCachedAccelerator } from './capabilities.ts';
-import { resumeVm, plugCpus, setMemory } from './control.ts';
+import { hotplugLimits } from './process/args.ts';
+import { detectFeatures, probeAccelerator, readCachedAccelerator } from './host/capabilities.ts';
+import { resumeVm, plugCpus, setMemory } from './monitor/control.ts';
 import type { QemuHost } from './files.ts';
-import { forwardPorts, listForwards } from './forwards.ts';
-import { importImage } from './import.ts';
-import { discardVm } from './launch.ts';
-import { launchWithRelay, stopWithRelay } from './life-cycle.ts';
-import { checkNameServer, readResolverConfig } from './name-servers.ts';
-import { inspectVm, observeVm, findReplacedDisks, readVmExit } from './observe.ts';
-import { listVms } from './process-table.ts';
-import { savedVmMethods } from './saved-vms.ts';
-import { deleteSnapshot, exportImage, restoreSnapshot, takeSnapshot } from './snapshots.ts';
-import { findShareProcesses, findShareServer, launchShareServer, stopShareServers } from './virtiofsd.ts';
+import { forwardPorts, listForwards } from './network/forwards.ts';
+import { importImage } from './storage/import.ts';
+import { discardVm } from './process/launch.ts';
+import { launchWithRelay, stopWithRelay } from './process/life-cycle.ts';
+import { checkNameServer, readResolverConfig } from './network/name-servers.ts';
+import { inspectVm, observeVm, findReplacedDisks, readVmExit } from './process/observe.ts';
+import { listVms } from './process/process-table.ts';
+import { savedVmMethods } from './storage/saved-vms.ts';
+import { deleteSnapshot, exportImage, restoreSnapshot, takeSnapshot } from './storage/snapshots.ts';
+import { findShareProcesses, findShareServer, launchShareServer, stopShareServers } from './shares/virtiofsd.ts';
 import {
   convertImage,
   createImage,
@@ -24,7 +24,7 @@ import {
   isBlankImage,
   isTruncatedImage,
   setBackingFile,
-} from './volumes.ts';
+} from './storage/volumes.ts';
 
 /**
  * Methods that change a lab first check that the lock is still held, either here (`runIfLockHeld`) or internally.

@@ -3,7 +3,7 @@
 import { createServer, type Socket } from 'node:net';
 import pLimit from 'p-limit';
 import { encodeMessage, readMessage } from '../control-socket.ts';
-import { openQmp } from '../qemu/qmp.ts';
+import { openQmp } from '../qemu/monitor/qmp.ts';
 import { PortRelay } from './port-relay.ts';
 import { parseRelayMessage, relayFlag } from './protocol.ts';
 

@@ -5,8 +5,8 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pLimit, { type LimitFunction } from 'p-limit';
 import type { PortForward } from '../../core/spec/spec.ts';
-import type { QmpClient } from '../qemu/qmp.ts';
-import { forwardRule, guestEndpoint, readForwards, readUnanswered } from '../qemu/replies.ts';
+import type { QmpClient } from '../qemu/monitor/qmp.ts';
+import { forwardRule, guestEndpoint, readForwards, readUnanswered } from '../qemu/monitor/replies.ts';
 
 const loopback = '127.0.0.1';
 /** The kernel lowers this to its own limit. */

@@ -10,8 +10,8 @@ import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import { poll, sendRequest } from '../control-socket.ts';
 import type { QemuHost } from '../qemu/files.ts';
-import { failedCommand, spawnDetached } from '../qemu/launch.ts';
-import { sendSignal, waitForProcessExit } from '../qemu/stop.ts';
+import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
+import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
 import { parseRelayMessage, relayFlag, type RelayMessage, relayScript } from './protocol.ts';
 
 const launchTimeoutMs = 30_000;

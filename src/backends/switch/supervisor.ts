@@ -11,9 +11,9 @@ import type { Processes } from '../../ports/host.ts';
 import type { LabSwitch, SwitchMember } from '../../ports/network.ts';
 import { poll, sendRequest } from '../control-socket.ts';
 import { ensureSocketDirectory } from '../qemu/files.ts';
-import { failedCommand, spawnDetached } from '../qemu/launch.ts';
-import { findSwitchSocket, flushTransmitQueue, isMulticastInUse } from '../qemu/private-network.ts';
-import { sendSignal, waitForProcessExit } from '../qemu/stop.ts';
+import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
+import { findSwitchSocket, flushTransmitQueue, isMulticastInUse } from '../qemu/network/private-network.ts';
+import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
 import { controlFlag, type Message, parseMessage, type PortConfig } from './protocol.ts';
 
 const launchTimeoutMs = 30_000;

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { openQmp } from '../../../src/backends/qemu/qmp.ts';
+import { openQmp } from '../../../src/backends/qemu/monitor/qmp.ts';
 import type { Lab } from '../open-lab.ts';
 
 /** Pauses or resumes every VM of the lab over QMP. */

@@ -1,6 +1,6 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { findTool } from '../../../src/backends/qemu/capabilities.ts';
+import { findTool } from '../../../src/backends/qemu/host/capabilities.ts';
 import type { Lab } from '../open-lab.ts';
 
 export interface QemuWrapper {

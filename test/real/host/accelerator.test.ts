@@ -6,8 +6,8 @@ import {
   machineProfiles,
   probeArgv,
   describeProbeFailure,
-} from '../../../src/backends/qemu/features.ts';
-import { findTool, runAcceleratorProbe } from '../../../src/backends/qemu/capabilities.ts';
+} from '../../../src/backends/qemu/host/features.ts';
+import { findTool, runAcceleratorProbe } from '../../../src/backends/qemu/host/capabilities.ts';
 import { createBackendFixture, must } from '../../contract/backends/hypervisor/fixture.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';

@@ -2,7 +2,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { findTool } from '../../../src/backends/qemu/capabilities.ts';
+import { findTool } from '../../../src/backends/qemu/host/capabilities.ts';
 import { checkout } from '../../lab/checkout.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { checkImageLock } from '../../../src/backends/qemu/observe.ts';
+import { checkImageLock } from '../../../src/backends/qemu/process/observe.ts';
 import { createBackendFixture, must, runningStep } from '../../contract/backends/hypervisor/fixture.ts';
 import { shareContract } from '../../contract/backends/hypervisor/port-suite.ts';
 import { resizeContract } from '../../contract/backends/hypervisor/resize-suite.ts';

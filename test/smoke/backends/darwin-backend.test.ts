@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { checkImageLock } from '../../../src/backends/qemu/observe.ts';
-import { exportImage, restoreSnapshot, takeSnapshot } from '../../../src/backends/qemu/snapshots.ts';
-import { inspectImage, setBackingFile } from '../../../src/backends/qemu/volumes.ts';
+import { checkImageLock } from '../../../src/backends/qemu/process/observe.ts';
+import { exportImage, restoreSnapshot, takeSnapshot } from '../../../src/backends/qemu/storage/snapshots.ts';
+import { inspectImage, setBackingFile } from '../../../src/backends/qemu/storage/volumes.ts';
 import { darwin } from '../../../src/host/system/darwin.ts';
 import { useDarwinTools } from '../../fakes/darwin-host.ts';
 import { backendContract } from '../../contract/backends/hypervisor/backend-suite.ts';

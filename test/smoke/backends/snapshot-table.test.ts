@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { compareWithSnapshot } from '../../../src/backends/qemu/snapshot-table.ts';
+import { compareWithSnapshot } from '../../../src/backends/qemu/storage/snapshot-table.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 
 test.each([

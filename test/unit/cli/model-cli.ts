@@ -10,7 +10,7 @@ import { present } from '../../../src/cli/output.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { fail, ok } from '../../../src/core/errors/result.ts';
 import type { LabState } from '../../../src/core/state/model.ts';
-import type { SshConfigPorts } from '../../../src/engine/commands/access.ts';
+import type { SshConfigPorts } from '../../../src/engine/commands/guests/access.ts';
 import type { ManifestFiles } from '../../../src/ports/host.ts';
 import { lab, type Lab } from '../engine/lab.ts';
 import { createCrashTrigger } from '../../crash/crash-trigger.ts';

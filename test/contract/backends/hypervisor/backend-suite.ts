@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type BackendFixture, launched, must, runningStep } from './fixture.ts';
 import { hypervisorContract } from './port-suite.ts';
-import { vmProcess } from '../../../../src/backends/qemu/args.ts';
+import { vmProcess } from '../../../../src/backends/qemu/process/args.ts';
 
 const gib = 2 ** 30;
 

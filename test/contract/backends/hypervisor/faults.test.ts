@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Hypervisor, VmTarget } from '../../../../src/ports/backend.ts';
-import { queryIdentity, openQmp } from '../../../../src/backends/qemu/qmp.ts';
+import { queryIdentity, openQmp } from '../../../../src/backends/qemu/monitor/qmp.ts';
 import { qemuHypervisor } from '../../../../src/backends/qemu/backend.ts';
 import { type FakeQemu, installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
 import { type BackendFixture, createBackendFixture, must, runningStep } from './fixture.ts';

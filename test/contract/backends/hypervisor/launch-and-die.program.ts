@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
-import type { ProcessSpec } from '../../../../src/backends/qemu/args.ts';
+import type { ProcessSpec } from '../../../../src/backends/qemu/process/args.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
-import { launchVm } from '../../../../src/backends/qemu/launch.ts';
+import { launchVm } from '../../../../src/backends/qemu/process/launch.ts';
 
 // Launches a VM from the given process spec, prints its identity and waits to be killed.
 const spec = JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8')) as ProcessSpec;

@@ -9,7 +9,7 @@ import { bundleScript } from '../../../fakes/bundle-script.ts';
 import { installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
 import { type BackendFixture, createBackendFixture, must } from './fixture.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
-import { vmProcess } from '../../../../src/backends/qemu/args.ts';
+import { vmProcess } from '../../../../src/backends/qemu/process/args.ts';
 
 const script = await bundleScript('test/contract/backends/hypervisor/launch-and-die.program.ts');
 const fake = installFakeQemu(temporaryDirectory('fake-qemu-'));

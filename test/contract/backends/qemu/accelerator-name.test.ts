@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { acceleratorOf } from '../../../../src/backends/qemu/process-table.ts';
+import { acceleratorOf } from '../../../../src/backends/qemu/process/process-table.ts';
 
 it.each([
   [['qemu', '-accel', 'kvm', '-cpu', 'host'], 'kvm'],

@@ -5,7 +5,7 @@ import {
   probeArgv,
   type ProbeExit,
   describeProbeFailure,
-} from '../../../../src/backends/qemu/features.ts';
+} from '../../../../src/backends/qemu/host/features.ts';
 
 const amd64 = {
   probe: acceleratorProbes.amd64,

@@ -3,7 +3,7 @@ import { readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { HostFeatures } from '../../../../src/ports/backend.ts';
-import { runAcceleratorProbe } from '../../../../src/backends/qemu/capabilities.ts';
+import { runAcceleratorProbe } from '../../../../src/backends/qemu/host/capabilities.ts';
 import { createBackendFixture, must } from '../hypervisor/fixture.ts';
 import { installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';

@@ -5,8 +5,8 @@ import {
   machineProfiles,
   parseFeatureReplies,
   probeArgv,
-} from '../../../../src/backends/qemu/features.ts';
-import { vmArgv, vmProcess } from '../../../../src/backends/qemu/args.ts';
+} from '../../../../src/backends/qemu/host/features.ts';
+import { vmArgv, vmProcess } from '../../../../src/backends/qemu/process/args.ts';
 import type { VmConfig } from '../../../../src/ports/backend.ts';
 import { sampleVm } from './sample-vm.ts';
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { isBlankImage } from '../../../../src/backends/qemu/volumes.ts';
+import { isBlankImage } from '../../../../src/backends/qemu/storage/volumes.ts';
 
 const present = spawnSync('qemu-img', ['--version']).status === 0;
 if (!present) process.stdout.write('skipped: blank images, for want of qemu-img\n');

@@ -6,7 +6,7 @@ import {
   readDiskStall,
   parseExitCause,
   parseLoadError,
-} from '../../../../src/backends/qemu/replies.ts';
+} from '../../../../src/backends/qemu/monitor/replies.ts';
 
 const request = (reason: number): string => `qemu_system_shutdown_request reason=${reason}\n`;
 

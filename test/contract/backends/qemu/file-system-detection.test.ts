@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { fileSystemBySignature, firstDataOffset, signatureBytes } from '../../../../src/backends/qemu/qcow2.ts';
+import { fileSystemBySignature, firstDataOffset, signatureBytes } from '../../../../src/backends/qemu/storage/qcow2.ts';
 
 test('detects a file system by its signature', () => {
   const start = new Uint8Array(signatureBytes);

@@ -1,8 +1,8 @@
 import { utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { closeHaltedLog, findHalt, showsEmergencyMode } from '../../../../src/backends/qemu/halt.ts';
-import { launchMarker } from '../../../../src/backends/qemu/replies.ts';
+import { closeHaltedLog, findHalt, showsEmergencyMode } from '../../../../src/backends/qemu/process/halt.ts';
+import { launchMarker } from '../../../../src/backends/qemu/monitor/replies.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 const launchedAt = 1_000;

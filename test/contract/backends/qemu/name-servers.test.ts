@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseResolverConfig } from '../../../../src/backends/qemu/name-servers.ts';
+import { parseResolverConfig } from '../../../../src/backends/qemu/network/name-servers.ts';
 
 test.each([
   ['', []],

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { detectFormat } from '../../../../src/backends/qemu/volumes.ts';
+import { detectFormat } from '../../../../src/backends/qemu/storage/volumes.ts';
 
 let folder = '';
 beforeAll(() => {

@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { findTool, probeAccelerator } from '../../../../src/backends/qemu/capabilities.ts';
-import { isSupportedVersion, parseFeatureReplies } from '../../../../src/backends/qemu/features.ts';
-import { findFirmwares } from '../../../../src/backends/qemu/firmware.ts';
+import { findTool, probeAccelerator } from '../../../../src/backends/qemu/host/capabilities.ts';
+import { isSupportedVersion, parseFeatureReplies } from '../../../../src/backends/qemu/host/features.ts';
+import { findFirmwares } from '../../../../src/backends/qemu/host/firmware.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 test.each([

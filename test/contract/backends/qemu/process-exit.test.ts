@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
-import { waitForProcessExit } from '../../../../src/backends/qemu/stop.ts';
+import { waitForProcessExit } from '../../../../src/backends/qemu/process/stop.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { until } from '../../../lab/until.ts';
 

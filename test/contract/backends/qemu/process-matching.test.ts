@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hasUuidArgument, isVmProcess } from '../../../../src/backends/qemu/process-table.ts';
+import { hasUuidArgument, isVmProcess } from '../../../../src/backends/qemu/process/process-table.ts';
 import { type QmpEvidence, stopPermission, type StopSituation } from '../../../../src/core/recovery/evidence.ts';
 import { sampleUuid } from './sample-vm.ts';
 

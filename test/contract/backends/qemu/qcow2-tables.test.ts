@@ -4,7 +4,7 @@ import {
   lastClusterOffset,
   qcow2HeaderBytes,
   l2TableOffsets,
-} from '../../../../src/backends/qemu/qcow2.ts';
+} from '../../../../src/backends/qemu/storage/qcow2.ts';
 
 const copied = 2n ** 63n;
 const packed = 2n ** 62n;

@@ -7,7 +7,7 @@ import {
   readMemoryBytes,
   readQmpMessage,
   readStatus,
-} from '../../../../src/backends/qemu/replies.ts';
+} from '../../../../src/backends/qemu/monitor/replies.ts';
 
 test.each<[string, string, QmpMessage]>([
   ['greeting', '{"QMP":{"version":{},"capabilities":["oob"]}}', { kind: 'greeting' }],

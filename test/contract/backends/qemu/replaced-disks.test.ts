@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { VmTarget } from '../../../../src/ports/backend.ts';
 import type { OpenFile, Processes } from '../../../../src/ports/host.ts';
-import { findReplacedDisks } from '../../../../src/backends/qemu/observe.ts';
+import { findReplacedDisks } from '../../../../src/backends/qemu/process/observe.ts';
 import { createFakeProcesses, fakeIdentity } from '../../../fakes/fake-processes.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { featureQueries, listsUserNetwork, parseFeatureReplies } from '../../../../src/backends/qemu/features.ts';
-import { parseImageInfo } from '../../../../src/backends/qemu/qcow2.ts';
+import { featureQueries, listsUserNetwork, parseFeatureReplies } from '../../../../src/backends/qemu/host/features.ts';
+import { parseImageInfo } from '../../../../src/backends/qemu/storage/qcow2.ts';
 
 const replies: Record<string, unknown> = {
   version: { qemu: { major: 10, minor: 0, micro: 3 }, package: 'x' },

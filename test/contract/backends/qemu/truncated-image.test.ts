@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { isTruncatedImage } from '../../../../src/backends/qemu/volumes.ts';
+import { isTruncatedImage } from '../../../../src/backends/qemu/storage/volumes.ts';
 
 const present = spawnSync('qemu-img', ['--version']).status === 0;
 if (!present) process.stdout.write('skipped: images that were cut off, for want of qemu-img\n');

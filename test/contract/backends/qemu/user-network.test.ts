@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { hostEndpoint, readForwards } from '../../../../src/backends/qemu/replies.ts';
+import { hostEndpoint, readForwards } from '../../../../src/backends/qemu/monitor/replies.ts';
 
 /** As QEMU 7.2 prints it. */
 const shown = `Hub -1 (management):\r

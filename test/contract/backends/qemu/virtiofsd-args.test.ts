@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { shareCommand } from '../../../../src/backends/qemu/virtiofsd-args.ts';
-import { readShareServer } from '../../../../src/backends/qemu/virtiofsd.ts';
+import { shareCommand } from '../../../../src/backends/qemu/shares/virtiofsd-args.ts';
+import { readShareServer } from '../../../../src/backends/qemu/shares/virtiofsd.ts';
 import type { ShareProcess } from '../../../../src/core/spec/shares.ts';
 
 const inC = readShareServer(

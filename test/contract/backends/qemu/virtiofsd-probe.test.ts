@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
-import { shareCommand } from '../../../../src/backends/qemu/virtiofsd-args.ts';
-import { findShareProcesses, findShareServer } from '../../../../src/backends/qemu/virtiofsd.ts';
+import { shareCommand } from '../../../../src/backends/qemu/shares/virtiofsd-args.ts';
+import { findShareProcesses, findShareServer } from '../../../../src/backends/qemu/shares/virtiofsd.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { must } from '../hypervisor/fixture.ts';

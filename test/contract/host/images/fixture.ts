@@ -9,7 +9,7 @@ import { createClock } from '../../../../src/host/system/clock-ids.ts';
 import { createImageStore } from '../../../../src/host/images/store.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
-import { inspectImage } from '../../../../src/backends/qemu/volumes.ts';
+import { inspectImage } from '../../../../src/backends/qemu/storage/volumes.ts';
 import { startMirror } from '../../../fakes/image-mirror.ts';
 import { buildCommand } from '../../../lab/build-command.ts';
 

@@ -22,7 +22,7 @@ import { encodeProcessIdentity } from '../../../../src/host/system/process-ident
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import type { ImageStore } from '../../../../src/ports/images.ts';
 import type { StoredImage } from '../../../../src/core/image/records.ts';
-import { inspectImage } from '../../../../src/backends/qemu/volumes.ts';
+import { inspectImage } from '../../../../src/backends/qemu/storage/volumes.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
 
 const present = spawnSync('qemu-img', ['--version']).status === 0;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { NodeName } from '../../../../src/core/base/primitives.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { captureCommand } from '../../../../src/engine/commands/exec.ts';
+import { captureCommand } from '../../../../src/engine/commands/guests/exec.ts';
 import { uuidOf } from '../../core/plan/model-lab.ts';
 import { twoNodes } from '../../engine/lab.ts';
 import { modelCli } from '../model-cli.ts';

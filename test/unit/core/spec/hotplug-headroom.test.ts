@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hotplugLimits } from '../../../../src/backends/qemu/args.ts';
+import { hotplugLimits } from '../../../../src/backends/qemu/process/args.ts';
 import type { HotplugRequest } from '../../../../src/ports/backend.ts';
 
 const mib = 1024 * 1024;

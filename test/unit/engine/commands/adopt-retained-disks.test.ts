@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import type { LabState } from '../../../../src/core/state/model.ts';
-import { adopt } from '../../../../src/engine/commands/adopt.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
-import { status } from '../../../../src/engine/commands/status.ts';
+import { adopt } from '../../../../src/engine/commands/state/adopt.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { status } from '../../../../src/engine/commands/state/status.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { withDocuments } from '../with-documents.ts';
 

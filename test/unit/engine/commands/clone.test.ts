@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { frozenFiles, frozenLabSchema } from '../../../../src/core/copy/model.ts';
 import { failure } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { startCopy } from '../../../../src/engine/commands/copy.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
-import { stop, suspend } from '../../../../src/engine/commands/lifecycle.ts';
-import { saveSnapshot } from '../../../../src/engine/commands/snapshot-save.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { startCopy } from '../../../../src/engine/commands/copies/copy.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { hostKeyEntries } from '../../../../src/engine/inspect/guests.ts';
 import { copyInto, freeze, otherLab, sendFrozen } from '../copy.ts';
 import { bringUp, type Lab, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/status.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { status } from '../../../../src/engine/commands/state/status.ts';
 import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 /** Ports of a host on which no VM can be stopped. */

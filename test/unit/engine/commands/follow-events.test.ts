@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { type RecordedEvent, recordEvent, type LabState } from '../../../../src/core/state/model.ts';
-import { followEvents } from '../../../../src/engine/commands/history.ts';
+import { followEvents } from '../../../../src/engine/commands/state/history.ts';
 import type { StateStore } from '../../../../src/ports/state.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
 import { lab } from '../lab.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { history, operationDetails } from '../../../../src/engine/commands/history.ts';
-import { stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { history, operationDetails } from '../../../../src/engine/commands/state/history.ts';
+import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { historyText, operationHistoryText } from '../../../../src/ui/history.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 import { onTerminal } from '../../ui/terminal.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { allResources } from '../../../../src/core/state/resources.ts';
-import { destroy, purge } from '../../../../src/engine/commands/destroy.ts';
-import { restart, start, stop } from '../../../../src/engine/commands/lifecycle.ts';
+import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, valueOf } from '../lab.ts';
 

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { fail, failure, ok, type Result } from '../../../../src/core/errors/result.ts';
-import { stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { type NodeOutput, provision, type ProvisionRequest } from '../../../../src/engine/commands/exec.ts';
+import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { type NodeOutput, provision, type ProvisionRequest } from '../../../../src/engine/commands/guests/exec.ts';
 import type { Guest, GuestProvisionRequest } from '../../../../src/ports/guest.ts';
 import { bringUp, type Lab, lab, reasonsOf, stateRequest, twoNodes, valueOf } from '../lab.ts';
 

@@ -3,8 +3,8 @@ import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
 import type { NodeRecord, LabState } from '../../../../src/core/state/model.ts';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { allResources } from '../../../../src/core/state/resources.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { stop } from '../../../../src/engine/commands/lifecycle.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { bringUp, type Lab, lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 

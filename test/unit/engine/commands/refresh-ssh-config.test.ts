@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { destroy, purge } from '../../../../src/engine/commands/destroy.ts';
-import { refreshSshConfig, type SshConfigPorts } from '../../../../src/engine/commands/access.ts';
+import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { refreshSshConfig, type SshConfigPorts } from '../../../../src/engine/commands/guests/access.ts';
 import { bringUp, type Lab, lab, oneNode, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 let testLab: Lab;

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import type { OperationReport } from '../../../../src/core/report/reports.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';

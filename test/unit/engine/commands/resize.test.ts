@@ -4,10 +4,10 @@ import type { OperationReport } from '../../../../src/core/report/reports.ts';
 import { ok, type Result } from '../../../../src/core/errors/result.ts';
 import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
 import type { NodeRecord } from '../../../../src/core/state/model.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
-import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/status.ts';
+import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { status } from '../../../../src/engine/commands/state/status.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { allResources } from '../../../../src/core/state/resources.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 test('up creates, starts and waits for two nodes, committing each step before its effect', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { converge, startPrefetch } from '../../../../src/engine/commands/apply.ts';
+import { converge, startPrefetch } from '../../../../src/engine/commands/nodes/apply.ts';
 import { bringUp, lab, twoNodes, upRequest, valueOf, type Lab } from '../lab.ts';
 
 interface Looks {

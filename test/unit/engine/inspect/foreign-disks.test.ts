@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import type { Instant } from '../../../../src/core/base/primitives.ts';
 import type { ImageInfo } from '../../../../src/core/image/facts.ts';
-import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disk.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
-import { exportDisk, listDisks } from '../../../../src/engine/commands/disk-read.ts';
-import { restart, start, stop } from '../../../../src/engine/commands/lifecycle.ts';
+import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { exportDisk, listDisks } from '../../../../src/engine/commands/disks/read.ts';
+import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { bringUp, lab, type Lab, oneNode, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const snapshot = 'paddock-reset-20251231T000000Z';

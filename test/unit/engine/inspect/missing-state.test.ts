@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { readBestEffortState } from '../../../../src/engine/inspect/state.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';

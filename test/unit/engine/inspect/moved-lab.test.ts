@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { Evidence } from '../../../../src/core/recovery/evidence.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
-import { findGuest, findGuests } from '../../../../src/engine/commands/access.ts';
-import { restart, start, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/status.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { findGuest, findGuests } from '../../../../src/engine/commands/guests/access.ts';
+import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { status } from '../../../../src/engine/commands/state/status.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const detail = 'a VM with its UUID runs from another lab directory, /home/u/original (pid 7)';

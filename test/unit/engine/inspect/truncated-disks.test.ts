@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
-import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disk.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
-import { exportDisk } from '../../../../src/engine/commands/disk-read.ts';
-import { restart, start, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/status.ts';
+import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { exportDisk } from '../../../../src/engine/commands/disks/read.ts';
+import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { status } from '../../../../src/engine/commands/state/status.ts';
 import { warningText } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 

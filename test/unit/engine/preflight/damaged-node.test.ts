@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok, type Result } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { status } from '../../../../src/engine/commands/status.ts';
-import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
+import { status } from '../../../../src/engine/commands/state/status.ts';
+import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 

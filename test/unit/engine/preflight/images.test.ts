@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
-import { converge, computePlan } from '../../../../src/engine/commands/apply.ts';
+import { converge, computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
 import { checkPlanImages } from '../../../../src/engine/preflight/images.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
 import { bringUp, lab, oneNode, reasonsOf, twoNodes, upRequest, valueOf } from '../lab.ts';

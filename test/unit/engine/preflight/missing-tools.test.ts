@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 function withoutSsh(fixture: Lab): Lab['ports'] {

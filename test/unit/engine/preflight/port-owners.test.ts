@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { bringUp, lab, upRequest } from '../lab.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 

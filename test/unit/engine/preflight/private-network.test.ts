@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { multicastGroup } from '../../../../src/core/spec/devices.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { restart, start, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { changeFaults } from '../../../../src/engine/commands/network.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { changeFaults } from '../../../../src/engine/commands/network/faults.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 async function multicastLab() {

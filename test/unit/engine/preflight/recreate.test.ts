@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
-import { restart, start, stop } from '../../../../src/engine/commands/lifecycle.ts';
+import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { bringUp, type Lab, lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { withProvisioning } from '../../../../src/core/state/provisioning.ts';
-import { computePlan } from '../../../../src/engine/commands/apply.ts';
-import { stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { restoreSnapshot } from '../../../../src/engine/commands/snapshot-restore.ts';
-import { saveSnapshot } from '../../../../src/engine/commands/snapshot-save.ts';
+import { computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
+import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
+import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { retryCommand } from '../../../../src/ui/outcomes.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';

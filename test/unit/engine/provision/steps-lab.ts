@@ -1,6 +1,6 @@
 import { prepareProvisioning } from '../../../../src/core/provision/prepare.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { provisionSteps } from '../../../../src/engine/commands/provision.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { provisionSteps } from '../../../../src/engine/commands/guests/provision.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';
 import { resolved, upRequest } from '../lab.ts';
 

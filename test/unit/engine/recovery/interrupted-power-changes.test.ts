@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import type { Hypervisor } from '../../../../src/ports/backend.ts';
-import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { Evidence } from '../../../../src/core/recovery/evidence.ts';
 import type { Uuid } from '../../../../src/core/base/primitives.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
-import { recover } from '../../../../src/engine/commands/recover.ts';
-import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { recover } from '../../../../src/engine/commands/state/recover.ts';
+import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { modelPorts, type ModelPorts } from '../../../fakes/model-ports.ts';
 import { createCrashTrigger } from '../../../crash/crash-trigger.ts';
 import { withCrashPoints } from '../../../crash/crash-ports.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
-import { operationDetails } from '../../../../src/engine/commands/history.ts';
+import { operationDetails } from '../../../../src/engine/commands/state/history.ts';
 import { operationHistoryText } from '../../../../src/ui/history.ts';
 import { plainNodes, valueOf } from '../lab.ts';
 import { modelCli, type ModelCli } from '../../cli/model-cli.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { fail, failure, type Failure, ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { restart, start, stop } from '../../../../src/engine/commands/lifecycle.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { orDiskFull } from '../../../../src/engine/steps/disk-full.ts';
 import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
 import { bringUp, lab, oneNode, stateRequest, upRequest } from '../lab.ts';

@@ -4,7 +4,7 @@ import type { Instant } from '../../../../src/core/base/primitives.ts';
 import type { FenceOwner, LabState } from '../../../../src/core/state/model.ts';
 import { acquireFence } from '../../../../src/core/state/operations.ts';
 import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { shouldRetryUnderLock } from '../../../../src/engine/runtime/mutation.ts';
 import { createFakeProcesses, fakeIdentity } from '../../../fakes/fake-processes.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';

@@ -1,11 +1,11 @@
 import { expect, test, vi } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { adopt } from '../../../../src/engine/commands/adopt.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { destroy, purge } from '../../../../src/engine/commands/destroy.ts';
-import { deleteDiskSnapshot, deleteRetainedDisk, restoreDisk } from '../../../../src/engine/commands/disk.ts';
-import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { recover } from '../../../../src/engine/commands/recover.ts';
+import { adopt } from '../../../../src/engine/commands/state/adopt.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { deleteDiskSnapshot, deleteRetainedDisk, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
+import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { recover } from '../../../../src/engine/commands/state/recover.ts';
 import { withLock } from '../../../../src/engine/runtime/lock.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { isReseedDue } from '../../../../src/core/guest/wake.ts';
-import { findGuest, findGuests } from '../../../../src/engine/commands/access.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
-import { resume, start, stop, suspend } from '../../../../src/engine/commands/lifecycle.ts';
-import { restoreSnapshot } from '../../../../src/engine/commands/snapshot-restore.ts';
-import { saveSnapshot } from '../../../../src/engine/commands/snapshot-save.ts';
+import { findGuest, findGuests } from '../../../../src/engine/commands/guests/access.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { resume, start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
+import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { bringUp, type Lab, lab, plainNodes, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const snapshot = (changes = {}) => ({ ...stateRequest(), name: 'base', diskOnly: false, ...changes });

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { withoutHost } from '../../../../src/core/archive/portable.ts';
-import { restart, start } from '../../../../src/engine/commands/lifecycle.ts';
-import { restoreSnapshot } from '../../../../src/engine/commands/snapshot-restore.ts';
-import { saveSnapshot } from '../../../../src/engine/commands/snapshot-save.ts';
+import { restart, start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
+import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';
 import { cachedUp, labWithTemplate } from '../cached-lab.ts';
 import { copyInto, otherLab, sendFrozen } from '../copy.ts';

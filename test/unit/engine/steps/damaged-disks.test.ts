@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { ImageInfo } from '../../../../src/core/image/facts.ts';
 import { reformatBlocker, maxSnapshots } from '../../../../src/core/spec/disks.ts';
-import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disk.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
-import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
+import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
 

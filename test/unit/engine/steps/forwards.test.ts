@@ -2,9 +2,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { activeForwards } from '../../../../src/core/state/queries.ts';
 import type { EnginePorts } from '../../../../src/engine/runtime/ports.ts';
-import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/status.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { status } from '../../../../src/engine/commands/state/status.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { bringUp, type Lab, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 let testLab: Lab;

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { Instant, Uuid } from '../../../../src/core/base/primitives.ts';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { start, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/status.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { status } from '../../../../src/engine/commands/state/status.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, reasonsOf, stateRequest, twoNodes, upRequest, valueOf, type Lab } from '../lab.ts';
 

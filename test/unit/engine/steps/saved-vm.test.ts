@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
-import { resume, suspend } from '../../../../src/engine/commands/lifecycle.ts';
-import { restoreSnapshot } from '../../../../src/engine/commands/snapshot-restore.ts';
-import { saveSnapshot } from '../../../../src/engine/commands/snapshot-save.ts';
+import { resume, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
+import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { bringUp, lab, oneNode, stateRequest, valueOf } from '../lab.ts';
 
 describe.each([

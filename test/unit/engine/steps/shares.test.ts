@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import type { ShareTransport } from '../../../../src/core/spec/devices.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
-import { restart, stop } from '../../../../src/engine/commands/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/status.ts';
-import { destroy } from '../../../../src/engine/commands/destroy.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { restart, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { status } from '../../../../src/engine/commands/state/status.ts';
+import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { withUserData } from '../../../../src/core/manifest/model.ts';
-import { converge } from '../../../../src/engine/commands/apply.ts';
+import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import type { PlannedRequest } from '../../../../src/engine/runtime/ports.ts';
 import { type Lab, lab, oneNode, reasonsOf, resolved, upRequest, valueOf } from '../lab.ts';
 

@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { qemuConsole } from '../../../../../src/backends/qemu/console.ts';
+import { qemuConsole } from '../../../../../src/backends/qemu/process/console.ts';
 import { type BackendFixture, must, runningStep } from '../../hypervisor/fixture.ts';
 
 interface Terminal {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { queryIdentity, openQmp, type QmpClient } from '../../../../../src/backends/qemu/qmp.ts';
+import { queryIdentity, openQmp, type QmpClient } from '../../../../../src/backends/qemu/monitor/qmp.ts';
 
 /** A paused QEMU that listens on both monitors. */
 export interface QmpSubject {

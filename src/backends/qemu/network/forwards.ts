@@ -1,0 +1,132 @@
+// The port forwards of a running VM. TCP forwards go through the VM's relay, and QEMU listens for UDP and SSH itself.
+// A VM that Paddock 0.2 or earlier launched has no monitor for a relay, so QEMU serves all of its forwards.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import type { PortForward } from '../../../core/spec/spec.ts';
+import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
+import type { VmTarget } from '../../../ports/backend.ts';
+import { configureRelay, relayedForwards } from '../../relay/supervisor.ts';
+import type { QemuHost } from '../files.ts';
+import { type Monitor, withMonitor } from '../monitor/monitor.ts';
+import {
+  forwardRule,
+  guestEndpoint,
+  hasChardev,
+  hostEndpoint,
+  isTcp,
+  readForwards,
+  relayChardev,
+} from '../monitor/replies.ts';
+
+const qmpTimeoutMs = 5_000;
+const maxRetries = 20;
+const retryMs = 250;
+
+interface WantedForwards {
+  readonly sshPort: number;
+  readonly ports: readonly PortForward[];
+}
+
+/** Removes and adds forwards until the VM has exactly `ports` and its SSH forward. Idempotent. */
+export function forwardPorts(
+  target: VmTarget,
+  { sshPort, ports }: WantedForwards,
+  lock: LockCheck,
+  host: QemuHost,
+): Promise<Result<void>> {
+  return withMonitor(target, qmpTimeoutMs, async (monitor) => {
+    const listed = await queryQemuForwards(monitor, sshPort);
+    if (!listed.ok) return listed;
+    const { direct, internal, usesRelay } = listed.value;
+    const relayed = usesRelay ? ports.filter(isTcp) : [];
+    const wanted = usesRelay ? ports.filter((forward) => !isTcp(forward)) : ports;
+    const guestPorts = new Set(relayed.map(guestEndpoint));
+    const unused = internal.filter((forward) => !guestPorts.has(guestEndpoint(forward)));
+    for (const obsolete of [...without(direct, wanted), ...unused]) {
+      const removed = await runHmpCommand(monitor, `hostfwd_remove management ${hostEndpoint(obsolete)}`);
+      if (!removed.ok) return removed;
+    }
+    const served = usesRelay ? await relayPorts(target, relayed, lock, host) : ok(undefined);
+    if (!served.ok) return served;
+    for (const missing of without(wanted, direct)) {
+      const added = await retryWhileBusy(target, () => addQemuForward(monitor, missing));
+      if (!added.ok) return added;
+    }
+    return ok(undefined);
+  });
+}
+
+/** Makes the VM's relay serve exactly these TCP forwards. */
+export function relayPorts(
+  target: VmTarget,
+  forwards: readonly PortForward[],
+  lock: LockCheck,
+  host: QemuHost,
+): Promise<Result<void>> {
+  return retryWhileBusy(target, async () => {
+    const served = await runIfLockHeld(lock, () => configureRelay(target, forwards, lock, host));
+    return served.ok ? ok(without(forwards, served.value)) : served;
+  });
+}
+
+/** Lists the forwards that accept connections, except the one for SSH. Uses the monitor for queries. */
+export async function listForwards(target: VmTarget, sshPort: number): Promise<Result<readonly PortForward[]>> {
+  const query = (monitor: Monitor) => queryQemuForwards(monitor, sshPort);
+  const listed = await withMonitor(target, qmpTimeoutMs, query, target.sockets.probe);
+  if (!listed.ok) return listed;
+  const { direct, usesRelay } = listed.value;
+  return ok([...direct, ...(usesRelay ? await relayedForwards(target) : [])]);
+}
+
+interface QemuForwards {
+  readonly usesRelay: boolean;
+  /** The user's forwards that QEMU serves itself. */
+  readonly direct: readonly PortForward[];
+  /** The loopback ports to which the relay connects. */
+  readonly internal: readonly PortForward[];
+}
+
+async function queryQemuForwards(monitor: Monitor, sshPort: number): Promise<Result<QemuForwards>> {
+  const chardevs = await monitor.run('query-chardev');
+  if (!chardevs.ok) return chardevs;
+  const info = await runHmpCommand(monitor, 'info usernet');
+  if (!info.ok) return info;
+  const usesRelay = hasChardev(chardevs.value, relayChardev);
+  const all = readForwards(info.value).filter((forward) => !isTcp(forward) || forward.hostPort !== sshPort);
+  const internal = usesRelay ? all.filter(isTcp) : [];
+  return ok({ usesRelay, internal, direct: without(all, internal) });
+}
+
+/** Returns the forward if its port is busy. */
+async function addQemuForward(monitor: Monitor, forward: PortForward): Promise<Result<readonly PortForward[]>> {
+  const output = await runHmpCommand(monitor, `hostfwd_add management ${forwardRule(forward)}`);
+  // hostfwd_add prints nothing on success.
+  return output.ok ? ok(output.value.trim() === '' ? [] : [forward]) : output;
+}
+
+/** `open` returns the busy forwards. Retries briefly, because another node of the lab may be about to release a port. */
+async function retryWhileBusy(
+  { name: node }: VmTarget,
+  open: () => Promise<Result<readonly PortForward[]>>,
+): Promise<Result<void>> {
+  for (let retries = 0; ; retries += 1) {
+    const opened = await open();
+    if (!opened.ok) return opened;
+    const [busy] = opened.value;
+    if (busy === undefined) return ok(undefined);
+    if (retries === maxRetries)
+      return fail(failure('port_taken', { node, address: busy.hostAddress, port: busy.hostPort, holder: null }));
+    await sleep(retryMs);
+  }
+}
+
+function without(forwards: readonly PortForward[], excluded: readonly PortForward[]): readonly PortForward[] {
+  const rules = new Set(excluded.map(forwardRule));
+  return forwards.filter((forward) => !rules.has(forwardRule(forward)));
+}
+
+/** Port forwards have no QMP commands, so they go through the human monitor. */
+async function runHmpCommand(monitor: Monitor, line: string): Promise<Result<string>> {
+  const reply = await monitor.run('human-monitor-command', { 'command-line': line });
+  return reply.ok ? ok(typeof reply.value === 'string' ? reply.value : '') : reply;
+}

@@ -1,0 +1,70 @@
+// The host's DNS settings as guests see them. QEMU's user network sends every query to the first IPv4 name server in
+// resolv.conf, and announces a search list only if it is given one.
+import { readFileSync } from 'node:fs';
+import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { errorCode } from '../files.ts';
+
+const queryTimeoutMs = 2_000;
+/** The host's resolver ignores the servers after these. */
+const maxServers = 3;
+/** QEMU drops the whole search list if its DHCP reply has no room for it. */
+const maxSearchLength = 200;
+const domainPattern = /^[\w-]{1,63}(?:\.[\w-]{1,63})*$/u;
+/** A server that reports a missing name or record is working. */
+const negativeAnswers = ['ENOTFOUND', 'ENODATA'];
+
+export interface ResolverConfig {
+  readonly servers: readonly string[];
+  readonly searchDomains: readonly string[];
+}
+
+/** A missing or unreadable file counts as empty. */
+export function readResolverConfig(): ResolverConfig {
+  try {
+    return parseResolverConfig(readFileSync('/etc/resolv.conf', 'utf8'));
+  } catch {
+    return { servers: [], searchDomains: [] };
+  }
+}
+
+/** The last `search` or `domain` line wins. Domains that DHCP cannot carry are omitted. */
+export function parseResolverConfig(text: string): ResolverConfig {
+  const lines = text.split('\n').map((line) =>
+    line
+      .replace(/[#;].*/su, '')
+      .trim()
+      .split(/\s+/u),
+  );
+  const servers = lines.flatMap(([keyword, address]) => (keyword === 'nameserver' ? (address ?? []) : []));
+  const names = lines.findLast(([keyword]) => keyword === 'search' || keyword === 'domain')?.slice(1) ?? [];
+  const searchDomains: string[] = [];
+  for (const name of names.map((each) => each.replace(/\.$/u, ''))) {
+    const fits = [...searchDomains, name].join('  ').length <= maxSearchLength;
+    if (fits && domainPattern.test(name)) searchDomains.push(name);
+  }
+  return { servers, searchDomains };
+}
+
+/** Implements `Hypervisor.checkNameServer`. Sends no query unless the host has a server that guests do not use. */
+export async function checkNameServer({ servers }: ResolverConfig): Promise<Result<string | null>> {
+  const server = servers.find((address) => /^\d+(?:\.\d+){3}$/u.test(address)) ?? null;
+  const others = servers.slice(0, maxServers).filter((address) => address !== server);
+  if (others.length === 0 || (server !== null && (await answers(server)))) return ok(server);
+  const replies = await Promise.all(others.map(answers));
+  const working = others.find((_address, index) => replies[index]);
+  // If no server answers, the host is offline and guests lose nothing.
+  return working === undefined ? ok(server) : fail(failure('name_server_unusable', { server, working }));
+}
+
+async function answers(server: string): Promise<boolean> {
+  // Loaded on demand, because every launch imports this module and only `doctor` sends queries.
+  const { Resolver } = process.getBuiltinModule('node:dns/promises');
+  const resolver = new Resolver({ timeout: queryTimeoutMs, tries: 1 });
+  try {
+    resolver.setServers([server]);
+    await resolver.resolveNs('.');
+    return true;
+  } catch (error) {
+    return negativeAnswers.includes(errorCode(error));
+  }
+}

@@ -1,0 +1,267 @@
+// Builds the QEMU command line of a VM. Pure: the same configuration always gives the same arguments.
+import type { Uuid } from '../../../core/base/primitives.ts';
+import { rootSerial, seedSerial } from '../../../core/spec/devices.ts';
+import { relaySockets, type VmSockets } from '../../../core/spec/vm.ts';
+import type { HotplugLimits, HotplugRequest, PrivateTransport, VmConfig, VmShare } from '../../../ports/backend.ts';
+import { acceleratorOption, hasTcgThreadRace, type MachineProfile, machineProfiles } from '../host/features.ts';
+import { forwardRule, isTcp, relayChardev, shutdownEvent } from '../monitor/replies.ts';
+
+/** The command that runs a VM, and the identity and files that the launcher needs. */
+export interface ProcessSpec {
+  readonly executable: string;
+  readonly argv: readonly string[];
+  readonly uuid: Uuid;
+  readonly name: string;
+  readonly sockets: VmSockets;
+  /** Receives QEMU's stdout and stderr. */
+  readonly logFile: string;
+  /** Receives the guest's console output. */
+  readonly serialLog: string;
+}
+
+const mib = 1024 * 1024;
+/** The headroom must be a multiple of virtio-mem's block size, which reaches this on hosts with 64 KiB pages. */
+const headroomStepBytes = 512 * mib;
+/** A VM can grow to this many CPUs even on a smaller host, because CPUs can be overcommitted. */
+const minCpuLimit = 4;
+/** Guests below this do not boot with a virtio-mem device (seen with Debian kernels). */
+const minHotplugGuestBytes = 512 * mib;
+
+export function vmProcess(config: VmConfig, searchDomains: readonly string[] = []): ProcessSpec {
+  return {
+    executable: config.features.emulator,
+    argv: vmArgv(config, machineProfiles[config.machine.arch], searchDomains),
+    uuid: config.uuid,
+    name: config.name,
+    sockets: config.sockets,
+    logFile: config.logFile,
+    serialLog: config.serialLog,
+  };
+}
+
+/** The VM starts paused (`-S`), so that it can be identified before it executes any guest code. */
+export function vmArgv(
+  config: VmConfig,
+  profile: MachineProfile,
+  searchDomains: readonly string[] = [],
+): readonly string[] {
+  return [
+    ...['-name', config.name],
+    // The process table is searched for exactly these two arguments.
+    ...['-uuid', config.uuid],
+    ...['-S', '-nodefaults', '-no-user-config', '-display', 'none'],
+    ...(config.awaitsMemory === true ? ['-incoming', 'defer'] : []),
+    // Only QEMU knows why it exits, so make it log the cause.
+    ...['-trace', shutdownEvent],
+    ...machineArgv(config, profile),
+    ...socketArgv(config),
+    // PCI slots follow this order. Devices whose number can grow come last, so adding one moves no other.
+    ...networkArgv(config, searchDomains),
+    ...jsonOption('-object', { 'qom-type': 'rng-builtin', id: 'entropy' }),
+    ...rngAndBalloonArgv(config),
+    ...memoryDeviceArgv(config),
+    ...config.shares.flatMap((share, index) => shareArgv(share, `share${index}`)),
+    ...diskArgv('root', config.rootDisk, { serial: rootSerial, bootindex: 1 }),
+    ...seedArgv(config.seed),
+    ...config.dataDisks.flatMap(({ file, serial }, index) => diskArgv(`data${index}`, file, { serial })),
+  ];
+}
+
+/** How far a VM can grow without a restart: up to the host's capacity, and at least to the requested size. */
+export function hotplugLimits(request: HotplugRequest): HotplugLimits {
+  const profile: MachineProfile = machineProfiles[request.arch];
+  const cpuLimit = Math.min(profile.maxCpus, Math.max(request.hostCpus, minCpuLimit));
+  const maxCpus = profile.cpuHotplug ? Math.max(request.cpus, cpuLimit) : request.cpus;
+  const canGrow = profile.memoryHotplug && request.features.virtioMem && request.memoryBytes >= minHotplugGuestBytes;
+  const headroomBytes = canGrow ? Math.max(0, request.hostMemoryBytes - request.memoryBytes) : 0;
+  return { maxCpus, hotplugMemoryBytes: headroomBytes - (headroomBytes % headroomStepBytes) };
+}
+
+function machineArgv(config: VmConfig, profile: MachineProfile): readonly string[] {
+  const { accelerator, type } = config.machine;
+  const pflash = config.firmware === null ? '' : ',pflash0=firmware-code,pflash1=firmware-vars';
+  const sharedMemory = needsSharedMemory(config) ? ',memory-backend=ram' : '';
+  const maxCpus = String(config.maxCpus);
+  return [
+    ...firmwareArgv(config.firmware),
+    ...['-machine', `${type},${profile.machineOptions[accelerator]}${pflash}${sharedMemory}`],
+    ...['-accel', acceleratorValue(config, profile)],
+    ...['-cpu', profile.cpuModels[accelerator]],
+    // With one socket and one thread per core, hot-plugged CPUs differ only in core-id.
+    ...['-smp', `cpus=${config.cpus},maxcpus=${maxCpus},sockets=1,cores=${maxCpus},threads=1`],
+    ...memoryArgv(config),
+  ];
+}
+
+function acceleratorValue(config: VmConfig, profile: MachineProfile): string {
+  if (needsSingleThread(config)) return 'tcg,thread=single';
+  const { accelerator } = config.machine;
+  return config.usesDefaultIrqchip === true
+    ? accelerator
+    : acceleratorOption(accelerator, profile, config.features.version);
+}
+
+function needsSingleThread({ machine, features, maxCpus }: VmConfig): boolean {
+  return machine.accelerator === 'tcg' && machine.arch === 'amd64' && maxCpus > 1 && hasTcgThreadRace(features.version);
+}
+
+function firmwareArgv(firmware: VmConfig['firmware']): readonly string[] {
+  if (firmware === null) return [];
+  const code = {
+    driver: firmware.codeFormat,
+    'node-name': 'firmware-code',
+    'read-only': true,
+    file: { driver: 'file', filename: firmware.code, 'read-only': true },
+  };
+  const vars = {
+    driver: firmware.varsFormat,
+    'node-name': 'firmware-vars',
+    file: { driver: 'file', filename: firmware.vars, locking: 'on' },
+  };
+  return [...jsonOption('-blockdev', code), ...jsonOption('-blockdev', vars)];
+}
+
+function memoryArgv(config: VmConfig): readonly string[] {
+  const { memoryBytes, hotplugMemoryBytes } = config;
+  const size = `size=${memoryBytes / mib}M`;
+  const ram = needsSharedMemory(config) ? jsonOption('-object', memoryBackend(config, 'ram', memoryBytes)) : [];
+  if (hotplugMemoryBytes === 0) return [...ram, '-m', size];
+  const maxmem = `maxmem=${(memoryBytes + hotplugMemoryBytes) / mib}M`;
+  // The headroom can be nearly all of the host's memory, so it must not be reserved up front.
+  const headroom = { ...memoryBackend(config, 'growth', hotplugMemoryBytes), reserve: false };
+  return [...ram, '-m', `${size},${maxmem}`, ...jsonOption('-object', headroom)];
+}
+
+function memoryBackend(config: VmConfig, id: string, size: number): object {
+  return needsSharedMemory(config)
+    ? { 'qom-type': 'memory-backend-memfd', id, size, share: true }
+    : { 'qom-type': 'memory-backend-ram', id, size };
+}
+
+/** virtiofsd is a separate process that maps all of the guest's memory. */
+function needsSharedMemory({ shares }: VmConfig): boolean {
+  return shares.some(({ transport }) => transport === 'virtiofs');
+}
+
+/**
+ * The balloon only reports free pages, and is never inflated. It shares the slot after the NICs with the RNG, so that
+ * the addresses and the maximum number of the other devices do not depend on it.
+ */
+function rngAndBalloonArgv({ features }: VmConfig): readonly string[] {
+  const rng = { driver: 'virtio-rng-pci', rng: 'entropy' };
+  if (!features.freePageReporting) return jsonOption('-device', rng);
+  return [
+    ...jsonOption('-device', { ...rng, addr: '3.0', multifunction: true }),
+    ...jsonOption('-device', { driver: 'virtio-balloon-pci', id: 'balloon', addr: '3.1', 'free-page-reporting': true }),
+  ];
+}
+
+function memoryDeviceArgv(config: VmConfig): readonly string[] {
+  if (config.hotplugMemoryBytes === 0) return [];
+  return jsonOption('-device', { driver: 'virtio-mem-pci', id: 'memory', memdev: 'growth', 'requested-size': 0 });
+}
+
+/** The serial console and the QMP monitors. A monitor serves one client, so queries and the relay get their own. */
+function socketArgv(config: VmConfig): readonly string[] {
+  // The console is logged even with no client attached. Appending preserves the output of earlier boots.
+  const log = `,logfile=${escapeOption(config.serialLog)},logappend=on`;
+  return [
+    // QEMU replaces existing sockets before it locks its disks. The pid file lock stops a duplicate earlier.
+    ...['-pidfile', config.sockets.lock],
+    ...monitorArgv(config, 'monitor', config.sockets.monitor),
+    ...monitorArgv(config, 'probe', config.sockets.probe),
+    ...monitorArgv(config, relayChardev, relaySockets(config.sockets).monitor),
+    ...['-chardev', serverChardev('console', config.sockets.console) + log],
+    ...['-serial', 'chardev:console'],
+  ];
+}
+
+/** QEMU 11.1 deprecates `-mon` in favor of monitor objects. */
+function monitorArgv({ features }: VmConfig, id: string, path: string): readonly string[] {
+  const monitor = features.monitorObjects
+    ? ['-object', `monitor-qmp,id=qmp-${id},chardev=${id}`]
+    : ['-mon', `chardev=${id},mode=control`];
+  return ['-chardev', serverChardev(id, path), ...monitor];
+}
+
+function serverChardev(id: string, path: string): string {
+  return `socket,id=${id},path=${escapeOption(path)},server=on,wait=off`;
+}
+
+/** Both NICs: management through QEMU's user network, private through the lab's transport. */
+function networkArgv(config: VmConfig, searchDomains: readonly string[]): readonly string[] {
+  const { management, privateNetwork } = config;
+  const ssh = { hostAddress: '127.0.0.1', hostPort: management.sshPort, guestPort: 22 };
+  // The relay serves the user's TCP forwards.
+  const udp = management.forwards.filter((forward) => !isTcp(forward));
+  const hostfwd = [ssh, ...udp].map((forward) => ({ str: forwardRule(forward) }));
+  const search = searchDomains.length === 0 ? {} : { dnssearch: searchDomains.map((str) => ({ str })) };
+  return [
+    ...jsonOption('-netdev', { type: 'user', id: 'management', hostfwd, ...search }),
+    ...nicArgv('management', management.mac),
+    ...jsonOption('-netdev', privateNetdev(privateNetwork)),
+    ...nicArgv('private', privateNetwork.mac),
+  ];
+}
+
+/** Running VMs are recognized by the JSON text of these values, so the order of the keys must not change. */
+export function privateNetdev(network: PrivateTransport): object {
+  switch (network.transport) {
+    case 'switch':
+      // QEMU listens, so that a new switch can connect to a running VM.
+      return { type: 'stream', id: 'private', server: true, addr: { type: 'unix', path: network.socket } };
+    case 'bridge':
+      return { type: 'tap', id: 'private', ifname: network.tap, script: 'no', downscript: 'no' };
+    case 'multicast':
+      return {
+        type: 'socket',
+        id: 'private',
+        mcast: `${network.multicast}:${network.port}`,
+        localaddr: '127.0.0.1',
+      };
+  }
+}
+
+function nicArgv(netdev: string, mac: string): readonly string[] {
+  // Guests never boot from the network, and the option ROM's package may not be installed.
+  return jsonOption('-device', { driver: 'virtio-net-pci', id: `nic-${netdev}`, netdev, mac, romfile: '' });
+}
+
+/** A virtiofs server must already be listening, or QEMU fails to start. */
+function shareArgv(share: VmShare, id: string): readonly string[] {
+  if (share.transport === 'virtiofs') {
+    const device = { driver: 'vhost-user-fs-pci', id: `device-${id}`, chardev: id, tag: share.tag };
+    return ['-chardev', `socket,id=${id},path=${escapeOption(share.socket)}`, ...jsonOption('-device', device)];
+  }
+  // security_model=none creates real symlinks, and files owned by the user who runs QEMU.
+  // multidevs=remap avoids inode number collisions with file systems mounted below the source.
+  const options = `security_model=none,multidevs=remap,readonly=${share.readonly ? 'on' : 'off'}`;
+  const device = { driver: 'virtio-9p-pci', id: `device-${id}`, fsdev: id, mount_tag: share.tag };
+  return ['-fsdev', `local,id=${id},path=${escapeOption(share.source)},${options}`, ...jsonOption('-device', device)];
+}
+
+function diskArgv(id: string, filename: string, device: { serial: string; bootindex?: number }): readonly string[] {
+  // locking=on keeps a second VM off the disk even if the state is wrong. `auto` may proceed without a lock.
+  const file = { driver: 'file', filename, locking: 'on', discard: 'unmap' };
+  return [
+    ...jsonOption('-blockdev', { driver: 'qcow2', 'node-name': id, discard: 'unmap', file }),
+    ...jsonOption('-device', { driver: 'virtio-blk-pci', id: `disk-${id}`, drive: id, ...device }),
+  ];
+}
+
+function seedArgv(filename: string): readonly string[] {
+  const file = { driver: 'file', filename, 'read-only': true };
+  return [
+    ...jsonOption('-blockdev', { driver: 'raw', 'node-name': 'seed', 'read-only': true, file }),
+    ...jsonOption('-device', { driver: 'virtio-blk-pci', id: 'disk-seed', drive: 'seed', serial: seedSerial }),
+  ];
+}
+
+function jsonOption(flag: string, value: object): readonly string[] {
+  return [flag, JSON.stringify(value)];
+}
+
+/** Escapes a value for QEMU's `key=value,...` syntax, in which a literal comma is doubled. */
+function escapeOption(value: string): string {
+  return value.replaceAll(',', ',,');
+}

@@ -1,0 +1,118 @@
+// Connects the user's terminal to the serial console socket of a VM.
+import type { Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { type Console, type DetachReason, consoleEscape, type VmTarget } from '../../../ports/backend.ts';
+import { connectSocket, runQmpCommand, withVm } from '../monitor/qmp.ts';
+import { hasClient } from '../monitor/replies.ts';
+
+const timeoutMs = 3_000;
+/** How long to keep showing output after the input ends, so that a piped command's response is not lost. */
+const drainMs = 300;
+
+export interface ConsoleStreams {
+  readonly input: NodeJS.ReadableStream & { readonly setRawMode?: (isRaw: boolean) => unknown };
+  readonly output: NodeJS.WritableStream;
+}
+
+export function qemuConsole(streams: ConsoleStreams): Console {
+  return {
+    attach: async (target, signal) => {
+      const available = await checkNoClient(target);
+      if (!available.ok) return available;
+      const socket = await connectSocket(target.sockets.console, timeoutMs);
+      if (socket.ok) return ok(await relay(streams, socket.value, signal));
+      return fail(failure('vm_unreachable', { node: target.name, detail: socket.error.detail }));
+    },
+  };
+}
+
+/** QEMU silently queues a second client, so ask the monitor whether the console is in use. */
+function checkNoClient(target: VmTarget): Promise<Result<void>> {
+  return withVm(target, target.sockets.probe, {
+    timeoutMs,
+    then: async (client): Promise<Result<void>> => {
+      const chardevs = await runQmpCommand(client, 'query-chardev', { node: target.name, timeoutMs });
+      if (!chardevs.ok) return chardevs;
+      return hasClient(chardevs.value, 'console')
+        ? fail(failure('console_busy', { node: target.name }))
+        : ok(undefined);
+    },
+  });
+}
+
+async function relay(streams: ConsoleStreams, socket: Socket, signal: AbortSignal): Promise<DetachReason> {
+  const { input, output } = streams;
+  input.setRawMode?.(true);
+  const cleanup = new AbortController();
+  try {
+    const end = await Promise.race([
+      waitForClose(socket),
+      forwardInput(input, socket, cleanup.signal),
+      forwardOutput(socket, output, cleanup.signal),
+      waitForAbort(signal, cleanup.signal),
+    ]);
+    if (end === 'input_ended') await Promise.race([sleep(drainMs), waitForClose(socket)]);
+    return end;
+  } finally {
+    cleanup.abort();
+    input.setRawMode?.(false);
+    input.pause();
+    socket.destroy();
+  }
+}
+
+function waitForClose(socket: Socket): Promise<DetachReason> {
+  return new Promise((resolve) => {
+    socket.on('error', () => {
+      resolve('vm_ended');
+    });
+    socket.once('close', () => {
+      resolve('vm_ended');
+    });
+  });
+}
+
+/** Forwards input up to the escape key or EOF. */
+function forwardInput(input: NodeJS.ReadableStream, socket: Socket, cleanup: AbortSignal): Promise<DetachReason> {
+  return new Promise((resolve) => {
+    const onData = (chunk: Buffer | string): void => {
+      const keys = Buffer.from(chunk);
+      const escape = keys.indexOf(consoleEscape);
+      socket.write(escape === -1 ? keys : keys.subarray(0, escape));
+      if (escape !== -1) resolve('left');
+    };
+    const onEnd = (): void => {
+      resolve('input_ended');
+    };
+    input.on('data', onData).once('end', onEnd);
+    cleanup.addEventListener('abort', () => {
+      input.off('data', onData).off('end', onEnd);
+    });
+  });
+}
+
+/** Forwards output with backpressure, and detaches if the output stream fails. */
+function forwardOutput(socket: Socket, output: NodeJS.WritableStream, cleanup: AbortSignal): Promise<DetachReason> {
+  return new Promise((resolve) => {
+    const onError = (): void => {
+      resolve('left');
+    };
+    output.once('error', onError);
+    cleanup.addEventListener('abort', () => {
+      output.off('error', onError);
+    });
+    // The caller owns the output stream.
+    socket.pipe(output, { end: false });
+  });
+}
+
+function waitForAbort(signal: AbortSignal, cleanup: AbortSignal): Promise<DetachReason> {
+  return new Promise((resolve) => {
+    const onAbort = (): void => {
+      resolve('aborted');
+    };
+    if (signal.aborted) onAbort();
+    signal.addEventListener('abort', onAbort, { signal: cleanup });
+  });
+}

@@ -1,0 +1,70 @@
+// `clone`: freezes one lab, and makes another lab a running copy of it.
+import type { FrozenLab } from '../../../core/copy/model.ts';
+import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import type { OperationReport } from '../../../core/report/reports.ts';
+import type { LabState } from '../../../core/state/model.ts';
+import { requireState } from '../../runtime/mutation.ts';
+import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
+import { createCopy, startCopy } from './copy.ts';
+import { freezeLab } from './freeze.ts';
+
+const command = 'clone';
+
+export interface CloneRequest extends RunOptions {
+  /** Null clones the lab as it is now. */
+  readonly snapshot: string | null;
+  readonly diskOnly: boolean;
+  readonly keepClock: boolean;
+  /** Lets the clone write to the host directories that the source writes to. */
+  readonly writableShares: boolean;
+  /** A temporary clone drops `vm_protect`, which would prevent its disposal. */
+  readonly isTemporary: boolean;
+}
+
+/** A failure before the start leaves no nodes in `target`. After a failure to start, the clone is whole. */
+export async function cloneLab(
+  source: EnginePorts,
+  target: EnginePorts,
+  request: CloneRequest,
+): Promise<Result<OperationReport>> {
+  const { snapshot, diskOnly, keepClock, signal, parallel } = request;
+  const state = await requireState(source, command);
+  const allowed = state.ok ? requireClonable(state.value, request) : state;
+  if (!allowed.ok) return allowed;
+  const options = { command, signal, parallel } as const;
+  const copied = await target.frozen.withDirectory(async (directory) => {
+    const contents = diskOnly ? 'disks' : 'memory';
+    const frozen = await freezeLab(source, { ...options, snapshot, scope: null, contents, directory });
+    if (!frozen.ok) return frozen;
+    const lab = request.isTemporary ? withoutProtection(frozen.value) : frozen.value;
+    const copy = { ...options, frozen: lab, directory, keepClock };
+    const created = await createCopy(target, { ...copy, fixedPorts: 'move' });
+    return created.ok ? ok({ frozen: frozen.value, created: created.value }) : created;
+  });
+  if (!copied.ok) return copied;
+  const { frozen, created } = copied.value;
+  if (!diskOnly) noteBootingNodes(target, frozen);
+  const scope = frozen.nodes.filter(({ wasRunning }) => wasRunning).map(({ applied }) => applied.spec.name);
+  return ok(await startCopy(target, created, { scope, signal, parallel }));
+}
+
+function withoutProtection(lab: FrozenLab): FrozenLab {
+  return { ...lab, nodes: lab.nodes.map((node) => ({ ...node, applied: { ...node.applied, protect: false } })) };
+}
+
+function requireClonable({ lab }: LabState, { writableShares }: CloneRequest): Result<void> {
+  if (lab === null) return fail(failure('no_deployment', { command }));
+  if (lab.runtime.network === 'bridge') return fail(failure('clone_on_bridge', { subnet: lab.envelope.subnet }));
+  const shares = Object.values(lab.applied).flatMap(({ spec }) => spec.shares);
+  const directories = [...new Set(shares.filter(({ readonly }) => !readonly).map(({ host }) => host))];
+  if (directories.length === 0 || writableShares) return ok(undefined);
+  return fail(failure('clone_shares_writable', { directories }));
+}
+
+function noteBootingNodes({ events }: EnginePorts, { nodes }: FrozenLab): void {
+  for (const { applied, wasRunning, memory } of nodes) {
+    if (!wasRunning || memory !== null) continue;
+    const cause = applied.spec.shares.length > 0 ? 'it has shares' : 'its memory was not saved';
+    events.emit({ kind: 'note', text: `${applied.spec.name}: boots from its disks, because ${cause}` });
+  }
+}

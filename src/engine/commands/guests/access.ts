@@ -1,0 +1,261 @@
+// Access to existing guests: finds nodes, runs built-in scripts in them and maintains the SSH configuration.
+// Only the first login after `--no-wait` takes the lock.
+import { markNothingChanged } from '../../../core/errors/catalog.ts';
+import { all, fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { renderSshConfig, type SshConfigHost, absoluteSshFiles } from '../../../core/guest/ssh.ts';
+import { hasSkippedWork } from '../../../core/guest/wake.ts';
+import { findUnfinishedChange, notRunning } from '../../../core/plan/blockers.ts';
+import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
+import { type Evidence, unknownVmFailure, haltFailures } from '../../../core/recovery/evidence.ts';
+import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../../core/state/model.ts';
+import type { VmTarget } from '../../../ports/backend.ts';
+import type { GuestTarget } from '../../../ports/guest.ts';
+import type { SshConfigFiles } from '../../../ports/host.ts';
+import type { Layout, StateStore } from '../../../ports/state.ts';
+import { type BestEffortState, readBestEffortState, registrationStatus } from '../../inspect/state.ts';
+import { observeNodes, warnIfMonitorUnavailable } from '../../inspect/vms.ts';
+import { guestTarget, vmTarget } from '../../runtime/context.ts';
+import { failWithoutLab } from '../../runtime/mutation.ts';
+import type { EnginePorts } from '../../runtime/ports.ts';
+
+interface NodeQuery {
+  /** Null selects the control node, or the only node. */
+  readonly node: string | null;
+  /** The calling command, for error messages. */
+  readonly command: string;
+}
+
+interface FoundNode {
+  readonly state: LabState;
+  readonly lab: LabRecord;
+  readonly record: NodeRecord;
+  /** Whether the node is in the state, is missing from it, or is in state that a newer Paddock wrote. */
+  readonly registration: RegistrationStatus;
+}
+
+type ReadLab = BestEffortState & Pick<FoundNode, 'state' | 'lab'>;
+
+interface FoundVm extends FoundNode {
+  readonly target: VmTarget;
+  readonly evidence: Evidence;
+}
+
+/** What a session with a guest needs on the user's machine. The lab itself may be on a server. */
+export interface GuestAccess extends Pick<EnginePorts, 'guest' | 'events' | 'clock' | 'resources' | 'home' | 'layout'> {
+  findGuest(query: NodeQuery & { readonly signal: AbortSignal }): Promise<Result<GuestTarget>>;
+  /** A lab that cannot be read has no nodes. */
+  overview(): Promise<LabOverview>;
+}
+
+export interface LabOverview {
+  /** The control node comes first. */
+  readonly nodes: readonly string[];
+  /** The version of the state. */
+  readonly version: number | null;
+  readonly hasOpenOperation: boolean;
+}
+
+export function localGuestAccess(ports: EnginePorts): GuestAccess {
+  return {
+    ...ports,
+    findGuest: (query) => findGuest(ports, query),
+    async overview() {
+      const read = await readBestEffortState(ports);
+      const state = read.ok ? read.value.state : null;
+      const control = state?.lab?.control;
+      const names = labHosts(state).map(({ name }) => name);
+      return {
+        nodes: names.toSorted((a, b) => Number(b === control) - Number(a === control)),
+        version: state?.version ?? null,
+        hasOpenOperation: state?.operation?.status === 'open',
+      };
+    },
+  };
+}
+
+/** Returns the SSH target of a node. Fails like `findVm`, and also if the VM is paused. */
+export async function findGuest(
+  ports: EnginePorts,
+  query: NodeQuery & { readonly signal: AbortSignal },
+): Promise<Result<GuestTarget>> {
+  const found = await findVm(ports, query);
+  if (!found.ok) return found;
+  const failures = connectionFailures(found.value, found.value.evidence);
+  if (failures.length > 0) return fail(...failures);
+  await finishSkippedWork(ports, found.value.state, [found.value.record], query.signal);
+  return guestTarget(found.value.record);
+}
+
+/**
+ * Finds a node's VM. Fails if the VM is known to be stopped or runs from another lab directory. Any other uncertainty
+ * is left to the connection attempt, which gives a better answer.
+ */
+export async function findVm(ports: EnginePorts, query: NodeQuery): Promise<Result<FoundVm>> {
+  const found = await findNode(ports, query);
+  if (!found.ok) return found;
+  const { state, record, registration } = found.value;
+  const target = vmTarget(ports.layout, record);
+  const evidence = await ports.hypervisor.observe(target);
+  if (evidence.kind === 'not_running') return fail(notRunning(state, record, registration));
+  if (evidence.kind === 'unknown' && evidence.why === 'other_home')
+    return fail(unknownVmFailure(record.name, evidence));
+  warnIfMonitorUnavailable(ports, record.name, evidence);
+  return ok({ ...found.value, target, evidence });
+}
+
+/** Finds an existing node, whether or not it is running. */
+export async function findNode(ports: EnginePorts, query: NodeQuery): Promise<Result<FoundNode>> {
+  const lab = await readLab(ports, query.command);
+  if (!lab.ok) return lab;
+  const { state, lab: labRecord } = lab.value;
+  const nodes = Object.values(state.nodes).filter((node) => node.phase !== 'destroyed');
+  const name = query.node ?? nodes.find((node) => node.name === labRecord.control || nodes.length === 1)?.name;
+  if (name === undefined)
+    return fail(failure('usage_error', { problem: 'the lab has no control node; specify a node' }));
+  const selected = selectNodes([name], { nodes, skipped: [] });
+  if (!selected.ok) return selected;
+  const record = nodes.find((node) => node.name === name);
+  if (record === undefined) throw new Error(`selected node ${name} is not in the state`);
+  return ok({ state, lab: labRecord, record, registration: registrationStatus(lab.value, record.name) });
+}
+
+/** Finds the selected nodes, whether or not they are running. */
+export async function findNodes(
+  ports: EnginePorts,
+  query: { readonly scope: readonly string[] | null; readonly command: string },
+): Promise<Result<ReadLab & { readonly records: readonly NodeRecord[] }>> {
+  const lab = await readLab(ports, query.command);
+  if (!lab.ok) return lab;
+  const nodes = existingNodes(lab.value.state);
+  const selected = selectNodes(query.scope, { nodes, skipped: [] });
+  if (!selected.ok) return selected;
+  return ok({ ...lab.value, records: nodes.filter(({ name }) => selected.value?.includes(name) ?? true) });
+}
+
+/** Returns the SSH targets of the selected nodes, or a failure for each node that is not running. */
+export async function findGuests(
+  ports: EnginePorts,
+  query: { readonly scope: readonly string[] | null; readonly command: string; readonly signal: AbortSignal },
+): Promise<Result<readonly GuestTarget[]>> {
+  const lab = await findNodes(ports, query);
+  if (!lab.ok) return lab;
+  const { records } = lab.value;
+  const evidence = await observeNodes(ports, records);
+  for (const { name, uuid } of records) warnIfMonitorUnavailable(ports, name, evidence.get(uuid));
+  const failures = records.flatMap((record) =>
+    connectionFailures(
+      { ...lab.value, record, registration: registrationStatus(lab.value, record.name) },
+      evidence.get(record.uuid),
+    ),
+  );
+  if (failures.length > 0) return fail(...failures);
+  await finishSkippedWork(ports, lab.value.state, records, query.signal);
+  return all(records.map(guestTarget));
+}
+
+async function finishSkippedWork(
+  ports: EnginePorts,
+  state: LabState,
+  records: readonly NodeRecord[],
+  signal: AbortSignal,
+): Promise<void> {
+  const due = records.filter(hasSkippedWork);
+  if (due.length === 0) return;
+  const { finishWaking } = await import('../nodes/finish-waking.ts');
+  await finishWaking(ports, state, due, signal);
+}
+
+async function readLab(ports: EnginePorts, command: string): Promise<Result<ReadLab>> {
+  const state = await readBestEffortState(ports);
+  if (!state.ok) return markNothingChanged(state);
+  const { state: labState, note } = state.value;
+  if (note !== null) ports.events.emit({ kind: 'note', text: note });
+  const lab = labState?.lab ?? null;
+  if (labState === null || lab === null) return failWithoutLab(ports, command);
+  return ok({ ...state.value, state: labState, lab });
+}
+
+function existingNodes(state: LabState | null): readonly NodeRecord[] {
+  return sortedNodeRecords(state).filter((record) => record.phase !== 'destroyed');
+}
+
+function connectionFailures({ state, record, registration }: FoundNode, vm: Evidence | undefined): readonly Failure[] {
+  if (vm?.kind === 'not_running') return [notRunning(state, record, registration)];
+  if (vm?.kind === 'unknown' && vm.why === 'other_home') return [unknownVmFailure(record.name, vm)];
+  if (vm?.kind !== 'running' || !vm.paused || vm.halt !== undefined) return haltFailures(record.name, vm);
+  return [failure('vm_paused', { node: record.name, unfinished: findUnfinishedChange(state, record), registration })];
+}
+
+export interface SshConfigPorts {
+  readonly layout: Layout;
+  readonly store: StateStore;
+  readonly sshConfig: SshConfigFiles;
+}
+
+/**
+ * Updates the installed SSH configuration after a command that may have changed the lab. After a purge, removes the
+ * Include line from `config`. The command has already finished, so callers treat the returned failures as warnings.
+ */
+export async function refreshSshConfig(
+  ports: SshConfigPorts,
+  finished: { readonly command: string; readonly config: string | null },
+): Promise<readonly Failure[]> {
+  const installed = await ports.sshConfig.current();
+  // Most labs have no installed configuration, so avoid reading the state again.
+  if (finished.command !== 'purge' && installed.ok && installed.value === null) return [];
+  const state = await ports.store.read();
+  if (!state.ok) return [];
+  if (finished.command === 'purge' && state.value === null) return removeInclude(ports, finished.config);
+  if (!installed.ok) return installed.failures;
+  if (installed.value === null) return [];
+  const text = renderLabSshConfig(ports.layout, state.value);
+  if (!text.ok) return text.failures;
+  if (text.value === installed.value) return [];
+  // If the lab directory has moved, the Include line in the user's configuration must point to the new location.
+  const includeUpdated =
+    finished.config === null ? ok(undefined) : await ports.sshConfig.updateIncludeAfterMove(finished.config);
+  const written = await ports.sshConfig.write(text.value);
+  return [includeUpdated, written].flatMap((result) => (result.ok ? [] : result.failures));
+}
+
+async function removeInclude(ports: SshConfigPorts, config: string | null): Promise<readonly Failure[]> {
+  if (config === null) return [];
+  const excluded = await ports.sshConfig.exclude(config);
+  return excluded.ok ? [] : excluded.failures;
+}
+
+/** Renders the ssh_config text for the lab's nodes. */
+export function renderLabSshConfig(layout: Layout, state: LabState | null): Result<string> {
+  return renderSshConfig(sshConfigHosts(state, layout.name), {
+    home: layout.home,
+    ...absoluteSshFiles(layout),
+  });
+}
+
+/** Returns a Host entry for each node that has an SSH port. With a lab name, each entry also matches NODE.LAB. */
+export function sshConfigHosts(state: LabState | null, lab?: string): readonly SshConfigHost[] {
+  const hosts = new Map(labHosts(state).map((host) => [host.name, host]));
+  if (state === null || state.lab === null) return [];
+  return existingNodes(state).flatMap(({ name, uuid, sshPort, address, labSettings }) => {
+    if (sshPort === null) return [];
+    // The login user comes from the lab-wide settings that the node was created with.
+    const { user } = labSettings.envelope;
+    const qualified = lab === undefined ? [] : [`${name}.${lab}`];
+    return [{ names: [name, ...(hosts.get(name)?.aliases ?? []), address, ...qualified], uuid, user, port: sshPort }];
+  });
+}
+
+export interface LabHost {
+  readonly name: string;
+  readonly address: string;
+  readonly aliases: readonly string[];
+}
+
+/** Lists the existing nodes in manifest order, with their most recently applied aliases. */
+export function labHosts(state: LabState | null): readonly LabHost[] {
+  return existingNodes(state).map((record) => ({
+    name: record.name,
+    address: record.address,
+    aliases: (state?.lab?.applied[record.name]?.spec ?? record.spec).aliases,
+  }));
+}

@@ -1,0 +1,219 @@
+// Runs the steps of a manifest: after `up`, `reload` and `recreate`, or alone for `provision`.
+import type { NodeName } from '../../../core/base/primitives.ts';
+import { nearestName } from '../../../core/base/text.ts';
+import { markNothingChanged } from '../../../core/errors/catalog.ts';
+import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { selectNodes } from '../../../core/plan/desired.ts';
+import type { Provisioning } from '../../../core/provision/model.ts';
+import { isRunning, recordResult, type Selection, Tally } from '../../../core/provision/progress.ts';
+import { planStep } from '../../../core/provision/status.ts';
+import type { OperationReport, StepsReport, NodeReport } from '../../../core/report/reports.ts';
+import { existingNodeNames } from '../../../core/state/groups.ts';
+import type { LabState } from '../../../core/state/model.ts';
+import { checkSteps } from '../../provision/preflight.ts';
+import type { StepRunResult } from '../../provision/run.ts';
+import { withLock } from '../../runtime/lock.ts';
+import { requireState } from '../../runtime/mutation.ts';
+import type { EnginePorts, PlannedRequest, RunOptions } from '../../runtime/ports.ts';
+import { nodeReport, operationReport } from '../../runtime/report.ts';
+import type { Review } from '../../assess/needs.ts';
+
+/** The steps that an applying command may run. `--no-provision` leaves only the built-in step. */
+export function stepsOf({ command, wait, provisioning, skipsSteps }: PlannedRequest): Selection['steps'] {
+  if (provisioning === undefined || command === 'resize' || wait === 'running') return [];
+  return provisioning.steps.filter(({ action }) => skipsSteps !== true || action.kind === 'settings');
+}
+
+/** Checks the secrets and tools of the steps that will follow an operation. */
+export async function checkPlannedSteps(
+  ports: EnginePorts,
+  request: PlannedRequest,
+  { plan }: Pick<Review, 'plan'>,
+): Promise<Result<unknown>> {
+  const allowed = new Set(stepsOf(request).map(({ name }) => name));
+  const due = (plan?.nodes ?? [])
+    .flatMap(({ steps = [] }) => steps)
+    .filter(({ name, willRun }) => allowed.has(name) && (willRun || request.command === 'recreate'));
+  if (request.provisioning === undefined || due.length === 0) return ok(undefined);
+  return checkSteps(ports, request.provisioning, new Set(due.map(({ name }) => name)));
+}
+
+/** Runs the pending steps on the nodes of a completed operation. Otherwise only reports them. */
+export async function provisionAfter(
+  ports: EnginePorts,
+  request: PlannedRequest,
+  report: OperationReport,
+): Promise<Result<OperationReport>> {
+  const { provisioning, command } = request;
+  if (provisioning === undefined || command === 'resize') return ok(report);
+  const read = await ports.store.read();
+  if (!read.ok || read.value === null) return read.ok ? ok(report) : read;
+  const steps = report.status === 'complete' ? stepsOf(request) : [];
+  // A node that was rolled back is not in the report, but its steps are still pending.
+  const nodes = provisioning.nodes.map(({ name }) => name).filter((name) => request.scope?.includes(name) ?? true);
+  const selection = { provisioning, steps, nodes, forced: null };
+  const result = await runSelected(ports, read.value, selection, request);
+  const unrun = { state: read.value, tally: new Tally() };
+  return ok(withSteps(report, selection, result.ok ? result.value : { ...unrun, failures: result.failures }, request));
+}
+
+export interface ProvisionStepsRequest extends RunOptions {
+  readonly provisioning: Provisioning;
+  readonly scope: readonly string[] | null;
+  /** Runs only this step, whatever its status. */
+  readonly step: string | null;
+  /** Records `step` as done instead of running it. */
+  readonly markDone: boolean;
+}
+
+/** `paddock provision`. The nodes that have steps to run must be running. */
+export async function provisionSteps(
+  ports: EnginePorts,
+  request: ProvisionStepsRequest,
+): Promise<Result<OperationReport>> {
+  const command = 'provision';
+  const state = await requireState(ports, command);
+  if (!state.ok) return state;
+  const selection = selectSteps(state.value, request);
+  if (!selection.ok) return selection;
+  const busy = [...new Set(findDue(state.value, selection.value).map(({ node }) => node))];
+  const absent = busy.filter((name) => !existingNodeNames(state.value).includes(name));
+  if (absent.length > 0) return fail(failure('not_created', { nodes: absent, blocked: [] }));
+  if (busy.length > 0 && !request.markDone) {
+    const { findGuests } = await import('./access.ts');
+    const guests = await findGuests(ports, { scope: busy, command, signal: request.signal });
+    if (!guests.ok) return guests;
+  }
+  const result = request.markDone
+    ? await markDone(ports, selection.value, request.signal)
+    : await runSelected(ports, state.value, selection.value, { ...request, command });
+  if (!result.ok) return markNothingChanged(result);
+  const after = result.value.state;
+  const nodes = selection.value.nodes
+    .flatMap((name) => after.nodes[name] ?? [])
+    .map((record) => nodeReport(record, { outcome: null, action: 'none', before: record, state: after, run: null }));
+  const report = withSteps(
+    { ...operationReport(after, null, nodes), retained: [] },
+    selection.value,
+    result.value,
+    request,
+  );
+  if (!request.markDone || request.step === null || report.provisioning === undefined) return ok(report);
+  return ok({ ...report, provisioning: { ...report.provisioning, markedDone: request.step } });
+}
+
+function selectSteps(
+  state: LabState,
+  { provisioning, scope, step, markDone: isMarking }: ProvisionStepsRequest,
+): Result<Selection> {
+  const selected = selectNodes(scope, { nodes: provisioning.nodes, skipped: [] });
+  if (!selected.ok) return selected;
+  const nodes = selected.value ?? provisioning.nodes.map(({ name }) => name);
+  if (step === null) return ok({ provisioning, steps: provisioning.steps, nodes, forced: null });
+  const present = provisioning.steps.filter((each) =>
+    nodes.some((node) => planStep(provisioning, each, node, state.nodes[node]) !== null),
+  );
+  const names = present.map(({ name }) => name);
+  if (!names.includes(step)) {
+    const isOnOtherNodes = provisioning.steps.some(({ name }) => name === step);
+    return fail(failure('unknown_step', { name: step, nearest: isOnOtherNodes ? null : nearestName(step, names) }));
+  }
+  const steps = present.filter(({ name, action }) => name === step || (action.kind === 'settings' && !isMarking));
+  return ok({ provisioning, steps, nodes, forced: step });
+}
+
+function findDue(state: LabState, selection: Selection): readonly { step: string; node: NodeName; digest: string }[] {
+  const { provisioning, steps, nodes, forced } = selection;
+  return steps.flatMap((step) =>
+    nodes.flatMap((node) => {
+      const record = state.nodes[node]?.phase === 'destroyed' ? null : state.nodes[node];
+      const plan = planStep(provisioning, step, node, record);
+      return plan !== null && (plan.willRun || step.name === forced)
+        ? [{ step: step.name, node, digest: plan.digest }]
+        : [];
+    }),
+  );
+}
+
+async function runSelected(
+  ports: EnginePorts,
+  state: LabState,
+  selection: Selection,
+  { command, parallel, signal }: RunOptions & { readonly command: string },
+): Promise<Result<StepRunResult>> {
+  const hasRecords = selection.nodes.some((node) => state.nodes[node]?.provisioning !== undefined);
+  const due = new Set(findDue(state, selection).map(({ step }) => step));
+  if (selection.steps.length === 0 || (due.size === 0 && !hasRecords))
+    return ok({ state, tally: new Tally(), failures: [] });
+  const secrets = await checkSteps(ports, selection.provisioning, due);
+  if (!secrets.ok) return secrets;
+  const { runSteps } = await import('../../provision/run.ts');
+  return ok(await runSteps(ports, state, { ...selection, command, parallel, signal, secrets: secrets.value }));
+}
+
+/** Refuses a step that may still be running, because its outcome would replace the mark. */
+function markDone(ports: EnginePorts, selection: Selection, signal: AbortSignal): Promise<Result<StepRunResult>> {
+  return withLock(ports, { command: 'provision', signal }, async (session) => {
+    const at = ports.clock.now();
+    const due = findDue(session.state, selection);
+    const open = due.find(({ step, node }) => session.state.nodes[node]?.provisioning?.attempt?.step === step);
+    if (open !== undefined)
+      return fail(
+        failure('step_unfinished', { step: open.step, nodes: [open.node], problem: 'it may still be running' }),
+      );
+    const committed = await session.commit((state) =>
+      due.reduce((next, { step, node, digest }) => {
+        const record = next.nodes[node];
+        return record === undefined
+          ? next
+          : recordResult(next, record, { step, digest, status: 'done', at }, 'marked as done');
+      }, state),
+    );
+    return committed.ok ? ok({ state: committed.value, tally: new Tally(), failures: [] }) : committed;
+  });
+}
+
+function withSteps(
+  report: OperationReport,
+  { provisioning, nodes }: Selection,
+  { state, tally, failures }: StepRunResult,
+  { signal }: RunOptions,
+): OperationReport {
+  const steps: StepsReport['steps'][number][] = [];
+  for (const step of provisioning.steps) {
+    const { name } = step;
+    const statuses = nodes.flatMap((node) => {
+      const plan = planStep(provisioning, step, node, state.nodes[node]);
+      const ran = tally.of(name, node).some(({ status }) => status !== 'absent');
+      // Removing the last guest setting leaves no step.
+      return plan === null && !ran ? [] : [{ name: node, status: plan?.status ?? 'done', ran }];
+    });
+    if (statuses.length > 0) steps.push({ name, nodes: statuses });
+  }
+  if (steps.length === 0 && failures.length === 0) return report;
+  const isOpen = steps.some((step) => step.nodes.some(({ status }) => status !== 'done' && status !== 'changed'));
+  const stepStatus = failures.length > 0 ? 'error' : report.status;
+  return {
+    ...report,
+    nodes: report.nodes.map((node) => withCurrentPower(node, state)),
+    status: signal.aborted && isOpen ? 'cancelled' : stepStatus,
+    failures: [
+      ...report.failures,
+      ...failures.map((each) => ({ node: firstNode(each), stage: 'provision', failure: each })),
+    ],
+    provisioning: { steps },
+  };
+}
+
+/** Another command may have stopped the node during a step. */
+function withCurrentPower(node: NodeReport, state: LabState): NodeReport {
+  const record = state.nodes[node.name];
+  if (node.state !== 'running' || record === undefined || isRunning(record)) return node;
+  const current = nodeReport(record, { outcome: node.outcome, action: 'none', before: record, state, run: null });
+  return { ...current, action: node.action };
+}
+
+function firstNode(problem: Failure): NodeName | null {
+  if ('node' in problem) return problem.node as NodeName | null;
+  return 'nodes' in problem ? ((problem.nodes[0] as NodeName | undefined) ?? null) : null;
+}

@@ -1,0 +1,135 @@
+// Injects network faults and repairs the switch. The switch's configuration is derived from the state, so after an
+// interruption it only has to be applied again.
+import { markNothingChanged } from '../../../core/errors/catalog.ts';
+import { fail, type Failed, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { selectNodes } from '../../../core/plan/desired.ts';
+import type { NodeReport, OperationReport } from '../../../core/report/reports.ts';
+import type { LabState } from '../../../core/state/model.ts';
+import {
+  addFault,
+  maxDelayMs,
+  type NetworkFault,
+  removeFaults,
+  updateFaults,
+} from '../../../core/state/network-faults.ts';
+import { warning } from '../../../core/warnings/catalog.ts';
+import { labTransport, switchMembers } from '../../inspect/network.ts';
+import { type LockRequest, withLock } from '../../runtime/lock.ts';
+import type { StateSession } from '../../runtime/state-session.ts';
+import { verifyState } from '../../runtime/mutation.ts';
+import type { EnginePorts } from '../../runtime/ports.ts';
+
+export type FaultChange =
+  | { readonly kind: 'partition'; readonly nodes: readonly string[] }
+  | {
+      readonly kind: 'delay';
+      readonly nodes: readonly string[];
+      readonly delayMs: number;
+      readonly lossPercent: number;
+    }
+  /** Null heals every node. */
+  | { readonly kind: 'heal'; readonly nodes: readonly string[] | null };
+
+/** Commits the change, waits until the switch has applied it, and returns all active faults. */
+export async function changeFaults(
+  ports: EnginePorts,
+  change: FaultChange,
+  signal: AbortSignal,
+): Promise<Result<{ readonly faults: readonly NetworkFault[] }>> {
+  const state = await verifyState(ports, await ports.store.read());
+  const reviewed = state.ok ? planFaults(ports, state.value, change) : state;
+  if (!reviewed.ok) return markNothingChanged(reviewed);
+  return withLock(ports, { command: `network ${change.kind}`, signal }, async (session) => {
+    const faults = planFaults(ports, session.state, change);
+    if (!faults.ok) return markNothingChanged(faults);
+    const committed = await session.commit((labState) => ({
+      ...labState,
+      lab: labState.lab && updateFaults(labState.lab, () => faults.value),
+    }));
+    const applied = committed.ok ? await connectSwitch(ports, session) : committed;
+    return applied.ok ? ok({ faults: faults.value }) : applied;
+  });
+}
+
+function planFaults(ports: EnginePorts, state: LabState | null, change: FaultChange): Result<readonly NetworkFault[]> {
+  const lab = state?.lab ?? null;
+  if (state === null || lab === null) return fail(failure('no_deployment', { command: `network ${change.kind}` }));
+  const existing = Object.values(state.nodes).filter(({ phase }) => phase !== 'destroyed');
+  const selected = selectNodes(change.nodes, { nodes: existing, skipped: [] });
+  if (!selected.ok) return selected;
+  const nodes = selected.value;
+  if (nodes === null) return ok([]);
+  const faults = lab.networkFaults ?? [];
+  if (change.kind === 'heal') return ok(removeFaults(faults, nodes));
+  const transport = labTransport(ports, lab);
+  if (transport !== 'switch') return fail(failure('faults_need_switch', { transport }));
+  if (change.kind === 'partition') {
+    return nodes.length === existing.length
+      ? invalid('the partition contains every node of the lab; name only the nodes to cut off')
+      : ok(addFault(faults, { kind: 'partition', nodes }));
+  }
+  const { delayMs, lossPercent } = change;
+  if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > maxDelayMs)
+    return invalid(`delay ${delayMs}ms: expected whole milliseconds from 0 to ${maxDelayMs}`);
+  if (!(lossPercent >= 0 && lossPercent <= 100)) return invalid(`loss ${lossPercent}%: expected 0% to 100%`);
+  return ok(nodes.reduce((all, node) => addFault(all, { kind: 'delay', node, delayMs, lossPercent }), faults));
+}
+
+function invalid(problem: string): Failed {
+  return fail(failure('usage_error', { problem }));
+}
+
+/**
+ * Runs a command that leaves nodes running, and adds repairs of the switch to its report. The first repair precedes the
+ * command, because a VM that is blocked on a hung switch does not answer probes. Locks only if a repair is needed.
+ */
+export async function withSwitchRepair(
+  ports: EnginePorts,
+  request: LockRequest,
+  run: () => Promise<Result<OperationReport>>,
+): Promise<Result<OperationReport>> {
+  const before = await repairSwitch(ports, request);
+  if (!before.ok) return before;
+  const result = await run();
+  if (!result.ok || request.signal.aborted) return result;
+  const report = result.value;
+  const after = report.operationId === null ? before : await repairSwitch(ports, request);
+  if (!after.ok) {
+    const failures = after.failures.map((each) => ({ node: null, stage: 'network', failure: each }));
+    const status = report.status === 'complete' ? 'partial' : report.status;
+    return ok({ ...report, status, failures: [...report.failures, ...failures] });
+  }
+  const broken = new Set([...before.value.broken, ...after.value.broken]);
+  const nodes = report.nodes.map((node): NodeReport => {
+    if (!broken.has(node.name)) return node;
+    return after.value.remaining.includes(node.name)
+      ? { ...node, warnings: [...node.warnings, warning('switch_not_connected', { node: node.name })] }
+      : { ...node, repairs: [...node.repairs, 'reconnected to the network switch'] };
+  });
+  return ok({ ...report, nodes });
+}
+
+/** The nodes without a working link before and after a repair. */
+interface Repair {
+  readonly broken: readonly string[];
+  readonly remaining: readonly string[];
+}
+
+async function repairSwitch(ports: EnginePorts, request: LockRequest): Promise<Result<Repair>> {
+  const broken = await findPendingNodes(ports);
+  if (broken.length === 0) return ok({ broken, remaining: [] });
+  const connected = await withLock(ports, request, (session) => connectSwitch(ports, session));
+  return connected.ok ? ok({ broken, remaining: await findPendingNodes(ports) }) : connected;
+}
+
+async function findPendingNodes(ports: EnginePorts): Promise<readonly string[]> {
+  const state = await ports.store.read();
+  if (!state.ok || state.value === null) return [];
+  // A command that holds the lock may be about to connect its own nodes.
+  const members = switchMembers(ports, state.value).filter(({ isStarting }) => !isStarting);
+  return (await ports.labSwitch.inspect(members))?.pending ?? [];
+}
+
+function connectSwitch(ports: EnginePorts, session: StateSession): Promise<Result<void>> {
+  return ports.labSwitch.connect(session, switchMembers(ports, session.state));
+}

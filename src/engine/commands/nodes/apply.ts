@@ -1,0 +1,377 @@
+// The commands that apply a manifest: `up`, `reload`, `resize` and `recreate`.
+import type { NodeName } from '../../../core/base/primitives.ts';
+import { markNothingChanged } from '../../../core/errors/catalog.ts';
+import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { authorize } from '../../../core/plan/authorize.ts';
+import { replacementLines } from '../../../core/plan/describe.ts';
+import { appliedDiffers, effectiveControlNode, commitApplied } from '../../../core/plan/desired.ts';
+import { discardedByGrants } from '../../../core/plan/discarded-data.ts';
+import type { CurrentPlan } from '../../../core/plan/hash.ts';
+import type { Plan, PlannedCommand } from '../../../core/plan/model.ts';
+import { makePlan, type PlanRequest } from '../../../core/plan/planner.ts';
+import type { OperationReport } from '../../../core/report/reports.ts';
+import { type LabState } from '../../../core/state/model.ts';
+import { recordBootTimeouts } from '../../../core/state/boot-timeout.ts';
+import { markExitedVms, assignControlRole, updateNode } from '../../../core/state/nodes.ts';
+import { recordedPower } from '../../../core/state/power.ts';
+import { allInstances } from '../../../core/state/queries.ts';
+import { commitResize } from '../../../core/state/resize.ts';
+import { allDisks } from '../../../core/state/resources.ts';
+import type { Confirmation, Identifiers, Processes } from '../../../ports/host.ts';
+import { reportIfNoop, type AssessmentRequest, assess, executeAssessment } from '../../assess/assessment.ts';
+import type { Assessment } from '../../assess/host.ts';
+import { type Review, type Probing, type NodeNeed, recordWithPendingResize, defersResize } from '../../assess/needs.ts';
+import { assessedReport } from '../../assess/outcome.ts';
+import { readModificationTimes, findUnresumableReplacements } from '../../inspect/disks.ts';
+import { prefetchGuestProbes, type GuestProbes } from '../../inspect/guests.ts';
+import { requireDisksRegistered, requireRegistered } from '../../inspect/orphans.ts';
+import type { PreflightResult } from '../../preflight/findings.ts';
+import { expectedAnswer, requireUnchanged } from '../../runtime/confirmation.ts';
+import { requestedOptions } from '../../runtime/context.ts';
+import type { NodeRun } from '../../runtime/effects.ts';
+import type { StateSession } from '../../runtime/state-session.ts';
+import { isIdle, type Mutation, runMutation, verifyState } from '../../runtime/mutation.ts';
+import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
+import { warnAboutAffectedNodes } from '../../runtime/report.ts';
+import { withSwitchRepair } from '../network/faults.ts';
+import { checkPlannedSteps, provisionAfter } from '../guests/provision.ts';
+
+interface ReviewedPlan extends Review {
+  readonly plan: Plan;
+  readonly userData: PlannedRequest['userData'];
+}
+
+type PreparedPlan = ReviewedPlan & Assessment;
+
+/** Plans the change, checks it against the VMs and the host, fetches missing images, applies it under the lock, and provisions. */
+export async function converge(
+  ports: EnginePorts,
+  request: PlannedRequest,
+  prefetched?: Prefetch,
+): Promise<Result<OperationReport>> {
+  const { state: stored, probes } = prefetched ?? (await startPrefetch(ports, request));
+  const state = await verifyState(ports, stored);
+  if (!state.ok) return state;
+  const { command, signal } = request;
+  const mutation: Mutation<ReviewedPlan, PreparedPlan, LabState | null> = {
+    command,
+    lock: { command, signal },
+    review: (labState, confirmedHash) =>
+      reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, labState),
+    discards: ({ state: labState, grants }) => discardedByGrants(labState, grants),
+    prepare: async (reviewed, lock) => {
+      const steps = await checkPlannedSteps(ports, request, reviewed);
+      if (!steps.ok) return steps;
+      return lock.isHeld ? prepareWithImages(ports, reviewed, signal) : prepare(ports, reviewed, { probes, signal });
+    },
+    finishIfNoop: async (prepared, current) => {
+      // `resize` applies only sizes, so it ignores other differences from the manifest.
+      const isApplied = command === 'resize' || !appliedDiffers(current, prepared.plan);
+      const hasSameTimeouts = recordBootTimeouts(current, request.desired) === current;
+      return isApplied && hasSameTimeouts ? reportIfNoop(ports, prepared, current) : null;
+    },
+    prompt:
+      command === 'recreate' && !request.yes
+        ? {
+            question: (reviewed) => recreateQuestion(ports, request, reviewed),
+            fingerprint: ({ plan }) => planFingerprint(plan),
+          }
+        : null,
+    beforeLock: async (prepared) => {
+      const missing = missingImagesOf(ok(prepared));
+      const fetched = await fetchImages(ports, missing, signal);
+      return fetched.ok ? ok(missing.length === 0 ? prepared : null) : fetched;
+    },
+    execute: (prepared, session) => execute(ports, session, request, prepared),
+  };
+  const report = await withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
+  return report.ok ? provisionAfter(ports, request, report.value) : report;
+}
+
+/**
+ * Runs the checks of `converge` without reporting them, and fetches missing images. Returns null if a check fails.
+ * Does not change the lab.
+ */
+export async function previewConverge(
+  ports: EnginePorts,
+  request: PlannedRequest,
+  state: LabState | null,
+): Promise<Result<{ readonly plan: Plan; readonly findings: PreflightResult } | null>> {
+  const { signal } = request;
+  const silent = { ...ports, events: { emit: () => undefined } };
+  const reviewed = reviewPlan(silent, request, state);
+  if (!reviewed.ok || !(await checkPlannedSteps(silent, request, reviewed.value)).ok) return ok(null);
+  let prepared = await prepare(silent, reviewed.value, { signal });
+  if (missingImagesOf(prepared).length > 0) {
+    const fetched = await fetchImages(ports, missingImagesOf(prepared), signal);
+    if (!fetched.ok) return markNothingChanged(fetched);
+    prepared = await prepare(silent, reviewed.value, { signal });
+  }
+  const findings = prepared.ok ? prepared.value.findings : null;
+  return ok(findings?.missingImages.length === 0 ? { plan: reviewed.value.plan, findings } : null);
+}
+
+/** Work that starts while the manifest is loading, because guests are slow to respond. */
+export interface Prefetch {
+  readonly state: Result<LabState | null>;
+  /** Guest probes, valid only for this version of the state. */
+  readonly probes: GuestProbes;
+  /** Cancels the probes that are still running. */
+  readonly cancel: () => void;
+}
+
+/** Reads the state and, for `up`, starts probing the selected guests. */
+export async function startPrefetch(
+  ports: EnginePorts,
+  { command, scope }: { readonly command: PlannedCommand; readonly scope: readonly string[] | null },
+): Promise<Prefetch> {
+  const state = await ports.store.read();
+  const controller = new AbortController();
+  const cancel = () => {
+    controller.abort();
+  };
+  if (command !== 'up' || !state.ok || !isIdle(state.value)) return { state, probes: new Map(), cancel };
+  const records = Object.values(state.value?.nodes ?? {});
+  const selected = records.filter(({ name }) => scope === null || scope.includes(name));
+  return { state, probes: prefetchGuestProbes(ports, selected, controller.signal), cancel };
+}
+
+interface PlanningPorts {
+  readonly identifiers: Pick<Identifiers, 'sha256'>;
+  readonly processes: Pick<Processes, 'checkLiveness'>;
+}
+
+/** Computes the plan without contacting QEMU. `plan` and the applying commands all use it, so their hashes match. */
+export function computePlan(ports: PlanningPorts, request: Omit<PlanRequest, 'sha256'>): Result<Plan> {
+  return makePlan({ ...request, state: withExitedVms(ports, request.state), sha256: ports.identifiers.sha256 });
+}
+
+function withExitedVms({ processes }: PlanningPorts, state: LabState | null): LabState | null {
+  return state && markExitedVms(state, (process) => processes.checkLiveness(process) === 'gone');
+}
+
+/** Computes and authorizes the plan, or returns all of its blockers. */
+function reviewPlan(ports: EnginePorts, request: PlannedRequest, state: LabState | null): Result<ReviewedPlan> {
+  const plan = computePlan(ports, { ...request, state });
+  if (!plan.ok) return plan;
+  const unchanged = requireUnchanged(request.expectPlan, planFingerprint(plan.value));
+  if (!unchanged.ok) return unchanged;
+  const grants = authorize({
+    command: request.command,
+    plan: plan.value,
+    restart: request.restart ?? false,
+    shares: request.shares ?? false,
+  });
+  if (!grants.ok) {
+    const { failures } = grants;
+    return fail(
+      ...(request.command === 'up' ? suggestStart(failures, plan.value, withExitedVms(ports, state)) : failures),
+    );
+  }
+  return ok({ state, plan: plan.value, grants: grants.value, userData: request.userData });
+}
+
+const driftReasons = new Set<Failure['reason']>([
+  'resize_required',
+  'recreate_required',
+  'nodes_removed',
+  'envelope_changed',
+]);
+
+/** If selected nodes are stopped, adds `start` to the last drift failure, because `start` ignores the manifest. */
+function suggestStart(
+  failures: readonly Failure[],
+  { nodes, scope }: Plan,
+  state: LabState | null,
+): readonly Failure[] {
+  const records = nodes.flatMap(({ name, committed }) => (committed === null ? [] : (state?.nodes[name] ?? [])));
+  const stopped = records.filter((record) => record.phase === 'committed' && recordedPower(record) === 'stopped');
+  if (stopped.length === 0) return failures;
+  const isWholeLab = scope === null && stopped.length === records.length;
+  const start = ['start', ...(isWholeLab ? [] : stopped.map(({ name }) => name))];
+  const last = failures.findLast(({ reason }) => driftReasons.has(reason));
+  return failures.map((each) => (each === last ? { ...each, start } : each));
+}
+
+function planFingerprint({ planHash, nodes, drift, scope }: Plan): CurrentPlan {
+  return {
+    hash: planHash,
+    nodes: nodes.map(({ name, outcome, changes }) => ({ node: name, now: outcome, changes })),
+    shared: drift,
+    next: ['plan', ...(scope ?? [])],
+  };
+}
+
+/** Runs all read-only checks of the VMs, the lab directory and the host. */
+function prepare(ports: EnginePorts, reviewed: ReviewedPlan, probing: Probing): Promise<Result<PreparedPlan>> {
+  const adjust: AssessmentRequest['adjust'] = async (needs) => {
+    const registered = await requireNoOrphans(ports, reviewed.state, needs);
+    return registered.ok ? ok(needs) : registered;
+  };
+  return assess(ports, reviewed, { ...probing, userData: reviewed.userData, adjust });
+}
+
+/** A new node could duplicate any orphan. An existing node can only be confused with an orphan of the same name. */
+async function requireNoOrphans(
+  ports: EnginePorts,
+  state: LabState | null,
+  needs: readonly NodeNeed[],
+): Promise<Result<void>> {
+  const changed = needs.filter(({ need }) => need !== 'nothing').map(({ name }) => name);
+  const created = needs.filter(({ record }) => record === null).map(({ name }) => name);
+  if (changed.length === 0) return ok(undefined);
+  const registered = await requireRegistered(ports, state, created.length > 0 ? 'all' : changed);
+  return registered.ok ? requireDisksRegistered(ports, state, created) : registered;
+}
+
+async function execute(
+  ports: EnginePorts,
+  session: StateSession,
+  request: PlannedRequest,
+  prepared: PreparedPlan,
+): Promise<Result<OperationReport>> {
+  const before = session.state;
+  const { source, planHash } = prepared.plan;
+  const result = await executeAssessment(ports, session, prepared, {
+    ...request,
+    header: {
+      command: request.command,
+      asked: requestedOptions(request),
+      manifest:
+        source.kind === 'applied' ? null : { path: source.kind === 'file' ? source.path : '-', sha256: source.sha256 },
+      planHash: request.expectPlan ?? planHash,
+      ...(request.workingDirectory !== undefined && { workingDirectory: request.workingDirectory }),
+    },
+    onOpen: initialUpdate(ports, request, prepared),
+    onClose: (state, runs) => finalUpdate(ports, state, { request, prepared }, runs),
+  });
+  const after = session.state;
+  warnAboutAffectedNodes(ports, { before, after, scope: prepared.needs.map(({ name }) => name) });
+  return result.ok ? ok(assessedReport(prepared, after, result.value)) : result;
+}
+
+/** Like `prepare`, but also fetches missing images. */
+async function prepareWithImages(
+  ports: EnginePorts,
+  reviewed: ReviewedPlan,
+  signal: AbortSignal,
+): Promise<Result<PreparedPlan>> {
+  const prepared = await prepare(ports, reviewed, { signal });
+  if (missingImagesOf(prepared).length === 0) return prepared;
+  const fetched = await fetchImages(ports, missingImagesOf(prepared), signal);
+  if (!fetched.ok) return fetched;
+  const rechecked = await prepare(ports, reviewed, { signal });
+  // Another command can remove an image right after it was fetched.
+  const removed = missingImagesOf(rechecked).map(({ selector }) => failure('image_absent', { selector, recipe: null }));
+  return removed.length === 0 ? rechecked : fail(...removed);
+}
+
+function missingImagesOf(prepared: Result<PreparedPlan>): PreflightResult['missingImages'] {
+  return prepared.ok ? (prepared.value.findings?.missingImages ?? []) : [];
+}
+
+async function fetchImages(
+  { images, events }: EnginePorts,
+  missing: PreflightResult['missingImages'],
+  signal: AbortSignal,
+): Promise<Result<void>> {
+  for (const { selector, arch } of missing) {
+    const fetched = await images.ensure(selector, arch, {
+      signal,
+      onProgress: (progress) => {
+        events.emit({ kind: 'download', progress });
+      },
+      onLine: (text) => {
+        events.emit({ kind: 'note', text });
+      },
+    });
+    if (!fetched.ok) return fetched;
+  }
+  return ok(undefined);
+}
+
+/** `recreate` also prompts if it would only create nodes, because the user may have selected the wrong lab. */
+async function recreateQuestion(
+  ports: EnginePorts,
+  { command, expectPlan, wait, scope, skipsSteps }: PlannedRequest,
+  { state, plan, grants }: ReviewedPlan,
+): Promise<Confirmation | null> {
+  if (grants.length === 0) return null;
+  const modificationTimes = await readModificationTimes(ports, state === null ? [] : diskFiles(state));
+  const lines = replacementLines(state, plan, {
+    grants,
+    written: modificationTimes,
+    lost: await findUnresumableReplacements(ports, state),
+  });
+  const expectPlanArgs = expectPlan === null ? [] : ['--expect-plan', expectPlan];
+  return {
+    command,
+    lines,
+    expected: expectedAnswer(command, grants),
+    nonInteractiveCommand: [
+      command,
+      '--yes',
+      ...expectPlanArgs,
+      ...(wait === 'ready' ? [] : ['--no-wait']),
+      ...(skipsSteps === true ? ['--no-provision'] : []),
+      ...(scope ?? []),
+    ],
+  };
+}
+
+function diskFiles(state: LabState): readonly string[] {
+  const disks = allInstances(state).flatMap(allDisks);
+  return [...disks, ...state.retained].flatMap(({ file }) => file ?? []);
+}
+
+/** Records the control node, the name of its key, pending resizes and boot timeouts before any guest is changed. */
+function initialUpdate(
+  ports: EnginePorts,
+  { desired }: PlannedRequest,
+  { plan, needs }: PreparedPlan,
+): (state: LabState) => LabState {
+  const controlKey = ports.identifiers.uuid();
+  return (state) => {
+    const withControl = assignControlRole(state, {
+      control: effectiveControlNode(plan, state.lab),
+      controlKey,
+    });
+    const resizing = needs.flatMap((node) => recordWithPendingResize(node) ?? []);
+    const withResizes = resizing.reduce((state, record) => updateNode(record.name, () => record)(state), withControl);
+    return recordBootTimeouts(withResizes, desired);
+  };
+}
+
+/** Records which specs or sizes the operation applied. */
+function finalUpdate(
+  ports: EnginePorts,
+  state: LabState,
+  { request, prepared }: { readonly request: PlannedRequest; readonly prepared: PreparedPlan },
+  runs: ReadonlyMap<NodeName, NodeRun>,
+): LabState {
+  if (request.command !== 'resize') return commitApplied(state, prepared.plan, appliedNodeNames(state, prepared));
+  const resized = prepared.needs.map((node) => node.name).filter((name) => runs.get(name)?.stage === null);
+  return commitResize(state, resized, ports.identifiers.sha256);
+}
+
+/**
+ * A spec counts as applied once the VM has run with it, even if the guest is not ready. A recreate that was rolled back
+ * or has not switched instances applies nothing.
+ */
+function appliedNodeNames(state: LabState, { needs, plan, inputs }: PreparedPlan): readonly NodeName[] {
+  return needs
+    .filter((node) => inputs.portConflicts?.has(node.name) !== true && !defersResize(node, plan))
+    .filter(({ name, need, desired }) => {
+      if (state.nodes[name]?.phase !== 'committed' || hasUnappliedChange(state, name)) return false;
+      return need !== 'replace' || state.lab?.applied[name]?.specHash === desired?.specHash;
+    })
+    .map(({ name }) => name);
+}
+
+/** True if the step that changes the node's port forwards or shares did not complete. */
+function hasUnappliedChange({ operation }: LabState, name: NodeName): boolean {
+  const step = operation?.steps.find(
+    ({ action }) => (action.kind === 'forward_ports' || action.kind === 'set_shares') && action.node === name,
+  );
+  return step !== undefined && step.state !== 'complete';
+}

@@ -1,0 +1,83 @@
+// `destroy` and `purge`, with their prompts and dry runs. The steps run through lifecycle.ts.
+import { ok, type Result } from '../../../core/errors/result.ts';
+import { destructionLines, type LastWritten } from '../../../core/plan/describe.ts';
+import { type Destruction, planDestruction } from '../../../core/plan/destroy.ts';
+import { destructionHash } from '../../../core/plan/hash.ts';
+import type { OperationReport } from '../../../core/report/reports.ts';
+import type { Confirmation } from '../../../ports/host.ts';
+import { decideNeeds } from '../../assess/needs.ts';
+import { readModificationTimes } from '../../inspect/disks.ts';
+import { checkLabContents } from '../../inspect/lab-contents.ts';
+import { preferOrphanFailure, requireCurrentState } from '../../inspect/orphans.ts';
+import { expectedAnswer } from '../../runtime/confirmation.ts';
+import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
+
+import { runLifecycleCommand, type ReviewedLifecycleChange, reviewLifecycleCommand } from './lifecycle.ts';
+
+type DestroyCommand = 'destroy' | 'purge';
+
+/** Prompts, then deletes the selected nodes. Persistent disks are retained by default. */
+export function destroy(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
+  return runLifecycleCommand(ports, { command: 'destroy', request, confirm: promptBuilder(ports, 'destroy', request) });
+}
+
+/** Prompts, then deletes all nodes, retained disks, keys, history and state. The image cache is not affected. */
+export function purge(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
+  return runLifecycleCommand(ports, { command: 'purge', request, confirm: promptBuilder(ports, 'purge', request) });
+}
+
+export interface DestructionPreview {
+  /** The value to pass to `--expect-plan`. */
+  readonly planHash: string;
+  readonly destruction: Destruction;
+  readonly lastWritten: LastWritten;
+}
+
+/** Implements `--dry-run`: runs the command's checks and lists what it would delete. Takes no lock. */
+export async function previewDestruction(
+  ports: EnginePorts,
+  change: { readonly command: DestroyCommand; readonly request: StateRequest },
+): Promise<Result<DestructionPreview>> {
+  const state = await ports.store.read();
+  if (!state.ok) return state;
+  const labState = state.value;
+  const verified = await requireCurrentState(ports, labState);
+  if (!verified.ok) return verified;
+  const grants = reviewLifecycleCommand(ports, change, labState);
+  if (!grants.ok) return preferOrphanFailure(ports, labState, grants);
+  const checked = await checkLabContents(ports, change, { state: labState, grants: grants.value });
+  if (!checked.ok) return checked;
+  const assessed = await decideNeeds(ports, { state: labState, grants: grants.value, plan: null }, change.request);
+  if (!assessed.ok) return assessed;
+  const destruction = planDestruction(labState, grants.value);
+  const planHash = destructionHash(destruction, ports.identifiers.sha256);
+  return ok({ planHash, destruction, lastWritten: await readModificationTimes(ports, diskFiles(destruction)) });
+}
+
+function promptBuilder(ports: EnginePorts, command: DestroyCommand, request: StateRequest) {
+  return async ({ state, grants }: ReviewedLifecycleChange): Promise<Confirmation | null> => {
+    if (grants.length === 0) return null;
+    const destruction = planDestruction(state, grants);
+    const lines = destructionLines(destruction, await readModificationTimes(ports, diskFiles(destruction)));
+    return {
+      command,
+      lines,
+      expected: expectedAnswer(command, grants),
+      nonInteractiveCommand: confirmedArgv(command, request),
+    };
+  };
+}
+
+/** Returns the arguments that repeat the command without a prompt. */
+function confirmedArgv(
+  command: DestroyCommand,
+  { scope, deletePersistent, expectPlan }: StateRequest,
+): readonly string[] {
+  const deleteArgs = deletePersistent && command === 'destroy' ? ['--delete-persistent'] : [];
+  const expectPlanArgs = expectPlan === null ? [] : ['--expect-plan', expectPlan];
+  return [command, '--yes', ...deleteArgs, ...expectPlanArgs, ...(scope ?? [])];
+}
+
+function diskFiles({ nodes, retained }: Destruction): readonly string[] {
+  return [...nodes.flatMap(({ disks }) => disks), ...retained].map(({ file }) => file);
+}

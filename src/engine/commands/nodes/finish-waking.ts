@@ -1,0 +1,43 @@
+// Does the work that `--no-wait` or an interruption left undone after a restore or resume.
+import { isReseedDue } from '../../../core/guest/wake.ts';
+import type { LabState, NodeRecord } from '../../../core/state/model.ts';
+import { warning } from '../../../core/warnings/catalog.ts';
+import type { EventSink } from '../../../ports/host.ts';
+import { probeGuests } from '../../inspect/guests.ts';
+import type { EnginePorts } from '../../runtime/ports.ts';
+import { runLifecycleCommand } from './lifecycle.ts';
+
+/**
+ * Sets up running guests before another command logs in. That reseeds them and sets their clocks. A failure only warns,
+ * because the login may be the way to repair the guest.
+ */
+export async function finishWaking(
+  ports: EnginePorts,
+  state: LabState,
+  records: readonly NodeRecord[],
+  signal: AbortSignal,
+): Promise<void> {
+  const busyNodes = state.operation?.steps.map(({ action }) => action.node);
+  if (busyNodes !== undefined && !records.some(({ name }) => busyNodes.includes(name))) {
+    // A login does not wait for work on other nodes. The setup stays due, because only the lock's owner can record it.
+    await probeGuests(ports, { state, running: records, signal });
+    return;
+  }
+  const reseeding = records.filter(isReseedDue).map(({ name }) => name);
+  // Only long waits are announced: for the lock, and for a guest that is booting.
+  const emit: EventSink['emit'] = (event) => {
+    const isLongWait = event.kind === 'waiting' && !reseeding.some((name) => name === event.node);
+    if (isLongWait || event.kind === 'warning') ports.events.emit(event);
+  };
+  const scope = records.map(({ name }) => name);
+  const request = { scope, force: false, yes: false, deletePersistent: false, expectPlan: null, signal };
+  const change = { command: 'resume', request, onlySetup: true, confirm: null } as const;
+  const report = await runLifecycleCommand({ ...ports, events: { emit } }, change);
+  if (!report.ok) {
+    for (const node of reseeding) emit({ kind: 'warning', node, warning: warning('reseed_pending', { node }) });
+    return;
+  }
+  for (const { name: node, warnings } of report.value.nodes) {
+    for (const each of warnings) if (each.reason !== 'network_fault') emit({ kind: 'warning', node, warning: each });
+  }
+}

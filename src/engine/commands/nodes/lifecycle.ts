@@ -1,0 +1,285 @@
+// The commands that work from the state alone, without a manifest, to start, stop, suspend and delete nodes.
+import type { NodeName } from '../../../core/base/primitives.ts';
+import { markNothingChanged } from '../../../core/errors/catalog.ts';
+import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { withKeptClock } from '../../../core/guest/wake.ts';
+import type { Authorized, Grant } from '../../../core/plan/actions.ts';
+import { authorizeState, type StateCommand } from '../../../core/plan/authorize-state.ts';
+import { type Destruction, planDestruction } from '../../../core/plan/destroy.ts';
+import { discardedByGrants } from '../../../core/plan/discarded-data.ts';
+import { destructionHash, type CurrentPlan } from '../../../core/plan/hash.ts';
+import { haltFailures } from '../../../core/recovery/evidence.ts';
+import type { OperationReport } from '../../../core/report/reports.ts';
+import type { NodeRecord, LabState } from '../../../core/state/model.ts';
+import { updateNode, markDestroying } from '../../../core/state/nodes.ts';
+import type { Confirmation } from '../../../ports/host.ts';
+import { reportIfNoop, assess, executeAssessment } from '../../assess/assessment.ts';
+import type { Assessment } from '../../assess/host.ts';
+import type { Review, NodeNeed, Need } from '../../assess/needs.ts';
+import { assessedReport } from '../../assess/outcome.ts';
+import { checkLabContents } from '../../inspect/lab-contents.ts';
+import { preferOrphanFailure } from '../../inspect/orphans.ts';
+import { checkMemorySavable } from '../../preflight/saved-vm.ts';
+import { requireUnchanged } from '../../runtime/confirmation.ts';
+import { requestedOptions } from '../../runtime/context.ts';
+import type { NodeRun } from '../../runtime/effects.ts';
+import type { StateSession } from '../../runtime/state-session.ts';
+import { type Mutation, runMutation, verifyState } from '../../runtime/mutation.ts';
+import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
+import { tryEmergencyStop } from './emergency-stop.ts';
+import { withSwitchRepair } from '../network/faults.ts';
+
+interface LifecycleChange {
+  readonly command: StateCommand;
+  readonly request: StateRequest;
+  readonly clock?: ClockChoice | undefined;
+  /** `resume` only: finishes the setup of running guests, and leaves every other node as it is. */
+  readonly onlySetup?: boolean;
+  /** Builds the confirmation prompt. Null if the command never prompts. */
+  readonly confirm: ((reviewed: ReviewedLifecycleChange) => Promise<Confirmation | null>) | null;
+}
+
+/** `keep` leaves the clocks of the resumed guests alone from now on. `set` ends that, also for running guests. */
+type ClockChoice = 'keep' | 'set';
+
+export interface ReviewedLifecycleChange extends Review {
+  readonly state: LabState;
+  /** The hash that the user approved, at the prompt or with `--expect-plan`. */
+  readonly planHash: string | null;
+}
+
+type PreparedLifecycleChange = ReviewedLifecycleChange & Assessment;
+
+/** Authorizes and checks a command, prompts if necessary, and runs it under the lock. */
+export async function runLifecycleCommand(
+  ports: EnginePorts,
+  change: LifecycleChange,
+): Promise<Result<OperationReport>> {
+  const { command, request, confirm } = change;
+  const stored = await ports.store.read();
+  const emergencyStop = command === 'stop' ? await tryEmergencyStop(ports, request, stored) : null;
+  if (emergencyStop !== null) return emergencyStop;
+  const state = await verifyState(ports, stored);
+  if (!state.ok) return state;
+  if (state.value === null) return runWithoutState(ports, change);
+  const initial = state.value;
+  const mutation: Mutation<ReviewedLifecycleChange, PreparedLifecycleChange> = {
+    command,
+    lock: { command, signal: request.signal, whenFull: worksOnFullDisk[command] ? 'delete_old_versions' : 'fail' },
+    review: (labState, confirmedHash) => {
+      const grants = reviewLifecycleCommand(ports, change, labState);
+      return grants.ok
+        ? ok({ state: labState, grants: grants.value, plan: null, planHash: confirmedHash ?? request.expectPlan })
+        : grants;
+    },
+    discards: ({ state: labState, grants }) => discardedByGrants(labState, grants),
+    prepare: (reviewed) => prepare(ports, change, reviewed),
+    finishIfNoop: (prepared, current) => reportIfNoop(ports, prepared, current),
+    prompt:
+      confirm === null || request.yes
+        ? null
+        : {
+            question: confirm,
+            fingerprint: ({ state: labState, grants }) =>
+              destructionFingerprint(ports, change, planDestruction(labState, grants)),
+          },
+    execute: (prepared, session) => execute(ports, session, change, prepared),
+  };
+  const run = (): Promise<Result<OperationReport>> => runMutation(ports, initial, mutation);
+  const startsNodes = command === 'start' || command === 'restart' || command === 'resume';
+  return startsNodes ? withSwitchRepair(ports, mutation.lock, run) : run();
+}
+
+/** Starts stopped nodes with their applied settings. */
+export function start(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
+  return runLifecycleCommand(ports, { command: 'start', request, confirm: null });
+}
+
+/** Stops nodes. A VM counts as stopped only when its process is known to have exited. */
+export function stop(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
+  return runLifecycleCommand(ports, { command: 'stop', request, confirm: null });
+}
+
+/** Restarts nodes with the same UUIDs and disks. The requirements for starting are checked before anything stops. */
+export function restart(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
+  return runLifecycleCommand(ports, { command: 'restart', request, confirm: null });
+}
+
+/** Saves the memory of running nodes and ends their VMs. */
+export function suspend(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
+  return runLifecycleCommand(ports, { command: 'suspend', request, confirm: null });
+}
+
+/** Continues suspended and paused nodes. Stopped nodes stay stopped. */
+export function resume(
+  ports: EnginePorts,
+  request: StateRequest,
+  clock?: ClockChoice,
+): Promise<Result<OperationReport>> {
+  return runLifecycleCommand(ports, { command: 'resume', request, clock, confirm: null });
+}
+
+/** Users need these commands to free space, so they may delete old state versions in order to run. */
+const worksOnFullDisk = {
+  start: false,
+  restart: false,
+  suspend: false,
+  resume: false,
+  stop: true,
+  destroy: true,
+  purge: true,
+} as const satisfies {
+  readonly [C in StateCommand]: boolean;
+};
+
+/** Destroying a lab that does not exist succeeds, which suits cleanup scripts. The other commands fail. */
+async function runWithoutState(ports: EnginePorts, change: LifecycleChange): Promise<Result<OperationReport>> {
+  const grants = reviewLifecycleCommand(ports, change, null);
+  if (!grants.ok) return preferOrphanFailure(ports, null, grants);
+  const checked = await checkLabContents(ports, change, { state: null, grants: grants.value });
+  if (!checked.ok) return markNothingChanged(checked);
+  const { command } = change;
+  if (command !== 'destroy' && command !== 'purge') return fail(failure('no_deployment', { command }));
+  return ok({ operationId: null, status: 'complete', nodes: [], steps: [], failures: [], retained: [] });
+}
+
+/** Authorizes the command and checks `--expect-plan`. Read-only. */
+export function reviewLifecycleCommand(
+  ports: Pick<EnginePorts, 'identifiers'>,
+  { command, request }: Pick<LifecycleChange, 'command' | 'request'>,
+  state: LabState | null,
+): Result<readonly Authorized<Grant>[]> {
+  const { scope, force, deletePersistent, expectPlan } = request;
+  const grants = authorizeState({ command, state, scope, force, deletePersistent });
+  if (!grants.ok || expectPlan === null) return grants;
+  const current = destructionFingerprint(ports, { command, request }, planDestruction(state, grants.value));
+  const unchanged = requireUnchanged(expectPlan, current);
+  return unchanged.ok ? grants : unchanged;
+}
+
+function destructionFingerprint(
+  { identifiers }: Pick<EnginePorts, 'identifiers'>,
+  { command, request }: Pick<LifecycleChange, 'command' | 'request'>,
+  destruction: Destruction,
+): CurrentPlan {
+  const options = request.deletePersistent && command === 'destroy' ? ['--delete-persistent'] : [];
+  return {
+    hash: destructionHash(destruction, identifiers.sha256),
+    nodes: destruction.nodes.map(({ name, disks }) => ({ node: name, now: describeDestruction(disks), changes: [] })),
+    shared: [],
+    next: [command, '--dry-run', ...options, ...(request.scope ?? [])],
+  };
+}
+
+function describeDestruction(disks: Destruction['nodes'][number]['disks']): string {
+  const count = (end: 'deleted' | 'kept'): number => disks.filter((disk) => disk.end === end).length;
+  const deleted = count('deleted');
+  return `ended, ${deleted} ${deleted === 1 ? 'disk' : 'disks'} deleted and ${count('kept')} kept`;
+}
+
+/** Runs all read-only checks of the lab directory, the VMs and the host. */
+async function prepare(
+  ports: EnginePorts,
+  change: LifecycleChange,
+  reviewed: ReviewedLifecycleChange,
+): Promise<Result<PreparedLifecycleChange>> {
+  const checked = await checkLabContents(ports, change, reviewed);
+  if (!checked.ok) return checked;
+  return assess(ports, reviewed, {
+    signal: change.request.signal,
+    adjust: (needs) => adjustNeeds(ports, change, needs),
+  });
+}
+
+async function adjustNeeds(
+  ports: EnginePorts,
+  change: LifecycleChange,
+  needs: readonly NodeNeed[],
+): Promise<Result<readonly NodeNeed[]>> {
+  const { command } = change;
+  if (command !== 'suspend' && command !== 'resume') return ok(needs);
+  const halted = needs.flatMap(({ name, evidence }) => haltFailures(name, evidence));
+  if (halted.length > 0) return fail(...halted);
+  if (command === 'resume') return ok(needs.map((node) => ({ ...node, need: needToResume(node, change) })));
+  const saving = needs.flatMap(({ need, record }) =>
+    need === 'suspend' && record?.suspended === undefined ? (record ?? []) : [],
+  );
+  const savable = await checkMemorySavable(ports, saving, 'suspend');
+  return savable.ok ? ok(needs) : savable;
+}
+
+function needToResume({ need, vm, launched, record }: NodeNeed, { clock, onlySetup }: LifecycleChange): Need {
+  if (onlySetup === true) return need === 'set_up' ? need : 'nothing';
+  // Unlike `start`, `resume` boots no guest.
+  if (launched !== 'own' && record?.suspended === undefined) return 'nothing';
+  // Setup corrects the clock, even of a guest that is ready.
+  return clock === 'set' && vm === 'running' ? 'set_up' : need;
+}
+
+async function execute(
+  ports: EnginePorts,
+  session: StateSession,
+  { command, request, clock }: LifecycleChange,
+  prepared: PreparedLifecycleChange,
+): Promise<Result<OperationReport>> {
+  const { needs, planHash } = prepared;
+  const toDestroy = needs.flatMap(({ need, record }) => (need === 'destroy' ? (record ?? []) : []));
+  const asked = requestedOptions(request);
+  const result = await executeAssessment(ports, session, prepared, {
+    ...request,
+    header: {
+      command,
+      planHash,
+      asked: clock === undefined ? asked : { ...asked, options: [...asked.options, `--${clock}-clock`] },
+    },
+    // Mark nodes before the first step, so that a partly destroyed node cannot be started.
+    onOpen: (state) =>
+      toDestroy.reduce((next, { name }) => markDestroying(next, name), recordClockChoice(state, needs, clock)),
+    onClose: (state, runs) => unmarkIntactNodes(state, toDestroy, runs),
+  });
+  if (!result.ok) return result;
+  if (command === 'purge' && result.value.operation.status === 'complete') {
+    const discarded = await ports.store.discard(session.state);
+    if (!discarded.ok) return discarded;
+    await reportUnrelatedFiles(ports);
+  }
+  return ok(assessedReport(prepared, session.state, result.value));
+}
+
+/** The choice is committed before any memory is loaded, so that it binds whichever command finishes the resume. */
+function recordClockChoice(state: LabState, needs: readonly NodeNeed[], clock: ClockChoice | undefined): LabState {
+  if (clock === undefined) return state;
+  const choose = (record: NodeRecord): NodeRecord => withKeptClock(record, { isKept: clock === 'keep' });
+  return needs
+    .filter(({ need }) => need !== 'nothing')
+    .reduce((state, { name }) => updateNode(name, choose)(state), state);
+}
+
+/**
+ * Restores the lifecycle phase of nodes whose destruction failed or was cancelled before anything was removed.
+ * After a crash the mark stays, and only `destroy` can continue.
+ */
+function unmarkIntactNodes(
+  state: LabState,
+  originals: readonly NodeRecord[],
+  runs: ReadonlyMap<NodeName, NodeRun>,
+): LabState {
+  return originals
+    .filter(({ name }) => removedNothing(runs.get(name)))
+    .reduce((state, { name, phase }) => updateNode(name, (record) => ({ ...record, phase }))(state), state);
+}
+
+function removedNothing(run: NodeRun | undefined): boolean {
+  if (run === undefined || !run.done.every((kind) => kind === 'stop_vm')) return false;
+  return run.stage === 'stop_vm' || (run.interrupted && run.failures.length === 0);
+}
+
+const maxListedFiles = 10;
+
+async function reportUnrelatedFiles({ home, layout, events }: EnginePorts): Promise<void> {
+  const names = await home.listUnknownFiles();
+  if (names.length === 0) return;
+  const more = names.length > maxListedFiles ? ` and ${names.length - maxListedFiles} more` : '';
+  const text = `kept files in ${layout.home} that do not belong to the lab: ${names.slice(0, maxListedFiles).join(', ')}${more}`;
+  events.emit({ kind: 'note', text });
+}

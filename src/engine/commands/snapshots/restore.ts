@@ -1,0 +1,137 @@
+// `snapshot restore`: terminates the saved nodes, reverts their disks, and starts the nodes that were running.
+import { markNothingChanged } from '../../../core/errors/catalog.ts';
+import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { withSetupDue } from '../../../core/guest/wake.ts';
+import {
+  type AuthorizedSnapshot,
+  authorizeRestore,
+  detachesShares,
+  restoreActions,
+  type RestoreGrant,
+} from '../../../core/plan/authorize-snapshot.ts';
+import { allDataOf } from '../../../core/plan/discarded-data.ts';
+import type { OperationReport } from '../../../core/report/reports.ts';
+import { restoreLines } from '../../../core/report/snapshots.ts';
+import type { NodeRecord, LabState, CommandOption } from '../../../core/state/model.ts';
+import { withShares, updateNode } from '../../../core/state/nodes.ts';
+import { mapResources, withOutputs } from '../../../core/state/resources.ts';
+import { snapshotTag } from '../../../core/state/saved-vm.ts';
+import { revertNode } from '../../../core/state/snapshots.ts';
+import { withSuspension } from '../../../core/state/suspension.ts';
+import { warning } from '../../../core/warnings/catalog.ts';
+import { type HostAssessment, type HostNeed, assessHost } from '../../assess/host.ts';
+import { checkNodeFiles } from '../../preflight/storage.ts';
+import type { StateSession, Transition } from '../../runtime/state-session.ts';
+import type { Mutation } from '../../runtime/mutation.ts';
+import type { EnginePorts } from '../../runtime/ports.ts';
+import { storeBaseImages } from '../../steps/base-images.ts';
+import { inspectDisks } from '../../steps/disks.ts';
+import { savedFiles } from '../../steps/saved-vm.ts';
+import { withSwitchRepair } from '../network/faults.ts';
+import { executeSnapshotWork } from './operation.ts';
+import { observeVms, type RestoreSnapshotRequest, runSnapshotCommand, snapshotPrompt } from './snapshot.ts';
+
+const command = 'snapshot restore';
+
+interface ReviewedRestore extends AuthorizedSnapshot<RestoreGrant> {
+  readonly state: LabState;
+}
+
+interface PreparedRestore extends HostAssessment {
+  readonly grants: readonly RestoreGrant[];
+  readonly starting: readonly NodeRecord[];
+}
+
+/** Prompts, then returns the selected nodes to their saved state. Other nodes are not affected. */
+export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequest): Promise<Result<OperationReport>> {
+  const { name, scope = null, signal } = request;
+  const mutation: Mutation<ReviewedRestore, PreparedRestore> = {
+    command,
+    lock: { command, signal, whenFull: 'fail' },
+    review: (state) => {
+      const authorized = authorizeRestore(state, name, scope);
+      return authorized.ok ? ok({ ...authorized.value, state }) : authorized;
+    },
+    discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
+    prepare: (reviewed) => prepare(ports, reviewed),
+    prompt: snapshotPrompt(ports, command, request, (reviewed) => restoreLines(reviewed.state, reviewed)),
+    execute: (prepared, session) => execute(ports, session, request, prepared),
+  };
+  return withSwitchRepair(ports, mutation.lock, () => runSnapshotCommand(ports, mutation));
+}
+
+async function execute(
+  ports: EnginePorts,
+  session: StateSession,
+  request: RestoreSnapshotRequest,
+  { grants, starting, findings, inputs }: PreparedRestore,
+): Promise<Result<OperationReport>> {
+  const stored = await storeBaseImages(ports, findings);
+  if (!stored.ok) return markNothingChanged(stored);
+  for (const { record } of grants.filter(detachesShares))
+    ports.events.emit({
+      kind: 'warning',
+      node: record.name,
+      warning: warning('shares_detached', { node: record.name }),
+    });
+  const { stop, revert, start, setUp } = restoreActions(grants, starting);
+  const phases = [{ actions: stop }, { actions: revert }, { actions: start, together: true }];
+  const options: CommandOption[] = request.keepClock === true ? ['--keep-clock'] : [];
+  if (request.wait === 'running') options.push('--no-wait');
+  else phases.push({ actions: setUp });
+  const asked = { whole: (request.scope ?? null) === null, options, snapshot: request.name };
+  const header = { command, asked, scope: grants.map(({ record }) => record.name) } as const;
+  const booting =
+    request.wait === 'running' ? grants.filter(({ saved }) => saved.wasRunning && saved.memory === null) : [];
+  const onClose: Transition = (state) =>
+    booting.reduce((next, { record }) => updateNode(record.name, withSetupDue)(next), state);
+  return executeSnapshotWork(ports, session, { header, phases, inputs, onClose, reportedAction: 'restored' }, request);
+}
+
+/** Checks the saved data and the requirements for starting, before any VM is terminated. */
+async function prepare(ports: EnginePorts, { state, grants }: ReviewedRestore): Promise<Result<PreparedRestore>> {
+  const nodes = grants.map((grant) => ({ grant, record: revertedRecord(ports, state, grant) }));
+  const [evidence, problems] = await Promise.all([
+    observeVms(ports, grants),
+    Promise.all(nodes.map(({ grant, record }) => checkSavedData(ports, grant, record))),
+  ]);
+  if (!evidence.ok) return evidence;
+  if (problems.flat().length > 0) return fail(...problems.flat());
+  const starting = nodes.filter(({ grant }) => grant.saved.wasRunning).map(({ record }) => record);
+  const needs = starting.map(
+    (record): HostNeed => ({
+      name: record.name,
+      need: 'restart',
+      record,
+      launched: evidence.value.get(record.uuid)?.kind === 'running' ? 'own' : 'none',
+      forwards: state.lab?.applied[record.name]?.ports ?? [],
+    }),
+  );
+  const host = await assessHost(ports, { state, plan: null, needs, isAllOrNothing: true });
+  return host.ok ? ok({ grants, starting, ...host.value }) : host;
+}
+
+/** Predicts a node's record after the revert. It omits the saved memory, which does not match the disks yet. */
+function revertedRecord({ identifiers }: EnginePorts, state: LabState, grant: RestoreGrant): NodeRecord {
+  const { saved } = grant;
+  const reverted = revertNode(state, saved, identifiers.sha256);
+  const { restoring: _, ...record } = withSuspension(reverted.nodes[saved.name] ?? grant.record, null);
+  // Until the revert, a disk may be smaller or larger than it was when it was saved.
+  const unsized = mapResources(record, (resource) => withOutputs(resource, { virtualSizeBytes: null }));
+  return detachesShares(grant) ? withShares(unsized, []) : unsized;
+}
+
+export async function checkSavedData(
+  ports: EnginePorts,
+  { snapshot, saved }: Pick<RestoreGrant, 'snapshot' | 'saved'>,
+  record: NodeRecord,
+): Promise<readonly Failure[]> {
+  const problems = await checkNodeFiles(ports, record);
+  if (problems.length > 0) return problems;
+  const disks = await inspectDisks({ name: record.name, ports }, record);
+  if (!disks.ok) return disks.failures;
+  const files = savedFiles(ports.layout, record, snapshotTag(snapshot));
+  const condition = await ports.hypervisor.inspectSavedVm(files, saved.memory);
+  if (!condition.ok) return condition.failures;
+  return condition.value.missing.map((file) => failure('snapshot_damaged', { snapshot, node: record.name, file }));
+}

@@ -1,0 +1,151 @@
+// `snapshot list` and `snapshot delete`, and the checks that all snapshot commands share.
+import type { Uuid } from '../../../core/base/primitives.ts';
+import { fail, ok, type Result } from '../../../core/errors/result.ts';
+import {
+  authorizeDelete,
+  type AuthorizedSnapshot,
+  snapshotActions,
+  type SnapshotGrant,
+} from '../../../core/plan/authorize-snapshot.ts';
+import { allDataOf } from '../../../core/plan/discarded-data.ts';
+import { type Evidence, unknownVmFailure } from '../../../core/recovery/evidence.ts';
+import type { OperationReport } from '../../../core/report/reports.ts';
+import { deletionLines, type SnapshotListReport, snapshotListReport } from '../../../core/report/snapshots.ts';
+import type { LabState } from '../../../core/state/model.ts';
+import { recordedPower } from '../../../core/state/power.ts';
+import { setSnapshot } from '../../../core/state/snapshots.ts';
+import { requireRegistered } from '../../inspect/orphans.ts';
+import { observeNodes } from '../../inspect/vms.ts';
+import { checkNodeFiles } from '../../preflight/storage.ts';
+import { fingerprintChange } from '../../runtime/confirmation.ts';
+import { type Mutation, runMutation, verifyState, requireState } from '../../runtime/mutation.ts';
+import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
+import { executeSnapshotWork } from './operation.ts';
+
+export interface SnapshotRequest extends RunOptions {
+  readonly name: string;
+  /** Skips the confirmation prompt. */
+  readonly yes: boolean;
+}
+
+export interface RestoreSnapshotRequest extends SnapshotRequest {
+  /** Defaults to every node of the snapshot. */
+  readonly scope?: readonly string[] | null;
+  /** Leaves the clocks of guests with saved memory at the time of the save. */
+  readonly keepClock?: boolean;
+  /** With `running`, the command does not log in to the guests. */
+  readonly wait?: 'ready' | 'running';
+}
+
+/** Lists the lab's snapshots from the state. Takes no lock. */
+export async function listSnapshots(ports: EnginePorts): Promise<Result<SnapshotListReport>> {
+  const state = await verifyState(ports, await ports.store.read());
+  if (!state.ok) return state;
+  const registered = state.value === null ? await requireRegistered(ports, null, 'all') : ok(undefined);
+  return registered.ok ? ok(snapshotListReport(state.value)) : registered;
+}
+
+type Deletion = AuthorizedSnapshot<SnapshotGrant>;
+
+/** Prompts, then deletes a snapshot. The current memory and disk contents of the nodes do not change. */
+export function deleteSnapshot(ports: EnginePorts, request: SnapshotRequest): Promise<Result<OperationReport>> {
+  const { name, signal } = request;
+  const command = 'snapshot delete';
+  return runSnapshotCommand<Deletion, Deletion & { readonly paused: readonly SnapshotGrant[] }>(ports, {
+    command,
+    lock: { command, signal, whenFull: 'delete_old_versions' },
+    review: (state) => authorizeDelete(state, name),
+    discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
+    prepare: async ({ snapshot, grants }) => {
+      const evidence = await observeVms(ports, grants);
+      if (!evidence.ok) return evidence;
+      // Deleting appends to a disk file, which would hide that it was truncated.
+      const problems = await Promise.all(grants.map(({ record }) => checkNodeFiles(ports, record)));
+      const truncated = problems.flat().filter(({ reason }) => reason === 'disk_cut_off');
+      if (truncated.length > 0) return fail(...truncated);
+      return ok({ snapshot, grants, paused: snapshot.complete ? [] : findPaused(grants, evidence.value) });
+    },
+    prompt: snapshotPrompt(ports, command, request, ({ snapshot }) => deletionLines(snapshot)),
+    execute: ({ snapshot, grants, paused }, session) =>
+      executeSnapshotWork(
+        ports,
+        session,
+        {
+          header: {
+            command,
+            asked: { whole: true, options: [], snapshot: name },
+            scope: grants.map(({ record }) => record.name),
+          },
+          phases: [{ actions: snapshotActions('delete_saved_vm', grants) }],
+          always: { actions: snapshotActions('continue_vm', paused), together: true },
+          onOpen: (state) => setSnapshot(state, name, { ...snapshot, complete: false }),
+          onClose: (state, outcome) => (outcome === 'complete' ? setSnapshot(state, name, null) : state),
+          reportedAction: 'snapshot_deleted',
+        },
+        request,
+      ),
+  });
+}
+
+export async function runSnapshotCommand<Reviewed, Prepared, Value = OperationReport>(
+  ports: EnginePorts,
+  mutation: Mutation<Reviewed, Prepared, LabState, Value>,
+): Promise<Result<Value>> {
+  const state = await requireState(ports, mutation.command);
+  return state.ok ? runMutation<Reviewed, Prepared, LabState, Value>(ports, state.value, mutation) : state;
+}
+
+/** The confirmation holds only while the snapshot and its description are unchanged. */
+export function snapshotPrompt<Reviewed extends AuthorizedSnapshot<SnapshotGrant>>(
+  ports: EnginePorts,
+  command: 'snapshot restore' | 'snapshot delete',
+  { name, yes, scope }: RestoreSnapshotRequest,
+  describe: (reviewed: Reviewed) => readonly string[],
+): Mutation<Reviewed, unknown>['prompt'] {
+  if (yes) return null;
+  const argv = [...command.split(' '), name, ...(scope ?? [])];
+  return {
+    question: (reviewed) =>
+      Promise.resolve({
+        command,
+        lines: describe(reviewed),
+        expected: name,
+        nonInteractiveCommand: [...argv, '--yes'],
+      }),
+    fingerprint: (reviewed) => {
+      const { createdAt, nodes } = reviewed.snapshot;
+      const details = { createdAt, lines: describe(reviewed) };
+      return fingerprintChange(
+        ports,
+        nodes.map(({ name: node }) => ({ node, details })),
+        argv,
+      );
+    },
+  };
+}
+
+/** Fails unless each VM is proven to be running or stopped. */
+export async function observeVms(
+  ports: EnginePorts,
+  grants: readonly SnapshotGrant[],
+): Promise<Result<ReadonlyMap<Uuid, Evidence>>> {
+  const records = grants.map(({ record }) => record);
+  const evidence = await observeNodes(ports, records, { retry: true });
+  const failures = records.flatMap(({ name, uuid }) => {
+    const vm = evidence.get(uuid);
+    return vm?.kind === 'unknown' ? [unknownVmFailure(name, vm)] : [];
+  });
+  return failures.length > 0 ? fail(...failures) : ok(evidence);
+}
+
+/** Selects the guests that have run and are now paused, as an interrupted save leaves them. */
+export function findPaused(
+  grants: readonly SnapshotGrant[],
+  evidence: ReadonlyMap<Uuid, Evidence>,
+): readonly SnapshotGrant[] {
+  return grants.filter(({ record }) => {
+    const vm = evidence.get(record.uuid);
+    const hasRun = recordedPower(record) === 'running' && record.suspended === undefined;
+    return vm?.kind === 'running' && vm.paused && hasRun;
+  });
+}
