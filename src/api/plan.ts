@@ -29,7 +29,7 @@ interface PlanOptions extends ManifestLocation, ProtectionRequest {
   readonly env?: HostEnvironment;
 }
 
-export interface LabPlan extends Awaited<ReturnType<typeof checkPlanImages>> {
+export interface CheckedPlan extends Awaited<ReturnType<typeof checkPlanImages>> {
   /** Describes a running or interrupted operation that may make the plan stale. */
   readonly note: string | null;
   readonly notices: readonly Notice[];
@@ -41,7 +41,7 @@ type SharePorts = TransportPorts & Pick<ImageLookup, 'resources'>;
 export async function planLab(
   ports: ReadOnlyPorts,
   { scope, env = {}, ...location }: PlanOptions,
-): Promise<Result<LabPlan>> {
+): Promise<Result<CheckedPlan>> {
   const state = await readCurrentState(ports);
   if (!state.ok) return state;
   const labState = state.value;

@@ -418,7 +418,7 @@ export interface SavedVms<Target> {
    * Copies each saved image into an immutable layer, unless an earlier call did, while the VM may run. The layers are in
    * the node directory, and are deleted with the saved VM.
    */
-  freezeVm(permit: Running<ActionOf<'freeze_node'>>, request: FreezeRequest): Promise<Result<FrozenImages>>;
+  freezeVm(permit: Running<ActionOf<'freeze_node'>>, request: FreezeVmRequest): Promise<Result<FrozenImages>>;
   /** Deletes all data with this tag, online or offline. Resumes a VM that is still paused after a save or load. */
   deleteSavedVm(permit: Running<Action>, target: Target, files: SavedFiles): Promise<Result<void>>;
 }
@@ -456,7 +456,7 @@ export interface LoadRequest extends SavedFiles {
   readonly logFile: string;
 }
 
-export interface FreezeRequest extends SavedFiles {
+export interface FreezeVmRequest extends SavedFiles {
   /** The saved size of each of `disks`. */
   readonly sizesBytes: readonly number[];
   /** The base image. The root layer holds only the differences from it, and names it without a directory. */

@@ -24,7 +24,7 @@ export interface Trial {
 }
 
 /** Returns a short description of what worked. */
-type Step = (trial: Trial) => Promise<Result<string>>;
+type TrialCheck = (trial: Trial) => Promise<Result<string>>;
 
 const addresses = { meta: '10.10.10.10', peer: '10.10.10.11' };
 const addedMemoryMib = 512;
@@ -53,7 +53,7 @@ export async function boot(trial: Trial, timeoutSeconds: number | null): Promise
 }
 
 /** The steps after the boot. A failure of one does not stop the others. */
-export const labSteps: ReadonlyMap<string, Step> = new Map([
+export const labSteps: ReadonlyMap<string, TrialCheck> = new Map([
   ['network', checkNetwork],
   ['data disk', checkDataDisk],
   ['share', checkShare],

@@ -15,7 +15,7 @@ import type { PlannedRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
 import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type ProtectionRequest } from '../manifest.ts';
-import type { LabPlan } from '../plan.ts';
+import type { CheckedPlan } from '../plan.ts';
 import type { Change, ChangeRequest, WaitRequest } from './changes.ts';
 import type { NodesRequest } from './nodes.ts';
 
@@ -52,7 +52,7 @@ interface Validated {
   readonly missingImages: readonly MissingImage[];
 }
 
-export interface Planned extends LabPlan {
+export interface Planned extends CheckedPlan {
   readonly probed: Awaited<ReturnType<ReadOnlyPorts['cachedAccelerator']>>;
 }
 

@@ -3,7 +3,7 @@
 import { Readable } from 'node:stream';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
-import type { InventorySource, Provisioning, Step } from '../../core/provision/model.ts';
+import type { InventorySource, Provisioning, ProvisionStep } from '../../core/provision/model.ts';
 import { type FileTree, runsOnControl, sentTree } from '../../core/provision/trees.ts';
 import { canonicalJson } from '../../core/spec/spec.ts';
 import { traits } from '../../core/traits.ts';
@@ -35,7 +35,10 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
   let applied: LoadedManifest | undefined;
   let provisioning: Provisioning | undefined;
   const playbooks = new Map<number, { readonly cancel: AbortController; readonly end: Promise<unknown> }>();
-  const findStep = (what: string, matches: (step: Step) => boolean): { step: Step; inventory: InventorySource } => ({
+  const findStep = (
+    what: string,
+    matches: (step: ProvisionStep) => boolean,
+  ): { step: ProvisionStep; inventory: InventorySource } => ({
     step: granted(provisioning?.steps.find(matches), what),
     inventory: granted(provisioning, what).inventory,
   });
@@ -75,7 +78,7 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
     },
     readPlaybookInputs: () => readPlaybookInputs(ports, granted(provisioning, 'the inputs of a playbook')),
     readSecret(source) {
-      const usesSecret = ({ env }: Step): boolean =>
+      const usesSecret = ({ env }: ProvisionStep): boolean =>
         Object.values(env).some((each) => canonicalJson(each) === canonicalJson(source));
       return ports.stepHost.readSecret(source, findStep('a secret', usesSecret).inventory.directory);
     },

@@ -55,7 +55,7 @@ export function ensureSocketDirectory(socket: string): Result<void> {
       (isTrusted(runtimeDirectory) ? null : runtimeDirectory);
     return path === null ? ok(undefined) : fail(failure('foreign_file', { path, kind: 'directory of another user' }));
   } catch (error) {
-    return fail(failure('file_error', { path: directory, doing: 'create', code: errorCode(error) }));
+    return fail(failure('file_error', { path: directory, doing: 'create', code: errorCodeOrText(error) }));
   }
 }
 
@@ -76,7 +76,7 @@ export function openPrivateLog(path: string): Result<number> {
   try {
     return ok(openSync(path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW, 0o600));
   } catch (error) {
-    const code = errorCode(error);
+    const code = errorCodeOrText(error);
     if (code === 'ELOOP') return fail(failure('foreign_file', { path, kind: 'symlink' }));
     return fail(failure('file_error', { path, doing: 'open', code }));
   }
@@ -176,6 +176,6 @@ export function isReadable(path: string): boolean {
 }
 
 /** The errno code of a system error, such as `ENOENT`, or the text of any other error. */
-export function errorCode(error: unknown): string {
+export function errorCodeOrText(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : String(error);
 }

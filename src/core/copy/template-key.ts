@@ -4,7 +4,7 @@ import type { Sha256 } from '../base/primitives.ts';
 import { type Infer, nodeName, text } from '../base/schema.ts';
 import { compareText } from '../base/text.ts';
 import { specVariables } from '../manifest/variables.ts';
-import type { Step, Variables } from '../provision/model.ts';
+import type { ProvisionStep, Variables } from '../provision/model.ts';
 import { noSettings } from '../provision/settings.ts';
 import { canonicalJson, type NodeSpec, type SharedPolicy } from '../spec/spec.ts';
 import type { GroupMembers } from '../state/groups.ts';
@@ -42,7 +42,7 @@ export interface KeySource extends SharedPolicy {
   /** The properties of the host and its programs, by name. */
   readonly host: { readonly [name: string]: string };
   /** The steps that the command would run. */
-  readonly steps: readonly Step[];
+  readonly steps: readonly ProvisionStep[];
   /** By step name. */
   readonly secrets: ReadonlyMap<string, Variables>;
   readonly playbooks: ReadonlyMap<string, PlaybookInputs>;
@@ -120,7 +120,7 @@ function nodeInputs(nodes: readonly KeyNode[]): readonly KeyInput[] {
   return inputs;
 }
 
-function secretText({ name, action }: Step, { secrets, playbooks }: KeySource): string | null {
+function secretText({ name, action }: ProvisionStep, { secrets, playbooks }: KeySource): string | null {
   // The digest of the guest settings omits the password in a proxy URL.
   const settings = action.kind === 'settings' ? [...action.variables.values()] : [];
   const logins = settings.flatMap((variables) => Object.values(variables).filter((value) => value.includes('@')));

@@ -67,7 +67,7 @@ export type LoadedAction =
     }
   | { readonly kind: 'settings'; readonly variables: ReadonlyMap<NodeName, Variables> };
 
-export interface Step extends StepOptions {
+export interface ProvisionStep extends StepOptions {
   readonly action: LoadedAction;
   /** What the step does, for `plan`. */
   readonly summary: string;
@@ -80,7 +80,7 @@ export interface Step extends StepOptions {
 /** Everything that the steps of a manifest need. */
 export interface Provisioning {
   /** The first is the built-in step. */
-  readonly steps: readonly Step[];
+  readonly steps: readonly ProvisionStep[];
   readonly nodes: readonly ProvisionedHost[];
   readonly groups: ReadonlyMap<string, readonly NodeName[]>;
   readonly inventory: InventorySource;

@@ -2,7 +2,7 @@
 import type { Sha256 } from '../base/primitives.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
 import { canonicalJson } from '../spec/spec.ts';
-import type { InventorySource, LoadedAction, Provisioning, ResolvedStep, Step, StepAction } from './model.ts';
+import type { InventorySource, LoadedAction, Provisioning, ResolvedStep, ProvisionStep, StepAction } from './model.ts';
 import { type HostEnvironment, proxyPasswords, proxyVariables, settingsStep } from './settings.ts';
 import { directorySource } from './trees.ts';
 
@@ -53,7 +53,7 @@ export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provi
  * The digest covers what the step does. It omits the name, the nodes, the limits and the location of files, so that
  * changing those is no edit. Of a secret it covers only the variable's name.
  */
-function prepareStep({ nodes, at: _, ...step }: ResolvedStep, { files, sha256 }: StepInputs): Step {
+function prepareStep({ nodes, at: _, ...step }: ResolvedStep, { files, sha256 }: StepInputs): ProvisionStep {
   const file = files.get(step.name);
   const action = loadAction(step.action, file);
   const env = Object.entries(step.env).map(

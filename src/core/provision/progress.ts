@@ -6,7 +6,7 @@ import { updateInstance } from '../state/nodes.ts';
 import { recordedPower } from '../state/power.ts';
 import { withAttempt, withProject, withResult } from '../state/provisioning.ts';
 import type { StepAttempt, StepResult } from '../state/step-records.ts';
-import type { Provisioning, Step } from './model.ts';
+import type { Provisioning, ProvisionStep } from './model.ts';
 import { planStep } from './status.ts';
 import { runsOnControl } from './trees.ts';
 
@@ -14,7 +14,7 @@ import { runsOnControl } from './trees.ts';
 export interface Selection {
   readonly provisioning: Provisioning;
   /** The steps to consider, in order. */
-  readonly steps: readonly Step[];
+  readonly steps: readonly ProvisionStep[];
   readonly nodes: readonly NodeName[];
   /** The step that the user named. It runs whatever its status. */
   readonly forced: string | null;
@@ -25,7 +25,7 @@ export interface Job {
   readonly attempt: StepAttempt;
   readonly records: readonly NodeRecord[];
   /** Null if the attempt has already been started, by this command or an earlier one. */
-  readonly step: Step | null;
+  readonly step: ProvisionStep | null;
 }
 
 export interface JobOutcome {
@@ -51,7 +51,7 @@ export class Tally {
 }
 
 export type NextStep =
-  | { readonly kind: 'run'; readonly step: Step; readonly records: readonly NodeRecord[] }
+  | { readonly kind: 'run'; readonly step: ProvisionStep; readonly records: readonly NodeRecord[] }
   | { readonly kind: 'stop'; readonly failures: readonly Failure[] };
 
 /** Returns the first step that is not finished on all selected nodes. No attempt may be open on them. */

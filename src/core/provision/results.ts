@@ -1,11 +1,11 @@
 // Matches the recorded results of a node with the steps of a manifest, which may have renamed or edited them.
 import type { NodeName } from '../base/primitives.ts';
 import type { NodeProvisioning, StepResult } from '../state/step-records.ts';
-import type { Provisioning, Step } from './model.ts';
+import type { Provisioning, ProvisionStep } from './model.ts';
 
 export function findResult(
   provisioning: Provisioning,
-  step: Step,
+  step: ProvisionStep,
   node: NodeName,
   { results }: NodeProvisioning = { results: [] },
 ): StepResult | undefined {
@@ -24,7 +24,7 @@ export function matchResults(
   const steps = provisioning.steps.filter(({ digests }) => digests.has(node));
   const matches = new Map<string, StepResult>();
   const free = new Set(results);
-  const match = (find: (step: Step) => StepResult | undefined): void => {
+  const match = (find: (step: ProvisionStep) => StepResult | undefined): void => {
     for (const step of steps) {
       const result = matches.has(step.name) ? undefined : find(step);
       if (result === undefined) continue;
@@ -32,8 +32,9 @@ export function matchResults(
       free.delete(result);
     }
   };
-  const ownerOf = (result: StepResult): Step | undefined => provisioning.steps.find(({ name }) => name === result.step);
-  const isRenamed = (result: StepResult, step: Step): boolean =>
+  const ownerOf = (result: StepResult): ProvisionStep | undefined =>
+    provisioning.steps.find(({ name }) => name === result.step);
+  const isRenamed = (result: StepResult, step: ProvisionStep): boolean =>
     result.latestDigest !== null && hasContents(result, step, node) && ownerOf(result)?.digests.has(node) !== false;
 
   match((step) => findUnchanged(step, node, results));
@@ -51,19 +52,19 @@ export function matchResults(
   return matches;
 }
 
-function findUnchanged(step: Step, node: NodeName, results: readonly StepResult[]): StepResult | undefined {
+function findUnchanged(step: ProvisionStep, node: NodeName, results: readonly StepResult[]): StepResult | undefined {
   return results.find((result) => result.step === step.name && hasContents(result, step, node));
 }
 
 /** A removed step keeps its result, so a name that another step has taken can have two. */
-function findByName({ name }: Step, results: readonly StepResult[]): StepResult | undefined {
+function findByName({ name }: ProvisionStep, results: readonly StepResult[]): StepResult | undefined {
   const named = results.filter(({ step }) => step === name);
   return named.find(({ latestDigest }) => latestDigest !== null) ?? named[0];
 }
 
 function hasContents(
   { digest: ran, latestDigest }: StepResult,
-  { digests, legacyDigest }: Step,
+  { digests, legacyDigest }: ProvisionStep,
   node: NodeName,
 ): boolean {
   return [digests.get(node), legacyDigest].some(

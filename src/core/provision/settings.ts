@@ -2,7 +2,7 @@
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { canonicalJson } from '../spec/spec.ts';
-import { settingsStepName, type Step, type Variables } from './model.ts';
+import { settingsStepName, type ProvisionStep, type Variables } from './model.ts';
 
 /** The digest of a node without settings. The step then runs only to remove earlier settings. */
 export const noSettings = 'none';
@@ -21,7 +21,7 @@ interface SettingsInputs {
   readonly sha256: Sha256;
 }
 
-export function settingsStep(lab: ResolvedLab, { env, certificates, sha256 }: SettingsInputs): Step {
+export function settingsStep(lab: ResolvedLab, { env, certificates, sha256 }: SettingsInputs): ProvisionStep {
   const variables = new Map<NodeName, Variables>();
   const digests = new Map<NodeName, string>();
   const used = new Set<string>();

@@ -2,7 +2,7 @@
 import type { NodeName } from '../base/primitives.ts';
 import type { NodeRecord } from '../state/model.ts';
 import type { StepResult } from '../state/step-records.ts';
-import type { Provisioning, Step, NodeStepPlan, StepStatus, StepDescription } from './model.ts';
+import type { Provisioning, ProvisionStep, NodeStepPlan, StepStatus, StepDescription } from './model.ts';
 import { findResult } from './results.ts';
 import { noSettings } from './settings.ts';
 
@@ -16,7 +16,7 @@ export function planNodeSteps(provisioning: Provisioning, node: NodeName, record
 /** Null if the step does not concern the node. */
 export function planStep(
   provisioning: Provisioning,
-  step: Step,
+  step: ProvisionStep,
   node: NodeName,
   record: Recorded,
 ): NodeStepPlan | null {
@@ -33,7 +33,7 @@ export function planStep(
 }
 
 function statusOf(
-  { name, action, legacyDigest }: Step,
+  { name, action, legacyDigest }: ProvisionStep,
   digest: string,
   result: StepResult | undefined,
   record: Recorded,
@@ -51,6 +51,6 @@ export function hasOpenSteps(steps: readonly NodeStepPlan[]): boolean {
   return steps.some(({ status, willRun }) => status === 'unknown' || (willRun && status !== 'done'));
 }
 
-export function describeStep({ name, summary, action, rerun }: Step): StepDescription {
+export function describeStep({ name, summary, action, rerun }: ProvisionStep): StepDescription {
   return { name, command: summary, runsOn: action.kind === 'playbook' ? action.runOn : 'nodes', rerun };
 }

@@ -1,5 +1,5 @@
 // The files and directories that steps send to a guest or read on the host.
-import type { Provisioning, Step, StepAction } from './model.ts';
+import type { Provisioning, ProvisionStep, StepAction } from './model.ts';
 
 export interface FileTree {
   /** Names the step in errors. */
@@ -18,13 +18,13 @@ export interface FileTree {
 }
 
 /** The files that a step sends to a guest. Null if it sends none. */
-export function sentTree({ inventory, excluded }: Provisioning, { name, action }: Step): FileTree | null {
+export function sentTree({ inventory, excluded }: Provisioning, { name, action }: ProvisionStep): FileTree | null {
   const subject = `step ${name}`;
   if (action.kind === 'copy') return { subject, path: action.path, source: action.source, excluded };
   return runsOnControl({ action }) ? { subject, path: inventory.directory, source: 'project', excluded } : null;
 }
 
-export function runsOnControl({ action }: { readonly action: Step['action'] | StepAction }): boolean {
+export function runsOnControl({ action }: { readonly action: ProvisionStep['action'] | StepAction }): boolean {
   return action.kind === 'playbook' && action.runOn === 'control';
 }
 

@@ -16,7 +16,7 @@ import {
   type StepRecord,
 } from './model.ts';
 import { updateInstance, supersedeInstance, markStopped } from './nodes.ts';
-import type { Step } from './permits.ts';
+import type { OperationStep } from './permits.ts';
 import type { ProcessIdentity } from './process-identity.ts';
 import { findInstance } from './queries.ts';
 
@@ -28,7 +28,7 @@ interface NewOperation {
   readonly planHash: string | null;
   readonly scope: readonly NodeName[];
   readonly asked?: CommandArguments;
-  readonly steps: readonly Step<Authorized<Action>>[];
+  readonly steps: readonly OperationStep<Authorized<Action>>[];
 }
 
 /** Creates an open operation in which every step is pending. */
@@ -37,13 +37,13 @@ export function newOperation({ steps, ...operation }: NewOperation): Operation {
 }
 
 /** Appends steps to the open operation, for work that is discovered while it runs. */
-export function addSteps(state: LabState, steps: readonly Step<Authorized<Action>>[]): LabState {
+export function addSteps(state: LabState, steps: readonly OperationStep<Authorized<Action>>[]): LabState {
   if (state.operation === null) throw new Error('no operation is open');
   const { operation } = state;
   return { ...state, operation: { ...operation, steps: [...operation.steps, ...steps.map(pendingStep)] } };
 }
 
-function pendingStep(step: Step<Authorized<Action>>): StepRecord {
+function pendingStep(step: OperationStep<Authorized<Action>>): StepRecord {
   return { id: step.id, action: step.action, state: 'pending', startedAt: null, endedAt: null, error: null };
 }
 
@@ -54,7 +54,7 @@ function pendingStep(step: Step<Authorized<Action>>): StepRecord {
 export function createSteps(
   actions: readonly Authorized<Action>[],
   { part }: { readonly part: 'undo' | 'reset' | null } = { part: null },
-): readonly Step<Authorized<Action>>[] {
+): readonly OperationStep<Authorized<Action>>[] {
   const instances = new Map<NodeName, Set<Uuid>>();
   for (const { node, uuid } of actions) instances.set(node, (instances.get(node) ?? new Set<Uuid>()).add(uuid));
   return actions.map((action) => {

@@ -16,7 +16,7 @@ export interface LockCheck {
 }
 
 /** An action and the id of its step in the open operation. */
-export interface Step<A extends Action> {
+export interface OperationStep<A extends Action> {
   readonly id: string;
   readonly action: A;
 }

@@ -1,6 +1,6 @@
 // The marks that steps leave in their guests. After `recover --adopt`, they replace the lost results.
 import type { Sha256 } from '../../core/base/primitives.ts';
-import type { Step } from '../../core/provision/model.ts';
+import type { ProvisionStep } from '../../core/provision/model.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
 import { guestTarget } from '../runtime/context.ts';
@@ -16,7 +16,7 @@ const maxListingLength = 4 * 2 ** 20;
  * a step that runs once covers its contents, so that it never passes for that of another step with the same name.
  */
 export function evidenceKey(
-  { name, sudo, rerun, digests }: Step,
+  { name, sudo, rerun, digests }: ProvisionStep,
   records: readonly NodeRecord[],
   sha256: Sha256,
 ): string {
@@ -25,7 +25,7 @@ export function evidenceKey(
 }
 
 /** Paddock 0.3 named a mark after the VM that ran the step, and left out the contents. */
-function legacyKeys({ name, sudo }: Step, record: NodeRecord, sha256: Sha256): readonly string[] {
+function legacyKeys({ name, sudo }: ProvisionStep, record: NodeRecord, sha256: Sha256): readonly string[] {
   return [record.uuid, instanceIdOf(record)].map((uuid) => sha256(JSON.stringify([name, sudo, [uuid]])));
 }
 
@@ -37,7 +37,11 @@ function legacyKeys({ name, sudo }: Step, record: NodeRecord, sha256: Sha256): r
 export async function recoverEvidenceKey(
   { guest, identifiers }: EnginePorts,
   record: NodeRecord,
-  { step, steps, signal }: { readonly step: Step; readonly steps: readonly Step[]; readonly signal: AbortSignal },
+  {
+    step,
+    steps,
+    signal,
+  }: { readonly step: ProvisionStep; readonly steps: readonly ProvisionStep[]; readonly signal: AbortSignal },
 ): Promise<string | null> {
   const target = guestTarget(record);
   if (!target.ok) return null;
@@ -54,7 +58,7 @@ export async function recoverEvidenceKey(
   if (!status.ok || status.value !== 0) return null;
   const marks: readonly string[] = listing.match(/^(?:[0-9a-f]{64}|disowned)$/gmu) ?? [];
   const { sha256 } = identifiers;
-  const keysOf = (each: Step): readonly string[] => [
+  const keysOf = (each: ProvisionStep): readonly string[] => [
     evidenceKey(each, [record], sha256),
     ...legacyKeys(each, record, sha256),
   ];

@@ -10,7 +10,7 @@ import {
   type StepEnd,
   type StepLaunch,
 } from '../../core/provision/launch.ts';
-import type { Step, Variables } from '../../core/provision/model.ts';
+import type { ProvisionStep, Variables } from '../../core/provision/model.ts';
 import { isRunning, type Job, type Selection } from '../../core/provision/progress.ts';
 import { findResult } from '../../core/provision/results.ts';
 import { sentTree } from '../../core/provision/trees.ts';
@@ -33,7 +33,7 @@ export interface JobContext {
   readonly payloads: Map<string, Promise<Result<Uint8Array>>>;
 }
 
-type NewJob = Job & { readonly step: Step };
+type NewJob = Job & { readonly step: ProvisionStep };
 type Content = Pick<StepLaunch, 'command' | 'payload'> & Partial<Pick<StepLaunch, 'variables' | 'sudo'>>;
 
 /** `site` is the node in which the step runs. */
@@ -188,12 +188,12 @@ function macOf({ ports, state }: JobContext, record: NodeRecord, nic: Nic): stri
   return nodeMac(record, nic, { labId: state.lab.id, sha256: ports.identifiers.sha256 });
 }
 
-function stepVariables({ run }: JobContext, { name, env }: Step): Variables {
+function stepVariables({ run }: JobContext, { name, env }: ProvisionStep): Variables {
   const literal = Object.entries(env).filter((entry): entry is [string, string] => typeof entry[1] === 'string');
   return { ...Object.fromEntries(literal), ...run.secrets.byStep.get(name) };
 }
 
-function packOnce({ ports, run, payloads }: JobContext, step: Step): Promise<Result<Uint8Array>> {
+function packOnce({ ports, run, payloads }: JobContext, step: ProvisionStep): Promise<Result<Uint8Array>> {
   const tree = sentTree(run.provisioning, step);
   if (tree === null) throw new Error(`step ${step.name} sends no files`);
   const payload = payloads.get(tree.path) ?? ports.stepHost.pack(tree);

@@ -1,7 +1,7 @@
 // Connects each step kind to its effect, and runs a node's steps in order.
 import type { Failure, Result } from '../../core/errors/result.ts';
 import type { ActionKind, Authorized, Action } from '../../core/plan/actions.ts';
-import type { Step, Running } from '../../core/state/permits.ts';
+import type { OperationStep, Running } from '../../core/state/permits.ts';
 import { claimStep } from '../../core/state/steps.ts';
 import { copyEffects } from '../steps/copy.ts';
 import { createEffects } from '../steps/create.ts';
@@ -31,7 +31,7 @@ const effects = {
   ...copyEffects,
 } satisfies { readonly [K in ActionKind]: Effect<K> };
 
-export type NodeStep = Step<Authorized<Action>>;
+export type NodeStep = OperationStep<Authorized<Action>>;
 
 export interface NodeRun {
   /** The kind of the step at which the node stopped, or null if every step completed. */

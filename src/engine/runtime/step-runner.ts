@@ -1,7 +1,7 @@
 // Runs a single step between two commits, so that the state always shows which steps may have had an effect.
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Action, Authorized } from '../../core/plan/actions.ts';
-import type { Running, Step } from '../../core/state/permits.ts';
+import type { Running, OperationStep } from '../../core/state/permits.ts';
 import type { Resource } from '../../core/state/resources.ts';
 import type { StepError, StepState } from '../../core/state/step-status.ts';
 import { completeStep, failStep, deferStep, recordOutputs, startStep, toStepError } from '../../core/state/steps.ts';
@@ -26,7 +26,7 @@ export type RecordUpdate = (update: StepUpdate) => Promise<Result<void>>;
  */
 export async function runStep<A extends Action, T extends StepUpdate>(
   session: StateSession,
-  step: Step<Authorized<A>>,
+  step: OperationStep<Authorized<A>>,
   effect: (permit: Running<A>, record: RecordUpdate) => Promise<Result<T>>,
 ): Promise<Result<T>> {
   const recorder = new StepRecorder(session, step);

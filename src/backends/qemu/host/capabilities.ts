@@ -30,7 +30,7 @@ import {
   describeProbeFailure,
   parseFeatureReplies,
 } from './features.ts';
-import { errorCode, isReadable, type QemuHost, readCacheFile, writeCacheFile } from '../files.ts';
+import { errorCodeOrText, isReadable, type QemuHost, readCacheFile, writeCacheFile } from '../files.ts';
 import { findFirmwares } from './firmware.ts';
 
 type Arch = QemuHost['arch'];
@@ -250,7 +250,7 @@ function kvmAccessError(): string | null {
     accessSync('/dev/kvm', constants.R_OK | constants.W_OK);
     return null;
   } catch (error) {
-    return errorCode(error);
+    return errorCodeOrText(error);
   }
 }
 
@@ -266,7 +266,7 @@ async function runProbeGuest(
     await mkdir(host.cache, { recursive: true, mode: 0o700 });
     await writeProbeImage(arch, image);
   } catch (error) {
-    return { problem: `the probe cannot be written (${errorCode(error)})` };
+    return { problem: `the probe cannot be written (${errorCodeOrText(error)})` };
   }
   const { version } = features;
   const run = { probe: acceleratorProbes[arch], profile: machineProfiles[arch], accelerator, machine, version, image };

@@ -2,7 +2,7 @@
 // resolv.conf, and announces a search list only if it is given one.
 import { readFileSync } from 'node:fs';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
-import { errorCode } from '../files.ts';
+import { errorCodeOrText } from '../files.ts';
 
 const queryTimeoutMs = 2_000;
 /** The host's resolver ignores the servers after these. */
@@ -65,6 +65,6 @@ async function answers(server: string): Promise<boolean> {
     await resolver.resolveNs('.');
     return true;
   } catch (error) {
-    return negativeAnswers.includes(errorCode(error));
+    return negativeAnswers.includes(errorCodeOrText(error));
   }
 }

@@ -7,7 +7,7 @@ import type { ImageInfo } from '../../../core/image/facts.ts';
 import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
 import type { DiskImport } from '../../../ports/backend.ts';
 import { findTool } from '../host/capabilities.ts';
-import { errorCode, type QemuHost, syncPath, withoutBacking } from '../files.ts';
+import { errorCodeOrText, type QemuHost, syncPath, withoutBacking } from '../files.ts';
 import { createPrivateFile, inspectImage, runQemuImg } from './volumes.ts';
 
 const createTimeoutMs = 30_000;
@@ -47,7 +47,7 @@ async function prepareTarget(file: string, { tempFile, disk }: Target, host: Qem
     await copyFile(file, tempFile, constants.COPYFILE_FICLONE);
     return ok(undefined);
   } catch (error) {
-    return fail(failure('file_error', { path: tempFile, doing: 'write', code: errorCode(error) }));
+    return fail(failure('file_error', { path: tempFile, doing: 'write', code: errorCodeOrText(error) }));
   }
 }
 
@@ -76,6 +76,6 @@ async function replaceFile(tempFile: string, file: string): Promise<Result<void>
     await syncPath(dirname(file));
     return ok(undefined);
   } catch (error) {
-    return fail(failure('file_error', { path: file, doing: 'replace', code: errorCode(error) }));
+    return fail(failure('file_error', { path: file, doing: 'replace', code: errorCodeOrText(error) }));
   }
 }

@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { labPaths } from '../../../core/state/paths.ts';
 import type { LockCheck } from '../../../core/state/permits.ts';
-import type { FreezeRequest, FrozenImages } from '../../../ports/backend.ts';
+import type { FreezeVmRequest, FrozenImages } from '../../../ports/backend.ts';
 import { findTool } from '../host/capabilities.ts';
 import type { QemuHost } from '../files.ts';
 import { type OpenedDisk, readSavedDisk } from './saved-disk.ts';
@@ -24,7 +24,11 @@ interface Layer {
   readonly base: string | null;
 }
 
-export async function freezeVm(request: FreezeRequest, lock: LockCheck, host: QemuHost): Promise<Result<FrozenImages>> {
+export async function freezeVm(
+  request: FreezeVmRequest,
+  lock: LockCheck,
+  host: QemuHost,
+): Promise<Result<FrozenImages>> {
   const { directory, tag, disks, firmwareVars } = request;
   const varsFormat = firmwareVars === null ? ok(null) : await detectFormat(firmwareVars);
   if (!varsFormat.ok) return varsFormat;
@@ -48,7 +52,7 @@ export async function freezeVm(request: FreezeRequest, lock: LockCheck, host: Qe
   return ok({ layers: layers.slice(0, disks.length), firmwareVars: layers[disks.length] ?? rawVars });
 }
 
-async function writeLayer(layer: Layer, { tag, base, signal }: FreezeRequest, host: QemuHost): Promise<Result<void>> {
+async function writeLayer(layer: Layer, { tag, base, signal }: FreezeVmRequest, host: QemuHost): Promise<Result<void>> {
   const written = await readSavedDisk(
     { file: layer.image, snapshot: tag, bases: dirname(base) },
     host,

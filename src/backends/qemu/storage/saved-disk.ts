@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { DiskSource } from '../../../ports/backend.ts';
-import { errorCode, type QemuHost } from '../files.ts';
+import { errorCodeOrText, type QemuHost } from '../files.ts';
 import { readResizedHeader, type ResizedHeader } from './snapshot-table.ts';
 import { backingFileOf, detectFormat, runQemuImg } from './volumes.ts';
 
@@ -60,7 +60,7 @@ async function withHeader<T>(
   use: (view: object) => Promise<Result<T>>,
 ): Promise<Result<T>> {
   const unwritable = (error: unknown) =>
-    fail(failure('file_error', { path: tmpdir(), doing: 'write', code: errorCode(error) }));
+    fail(failure('file_error', { path: tmpdir(), doing: 'write', code: errorCodeOrText(error) }));
   const directory = await mkdtemp(join(tmpdir(), 'paddock-view-')).then(ok, unwritable);
   if (!directory.ok) return directory;
   try {

@@ -26,7 +26,7 @@ import {
   immediately,
 } from '../../../ports/backend.ts';
 import { plugCpus, queryMemory, resumeVm } from '../monitor/control.ts';
-import { errorCode, type QemuHost, readLogTail, syncPath } from '../files.ts';
+import { errorCodeOrText, type QemuHost, readLogTail, syncPath } from '../files.ts';
 import { stopWithRelay } from '../process/life-cycle.ts';
 import {
   cancelMigration,
@@ -196,7 +196,7 @@ async function deleteSavedVm(target: VmTarget, files: SavedFiles, host: QemuHost
   const layers = [...files.disks, files.firmwareVars].map((_file, index) => labPaths.savedLayer(directory, tag, index));
   const saved = [labPaths.savedMemory(directory, tag), labPaths.savedVars(directory, tag)];
   for (const path of [...saved, ...layers.flatMap((layer) => [layer, `${layer}.new`])]) {
-    const code = await rm(path, { force: true }).then(() => null, errorCode);
+    const code = await rm(path, { force: true }).then(() => null, errorCodeOrText);
     if (code !== null) return fail(failure('file_error', { path, doing: 'delete', code }));
   }
   const evidence = await observeVm(target, host);
@@ -234,7 +234,7 @@ async function copyDurably(from: string, to: string): Promise<Result<void>> {
     return ok(undefined);
   } catch (error) {
     await rm(tempFile, { force: true });
-    return fail(failure('file_error', { path: to, doing: 'write', code: errorCode(error) }));
+    return fail(failure('file_error', { path: to, doing: 'write', code: errorCodeOrText(error) }));
   }
 }
 
@@ -260,7 +260,7 @@ async function writeMemory(monitor: Monitor, target: VmTarget, transfer: Transfe
     fail(
       signal.aborted
         ? failure('interrupted', { command: 'the save' })
-        : failure('file_error', { path: file, doing: 'write', code: errorCode(error) }),
+        : failure('file_error', { path: file, doing: 'write', code: errorCodeOrText(error) }),
     ),
   );
   if (written.ok) return written;

@@ -8,7 +8,7 @@ import { unknownVmFailure } from '../../../core/recovery/evidence.ts';
 import { describePathError } from '../../../core/spec/host-tools.ts';
 import type { ExportRequest, RestoredDisk, SnapshotRequest } from '../../../ports/backend.ts';
 import { findTool } from '../host/capabilities.ts';
-import { errorCode, type QemuHost, syncPath, withoutBacking } from '../files.ts';
+import { errorCodeOrText, type QemuHost, syncPath, withoutBacking } from '../files.ts';
 import { observeVm } from '../process/observe.ts';
 import { runQmpCommand, withVm } from '../monitor/qmp.ts';
 import { readSavedDisk } from './saved-disk.ts';
@@ -147,7 +147,7 @@ async function checkDestination(to: string): Promise<Result<void>> {
     if (!(await stat(directory)).isDirectory()) return unusable('is not a directory');
     await access(directory, constants.W_OK | constants.X_OK);
   } catch (error) {
-    return unusable(describePathError(errorCode(error)));
+    return unusable(describePathError(errorCodeOrText(error)));
   }
   const existing = await lstat(to).catch(() => null);
   return existing === null ? ok(undefined) : fail(failure('export_exists', { path: to }));
@@ -174,7 +174,7 @@ function isAlive(pid: number): boolean {
     process.kill(pid, 0);
     return true;
   } catch (error) {
-    return errorCode(error) !== 'ESRCH';
+    return errorCodeOrText(error) !== 'ESRCH';
   }
 }
 
@@ -194,7 +194,7 @@ async function publish(tempFile: string, to: string): Promise<Result<void>> {
     await syncPath(tempFile);
     await link(tempFile, to).catch(async (error: unknown) => {
       // Without hard links, reserve the name with an empty file and rename over it.
-      if (!['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS'].includes(errorCode(error))) throw error;
+      if (!['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS'].includes(errorCodeOrText(error))) throw error;
       await (await open(to, 'wx', 0o600)).close();
       await rename(tempFile, to);
     });
@@ -206,7 +206,7 @@ async function publish(tempFile: string, to: string): Promise<Result<void>> {
 }
 
 function fileError(error: unknown, path: string): Result<void> {
-  const code = errorCode(error);
+  const code = errorCodeOrText(error);
   if (code === 'EEXIST') return fail(failure('export_exists', { path }));
   return fail(failure('file_error', { path, doing: 'create', code }));
 }

@@ -9,7 +9,7 @@ import { unknownVmFailure } from '../../../core/recovery/evidence.ts';
 import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
 import type { CreatedDisk, VmTarget } from '../../../ports/backend.ts';
 import { findTool } from '../host/capabilities.ts';
-import { errorCode, lockedImage, type QemuHost, syncPath } from '../files.ts';
+import { errorCodeOrText, lockedImage, type QemuHost, syncPath } from '../files.ts';
 import { observeVm } from '../process/observe.ts';
 import {
   fileSystemBySignature,
@@ -139,7 +139,7 @@ export async function createPrivateFile(path: string): Promise<Result<void>> {
     await (await open(path, 'wx', 0o600)).close();
     return ok(undefined);
   } catch (error) {
-    return fail(failure('file_error', { path, doing: 'create', code: errorCode(error) }));
+    return fail(failure('file_error', { path, doing: 'create', code: errorCodeOrText(error) }));
   }
 }
 
@@ -152,7 +152,7 @@ async function publish(tempFile: string, file: string): Promise<Result<void>> {
     await syncPath(dirname(file));
     return ok(undefined);
   } catch (error) {
-    const code = errorCode(error);
+    const code = errorCodeOrText(error);
     if (code === 'EEXIST')
       return fail(failure('disk_in_the_way', { file, problem: 'another process just created it' }));
     return fail(failure('file_error', { path: file, doing: 'create', code }));
@@ -349,7 +349,7 @@ async function withImageFile<T>(file: string, use: (handle: FileHandle) => Promi
       await handle.close();
     }
   } catch (error) {
-    return fail(failure('file_error', { path: file, doing: 'read', code: errorCode(error) }));
+    return fail(failure('file_error', { path: file, doing: 'read', code: errorCodeOrText(error) }));
   }
 }
 

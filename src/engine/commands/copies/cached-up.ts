@@ -26,7 +26,7 @@ import { converge, type Prefetch, previewConverge } from '../nodes/apply.ts';
 import { createCopy } from './copy.ts';
 import { destroy } from '../nodes/destroy.ts';
 import { freezeLab } from './freeze.ts';
-import { stepsOf } from '../guests/provision.ts';
+import { allowedProvisionSteps } from '../guests/provision.ts';
 
 export interface CachedUpRequest extends PlannedRequest {
   /** Reads the files of the steps as they are at the time of the call. */
@@ -130,7 +130,7 @@ async function computeKey(
     desired === null ? [] : { spec: desired.spec, imageDigest: findings.images.get(name)?.digest ?? '' },
   );
   const { envelope, runtime } = plan;
-  const steps = stepsOf({ ...request, provisioning });
+  const steps = allowedProvisionSteps({ ...request, provisioning });
   const { groups } = provisioning;
   return ok(
     templateKey(
@@ -245,7 +245,7 @@ async function saveTemplate(
   };
   const steps = await request.readSteps();
   if (!steps.ok) return decline('lab_changed', describe(steps.failures));
-  const undeclared = stepsOf(request).find(
+  const undeclared = allowedProvisionSteps(request).find(
     ({ name, action, digests }) => action.kind === 'playbook' && digests.size > 0 && !steps.value.playbooks.has(name),
   );
   if (undeclared !== undefined)

@@ -19,7 +19,7 @@ import { nodeReport, operationReport } from '../../runtime/report.ts';
 import type { Review } from '../../assess/needs.ts';
 
 /** The steps that an applying command may run. `--no-provision` leaves only the built-in step. */
-export function stepsOf({ command, wait, provisioning, skipsSteps }: PlannedRequest): Selection['steps'] {
+export function allowedProvisionSteps({ command, wait, provisioning, skipsSteps }: PlannedRequest): Selection['steps'] {
   if (provisioning === undefined || command === 'resize' || wait === 'running') return [];
   return provisioning.steps.filter(({ action }) => skipsSteps !== true || action.kind === 'settings');
 }
@@ -30,7 +30,7 @@ export async function checkPlannedSteps(
   request: PlannedRequest,
   { plan }: Pick<Review, 'plan'>,
 ): Promise<Result<unknown>> {
-  const allowed = new Set(stepsOf(request).map(({ name }) => name));
+  const allowed = new Set(allowedProvisionSteps(request).map(({ name }) => name));
   const due = (plan?.nodes ?? [])
     .flatMap(({ steps = [] }) => steps)
     .filter(({ name, willRun }) => allowed.has(name) && (willRun || request.command === 'recreate'));
@@ -48,7 +48,7 @@ export async function provisionAfter(
   if (provisioning === undefined || command === 'resize') return ok(report);
   const read = await ports.store.read();
   if (!read.ok || read.value === null) return read.ok ? ok(report) : read;
-  const steps = report.status === 'complete' ? stepsOf(request) : [];
+  const steps = report.status === 'complete' ? allowedProvisionSteps(request) : [];
   // A node that was rolled back is not in the report, but its steps are still pending.
   const nodes = provisioning.nodes.map(({ name }) => name).filter((name) => request.scope?.includes(name) ?? true);
   const selection = { provisioning, steps, nodes, forced: null };

@@ -3,7 +3,7 @@ import type { Event } from '../../../../src/core/events.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import type { ActionKind, ActionOf, Authorized } from '../../../../src/core/plan/actions.ts';
 import type { FailedCommand, LabState } from '../../../../src/core/state/model.ts';
-import type { Step } from '../../../../src/core/state/permits.ts';
+import type { OperationStep } from '../../../../src/core/state/permits.ts';
 import { allResources, type Resource } from '../../../../src/core/state/resources.ts';
 import { createStateSession } from '../../../../src/engine/runtime/state-session.ts';
 import { runStep } from '../../../../src/engine/runtime/step-runner.ts';
@@ -27,7 +27,7 @@ async function open(first: LabState = modelDocument()) {
   return { store, session, events };
 }
 
-function stepOf<K extends ActionKind>(state: LabState, kind: K): Step<Authorized<ActionOf<K>>> {
+function stepOf<K extends ActionKind>(state: LabState, kind: K): OperationStep<Authorized<ActionOf<K>>> {
   const record = state.operation?.steps.find((each) => each.action.kind === kind);
   if (record === undefined) throw new Error(`no step ${kind}`);
   return { id: record.id, action: record.action as Authorized<ActionOf<K>> };
