@@ -3,9 +3,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LabState } from '../../src/core/state/model.ts';
 import { labPaths } from '../../src/core/state/paths.ts';
+import { type CommandOptions, type Commands, commandsOf, mergeOptions } from './commands.ts';
 import { prepareMiniImage } from './mini-image.ts';
 import { openNetworkNamespace } from './network-namespace.ts';
-import { type Finished, type RunningCommand, spawnCommand } from './run-command.ts';
+import { type RunningCommand, spawnCommand } from './run-command.ts';
 import { asUser, type HostOptions, prepareTestHost, withPrivateHostFiles } from './test-host.ts';
 import { type VmProcess, vmProcesses } from './vm-processes.ts';
 import { parseState } from './parse-state.ts';
@@ -25,27 +26,16 @@ export interface LabOptions extends HostOptions {
   readonly isolateHostFiles?: boolean;
 }
 
-export interface CommandOptions {
-  readonly stdin?: string;
-  readonly timeoutMs?: number;
-  /** Overrides the working directory. */
-  readonly cwd?: string;
-  /** Environment overrides. An undefined value unsets the variable. */
-  readonly env?: { readonly [name: string]: string | undefined };
-  /** A command prefix, such as `strace -f -o FILE`. */
-  readonly under?: readonly string[];
-  /** Stays root despite `ordinaryUser`. */
-  readonly asRoot?: boolean;
-}
+export type { CommandOptions };
 
 /** A lab in a temporary directory, with methods that run the built CLI on it. */
-export interface Lab {
+export interface Lab extends Commands {
   /** Holds all files of the lab. The path is short because it contains sockets. */
   readonly folder: string;
   readonly home: string;
   readonly cache: string;
   readonly manifest: string;
-  /** The environment of its commands. */
+  /** The environment of its commands, before the overrides in their options. */
   readonly env: NodeJS.ProcessEnv;
   /** The command prefix that runs another program on the lab's network. Empty without `isolateNetwork`. */
   readonly enterNetwork: readonly string[];
@@ -53,8 +43,10 @@ export interface Lab {
   readonly enterHost: readonly string[];
   /** The user who runs the commands. */
   readonly uid: number;
-  readonly start: (words: readonly string[], options?: CommandOptions) => RunningCommand;
-  readonly run: (words: readonly string[], options?: CommandOptions) => Promise<Finished>;
+  /** The same lab, with further options for every command. */
+  readonly with: (options: CommandOptions) => Lab;
+  /** Another lab of the same user, such as a clone. `vms` and `close` cover all labs in the test directory. */
+  readonly named: (name: string) => Lab;
   /** The stored state versions, oldest first. */
   readonly documents: () => readonly LabState[];
   /** The latest state. */
@@ -80,7 +72,7 @@ export function openLab(options: LabOptions): Lab {
   const usual = labEnvironment({ folder, home, cache });
   const network = options.isolateNetwork === true ? openNetworkNamespace(folder) : null;
   const enterNetwork = network?.enter ?? [];
-  const start: Lab['start'] = (words, how = {}) => {
+  const spawn = (words: readonly string[], how: CommandOptions) => {
     const env = { ...usual, ...how.env };
     const [first, ...rest] = [
       ...enterNetwork,
@@ -94,17 +86,21 @@ export function openLab(options: LabOptions): Lab {
     children.push(command);
     return command;
   };
-  const documents = (): readonly LabState[] => documentFiles(join(home, 'state')).map(readDocument);
-  return {
-    ...{ folder, home, cache, manifest, env: usual, enterNetwork, enterHost, uid, start, documents },
-    run: (words, how) =>
-      start(words, how).finished.catch((error: unknown) => {
-        throw new Error(`${String(error)}\n${consoleTails(home)}`, { cause: error });
-      }),
-    state: () => newestDocument(join(home, 'state')),
-    vms: () => vmProcesses(folder),
-    close: (undo) => close(folder, { children, undo }).finally(() => network?.close()),
+  const labWith = (defaults: CommandOptions): Lab => {
+    const directory = defaults.env?.['PADDOCK_HOME'] ?? home;
+    const withOptions = (more: CommandOptions) => labWith(mergeOptions(defaults, more));
+    return {
+      ...{ folder, home: directory, cache, manifest, env: usual, enterNetwork, enterHost, uid },
+      ...commandsOf(spawn, defaults, () => consoleTails(directory)),
+      with: withOptions,
+      named: (name) => withOptions({ env: { PADDOCK_HOME: join(folder, '.paddock-labs', name) } }),
+      documents: () => documentFiles(join(directory, 'state')).map(readDocument),
+      state: () => newestDocument(join(directory, 'state')),
+      vms: () => vmProcesses(folder),
+      close: (undo) => close(folder, { children, undo }).finally(() => network?.close()),
+    };
   };
+  return labWith({});
 }
 
 /** The lab is deleted after the test, so a timeout must show where its guests stopped. */
