@@ -38,6 +38,10 @@ test.each(Object.keys(installations))(
 
 test('the commands in the getting-started page work', async () => {
   const { lab, output } = await follow(codeBlocks('docs/getting-started.md'), installations['the tarball']);
+  expect(output.get('paddock exec meta -- cat /etc/greeting')).toBe('Hello from meta');
+  expect(output.get('paddock exec db -- cat /etc/greeting')).toBe('Welcome to db');
+  expect(output.get('paddock exec db -- sudo ls /data')).toContain('note.txt');
+  expect(output.get('paddock exec db -- sudo ls /data/note.txt')).toBe('/data/note.txt');
   expect(output.get('paddock exec db -- df -h /data')).toMatch(/(1\.9|2\.0)G/u);
   expect(output.get('paddock exec db -- sudo cat /data/note.txt')).toBe('hello from the host');
   expect(output.get('paddock disk list')).toContain('/data');
