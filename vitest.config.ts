@@ -1,9 +1,13 @@
 import { readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 
 const { version } = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8')) as { version: string };
 
 const minute = 60_000;
+
+/** For suites that reach no registry. Node parses these certificates on every start, which doubles its start-up time. */
+const offline = { NODE_EXTRA_CA_CERTS: '' };
 
 /** Each suite is the directory of that name in `test/`. The last one runs first. */
 const suites = [
@@ -15,8 +19,9 @@ const suites = [
   { name: 'crash', timeoutMs: 10 * minute, isolate: false },
   // Importing the source costs more than most of these tests, so the files in a worker share their modules.
   { name: 'unit', timeoutMs: minute, isolate: false },
-  { name: 'compat', timeoutMs: 2 * minute },
-  { name: 'contract', timeoutMs: 2 * minute },
+  { name: 'compat', timeoutMs: 2 * minute, isolate: false, env: offline },
+  // These tests spend half of their time waiting for timers and other processes.
+  { name: 'contract', timeoutMs: 2 * minute, isolate: false, env: offline, maxWorkers: availableParallelism() + 2 },
 ];
 
 export default defineConfig({

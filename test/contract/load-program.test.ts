@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type BundledScript, bundleScript } from '../fakes/bundle-script.ts';
+import { buildCommand } from '../lab/build-command.ts';
 
 const root = join(import.meta.dirname, '../..');
 const directory = mkdtempSync(join(tmpdir(), 'paddock-load-'));
@@ -30,8 +31,7 @@ function help() {
 }
 
 beforeAll(async () => {
-  const built = spawnSync(process.execPath, [join(root, 'scripts', 'build.mjs'), '--if-stale'], { encoding: 'utf8' });
-  expect(built.stderr).toBe('');
+  buildCommand();
   script = await bundleScript('test/contract/load-program.program.ts');
 }, 60_000);
 

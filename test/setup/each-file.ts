@@ -8,5 +8,6 @@ fc.configureGlobal({ seed });
 
 afterAll(() => {
   vi.useRealTimers();
+  vi.unstubAllEnvs();
   removeTemporaryDirectories();
 });

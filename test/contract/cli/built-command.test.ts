@@ -3,6 +3,7 @@ import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { buildCommand } from '../../lab/build-command.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const program = join(root, 'dist', 'paddock.cjs');
@@ -15,8 +16,7 @@ function shell(line: string) {
 }
 
 beforeAll(() => {
-  const built = spawnSync(process.execPath, [join(root, 'scripts', 'build.mjs'), '--if-stale'], { encoding: 'utf8' });
-  expect(built.stderr).toBe('');
+  buildCommand();
   writeFileSync(
     join(directory, 'paddock.yml'),
     'all: { hosts: { 10.10.10.10: { nodename: meta, vm_image: local-mini } } }\n',

@@ -8,6 +8,7 @@ import { type RecordedEvent, recordEvent, type LabState } from '../../../src/cor
 import { until } from '../../lab/until.ts';
 import { modelDocument } from '../../fakes/model-document.ts';
 import { openFileStore } from '../host/state/store/open-file-store.ts';
+import { buildCommand } from '../../lab/build-command.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const home = mkdtempSync(join(tmpdir(), 'paddock-follow-'));
@@ -25,8 +26,7 @@ function bash(line: string) {
 }
 
 beforeAll(async () => {
-  const built = spawnSync(process.execPath, [join(root, 'scripts', 'build.mjs'), '--if-stale'], { encoding: 'utf8' });
-  expect(built.stderr).toBe('');
+  buildCommand();
   const state = withVmRunning(modelDocument());
   const committed = await openFileStore(home).commit(null, state);
   if (!committed.ok) throw new Error(JSON.stringify(committed.failures));

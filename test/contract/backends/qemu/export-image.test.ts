@@ -1,4 +1,4 @@
-import type * as fs from 'node:fs/promises';
+import fs from 'node:fs/promises';
 import {
   chmodSync,
   existsSync,
@@ -13,23 +13,19 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createBackendFixture } from '../hypervisor/fixture.ts';
 import { until } from '../../../lab/until.ts';
+import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 
-const links = vi.hoisted(() => ({ refusedWith: null as string | null }));
+const links = { refusedWith: null as string | null };
 
 /** Simulates a file system without hard links. */
-vi.mock('node:fs/promises', async (original) => {
-  const real = await original<typeof fs>();
-  return {
-    ...real,
-    link: (from: string, to: string) =>
-      links.refusedWith === null
-        ? real.link(from, to)
-        : Promise.reject(Object.assign(new Error('no links'), { code: links.refusedWith })),
-  };
-});
+const link = (from: string, to: string) =>
+  links.refusedWith === null
+    ? fs.link(from, to)
+    : Promise.reject(Object.assign(new Error('no links'), { code: links.refusedWith }));
+replaceBuiltin([fs, { link }]);
 
 let folder: string;
 let begun: number;

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import fs, { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { shareCommand } from '../../../../src/backends/qemu/shares/virtiofsd-args.ts';
@@ -8,14 +8,12 @@ import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { must } from '../hypervisor/fixture.ts';
 import { fakeIdentity } from '../../../fakes/fake-processes.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 
-const sysctl = vi.hoisted(() => ({ name: 'apparmor_restrict_unprivileged_userns', value: '0' }));
-vi.mock('node:fs', async (original) => {
-  const fs = await original();
-  const readFileSync = (path, options) =>
-    path === `/proc/sys/kernel/${sysctl.name}` ? `${sysctl.value}\n` : fs.readFileSync(path, options);
-  return { ...fs, readFileSync };
-});
+const sysctl = { name: 'apparmor_restrict_unprivileged_userns', value: '0' };
+const readFileSync = (path, options) =>
+  path === `/proc/sys/kernel/${sysctl.name}` ? `${sysctl.value}\n` : fs.readFileSync(path, options);
+replaceBuiltin([fs, { readFileSync }]);
 afterEach(() => vi.restoreAllMocks());
 
 const directory = temporaryDirectory('virtiofsd-');

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { beforeAll, expect, onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { createClock } from '../../../../src/host/system/clock-ids.ts';
 import { createImageStore } from '../../../../src/host/images/store.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
@@ -15,12 +15,11 @@ import { buildCommand } from '../../../lab/build-command.ts';
 
 const root = join(import.meta.dirname, '../../../..');
 
-beforeAll(() => void buildCommand());
-
 export const hex = (bytes, algorithm = 'sha256') => createHash(algorithm).update(bytes).digest('hex');
 
 /** An empty cache, and a mirror that serves a small image as u24. Retries of `store` do not wait. */
 export async function openFixture({ stallTimeoutMs = 30_000 } = {}) {
+  buildCommand();
   const directory = mkdtempSync(join(tmpdir(), 'paddock-pull-'));
   const mirror = await startMirror();
   onTestFinished(async () => {

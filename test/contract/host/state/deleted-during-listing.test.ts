@@ -1,23 +1,19 @@
 import { mkdirSync, rmdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import type * as fs from 'node:fs/promises';
+import fs from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { listKnownFiles } from '../../../../src/host/files/fs.ts';
 import { listNodeDirectories } from '../../../../src/host/state/lab-directory.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 
-vi.mock('node:fs/promises', async (importOriginal) => {
-  const original = await importOriginal<typeof fs>();
-  return {
-    ...original,
-    async readdir(path: string) {
-      if (path.endsWith('/deleted')) rmdirSync(path);
-      const names = await original.readdir(path);
-      if (names.includes('deleted.key')) rmSync(`${path}/deleted.key`);
-      return names;
-    },
-  };
-});
+async function readdir(path: string) {
+  if (path.endsWith('/deleted')) rmdirSync(path);
+  const names = await fs.readdir(path);
+  if (names.includes('deleted.key')) rmSync(`${path}/deleted.key`);
+  return names;
+}
+replaceBuiltin([fs, { readdir }]);
 
 test('a node directory that another command deletes during the listing belongs to no node', async () => {
   const nodes = temporaryDirectory('paddock-listing-');

@@ -1,18 +1,18 @@
-import type * as fs from 'node:fs';
-import type * as promises from 'node:fs/promises';
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import promises from 'node:fs/promises';
+import fs, { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { emptyState, type LabState } from '../../../../src/core/state/model.ts';
 import type { StateStore } from '../../../../src/ports/state.ts';
 import { openFileStore } from './store/open-file-store.ts';
 import { modelDocument, modelOperation, testUuid } from '../../../fakes/model-document.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
+import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 
 /** The number of deletions allowed before a simulated kill. */
-const removals = vi.hoisted(() => ({ left: Infinity, done: 0, halt: (): void => undefined }));
+const removals = { left: Infinity, done: 0, halt: (): void => undefined };
 
-const removes = vi.hoisted(() => (): boolean => {
+function removes(): boolean {
   if (removals.left === 0) {
     removals.halt();
     return false;
@@ -20,24 +20,16 @@ const removes = vi.hoisted(() => (): boolean => {
   removals.left -= 1;
   removals.done += 1;
   return true;
-});
+}
 
-vi.mock('node:fs', async (original) => {
-  const real = await original<typeof fs>();
-  const unlinkSync: typeof fs.unlinkSync = (path) => {
-    if (!removes()) throw new Error('killed');
-    real.unlinkSync(path);
-  };
-  return { ...real, unlinkSync };
-});
-
-vi.mock('node:fs/promises', async (original) => {
-  const real = await original<typeof promises>();
-  const never = (): Promise<void> => new Promise<void>(() => undefined);
-  const unlink: typeof promises.unlink = (path) => (removes() ? real.unlink(path) : never());
-  const rmdir: typeof promises.rmdir = (path) => (removes() ? real.rmdir(path) : never());
-  return { ...real, unlink, rmdir };
-});
+function unlinkSync(path) {
+  if (!removes()) throw new Error('killed');
+  fs.unlinkSync(path);
+}
+const never = () => new Promise(() => undefined);
+const unlink = (path) => (removes() ? promises.unlink(path) : never());
+const rmdir = (path) => (removes() ? promises.rmdir(path) : never());
+replaceBuiltin([fs, { unlinkSync }], [promises, { unlink, rmdir }]);
 
 beforeEach(() => {
   removals.left = Infinity;

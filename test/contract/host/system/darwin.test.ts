@@ -1,14 +1,16 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test, vi } from 'vitest';
+import { beforeAll, expect, test, vi } from 'vitest';
 import { darwin, parseLsof, parsePs, parseVmStat } from '../../../../src/host/system/darwin.ts';
+import * as platform from '../../../../src/host/system/platform.ts';
 import { createHostResources } from '../../../../src/host/system/resources.ts';
 import { useDarwinTools } from '../../../fakes/darwin-host.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
-vi.mock('../../../../src/host/system/platform.ts', async () => ({
-  system: (await import('../../../../src/host/system/darwin.ts')).darwin,
-}));
+beforeAll(() => {
+  const system = vi.spyOn(platform, 'system', 'get').mockReturnValue(darwin);
+  return () => system.mockRestore();
+});
 
 useDarwinTools();
 
