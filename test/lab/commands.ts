@@ -25,6 +25,9 @@ export interface CommandOptions {
   readonly errexit?: boolean;
 }
 
+/** Runs guest scripts as root with `sh -e`, and trims all output. */
+export const rootShell: CommandOptions = { sudo: true, errexit: true, trim: true };
+
 export type Commands = ReturnType<typeof commandsOf>;
 
 /**

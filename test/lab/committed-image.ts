@@ -20,18 +20,12 @@ export function privateCache(shared, alias) {
 
 /** Opens a lab on a network of its own, with two directories to share. */
 export function openImageLab(cache, manifest) {
-  const lab = openLab({ manifest, cache, isolateNetwork: true });
+  const lab = openLab({ manifest, cache, isolateNetwork: true }).with({ timeoutMs, trim: true });
   onTestFinished(() => lab.close());
   for (const name of ['old', 'new']) {
     mkdirSync(join(lab.folder, name));
     writeFileSync(join(lab.folder, name, 'file'), `${name}\n`);
   }
-  const paddock = async (...words) => {
-    const { exit, stdout, stderr } = await lab.run(words, { timeoutMs });
-    expect(exit, stdout + stderr).toBe(0);
-    return stdout;
-  };
-  const shell = async (node, script) => (await paddock('exec', node, '--', 'sh', '-c', script)).trim();
   /** Tries a private key of any lab on a node of this lab. */
   const accepts = (node, user, key) => {
     const options = ['BatchMode=yes', 'IdentitiesOnly=yes', 'StrictHostKeyChecking=no', 'UserKnownHostsFile=/dev/null'];
@@ -44,5 +38,5 @@ export function openImageLab(cache, manifest) {
   };
   const loginKey = join(lab.home, 'keys/login');
   const controlKey = () => join(lab.home, `keys/control-${lab.state().lab.controlKey}`);
-  return { ...lab, paddock, shell, accepts, loginKey, controlKey };
+  return { ...lab, accepts, loginKey, controlKey };
 }

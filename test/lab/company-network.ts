@@ -23,24 +23,14 @@ export async function startServer(lab: Lab, file: string, args: readonly string[
 export function upWith(lab: Lab, { manifest, settings }, options: CommandOptions = {}) {
   const entries = Object.entries(settings).map(([name, value]) => ` ${name}: ${JSON.stringify(value)},`);
   writeFileSync(lab.manifest, manifest.replace('vars: {', `vars: {${entries.join('')}`));
-  return lab.run(['up', '--json'], { timeoutMs, ...options });
-}
-
-/** Runs a script that must succeed with `paddock exec`, and returns its trimmed output. */
-export async function inGuest(lab: Lab, node: string, script: string): Promise<string> {
-  const { exit, stdout, stderr } = await lab.run(['exec', node, '--', 'sh', '-ec', script], { timeoutMs });
-  expect(exit, stdout + stderr).toBe(0);
-  return stdout.trim();
+  return lab.check('up --json', { timeoutMs, ...options });
 }
 
 /** Reboots a node from inside the guest, and waits for a login. */
 export async function rebootGuest(lab: Lab, node: string): Promise<void> {
   const bootId = 'cat /proc/sys/kernel/random/boot_id';
-  const before = await inGuest(
-    lab,
-    node,
-    `${bootId}; sudo setsid sh -c 'sleep 1; reboot' >/dev/null 2>&1 </dev/null &`,
-  );
+  const reboot = `sudo setsid sh -c 'sleep 1; reboot' >/dev/null 2>&1 </dev/null &`;
+  const before = await lab.guest(node, `${bootId}; ${reboot}`, { timeoutMs, errexit: true, trim: true });
   const hasRebooted = async () => {
     const { exit, stdout } = await lab.run(['ssh', node, '--', ...bootId.split(' ')]);
     return exit === 0 && stdout.trim() !== before;

@@ -5,8 +5,9 @@ import type { Version } from '../compat/releases.ts';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { buildCommand } from './build-command.ts';
 import { buildRelease } from './build-release.ts';
+import { checkExit } from './commands.ts';
 import { type LabOptions, openLab } from './open-lab.ts';
-import { type Finished, spawnCommand } from './run-command.ts';
+import { spawnCommand } from './run-command.ts';
 
 const timeoutMs = 10 * 60_000;
 
@@ -18,16 +19,12 @@ export function openUpgradeLab(version: Version, manifest: string, options: Pick
   cpSync(release.images, join(cache, 'images'), { recursive: true });
   const lab = openLab({ ...options, manifest, cache });
   onTestFinished(() => lab.close());
-  const outputOf = (args: string[], { exit, stdout, stderr }: Finished) => {
-    expect(exit, `${args.join(' ')}: ${stdout}${stderr}`).toBe(0);
-    return stdout;
-  };
   const runRelease = (...args: string[]) => {
     const argv = [...lab.enterNetwork, process.execPath, release.program, ...args];
     return spawnCommand(argv, { cwd: lab.folder, env: lab.env, timeoutMs }).finished;
   };
-  const released = async (...args: string[]) => outputOf(args, await runRelease(...args));
-  const current = async (...args: string[]) => outputOf(args, await lab.run(args, { timeoutMs }));
+  const released = async (...args: string[]) => checkExit(args, await runRelease(...args)).stdout;
+  const current = (...args: string[]) => lab.output(args, { timeoutMs });
   const expectNoDrift = async (names: readonly string[]) => {
     expect(JSON.parse(await current('plan', '--json'))).toMatchObject({
       envelope: { drift: [] },

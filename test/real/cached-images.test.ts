@@ -15,13 +15,6 @@ let mirror;
 let scratch: string;
 let mini: string;
 
-async function run(command: string, env = {}) {
-  const options = { env: { PADDOCK_MIRROR: mirror.url, ...env }, timeoutMs: 280_000 };
-  const result = await lab.run(command.split(' '), options);
-  expect(result.exit, `${command}: ${result.stdout}${result.stderr}`).toBe(0);
-  return result.stdout;
-}
-
 const node = () => lab.state().nodes['meta'];
 const nodeFile = (name: string) => join(lab.home, node().folder, name);
 const qemuImg = (...args: string[]) => execFileSync('qemu-img', args, { encoding: 'utf8' });
@@ -32,8 +25,11 @@ beforeAll(async () => {
   const { digest } = JSON.parse(readFileSync(join(shared, cachePaths.record('local-mini', 'amd64')), 'utf8'));
   mini = join(shared, cachePaths.image(digest));
   scratch = mkdtempSync('/tmp/paddock-cache-');
-  lab = openLab({ manifest, cache: join(scratch, 'cache') });
   mirror = await startMirror();
+  lab = openLab({ manifest, cache: join(scratch, 'cache') }).with({
+    env: { PADDOCK_MIRROR: mirror.url },
+    timeoutMs: 280_000,
+  });
   await mirror.publish('u24', { file: mini });
 });
 
@@ -44,14 +40,14 @@ afterAll(async () => {
 });
 
 test.each(['validate', 'plan'])('%s announces the download without a request or a write', async (command) => {
-  expect(JSON.parse(await run(`${command} --json`)).missingImages).toMatchObject([{ status: 'download' }]);
+  expect((await lab.json(command)).missingImages).toMatchObject([{ status: 'download' }]);
   expect(mirror.requests).toEqual([]);
   expect(readdirSync(scratch)).toEqual([]);
 });
 
 test('up downloads the image and boots it with UEFI and a qcow2 variable store', async () => {
-  await run('up');
-  await run('exec meta -- test -d /sys/firmware/efi');
+  await lab.check('up');
+  await lab.check('exec meta -- test -d /sys/firmware/efi');
   expect(formatOf('firmware-vars')).toBe('qcow2');
 });
 
@@ -67,7 +63,7 @@ test('no command uses the network once the image is cached', async () => {
     'image pull u24',
     'recreate --yes',
   ]) {
-    await run(command);
+    await lab.check(command);
   }
   expect(mirror.requests).toEqual([]);
 });
@@ -78,18 +74,18 @@ test('image update causes no drift', async () => {
   writeFileSync(newer, readFileSync(mini));
   qemuImg('resize', newer, '+1M');
   await mirror.publish('u24', { file: newer });
-  await run('image update');
-  const pinned = JSON.parse(await run('image list --json')).images.map(({ digest }) => digest);
+  await lab.check('image update');
+  const pinned = (await lab.json('image list')).images.map(({ digest }) => digest);
   expect(pinned).toHaveLength(1);
   expect(pinned).not.toContain(node().image.digest);
-  await run('plan --exit-code');
-  await run('up');
+  await lab.check('plan --exit-code');
+  await lab.check('up');
   expect(lab.state()).toEqual(before);
 });
 
 test('a node backed by the cache, with a raw variable store, resizes and starts after the cache moved', async () => {
-  await run('exec meta -- touch kept');
-  await run('stop');
+  await lab.check('exec meta -- touch kept');
+  await lab.check('stop');
   qemuImg('rebase', '-u', '-F', 'qcow2', '-b', node().image.path, nodeFile('root.qcow2'));
   qemuImg('convert', '-O', 'raw', nodeFile('firmware-vars'), join(scratch, 'vars'));
   copyFileSync(join(scratch, 'vars'), nodeFile('firmware-vars'));
@@ -97,20 +93,20 @@ test('a node backed by the cache, with a raw variable store, resizes and starts 
   const moved = { PADDOCK_CACHE: join(scratch, 'moved') };
   renameSync(lab.cache, moved.PADDOCK_CACHE);
   writeFileSync(lab.manifest, manifest.replace('vm_disk: 1GiB', 'vm_disk: 2GiB'));
-  await run('resize meta', moved);
-  await run('up', moved);
+  await lab.check('resize meta', { env: moved });
+  await lab.check('up', { env: moved });
   expect(formatOf('firmware-vars')).toBe('raw');
   renameSync(moved.PADDOCK_CACHE, lab.cache);
 });
 
 test('the lab starts offline after prune, rm and the deletion of the cache', async () => {
   mirror.requests.length = 0;
-  await run('stop');
-  await run('image prune');
-  await run('image rm u24');
+  await lab.check('stop');
+  await lab.check('image prune');
+  await lab.check('image rm u24');
   rmSync(lab.cache, { recursive: true });
-  expect(JSON.parse(await run('plan --json'))).not.toHaveProperty('missingImages');
-  await run('up');
-  await run('exec meta -- test -f kept');
+  expect(await lab.json('plan')).not.toHaveProperty('missingImages');
+  await lab.check('up');
+  await lab.check('exec meta -- test -f kept');
   expect(mirror.requests).toEqual([]);
 });

@@ -10,7 +10,7 @@ import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
 
 let hosts: RemoteHosts;
-const { run, json, shell, inTerminal } = remoteCli(() => hosts);
+const { check, json, shell, inTerminal } = remoteCli(() => hosts);
 const builds = () => readdirSync(join(hosts.homes.server, '.cache/paddock-builds'));
 const restartSshd = async () => {
   await hosts.stopSshd();
@@ -37,7 +37,7 @@ test('a missing or old Node.js gets its remedy, and nothing is installed', async
 test('concurrent first commands install one build, despite a login shell that prints a banner', async () => {
   hosts.onServer(`printf '%s\\n' 'printf "Welcome \\377"' 'echo maintenance tonight >&2' >.bashrc`);
   expect((await shell('ssh server true')).stdout).toContain('Welcome');
-  const plans = await Promise.all([1, 2, 3].map(() => run('plan --json --remote server')));
+  const plans = await Promise.all([1, 2, 3].map(() => check('plan --json --remote server')));
   for (const { stdout, stderr } of plans) {
     expect(JSON.parse(stdout)).toMatchObject({ server: 'server', nodes: [{ name: 'meta', outcome: 'create' }] });
     expect(stderr).toBe('');
@@ -47,7 +47,7 @@ test('concurrent first commands install one build, despite a login shell that pr
 });
 
 test('plan names the server, suggests a command that reaches it, and records nothing', async () => {
-  const { stdout } = await run('plan --remote server');
+  const { stdout } = await check('plan --remote server');
   expect(stdout).toMatch(/^lab: default on server\n/u);
   expect(stdout).toContain('paddock --remote server up');
   expect(readdirSync(hosts.homes.client).sort()).toEqual(['.ssh', 'my "project"']);
@@ -69,7 +69,7 @@ test('a damaged build is replaced, and another build gets its own directory', as
 test('doctor and setup check the server, not the client', async () => {
   expect((await json('setup --dry-run', { exit: 3 })).message).toContain('qemu-utils');
   expect(await json('setup --dry-run --remote inner')).toMatchObject({ status: 'nothing_missing' });
-  expect((await run('doctor --remote inner')).stdout).toMatch(/^server: inner\n/u);
+  expect((await check('doctor --remote inner')).stdout).toMatch(/^server: inner\n/u);
 });
 
 test('image import uploads a sparse file, and errors name the local path', async () => {
@@ -102,10 +102,10 @@ test('an operation that stalls on the server fails', async () => {
 
 test('a shortage names the server as the host', async () => {
   const huge = oneNode.replace('256MiB', '8TiB');
-  expect((await run('up -f - --lab huge --remote server', { stdin: huge, exit: 6 })).stderr).toContain(
+  expect((await check('up -f - --lab huge --remote server', { stdin: huge, exit: 6 })).stderr).toContain(
     'those of server',
   );
-  await run('forget huge');
+  await check('forget huge');
 });
 
 test('a share must name a directory on the server', async () => {
@@ -116,7 +116,7 @@ test('a share must name a directory on the server', async () => {
     expect(refused).toMatchObject({ reason: 'bad_path', message: expect.stringContaining('copy step') });
   }
   hosts.onServer('mkdir data');
-  const planned = await run('plan --json -f - --remote server', { stdin: withShare('~/data') });
+  const planned = await check('plan --json -f - --remote server', { stdin: withShare('~/data') });
   expect(planned.stdout).toContain(join(hosts.homes.server, 'data'));
 });
 
@@ -135,7 +135,7 @@ test('a changed host key and a refused login have their own reasons', async () =
   restore();
   await restartSshd();
   expect(await json('status --remote client@server', { exit: 3 })).toMatchObject({ reason: 'remote_login_refused' });
-  await run('status --remote server');
+  await check('status --remote server');
 });
 
 test('the login uses the agent and asks on the terminal, where Ctrl-C ends it', async () => {
@@ -163,8 +163,8 @@ test('after a first up that reaches no server, no command falls back to this mac
   expect((await json('up', { exit: 1 })).message).toContain('paddock forget default');
   expect(readdirSync(join(hosts.homes.client, '.paddock'))).toEqual(['remote.json']);
   expect((await json('list')).labs).toMatchObject([{ name: 'default', server: typo, state: 'empty' }]);
-  await run('validate');
-  await run('forget default');
+  await check('validate');
+  await check('forget default');
   expect(await json('status')).not.toHaveProperty('server');
 });
 
@@ -173,10 +173,10 @@ test("another machine's lab of the same name is used only after attach", async (
   for (const command of ['up', 'destroy --yes', 'purge --yes'])
     expect(await json(`${command} --remote server`, { exit: 4 })).toMatchObject({ reason: 'remote_lab_exists' });
   expect(await json('attach absent --remote server', { exit: 2 })).toMatchObject({ reason: 'usage_error' });
-  await run('attach my-project --remote server');
+  await check('attach my-project --remote server');
   expect(await json('status')).toMatchObject({ lab: 'my-project', server: 'server' });
   expect(await json('status --remote inner', { exit: 4 })).toMatchObject({ reason: 'lab_on_other_machine' });
-  await run('attach my-project --remote inner');
+  await check('attach my-project --remote inner');
   expect(await json('status')).toMatchObject({ server: 'inner' });
   expect(await json('forget my-project', { exit: 4 })).toMatchObject({ reason: 'lab_not_empty' });
 });
@@ -190,17 +190,17 @@ test('a further lab of the project gets its server, unless --remote is none', as
 test('two projects of the same name never share a lab on the server', async () => {
   const [first, second] = ['a', 'b'].map((parent) => ({ cwd: join(hosts.homes.client, parent, 'shop') }));
   const recordOf = (home) => JSON.parse(readFileSync(join(hosts.homes.client, home, 'remote.json'), 'utf8'));
-  await run('forget default');
+  await check('forget default');
   for (const project of [first, second]) {
     hosts.write(join(project.cwd, '.keep'), '');
     expect((await json('init --remote server', project)).next).toEqual(['paddock plan', 'paddock up']);
   }
   expect([recordOf('.paddock').name, recordOf('.paddock-labs/shop').name]).toEqual(['shop', 'shop-2']);
   hosts.onServer('mkdir -p .paddock-remote/shop/nodes/meta-12345678');
-  await run('attach default --remote server', first);
-  await run('forget shop');
+  await check('attach default --remote server', first);
+  await check('forget shop');
   expect((await json('attach shop --remote inner', { ...second, exit: 2 })).message).toContain('lab default');
-  await run('forget default --detach');
+  await check('forget default --detach');
   expect(hosts.onServer('ls .paddock-remote/shop')).toBe('nodes\n');
   expect((await json('list')).labs.map(({ name }) => name)).toEqual(['my-project']);
 });

@@ -23,20 +23,16 @@ interface Marked {
 /** Writes and syncs a sentinel on every disk of a node, including the root disk. */
 export async function writeSentinels(lab: Lab, { node, paths }: Marked): Promise<void> {
   const each = paths.map((path) => `disk ${path} ${serialOf(path)} && write`);
-  const ended = await inGuest(lab, node, ['echo sentinel > /sentinel', ...each, 'sync'].join('\n'));
-  expect(ended.exit, ended.stderr).toBe(0);
+  await lab.guest(node, script + ['echo sentinel > /sentinel', ...each, 'sync'].join('\n'), { sudo: true });
 }
 
 /** Asserts that all sentinels are intact. */
 export async function expectSentinels(lab: Lab, { node, paths, root }: Marked): Promise<void> {
   const each = paths.map((path) => `disk ${path} ${serialOf(path)} && read_back`);
   const onRoot = root === 'new' ? ['test -e /sentinel || echo none'] : ['cat /sentinel'];
-  const ended = await inGuest(lab, node, [...onRoot, ...each].join('\n'));
+  const ended = await lab.runGuest(node, script + [...onRoot, ...each].join('\n'), { sudo: true });
   const first = root === 'new' ? 'none\n' : 'sentinel\n';
   expect(ended.stdout, ended.stderr).toBe(first + 'sentinel\n'.repeat(paths.length));
 }
-
-const inGuest = (lab: Lab, node: string, what: string) =>
-  lab.run(['exec', node, '--', 'sudo', 'sh', '-c', script + what]);
 
 const serialOf = (path: string): string => diskSerial(path.slice(1), sha256);

@@ -48,12 +48,6 @@ function writeProject(directory: string, uid: number) {
   writeFileSync(join(directory, 'paddock.yml'), manifest);
 }
 
-async function run(lab: Lab, words: string[], options = {}) {
-  const { exit, stdout, stderr } = await lab.run(words, { timeoutMs, ...options });
-  expect(exit, `${words.join(' ')}: ${stdout}${stderr}`).toBe(0);
-  return stdout;
-}
-
 /** Logs in without Paddock, and returns what ssh says. */
 function logIn(port: number, key: string) {
   const copy = join(temporaryDirectory('paddock-key-'), 'key');
@@ -71,7 +65,7 @@ describe('a lab that one ordinary user gives to another', () => {
   let exportedControlKey: string;
   let elsewhere;
   const inDemo = (words: string[], options = {}) =>
-    run(recipient, ['--lab', 'demo', ...words], { ...elsewhere, ...options });
+    recipient.output(['--lab', 'demo', ...words], { ...elsewhere, ...options });
   const demoHome = () => join(recipient.folder, '.paddock-labs', 'demo');
   const demoState = () => {
     const versions = readdirSync(join(demoHome(), 'state')).filter((name) => /^\d+\.json$/u.test(name));
@@ -79,14 +73,14 @@ describe('a lab that one ordinary user gives to another', () => {
   };
 
   beforeAll(async () => {
-    sender = openLab({ manifest, ordinaryUser: true });
-    recipient = openLab({ manifest: '', ordinaryUser: true, userId: 1701 });
+    sender = openLab({ manifest, ordinaryUser: true }).with({ timeoutMs });
+    recipient = openLab({ manifest: '', ordinaryUser: true, userId: 1701 }).with({ timeoutMs });
     const env = { PADDOCK_HOME: undefined, PADDOCK_CACHE: join(recipient.folder, 'empty-cache') };
     elsewhere = { cwd: '/', env };
     writeProject(sender.folder, sender.uid);
-    await run(sender, ['up']);
-    await run(sender, ['exec', 'db', '--', 'sudo', 'sh', '-c', 'echo rows > /data/table; echo config > /marker']);
-    exportedControlKey = await run(sender, ['exec', 'meta', '--', 'cat', '.ssh/paddock_control']);
+    await sender.check('up');
+    await sender.guest('db', 'echo rows > /data/table; echo config > /marker', { sudo: true });
+    exportedControlKey = await sender.output('exec meta -- cat .ssh/paddock_control');
     archive = join(recipient.folder, 'lab.tar.gz');
   });
 
@@ -95,7 +89,7 @@ describe('a lab that one ordinary user gives to another', () => {
   test('is exported to a private file without the login key, host paths or foreign variables', async () => {
     const file = join(sender.folder, 'lab.tar.gz');
     const pids = sender.vms().map(({ pid }) => pid);
-    const report = JSON.parse(await run(sender, ['export', 'lab.tar.gz', '--json']));
+    const report = await sender.json('export lab.tar.gz');
     expect(report).toMatchObject({ file, nodes: ['meta', 'db'], omittedShares: [{ node: 'db', guest: '/src' }] });
     expect(statSync(file)).toMatchObject({ mode: 0o100600, size: report.sizeBytes });
     const loginKey = readFileSync(join(sender.home, 'keys', 'login'), 'utf8').split('\n')[3];
@@ -103,7 +97,7 @@ describe('a lab that one ordinary user gives to another', () => {
     const secrets = [loginKey, sender.folder, 'shared-sources', 'foreign-variable'];
     expect(secrets.filter((secret) => contents.includes(secret))).toEqual([]);
     expect(sender.vms().map(({ pid }) => pid)).toEqual(pids);
-    await run(sender, ['plan', '--exit-code']);
+    await sender.check('plan --exit-code');
 
     const again = await sender.run(['export', 'lab.tar.gz', '--json']);
     expect(JSON.parse(again.stdout)).toMatchObject({ reason: 'export_exists' });
@@ -114,8 +108,8 @@ describe('a lab that one ordinary user gives to another', () => {
   test("no longer accepts the archive's control key", async () => {
     for (const { sshPort } of Object.values(sender.state().nodes))
       expect(logIn(sshPort, exportedControlKey)).toContain('Permission denied');
-    expect(await run(sender, ['exec', 'meta', '--', 'ssh', 'db', 'hostname'])).toBe('db\n');
-    await run(sender, ['stop']);
+    expect(await sender.output('exec meta -- ssh db hostname')).toBe('db\n');
+    await sender.check('stop');
   });
 
   test('is not imported from a truncated or altered archive, which leaves nothing', async () => {
@@ -185,16 +179,16 @@ test('a snapshot of a UEFI node is imported into a project, also with variables 
   const lab = openLab({
     manifest: oneNode.replace('local-mini', 'local-uefi'),
     cache: temporaryDirectory('paddock-cache-'),
-  });
+  }).with({ timeoutMs });
   onTestFinished(() => lab.close());
   const image = join(images, `${digest.replace(':', '-')}.qcow2`);
-  await run(lab, ['image', 'import', image, '--name', 'uefi', '--boot', 'uefi']);
-  await run(lab, ['up']);
-  await run(lab, ['exec', 'meta', '--', 'sh', '-c', 'echo saved > marker']);
-  await run(lab, ['snapshot', 'save', 'ready']);
-  await run(lab, ['exec', 'meta', '--', 'sh', '-c', 'echo later > marker']);
-  await run(lab, ['export', 'lab.tar.gz', '--snapshot', 'ready']);
-  await run(lab, ['purge', '--yes']);
+  await lab.check(['image', 'import', image, '--name', 'uefi', '--boot', 'uefi']);
+  await lab.check('up');
+  await lab.guest('meta', 'echo saved > marker');
+  await lab.check('snapshot save ready');
+  await lab.guest('meta', 'echo later > marker');
+  await lab.check('export lab.tar.gz --snapshot ready');
+  await lab.check('purge --yes');
 
   const exported = join(lab.folder, 'lab.tar.gz');
   const foreign = repackArchive(exported, {
@@ -207,10 +201,10 @@ test('a snapshot of a UEFI node is imported into a project, also with variables 
     [exported, []],
     [foreign, [{ node: 'meta', reason: 'firmware_vars_replaced' }]],
   ]) {
-    expect(JSON.parse(await run(lab, ['import', file, '--lab', 'copy', '--json'], named))).toMatchObject({ changes });
-    expect(await run(lab, ['exec', 'meta', '--', 'cat', 'marker'], named)).toBe('saved\n');
-    await run(lab, ['plan', '--exit-code'], named);
-    await run(lab, ['purge', '--yes'], named);
+    expect(await lab.json(['import', file, '--lab', 'copy'], named)).toMatchObject({ changes });
+    expect(await lab.output('exec meta -- cat marker', named)).toBe('saved\n');
+    await lab.check('plan --exit-code', named);
+    await lab.check('purge --yes', named);
   }
   const otherProject = join(lab.folder, 'other');
   mkdirSync(otherProject);

@@ -13,22 +13,16 @@ const manifestWith = (ports) => oneNode.replace('nodename: meta', `nodename: met
 const lab = openLab({ manifest: manifestWith([22, '5353/udp']) });
 afterAll(() => lab.close());
 
-async function succeed(...args) {
-  const result = await lab.run(args);
-  expect(result.exit, result.stderr).toBe(0);
-  return result;
-}
-
 async function hostPorts() {
-  const tcp = Number((await succeed('port', 'meta', '22')).stdout);
+  const tcp = Number(await lab.output('port meta 22'));
   expect(await readSshBanner(tcp, 30_000)).toContain('SSH-2.0');
-  return { tcp, udp: Number((await succeed('port', 'meta', '5353/udp')).stdout) };
+  return { tcp, udp: Number(await lab.output('port meta 5353/udp')) };
 }
 
 test('the command, status and the library give the same working ports', async () => {
-  await succeed('up');
+  await lab.check('up');
   const { tcp, udp } = await hostPorts();
-  expect((await succeed('port', 'meta')).stdout).toBe(`22/tcp -> 127.0.0.1:${tcp}\n5353/udp -> 127.0.0.1:${udp}\n`);
+  expect(await lab.output('port meta')).toBe(`22/tcp -> 127.0.0.1:${tcp}\n5353/udp -> 127.0.0.1:${udp}\n`);
   const opened = await paddock.openLab({ cwd: lab.folder, env: lab.env });
   const meta = opened.node('meta');
   expect((await opened.status()).nodes[0].ports).toEqual([`127.0.0.1:${tcp}:22`, `127.0.0.1:${udp}:5353/udp`].sort());
@@ -42,24 +36,24 @@ test('the command, status and the library give the same working ports', async ()
 
 test('the ports survive an edit, a restore and a recreate', async () => {
   const before = await hostPorts();
-  await succeed('snapshot', 'save', 'base');
+  await lab.check('snapshot save base');
   writeFileSync(join(lab.folder, 'paddock.yml'), manifestWith([21, 22, '5353/udp']));
   for (const args of [['up'], ['snapshot', 'restore', '--yes', 'base'], ['recreate', '--yes', 'meta']]) {
-    await succeed(...args);
+    await lab.check(args);
     expect(await hostPorts(), args[0]).toEqual(before);
   }
 });
 
 test('busy ports move at the next start', async () => {
   const before = await hostPorts();
-  await succeed('stop');
+  await lab.check('stop');
   const holders = [createServer().listen(before.tcp, '127.0.0.1'), createSocket('udp4').bind(before.udp, '127.0.0.1')];
   await Promise.all(holders.map((holder) => once(holder, 'listening')));
-  const started = await succeed('start').finally(() => holders.map((holder) => holder.close()));
+  const started = await lab.check('start').finally(() => holders.map((holder) => holder.close()));
   const after = await hostPorts();
   for (const protocol of ['tcp', 'udp']) {
     expect(after[protocol]).not.toBe(before[protocol]);
     expect(started.stderr).toContain(String(after[protocol]));
   }
-  expect(JSON.parse((await succeed('up', '--json')).stdout).operationId).toBeNull();
+  expect((await lab.json('up')).operationId).toBeNull();
 });

@@ -5,7 +5,7 @@ import { buildCrashCli } from '../../crash/crash-build.ts';
 import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
 import { lacksRoot } from '../../lab/lacks-root.ts';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
-import { type Lab, type LabOptions, openLab } from '../../lab/open-lab.ts';
+import { type CommandOptions, type Lab, type LabOptions, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 /** Only a guest that continues from the saved memory has this file. */
@@ -36,27 +36,20 @@ let cache = '';
 let templates = '';
 
 function open(text: string, options: Partial<LabOptions> = {}): Lab {
-  const lab = openLab({ manifest: text, cache, isolateNetwork: true, ...options });
+  const lab = openLab({ manifest: text, cache, isolateNetwork: true, ...options }).with({
+    env: { PW: 'first' },
+    timeoutMs: 240_000,
+  });
   labs.push(lab);
   return lab;
 }
 
-async function json(lab: Lab, args: readonly string[], { exit = 0, env = {} } = {}) {
-  const result = await lab.run([...args, '--json'], { env: { PW: 'first', ...env }, timeoutMs: 240_000 });
-  expect(result.exit, result.stdout + result.stderr).toBe(exit);
-  return JSON.parse(result.stdout);
-}
-
-const up = (lab: Lab, options?: { exit?: number; env?: object }) => json(lab, ['up', '--cache'], options);
-const listed = async (lab: Lab) => (await json(lab, ['image', 'list'])).templates;
+const up = (lab: Lab, options?: CommandOptions) => lab.json('up --cache', options);
+const listed = async (lab: Lab) => (await lab.json('image list')).templates;
 const stepsRun = ({ provisioning }) =>
   provisioning.steps.filter(({ nodes }) => nodes.some(({ ran }) => ran)).map(({ name }) => name);
 
-async function read(lab: Lab, file: string, node = 'meta'): Promise<string> {
-  const { exit, stdout, stderr } = await lab.run(['exec', node, '--', 'cat', file]);
-  expect(exit, stderr).toBe(0);
-  return stdout;
-}
+const read = (lab: Lab, file: string, node = 'meta') => lab.output(['exec', node, '--', 'cat', file]);
 
 function useNewCache(): void {
   beforeAll(() => {
@@ -88,14 +81,14 @@ withRealQemu(() => {
       expect(await listed(lab)).toMatchObject([{ id, nodes: ['meta', 'peer'], steps: ['token', 'data'] }]);
       expect((await lab.run(['image', 'list'])).stdout).toContain(id);
       expect((await up(lab)).cache).toMatchObject({ result: 'skipped', reason: 'lab_has_nodes', saved: null });
-      await json(lab, ['purge', '--yes']);
+      await lab.json('purge --yes');
     });
 
     test('gives an empty lab its memory and disks, with the forwards of the new manifest', async () => {
       const lab = open(pair.replace('18080', '18081'));
-      const { planHash } = await json(lab, ['plan']);
-      await json(lab, ['up', '--cache', '--expect-plan', '0'.repeat(64)], { exit: 4 });
-      const report = await json(lab, ['up', '--cache', '--expect-plan', planHash]);
+      const { planHash } = await lab.json('plan');
+      await lab.json(['up', '--cache', '--expect-plan', '0'.repeat(64)], { exit: 4 });
+      const report = await lab.json(['up', '--cache', '--expect-plan', planHash]);
       expect(report.cache).toMatchObject({ result: 'hit', template: id, saved: null, notSaved: null });
       expect(report.nodes).toMatchObject([
         { action: 'created', ready: true, ports: ['127.0.0.1:18081:80'] },
@@ -103,7 +96,7 @@ withRealQemu(() => {
       ]);
       expect(stepsRun(report)).toEqual([]);
       expect([await read(lab, token, 'peer'), await read(lab, '/data/file')]).toEqual([saved, 'first\n']);
-      await json(lab, ['plan', '--exit-code']);
+      await lab.json('plan --exit-code');
     });
 
     test('is the start for added steps, and labs outlive a prune', async () => {
@@ -113,14 +106,14 @@ withRealQemu(() => {
       const report = await up(first);
       expect(report.cache).toMatchObject({ result: 'prefix', template: id, saved: expect.any(String) });
       expect(stepsRun(report)).toEqual(['added']);
-      await json(first, ['purge', '--yes']);
+      await first.json('purge --yes');
 
       const lab = open(longer);
       expect((await up(lab)).cache).toMatchObject({ result: 'hit', template: report.cache.saved });
       expect([await read(lab, token, 'peer'), await read(lab, 'added', 'peer')]).toEqual([saved, 'ran\nran\n']);
-      expect((await json(lab, ['image', 'prune'])).templates).toHaveLength(2);
+      expect((await lab.json('image prune')).templates).toHaveLength(2);
       expect(readdirSync(templates)).toEqual([]);
-      await json(lab, ['restart', 'meta']);
+      await lab.json('restart meta');
       expect(await read(lab, '/data/file')).toBe('first\n');
     });
   });
@@ -140,7 +133,7 @@ withRealQemu(() => {
       const misses = await Promise.all([up(a), up(a), up(b)]);
       expect(misses.filter((report) => report.cache.saved !== null)).toHaveLength(2);
       expect(await listed(a)).toMatchObject([{ problem: null }]);
-      for (const lab of [a, b]) await json(lab, ['purge', '--yes']);
+      for (const lab of [a, b]) await lab.json('purge --yes');
       const hits = await Promise.all([up(a), up(a), up(b)]);
       expect(hits.filter((report) => report.cache.result === 'hit')).toHaveLength(2);
       expect(await read(a, token)).toBe(await read(b, token));
@@ -152,7 +145,7 @@ withRealQemu(() => {
       const { cache: hit } = await up(lab);
       expect(hit).toMatchObject({ result: 'hit' });
       await lab.run(['exec', 'meta', '--', 'sudo', 'sh', '-c', 'echo mine >/data/own; sync']);
-      await json(lab, ['destroy', '--yes']);
+      await lab.json('destroy --yes');
       expect((await up(lab)).cache).toMatchObject({ result: 'skipped', reason: 'retained_disk', saved: null });
       expect(await read(lab, '/data/own')).toBe('mine\n');
     });
@@ -181,12 +174,12 @@ withRealQemu(() => {
 
     test('a kill before the template is published leaves a running lab, and files that prune deletes', async () => {
       const lab = open(manifest, { script: (await buildCrashCli()).path });
-      await json(lab, ['image', 'prune']);
-      const env = { PW: 'first', PADDOCK_CRASH_AT: 'before templates.publish' };
-      expect(await lab.run(['up', '--cache'], { env, timeoutMs: 240_000 })).toMatchObject({ signal: 'SIGKILL' });
+      await lab.json('image prune');
+      const env = { PADDOCK_CRASH_AT: 'before templates.publish' };
+      expect(await lab.run(['up', '--cache'], { env })).toMatchObject({ signal: 'SIGKILL' });
       expect(await read(lab, '/data/file')).toBe('first\n');
       expect(await listed(lab)).toEqual([]);
-      const [{ file }] = (await json(lab, ['image', 'prune'])).deleted;
+      const [{ file }] = (await lab.json('image prune')).deleted;
       expect([existsSync(file), readdirSync(templates)]).toEqual([false, []]);
     });
 
@@ -199,7 +192,7 @@ withRealQemu(() => {
         expect((await up(lab)).cache).toMatchObject({ result: 'miss', saved: null, notSaved: 'save_failed' });
         expect(readdirSync(templates)).toEqual([]);
         expect(await read(lab, '/data/file')).toBe('first\n');
-        await json(lab, ['plan', '--exit-code']);
+        await lab.json('plan --exit-code');
       } finally {
         disk.unmount();
       }

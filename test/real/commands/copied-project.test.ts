@@ -10,11 +10,8 @@ afterAll(() => lab.close());
 const [original, copy, moved] = ['original', 'copy', 'moved'].map((name) => join(lab.folder, name));
 
 async function run(cwd, line, env = {}) {
-  const { exit, stdout } = await lab.run(['--json', ...line.split(' ')], {
-    cwd,
-    env: { PADDOCK_HOME: undefined, ...env },
-  });
-  return { exit, ...JSON.parse(stdout) };
+  const { exit, json } = await lab.runJson(line, { cwd, env: { PADDOCK_HOME: undefined, ...env } });
+  return { exit, ...json };
 }
 
 test("a copy of a project cannot delete the original's lab by accident", async () => {

@@ -15,29 +15,23 @@ const manifest = `all:
 
 withRealQemu(() => {
   let lab;
-  const paddock = async (line, options) => {
-    const { exit, stdout, stderr } = await lab.run(Array.isArray(line) ? line : line.split(' '), options);
-    expect(exit, stderr).toBe(0);
-    return stdout;
-  };
-  const refusal = async (line) => JSON.parse((await lab.run([...line.split(' '), '--json'])).stdout).reason;
-  const guest = (node, script) => paddock(['exec', node, '--', 'sudo', 'sh', '-c', script]);
-  const mark = (text) => guest('meta', `echo ${text} | tee /mark >/data/mark; sync`);
-  const marks = (node = 'meta') => guest(node, 'cat /mark /data/mark');
+  const refusal = async (line) => (await lab.runJson(line)).json.reason;
+  const mark = (text) => lab.guest('meta', `echo ${text} | tee /mark >/data/mark; sync`);
+  const marks = (node = 'meta') => lab.guest(node, 'cat /mark /data/mark');
   const qemuImg = (line) => execFileSync('qemu-img', line.split(' '), { cwd: lab.folder, encoding: 'utf8' });
   const dataFile = () => join(lab.home, lab.state().nodes.meta.disks[0].file);
 
   beforeAll(async () => {
-    lab = openLab({ manifest });
-    await paddock('up');
+    lab = openLab({ manifest }).with({ sudo: true });
+    await lab.check('up');
     await mark('first');
-    await paddock('snapshot save installed');
+    await lab.check('snapshot save installed');
     await mark('second');
-    await paddock('disk export meta / root.qcow2 --snapshot installed');
-    await paddock('disk export meta /data/ data.img --snapshot installed --format raw');
+    await lab.check('disk export meta / root.qcow2 --snapshot installed');
+    await lab.check('disk export meta /data/ data.img --snapshot installed --format raw');
     expect(await refusal('disk export meta / live.qcow2')).toBe('disk_in_use');
-    await paddock('snapshot save later');
-    await paddock('stop');
+    await lab.check('snapshot save later');
+    await lab.check('stop');
   });
   afterAll(() => lab.close());
 
@@ -58,38 +52,38 @@ withRealQemu(() => {
 
   test('an import is the inverse of an export, and lab snapshots survive it', async () => {
     expect(JSON.parse(qemuImg('info --output=json root.qcow2'))).not.toHaveProperty('backing-filename');
-    await paddock('disk import meta / root.qcow2 --yes');
-    await paddock('disk import meta /data data.img --yes');
-    await paddock('disk export meta root again.qcow2');
+    await lab.check('disk import meta / root.qcow2 --yes');
+    await lab.check('disk import meta /data data.img --yes');
+    await lab.check('disk export meta root again.qcow2');
     expect(qemuImg('compare root.qcow2 again.qcow2')).toContain('identical');
-    await paddock('start meta');
+    await lab.check('start meta');
     expect(await marks()).toBe('first\nfirst\n');
-    await paddock('snapshot restore later --yes');
+    await lab.check('snapshot restore later --yes');
     expect(await marks()).toBe('second\nsecond\n');
-    await paddock('stop');
+    await lab.check('stop');
   });
 
   test("a node boots from another node's disks, and grows the smaller file system", async () => {
-    await paddock('disk import peer / root.qcow2 --yes');
-    await paddock('disk import peer /data data.img --yes');
-    expect(JSON.parse(await paddock('up --json')).nodes).toMatchObject(Array(2).fill({ ready: true, warnings: [] }));
+    await lab.check('disk import peer / root.qcow2 --yes');
+    await lab.check('disk import peer /data data.img --yes');
+    expect((await lab.json('up')).nodes).toMatchObject(Array(2).fill({ ready: true, warnings: [] }));
     expect(await marks('peer')).toBe('first\nfirst\n');
-    expect(await paddock('exec meta -- ssh peer hostname')).toBe('peer\n');
-    expect(await guest('peer', 'ls /home/*/.ssh')).not.toContain('paddock_control');
-    expect(Number(await guest('peer', "df -m /data | awk 'NR == 2 { print $2 }'"))).toBeGreaterThan(200);
-    await paddock('stop');
+    expect(await lab.output('exec meta -- ssh peer hostname')).toBe('peer\n');
+    expect(await lab.guest('peer', 'ls /home/*/.ssh')).not.toContain('paddock_control');
+    expect(Number(await lab.guest('peer', "df -m /data | awk 'NR == 2 { print $2 }'"))).toBeGreaterThan(200);
+    await lab.check('stop');
   });
 
   test('nothing of the previous contents or of the base image remains behind a smaller file', async () => {
     const small = Buffer.alloc(2 ** 20 + 512);
     small.writeUInt16BE(0x55aa, 510);
     writeFileSync(join(lab.folder, 'small.img'), small);
-    await paddock('snapshot delete installed --yes');
+    await lab.check('snapshot delete installed --yes');
     for (const name of ['with-snapshots', 'without-snapshots']) {
-      await paddock('disk import peer / small.img --yes');
-      await paddock(`disk export peer / ${name}.qcow2`);
+      await lab.check('disk import peer / small.img --yes');
+      await lab.check(`disk export peer / ${name}.qcow2`);
       expect(qemuImg(`compare -F qcow2 -f raw small.img ${name}.qcow2`)).toContain('identical');
-      if (name === 'with-snapshots') await paddock('snapshot delete later --yes');
+      if (name === 'with-snapshots') await lab.check('snapshot delete later --yes');
     }
   });
 
@@ -97,7 +91,7 @@ withRealQemu(() => {
     const moved = `${lab.home}-moved`;
     renameSync(lab.home, moved);
     onTestFinished(() => renameSync(moved, lab.home));
-    await paddock('disk export meta / moved.qcow2', { env: { PADDOCK_HOME: moved } });
+    await lab.check('disk export meta / moved.qcow2', { env: { PADDOCK_HOME: moved } });
     expect(statSync(join(lab.folder, 'moved.qcow2')).size).toBeGreaterThan(2 ** 25);
   });
 

@@ -16,13 +16,7 @@ withRealQemu(() => {
     writeFileSync(lab.manifest, JSON.stringify({ all: { hosts: { '10.10.10.10': Object.assign(vars, changes) } } }));
   }
 
-  async function paddock(...words) {
-    const { exit, stdout, stderr } = await lab.run(words);
-    expect(exit, stdout + stderr).toBe(0);
-    return stdout;
-  }
-
-  const guest = (...words) => paddock('exec', 'meta', '--', 'sudo', ...words);
+  const guest = (...words) => lab.output(['exec', 'meta', '--', 'sudo', ...words]);
 
   function onLabNetwork(script) {
     const [program, ...words] = [...lab.enterNetwork, process.execPath, '-e', script];
@@ -53,7 +47,7 @@ withRealQemu(() => {
   afterAll(() => lab.close());
 
   test('port ranges and UDP forwards reach the guest', async () => {
-    await paddock('up');
+    await lab.check('up');
     const banner =
       "net.connect(7022, '127.0.0.1').on('data', (data) => process.stdout.write(data, () => process.exit()))";
     expect(onLabNetwork(banner)).toMatch(/^SSH-2/);
@@ -61,12 +55,12 @@ withRealQemu(() => {
   });
 
   test('up changes UDP forwards without a restart', async () => {
-    const { pid } = JSON.parse(await paddock('status', '--json')).nodes[0];
+    const { pid } = (await lab.json('status')).nodes[0];
     edit({ vm_ports: ['7022:54/udp', '7030:55/udp'] });
-    await paddock('up');
+    await lab.check('up');
     expect(await deliveredDatagrams(7022, 7030)).toBe(2);
     expect(await deliveredDatagrams(7021)).toBe(0);
-    expect(JSON.parse(await paddock('status', '--json')).nodes).toMatchObject([
+    expect((await lab.json('status')).nodes).toMatchObject([
       { pid, ports: ['127.0.0.1:7022:54/udp', '127.0.0.1:7030:55/udp'] },
     ]);
   });
@@ -74,8 +68,8 @@ withRealQemu(() => {
   test('disks at unusual paths grow and are mounted again after a restart', async () => {
     for (const path of paths) await guest('touch', `${path}/marker`);
     edit({ vm_disks: disks('64m') });
-    await paddock('resize', 'meta');
-    await paddock('restart');
+    await lab.check('resize meta');
+    await lab.check('restart');
     for (const path of paths) {
       const [blocks, blockBytes] = (await guest('stat', '-fc', '%b %S', `${path}/marker`)).split(' ');
       expect(blocks * blockBytes).toBeGreaterThan(32 * 2 ** 20);
@@ -83,13 +77,13 @@ withRealQemu(() => {
     }
     expect(await guest('cat', '/My Data/my code/file')).toBe('shared');
     expect(await guest('cat', '/run/mount.log')).toBe('');
-    expect(JSON.parse(await paddock('status', '--json')).nodes[0].warnings).toEqual([]);
+    expect((await lab.json('status')).nodes[0].warnings).toEqual([]);
   });
 
   test('hosts prints vm_hosts from the manifest, or from the saved inputs without it', async () => {
     edit({ vm_hosts: { address: '10.10.10.3', names: ['b.lab', 'a.lab'] } });
-    expect(await paddock('hosts')).toBe('10.10.10.10 meta\n10.10.10.3 b.lab a.lab\n');
+    expect(await lab.output('hosts')).toBe('10.10.10.10 meta\n10.10.10.3 b.lab a.lab\n');
     rmSync(lab.manifest);
-    expect(await paddock('hosts')).toBe('10.10.10.10 meta\n10.10.10.2 vip.lab\n');
+    expect(await lab.output('hosts')).toBe('10.10.10.10 meta\n10.10.10.2 vip.lab\n');
   });
 });

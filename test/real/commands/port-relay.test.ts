@@ -24,16 +24,10 @@ function manifest(forwarded: readonly Service[]) {
   return oneNode.replace('nodename: meta', `nodename: meta, vm_ports: ${JSON.stringify(rules)}`);
 }
 
-async function run(...words: string[]) {
-  const result = await lab.run(words, { timeoutMs: 280_000 });
-  expect(result.exit, result.stderr + result.stdout).toBe(0);
-  return result.stdout;
-}
-
 /** Omits the guest setup, which `up` also runs if the restore has left the guest's clock slightly off. */
 async function upSteps(forwarded: readonly Service[]) {
   writeFileSync(lab.manifest, manifest(forwarded));
-  const { steps } = JSON.parse(await run('up', '--json'));
+  const { steps } = await lab.json('up');
   return steps.map(({ kind }: { kind: string }) => kind).filter((kind: string) => kind !== 'set_up_guest');
 }
 
@@ -43,8 +37,8 @@ async function startGuestServer() {
   const libraries = execFileSync('ldd', ['/usr/bin/perl'], { encoding: 'utf8' }).match(/\/\S+/gu) ?? [];
   for (const file of ['/usr/bin/perl', join(import.meta.dirname, '../../lab/tcp-server.pl'), ...libraries])
     cpSync(file, join(directory, basename(file)), { dereference: true });
-  await run('cp', '-r', directory, 'meta:/tmp/server');
-  await run('exec', 'meta', '--', 'sh', '-c', 'cd /tmp/server && ./ld-* --library-path . ./perl tcp-server.pl');
+  await lab.check(['cp', '-r', directory, 'meta:/tmp/server']);
+  await lab.guest('meta', 'cd /tmp/server && ./ld-* --library-path . ./perl tcp-server.pl');
 }
 
 function open(service: Service): Socket {
@@ -81,8 +75,8 @@ withRealQemu(() => {
       const free = await createHostResources().freeLoopbackPort(Object.values(ports));
       ports[name] = free.ok ? free.value : 0;
     }
-    lab = openLab({ manifest: manifest(services) });
-    await run('up');
+    lab = openLab({ manifest: manifest(services) }).with({ timeoutMs: 280_000 });
+    await lab.check('up');
     await startGuestServer();
   }, 600_000);
 
@@ -90,14 +84,14 @@ withRealQemu(() => {
 
   test('200 simultaneous connections succeed three times in a row, also after a restore', async () => {
     await expectBursts();
-    await run('snapshot', 'save', 's');
-    await run('snapshot', 'restore', 's', '--yes');
+    await lab.check('snapshot save s');
+    await lab.check('snapshot restore s --yes');
     await expectBursts();
     expect(relays()).toHaveLength(1);
   });
 
   test('a server with a backlog of 9 answers 50 simultaneous requests', async () => {
-    await run('exec', 'meta', '--', 'sh', '-c', 'mkdir /tmp/web && echo hi >/tmp/web/f && httpd -p 8080 -h /tmp/web');
+    await lab.guest('meta', 'mkdir /tmp/web && echo hi >/tmp/web/f && httpd -p 8080 -h /tmp/web');
     const options = ['--noproxy', '*', '-sZ', '--parallel-immediate', '--parallel-max', '50', '-m', '20'];
     const replies = execFileSync('curl', [...options, `http://127.0.0.1:${ports.web}/f?[1-50]`], { encoding: 'utf8' });
     expect(replies).toBe('hi\n'.repeat(50));
@@ -168,13 +162,13 @@ withRealQemu(() => {
   });
 
   test('the relay ends with its VM, however the VM ends', async () => {
-    await run('suspend');
+    await lab.check('suspend');
     expect(relays()).toEqual([]);
-    await run('resume');
+    await lab.check('resume');
     expect(await exchange(open('count'), 'abc')).toBe('3 10.0.2.2');
     for (const { pid } of lab.vms()) process.kill(pid, 'SIGKILL');
     await expect.poll(relays, { timeout: 30_000 }).toEqual([]);
-    await run('purge', '--yes');
+    await lab.check('purge --yes');
     expect(execFileSync('find', [join(lab.folder, 'run'), '-type', 's'], { encoding: 'utf8' })).toBe('');
   });
 });

@@ -48,7 +48,7 @@ withRealQemu(() => {
   let lab: Lab;
   let ports: readonly number[];
   const ssh = (port: number | undefined) => `${port}:22`;
-  const status = async () => JSON.parse((await lab.run(['status', '--json'])).stdout) as Status;
+  const status = async () => (await lab.runJson('status')).json as Status;
   const edit = (wanted: readonly string[]) => {
     writeFileSync(join(lab.folder, 'paddock.yml'), manifestWith(wanted));
   };

@@ -21,11 +21,8 @@ test('two projects with identical manifests are independent', { timeout: 2 * tim
   onTestFinished(() => lab.close());
   const env = { ...lab.env, PADDOCK_HOME: undefined };
   const manifest = (project: string) => join(lab.folder, project, 'paddock.yml');
-  const run = async (directory: string, args: string[], expectedExit = 0) => {
-    const { exit, stdout, stderr } = await lab.run(args, { cwd: join(lab.folder, directory), env, timeoutMs });
-    expect(exit, stdout + stderr).toBe(expectedExit);
-    return stdout;
-  };
+  const run = (directory: string, args: string[], exit = 0) =>
+    lab.output(args, { cwd: join(lab.folder, directory), env, timeoutMs, exit });
   const shell = (project: string, script: string) => run(project, ['exec', 'meta', 'sudo', 'sh', '-c', script]);
   for (const project of ['old', 'web']) {
     mkdirSync(join(lab.folder, project, 'src'), { recursive: true });

@@ -35,12 +35,11 @@ function addSteps(...added: string[]): void {
 }
 
 async function paddock(line: string, exit = 0) {
-  const result = await lab.run([...line.split(' '), '--json'], { env });
-  expect(result.exit, result.stdout + result.stderr).toBe(exit);
+  const result = await lab.check(`${line} --json`, { env, exit });
   return { ...JSON.parse(result.stdout), stderr: result.stderr };
 }
 
-const inGuest = async (node, script) => (await lab.run(['exec', node, '--', 'sh', '-c', script])).stdout;
+const inGuest = async (node, script) => (await lab.runGuest(node, script)).stdout;
 const commandLines = () => inGuest('db', "cat /proc/[0-9]*/cmdline | tr '\\0' ' '");
 const statusOf = async (name) => (await paddock('plan')).steps.find((step) => step.name === name).nodes[0].status;
 

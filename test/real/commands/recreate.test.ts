@@ -17,20 +17,14 @@ withRealQemu(() => {
   let lab: Lab;
 
   beforeAll(async () => {
-    lab = openLab({ manifest: oneNode });
-    await works(['up']);
+    lab = openLab({ manifest: oneNode }).with({ timeoutMs: 300_000, sudo: true });
+    await lab.check('up');
   });
 
   afterAll(async () => {
     await lab.close();
   });
 
-  const works = async (words: readonly string[]): Promise<string> => {
-    const ended = await lab.run(words, { timeoutMs: 300_000 });
-    expect(ended.exit, ended.stderr).toBe(0);
-    return ended.stdout;
-  };
-  const inGuest = (node: string, script: string) => works(['exec', node, '--', 'sudo', '-n', 'sh', '-c', script]);
   const recordOf = (node: string): NodeRecord => {
     const record = lab.state().nodes[node];
     if (record === undefined) throw new Error(`no record of ${node}`);
@@ -41,9 +35,9 @@ withRealQemu(() => {
   const instanceOf = async (node: string) => ({
     vm: vmOf(node),
     uuid: recordOf(node).uuid,
-    boot: await inGuest(node, 'cat /proc/sys/kernel/random/boot_id'),
+    boot: await lab.guest(node, 'cat /proc/sys/kernel/random/boot_id'),
   });
-  const macsIn = (node: string) => inGuest(node, 'cat /sys/class/net/*/address | sort');
+  const macsIn = (node: string) => lab.guest(node, 'cat /sys/class/net/*/address | sort');
   const leftovers = () => [
     ...readdirSync(join(lab.home, 'nodes')).sort(),
     ...readdirSync(join(lab.home, 'disks')),
@@ -53,21 +47,19 @@ withRealQemu(() => {
   test('adding a second node does not affect the first', async () => {
     const before = await instanceOf('meta');
     writeFileSync(lab.manifest, two);
-    await works(['up']);
+    await lab.check('up');
     expect(await instanceOf('meta')).toEqual(before);
   });
 
   test('recreate replaces the root disk, keeps persistent data and does not affect other nodes', async () => {
-    await inGuest('node-1', `${mountData('data')}; echo precious > /data/file; sync; echo old > /root-mark; sync`);
+    await lab.guest('node-1', `${mountData('data')}; echo precious > /data/file; sync; echo old > /root-mark; sync`);
     const [meta, old, macs] = [await instanceOf('meta'), recordOf('node-1'), await macsIn('node-1')];
     const disks = readdirSync(join(lab.home, 'disks'));
-    await works(['recreate', 'node-1', '--yes']);
-    expect(await works(['exec', 'meta', '--', 'ssh', '-n', '-o', 'BatchMode=yes', 'node-1', 'hostname'])).toBe(
-      'node-1\n',
-    );
+    await lab.check('recreate node-1 --yes');
+    expect(await lab.output('exec meta -- ssh -n -o BatchMode=yes node-1 hostname')).toBe('node-1\n');
     expect(await instanceOf('meta')).toEqual(meta);
     const now = recordOf('node-1');
-    expect(await inGuest('node-1', `${mountData('data')}; cat /data/file; ls /root-mark 2>&1 || true`)).toMatch(
+    expect(await lab.guest('node-1', `${mountData('data')}; cat /data/file; ls /root-mark 2>&1 || true`)).toMatch(
       /^precious\n.*No such file/u,
     );
     expect(now.uuid).not.toBe(old.uuid);
@@ -80,7 +72,7 @@ withRealQemu(() => {
   });
 
   test('the old VM is restored automatically if the replacement QEMU fails to start', async () => {
-    await inGuest('node-1', 'echo here > /root-mark; sync');
+    await lab.guest('node-1', 'echo here > /root-mark; sync');
     const [meta, old, before] = [await instanceOf('meta'), recordOf('node-1'), leftovers()];
     const qemu = installSelectiveQemu(lab, [old.uuid]);
     const ended = await lab.run(['recreate', 'node-1', '--yes', '--json'], {
@@ -91,7 +83,7 @@ withRealQemu(() => {
     expect(JSON.parse(ended.stdout)).toMatchObject({ reason: 'qemu_exited' });
     expect(recordOf('node-1').uuid).toBe(old.uuid);
     expect(vmOf('node-1')?.uuid).toBe(old.uuid);
-    expect(await inGuest('node-1', `cat /root-mark; ${mountData('data')}; cat /data/file`)).toBe('here\nprecious\n');
+    expect(await lab.guest('node-1', `cat /root-mark; ${mountData('data')}; cat /data/file`)).toBe('here\nprecious\n');
     expect(leftovers()).toEqual(before);
     expect(lab.state()).toMatchObject({ replacements: {}, operation: null });
     expect(await instanceOf('meta')).toEqual(meta);
@@ -105,19 +97,19 @@ withRealQemu(() => {
     const old = recordOf('node-1').uuid;
     const killed = lab.start(['recreate', 'node-1', '--yes']);
     await killAt(killed, { state: join(lab.home, 'state'), commits, afterMs: 5 });
-    await works(['recreate', 'node-1', '--yes']);
+    await lab.check('recreate node-1 --yes');
     expect(recordOf('node-1').uuid).not.toBe(old);
     expect(lab.state()).toMatchObject({ replacements: {}, retained: [], operation: null });
     expect(lab.vms().map(({ uuid }) => uuid)).toEqual(['meta', 'node-1'].map((node) => recordOf(node).uuid));
     expect(readdirSync(join(lab.home, 'nodes'))).toHaveLength(2);
-    expect(await inGuest('node-1', `${mountData('data')}; cat /data/file`)).toBe('precious\n');
+    expect(await lab.guest('node-1', `${mountData('data')}; cat /data/file`)).toBe('precious\n');
   });
 
   test('recreate applies and records a changed size', async () => {
     writeFileSync(lab.manifest, moreCpus);
-    await works(['recreate', 'node-1', '--yes']);
-    expect(await inGuest('node-1', 'nproc')).toBe('2\n');
-    const plan = JSON.parse(await works(['plan', '--json'])) as {
+    await lab.check('recreate node-1 --yes');
+    expect(await lab.guest('node-1', 'nproc')).toBe('2\n');
+    const plan = (await lab.json('plan')) as {
       readonly nodes: readonly { readonly outcome: string }[];
     };
     expect(plan.nodes.map(({ outcome }) => outcome)).toEqual(['unchanged', 'unchanged']);

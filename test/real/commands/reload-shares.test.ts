@@ -9,34 +9,29 @@ import { oneNode } from '../../lab/two-nodes.ts';
 
 withRealQemu(() => {
   test('shares are added, changed and removed on the same disk, and a busy SSH port moves', async () => {
-    const lab = openLab({ manifest: oneNode });
+    const lab = openLab({ manifest: oneNode }).with({ timeoutMs: 280_000 });
     onTestFinished(() => lab.close());
-    const run = async (...args: string[]) => {
-      const result = await lab.run(args, { timeoutMs: 280_000 });
-      expect(result.exit, result.stdout + result.stderr).toBe(0);
-      return result;
-    };
-    const inGuest = async (script: string) => (await run('exec', 'meta', '--', 'sh', '-c', script)).stdout;
+    const inGuest = (script: string) => lab.guest('meta', script);
     const reload = async (shares: string) => {
       writeFileSync(lab.manifest, oneNode.replace('nodename: meta', `nodename: meta, vm_shares: [${shares}]`));
-      const result = await run('reload', '--shares');
+      const result = await lab.check('reload --shares');
       expect(result.stdout).not.toContain('warning');
-      await run('plan', '--exit-code');
-      expect((await run('up')).stdout).toContain('nothing to do');
+      await lab.check('plan --exit-code');
+      expect((await lab.check('up')).stdout).toContain('nothing to do');
       return result;
     };
     for (const name of ['a', 'b']) {
       mkdirSync(join(lab.folder, name));
       writeFileSync(join(lab.folder, name, 'file'), name);
     }
-    await run('up');
+    await lab.check('up');
     await inGuest('echo kept > ~/sentinel');
     await reload('{ host: ./a, guest: /mnt/a }, { host: ./b, guest: /mnt/b }');
     expect(await inGuest('cat /mnt/a/file /mnt/b/file')).toBe('ab');
     await reload('{ host: ./a, guest: /mnt/b }');
     expect(await inGuest('ls /mnt/a; cat /mnt/b/file')).toBe('a');
 
-    await run('stop');
+    await lab.check('stop');
     const holder = createServer().listen(lab.state().nodes['meta']?.sshPort ?? 0, '127.0.0.1');
     onTestFinished(() => void holder.close());
     await once(holder, 'listening');

@@ -14,19 +14,14 @@ withRealQemu(() => {
   let monitor: MonitorProxy;
 
   beforeAll(async () => {
-    lab = openLab({ manifest: oneNode });
-    await works(['up']);
+    lab = openLab({ manifest: oneNode }).with({ timeoutMs: 280_000 });
+    await lab.check('up');
     monitor = await openMonitorProxy(lab);
   }, 280_000);
 
   afterAll(() => lab.close());
 
-  const works = async (words: readonly string[]): Promise<string> => {
-    const ended = await lab.run(words, { timeoutMs: 280_000 });
-    expect(ended.exit, `${words.join(' ')}: ${ended.stderr}${ended.stdout}`).toBe(0);
-    return ended.stdout;
-  };
-  const inGuest = async (script: string) => (await works(['exec', 'meta', '--', 'sudo', 'sh', '-c', script])).trim();
+  const inGuest = (script: string) => lab.guest('meta', script, { sudo: true, trim: true });
   const want = (cpus: number, rootGib: number) => {
     const sizes = `vm_cpu: ${cpus}, vm_mem: 256MiB, vm_disk: ${rootGib}GiB`;
     writeFileSync(lab.manifest, oneNode.replace(/vm_cpu.*GiB/u, sizes));
@@ -52,7 +47,7 @@ withRealQemu(() => {
       message: expect.stringMatching(detail) as string,
       next: ['paddock resize meta', 'paddock resize --restart meta'],
     });
-    const status = await works(['status']);
+    const status = await lab.output('status');
     expect(status).toContain(`meta: resize is partly applied: vm_cpu ${shown}`);
     expect(status).toContain('next: paddock resize meta');
     const { operation } = lab.state();
@@ -62,8 +57,8 @@ withRealQemu(() => {
   async function expectFinished(cpus: number): Promise<void> {
     expect(recorded()).toMatchObject({ applied: cpus, asked: null, inVm: cpus });
     expect(await inGuest('nproc')).toBe(String(cpus));
-    expect(await works(['status'])).not.toContain('partly applied');
-    await works(['plan', '--exit-code']);
+    expect(await lab.output('status')).not.toContain('partly applied');
+    await lab.check('plan --exit-code');
   }
 
   test('no CPU is added twice after a rejected hotplug and a dropped connection', async () => {
@@ -76,7 +71,7 @@ withRealQemu(() => {
     await expectUnfinished('3 requested, 3 observed', /device_add/u);
     expect([recorded(), monitor.carriedOut()]).toEqual([{ applied: 1, asked: 3, inVm: 3, inGuest: null }, 1]);
     monitor.plan('device_add', []);
-    await works(['resize', 'meta']);
+    await lab.check('resize meta');
     expect(monitor.carriedOut()).toBe(0);
     await expectFinished(3);
     expect(await instanceOf()).toEqual(instance);
@@ -99,7 +94,7 @@ withRealQemu(() => {
     expect(monitor.carriedOut()).toBe(1 - left);
     expect(record().spec.rootDiskBytes).toBe((rootGib - 1) * gib);
     monitor.plan('block_resize', []);
-    await works(['resize', 'meta']);
+    await lab.check('resize meta');
     expect(monitor.carriedOut()).toBe(left);
     expect([record().spec.rootDiskBytes, rootDisk()?.outputs['virtualSizeBytes']]).toEqual([
       rootGib * gib,
@@ -108,7 +103,7 @@ withRealQemu(() => {
     expect(Number(await inGuest("df -k / | awk 'NR > 1 { print $2 }'")) * 1024).toBeGreaterThan((rootGib - 0.3) * gib);
     expect(statSync(file).ino).toBe(ino);
     expect(await instanceOf()).toEqual(instance);
-    await works(['plan', '--exit-code']);
+    await lab.check('plan --exit-code');
   });
 
   test('the next start applies the requested size after a rejected resize', async () => {
@@ -117,9 +112,9 @@ withRealQemu(() => {
     await expectUnfinished('4 requested, 3 observed', /not this one/u);
     expect([recorded(), monitor.carriedOut()]).toEqual([{ applied: 3, asked: 4, inVm: 3, inGuest: 3 }, 0]);
     await monitor.close();
-    await works(['restart', 'meta']);
+    await lab.check('restart meta');
     expect(await inGuest('nproc')).toBe('4');
-    await works(['resize', 'meta']);
+    await lab.check('resize meta');
     await expectFinished(4);
   });
 });

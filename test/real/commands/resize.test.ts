@@ -37,7 +37,7 @@ let qemuImg: LoggedQemuImg;
 beforeAll(async () => {
   lab = openLab({ manifest: manifest(first) });
   qemuImg = logQemuImg(lab);
-  await done(['up']);
+  await lab.check('up', qemuImg);
   // Writes sentinels to both disks, formatting the data disk if the guest has not.
   await inGuest(
     'echo root >/var/sentinel; grep -q " /data " /proc/mounts || { mkfs.ext4 -q /dev/vdc; mkdir -p /data; mount /dev/vdc /data; }',
@@ -47,15 +47,7 @@ beforeAll(async () => {
 
 afterAll(() => lab.close());
 
-async function done(words: readonly string[]): Promise<string> {
-  const ended = await lab.run(words, qemuImg);
-  expect(ended.exit, `${words.join(' ')}: ${ended.stderr}${ended.stdout}`).toBe(0);
-  return ended.stdout;
-}
-
-async function inGuest(script: string, node = 'meta'): Promise<string> {
-  return (await done(['exec', node, '--', 'sudo', 'sh', '-c', script])).trim();
-}
+const inGuest = (script: string, node = 'meta') => lab.guest(node, script, { ...qemuImg, sudo: true, trim: true });
 
 function want(wanted: Wanted): void {
   writeFileSync(lab.manifest, manifest(wanted));
@@ -63,7 +55,7 @@ function want(wanted: Wanted): void {
 
 /** The planned action for the node. */
 async function planned(node = 'meta'): Promise<{ readonly outcome: string; readonly restarts: boolean }> {
-  const plan = JSON.parse(await done(['plan', '--json'])) as {
+  const plan = (await lab.json('plan', qemuImg)) as {
     readonly nodes: readonly {
       readonly name: string;
       readonly outcome: string;
@@ -112,7 +104,7 @@ test('CPUs, memory and disks grow without a restart', async () => {
   const inodes = disks();
   want(grown);
   expect(await planned()).toEqual({ outcome: 'resize', restarts: false });
-  await done(['resize', 'meta']);
+  await lab.check('resize meta', qemuImg);
   const after = await seen();
   expect([after.process, after.bootId, after.cpus]).toEqual([before.process, before.bootId, 3]);
   expect(Math.abs(after.memoryBytes - before.memoryBytes - 512 * mib)).toBeLessThan(16 * mib);
@@ -122,7 +114,7 @@ test('CPUs, memory and disks grow without a restart', async () => {
   expect(await sentinels()).toBe('root\ndata');
   expect(qemuImg.verbs()).not.toContain('resize');
   expect(await planned()).toEqual({ outcome: 'unchanged', restarts: false });
-  expect(await done(['resize', '--all'])).toContain('nothing to do');
+  expect(await lab.output('resize --all', qemuImg)).toContain('nothing to do');
 });
 
 test('a CPU that stays offline is shown as requested and observed counts, and is not added twice', async () => {
@@ -135,14 +127,14 @@ test('a CPU that stays offline is shown as requested and observed counts, and is
     left: 'known',
     next: ['paddock resize meta', 'paddock resize --restart meta'],
   });
-  const text = await done(['status']);
+  const text = await lab.output('status', qemuImg);
   expect(text).toContain('meta: resize is partly applied: vm_cpu 4 requested, 3 observed');
   expect(text).toContain('next: paddock resize meta');
   expect(await planned()).toMatchObject({ outcome: 'resize' });
   await inGuest('mount -o remount,rw /sys');
-  await done(['resize', 'meta']);
+  await lab.check('resize meta', qemuImg);
   expect((await seen()).cpus).toBe(4);
-  expect(await done(['status'])).not.toContain('partly applied');
+  expect(await lab.output('status', qemuImg)).not.toContain('partly applied');
 });
 
 test('memory shrinks live and CPUs shrink with a restart, as planned', async () => {
@@ -150,13 +142,13 @@ test('memory shrinks live and CPUs shrink with a restart, as planned', async () 
   const inodes = disks();
   want({ ...grown, cpus: 4, memory: '512MiB' });
   expect(await planned()).toEqual({ outcome: 'resize', restarts: false });
-  await done(['resize', 'meta']);
+  await lab.check('resize meta', qemuImg);
   const less = await seen();
   expect([less.process, less.bootId]).toEqual([before.process, before.bootId]);
   expect(Math.abs(before.memoryBytes - less.memoryBytes - 512 * mib)).toBeLessThan(16 * mib);
   want({ ...grown, cpus: 1, memory: '512MiB' });
   expect(await planned()).toEqual({ outcome: 'resize', restarts: true });
-  await done(['resize', 'meta']);
+  await lab.check('resize meta', qemuImg);
   const fewer = await seen();
   expect(fewer.cpus).toBe(1);
   expect(fewer.bootId).not.toBe(before.bootId);
@@ -168,17 +160,17 @@ test('a 128 MiB guest needs a restart to gain memory', async () => {
   const before = await seen('small');
   want({ ...grown, cpus: 1, memory: '512MiB', small: '256MiB' });
   expect(await planned('small')).toEqual({ outcome: 'resize', restarts: true });
-  await done(['resize', 'small']);
+  await lab.check('resize small', qemuImg);
   const after = await seen('small');
   expect(after.memoryBytes - before.memoryBytes).toBeGreaterThan(120 * mib);
-  await done(['stop', 'small']);
+  await lab.check('stop small', qemuImg);
 });
 
 test.each(['before', 'after'] as const)(
   'after a kill %s qemu-img grows a stopped disk, the next run uses the actual size',
   async (when) => {
     const root = when === 'before' ? 9 : 10;
-    if (when === 'before') await done(['stop', 'meta']);
+    if (when === 'before') await lab.check('stop meta', qemuImg);
     const inodes = disks();
     want({ ...grown, cpus: 1, memory: '512MiB', small: '256MiB', root: `${root}GiB` });
     qemuImg.stopAt(when);
@@ -188,7 +180,7 @@ test.each(['before', 'after'] as const)(
     await killed.finished;
     killProgram(qemuImg.stopped);
     qemuImg.stopAt(null);
-    await done(['resize', 'meta']);
+    await lab.check('resize meta', qemuImg);
     expect(disks()).toEqual(inodes);
     expect(lab.state().nodes['meta']?.spec.rootDiskBytes).toBe(root * gib);
   },
@@ -202,7 +194,7 @@ test.each([1, 2, 3, 4, 5])(
     killed.command.child.kill('SIGKILL');
     process.kill(killed.qemuImg, 'SIGKILL');
     await killed.command.finished;
-    await done(['resize', 'meta']);
+    await lab.check('resize meta', qemuImg);
     expect(lab.state().nodes['meta']?.spec.rootDiskBytes).toBe(root * gib);
     expectValidImage();
   },
@@ -221,7 +213,7 @@ test('after a kill, the next run does not touch the image until the orphaned qem
   );
   process.kill(pid, 'SIGCONT');
   await until('the end of qemu-img', () => qemuImg.writes().pid === null);
-  await done(['resize', 'meta']);
+  await lab.check('resize meta', qemuImg);
   expect(lab.state().nodes['meta']?.spec.rootDiskBytes).toBe(16 * gib);
   expectValidImage();
 });
@@ -231,13 +223,13 @@ test('a qemu-img crash is reported, and the next run completes the resize', asyn
   process.kill(pid, 'SIGKILL');
   const ended = await command.finished;
   expect([ended.exit, ended.stderr], ended.stderr).toEqual([1, expect.stringContaining('next: paddock resize meta')]);
-  await done(['resize', 'meta']);
+  await lab.check('resize meta', qemuImg);
   expect(lab.state().nodes['meta']?.spec.rootDiskBytes).toBe(17 * gib);
   expectValidImage();
 });
 
 test('the next start uses the capacity added while the node was stopped', async () => {
-  await done(['start', 'meta']);
+  await lab.check('start meta', qemuImg);
   expect((await seen()).rootBytes).toBeGreaterThan(9.5 * gib);
   expect(await inGuest('cat /var/sentinel')).toBe('root');
 });

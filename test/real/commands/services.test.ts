@@ -13,23 +13,19 @@ withRealQemu(() => {
   test('the host reaches services on lab addresses and regains freed memory', { timeout: 300_000 }, async () => {
     const lab = openLab({ manifest: withPorts('8080:10.10.10.11:80', '8081:80'), isolateNetwork: true });
     onTestFinished(() => lab.close());
-    const run = async (...words) => {
-      const result = await lab.run(words);
-      expect(result.exit, result.stderr).toBe(0);
-    };
-    const inGuest = (script) => run('exec', 'node-1', '--', 'sudo', 'sh', '-ec', script);
+    const inGuest = (script) => lab.guest('node-1', script, { sudo: true, errexit: true });
     const curl = (...words) => {
       const [program, ...rest] = [...lab.enterNetwork, 'curl', '-sm', '15', ...words];
       return spawnSync(program, rest, { encoding: 'utf8', env: lab.env }).stdout.trim();
     };
-    await run('up');
+    await lab.check('up');
     await inGuest(`ip addr add 10.10.10.99/24 dev $(ip -o addr | awk '/10.10.10.11/ { print $2 }')
       for n in 11 99; do mkdir /tmp/$n; echo $n >/tmp/$n/index.html; busybox httpd -p 10.10.10.$n:80 -h /tmp/$n; done`);
     expect([curl('127.0.0.1:8080'), curl('127.0.0.1:8081')]).toEqual(['11', '']);
 
     const { pid } = lab.state().nodes['node-1'].process;
     writeFileSync(lab.manifest, withPorts('8080:10.10.10.99:80', '8081:10.10.10.11:80'));
-    await run('up');
+    await lab.check('up');
     expect([curl('127.0.0.1:8080'), curl('127.0.0.1:8081')]).toEqual(['99', '11']);
 
     const proxy = lab.start(['proxy', '--json']);
@@ -39,7 +35,7 @@ withRealQemu(() => {
     const fetchAll = () => ['10.10.10.11', 'node-1', '10.10.10.99'].map((host) => curl('-x', url, host));
     expect(fetchAll()).toEqual(['11', '11', '99']);
     expect(JSON.parse((await lab.run(['proxy', '--json'])).stdout).reason).toBe('proxy_port_unavailable');
-    await run('stop', 'meta');
+    await lab.check('stop meta');
     await until('the proxy to move', () => proxy.stdout().includes('node-1'));
     expect(fetchAll()).toEqual(['11', '11', '99']);
     proxy.child.kill('SIGINT');

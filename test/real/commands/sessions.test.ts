@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { type CommandOptions, type Lab, openLab } from '../../lab/open-lab.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 
 async function greetingServer() {
@@ -25,39 +25,34 @@ async function reply(port: string, request = ''): Promise<string> {
 
 withRealQemu(() => {
   let lab: Lab;
-  const output = async (words: readonly string[], options?: CommandOptions) => {
-    const { exit, stdout, stderr } = await lab.run(words, options);
-    expect(exit, stderr).toBe(0);
-    return stdout;
-  };
 
   beforeAll(async () => {
     lab = openLab({ manifest: twoNodes.replace('admin_ip: 10.10.10.10', 'admin_ip: 10.10.10.11') });
-    await output(['up', '-y', 'lab'], { timeoutMs: 280_000 });
+    await lab.check('up -y lab', { timeoutMs: 280_000 });
   });
 
   afterAll(() => lab.close());
 
   it('uses the control node for ssh and logs', async () => {
-    expect(await output(['ssh'], { stdin: 'hostname\n' })).toMatch(/^node-1$/m);
-    expect(JSON.parse(await output(['logs', '--json']))).toMatchObject({ node: 'node-1' });
+    expect(await lab.output('ssh', { stdin: 'hostname\n' })).toMatch(/^node-1$/m);
+    expect(await lab.json('logs')).toMatchObject({ node: 'node-1' });
   });
 
   it('runs a command line in the shell, and a program with its arguments unchanged', async () => {
     const line = `printf '#!/bin/sh\\necho ran' > 'my tool'; chmod +x my*; hostname | tr a-z A-Z; exit 4`;
     expect(await lab.run(['ssh', 'meta', line])).toMatchObject({ exit: 4, stdout: 'META\n' });
-    expect(await output(['ssh', 'meta', './my tool'])).toBe('ran\n');
-    expect(await output(['ssh', 'meta', 'echo', 'a  b', '|', '$HOME'])).toBe('a  b | $HOME\n');
+    expect(await lab.output(['ssh', 'meta', './my tool'])).toBe('ran\n');
+    expect(await lab.output(['ssh', 'meta', 'echo', 'a  b', '|', '$HOME'])).toBe('a  b | $HOME\n');
   });
 
   it('labels the output of exec --all and gives it no input', async () => {
     const words = ['exec', '--all', '--parallel', '1', 'sh', '-c', 'cat; hostname'];
-    expect(await output(words, { stdin: 'unread\n' })).toBe('meta | meta\nnode-1 | node-1\n');
+    expect(await lab.output(words, { stdin: 'unread\n' })).toBe('meta | meta\nnode-1 | node-1\n');
   });
 
   it('runs a CRLF script from stdin on one node at a time', async () => {
     const stdin = 'mkdir app\r\necho app*\r\nsleep 1\r\necho done\r\n';
-    expect(await output(['provision', '--script', '-', '--parallel', '1'], { stdin })).toContain(
+    expect(await lab.output('provision --script - --parallel 1', { stdin })).toContain(
       'meta | app\nmeta | done\nnode-1 | app\nnode-1 | done\n',
     );
   });
@@ -68,7 +63,7 @@ withRealQemu(() => {
     onTestFinished(() => void agent.kill());
     await once(agent.stdout, 'data');
     const probe = ['meta', 'test -S "$SSH_AUTH_SOCK"'];
-    await output(['ssh', '-A', ...probe], { env });
+    await lab.check(['ssh', '-A', ...probe], { env });
     expect((await lab.run(['ssh', ...probe], { env })).exit).toBe(1);
   });
 

@@ -13,7 +13,7 @@ const sh = (script) => execFileSync('sh', ['-ec', `umask 022; ${script}`], { cwd
 const write = (name, value) =>
   writeFileSync(join(cwd, name), typeof value === 'string' ? value : JSON.stringify(value));
 const play = (options) => write('site.yml', [{ hosts: 'all', gather_facts: false, ...options }]);
-const inGuest = async (script, node = 'a') => (await lab.run(['exec', node, '--', 'sh', '-c', script], { cwd })).stdout;
+const inGuest = async (script, node = 'a') => (await lab.runGuest(node, script, { cwd })).stdout;
 
 function setSteps(steps, hosts = {}) {
   const vars = { vm_image: 'local-mini', vm_cpu: 1, vm_mem: 256, vm_disk: 1, vm_disks: [], vm_provision: steps };
@@ -21,8 +21,7 @@ function setSteps(steps, hosts = {}) {
 }
 
 async function paddock(line, exit = 0) {
-  const result = await lab.run([...line.split(' '), '--json'], { cwd, timeoutMs: 400_000 });
-  expect(result.exit, result.stdout + result.stderr).toBe(exit);
+  const result = await lab.check(`${line} --json`, { cwd, timeoutMs: 400_000, exit });
   return { ...JSON.parse(result.stdout), stderr: result.stderr };
 }
 

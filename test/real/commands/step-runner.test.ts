@@ -12,23 +12,17 @@ function manifest(steps, settings = {}) {
   return JSON.stringify({ all: { hosts: { '10.10.10.10': { nodename: 'a' } }, vars: { ...vars, ...settings } } });
 }
 
-async function paddock(args, exit = 0) {
-  const result = await lab.run(args);
-  expect(result.exit, result.stdout + result.stderr).toBe(exit);
-  return result;
-}
-
 async function provision(steps, exit = 0, settings = {}) {
   writeFileSync(lab.manifest, manifest(steps, settings));
-  const { stdout, stderr } = await paddock(['provision', '--json'], exit);
+  const { stdout, stderr } = await lab.check('provision --json', { exit });
   return { ...JSON.parse(stdout), lines: [...stderr.matchAll(/^a \| (.*)/gmu)].map(([, line]) => line) };
 }
 
-const asRoot = async (script) => (await paddock(['exec', 'a', '--', 'sudo', 'sh', '-ec', script])).stdout;
+const asRoot = (script) => lab.guest('a', script, { sudo: true, errexit: true });
 
 beforeAll(async () => {
   lab = openLab({ manifest: manifest([]), isolateNetwork: true });
-  await paddock(['up']);
+  await lab.check('up');
 }, 300_000);
 afterAll(() => lab.close());
 
@@ -69,7 +63,7 @@ test('background jobs outlive their steps and fill no file', async () => {
 });
 
 test('a copy replaces a running program, keeps its owner and follows its mode', async () => {
-  await paddock(['cp', 'a:/usr/bin/busybox', 'sleep']);
+  await lab.check('cp a:/usr/bin/busybox sleep');
   const steps = [
     { name: 'bin', copy: 'sleep', to: '/opt/', rerun: 'changed' },
     { name: 'start', sudo: true, run: 'chown dba /opt/sleep; /opt/sleep 700 &' },
@@ -78,7 +72,7 @@ test('a copy replaces a running program, keeps its owner and follows its mode', 
   appendFileSync(at('sleep'), randomBytes(1000));
   chmodSync(at('sleep'), 0o700);
   await provision(steps);
-  await paddock(['cp', 'a:/opt/sleep', 'back']);
+  await lab.check('cp a:/opt/sleep back');
   expect(readFileSync(at('back')).equals(readFileSync(at('sleep')))).toBe(true);
   expect(await asRoot('stat -c "%a %U" /opt/sleep; ls -A /opt')).toBe('700 dba\nsleep\n');
   expect(await asRoot('ps')).toContain('/opt/sleep 700');
@@ -101,10 +95,10 @@ test('cp replaces a read-only file, but not the file of another user', async () 
   ]) {
     rmSync(at('k y'), { force: true });
     writeFileSync(at('k y'), text, { mode });
-    await paddock(['cp', 'k y', ...args]);
+    await lab.check(['cp', 'k y', ...args]);
     expect(await asRoot('stat -c %a up/k*; cat up/k*')).toBe(`400\n${text}`);
   }
-  await paddock(['cp', 'k y', 'a:up/foreign'], 1);
+  await lab.check(['cp', 'k y', 'a:up/foreign'], { exit: 1 });
   expect(await asRoot('ls -A up; cat up/foreign')).toBe('foreign\nk y\nother\nroot');
 });
 
@@ -112,7 +106,7 @@ test('scripts and guest settings run from noexec mounts', async () => {
   await asRoot('for d in /tmp /var/lib/paddock; do mount --bind $d $d; mount -o remount,bind,noexec $d; done');
   expect(await asRoot('grep -cE " /(tmp|var/lib/paddock) .*noexec" /proc/mounts')).toBe('2\n');
   writeFileSync(at('n.sh'), '#!/bin/sh\necho ran\n');
-  expect((await paddock(['provision', '--script', 'n.sh', 'a'])).stdout).toContain('ran\n');
+  expect((await lab.check('provision --script n.sh a')).stdout).toContain('ran\n');
   expect((await provision([{ name: 'n', script: 'n.sh' }], 0, { vm_mtu: 1400 })).lines).toContain('ran');
   await provision([]);
   await asRoot('umount -l /tmp /var/lib/paddock');
@@ -154,5 +148,5 @@ test('each line is shown and logged once when a step cuts the network', { timeou
   const run = 'echo before; sleep 4; ip link set mgmt0 down; sleep 90; ip link set mgmt0 up; echo the reason; exit 1';
   const { lines } = await provision([{ name: 'net', sudo: true, run }], 1);
   expect(lines).toEqual(['before', expect.stringContaining('connection'), 'the reason']);
-  expect((await paddock(['logs', '--source', 'provision', 'a'])).stdout).toContain(lines.join('\n'));
+  expect((await lab.check('logs --source provision a')).stdout).toContain(lines.join('\n'));
 });

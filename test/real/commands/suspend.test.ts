@@ -21,15 +21,9 @@ const manifest = `all:
 const peer = '    10.10.10.11: { nodename: peer, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }\n';
 
 function helpers(lab: Lab) {
-  const paddock = async (...args: string[]) => {
-    const { exit, stdout, stderr } = await lab.run(args, { timeoutMs: timeout });
-    expect(exit, `${args.join(' ')}: ${stdout}${stderr}`).toBe(0);
-    return stdout;
-  };
-  const guest = (script: string) => paddock('exec', 'meta', '--', 'sudo', 'sh', '-c', script);
+  const guest = (script: string) => lab.guest('meta', script, { sudo: true });
   const nodeFile = (name: string) => join(lab.home, lab.state().nodes['meta'].folder, name);
   return {
-    paddock,
     guest,
     nodeFile,
     fingerprint: () => guest('cat /proc/sys/kernel/random/boot_id /proc/partitions; nproc; head -1 /proc/meminfo'),
@@ -47,14 +41,14 @@ withRealQemu(() => {
     ['the installed QEMU', {}],
     ['QEMU 10', { qemu10: true }],
   ])('a resized lab is suspended and resumed on %s', { timeout }, async (_name, options) => {
-    const lab = openLab({ manifest: manifest + peer, ...options });
+    const lab = openLab({ manifest: manifest + peer, ...options }).with({ timeoutMs: timeout });
     const disk = mountSmallDisk(lab.home, '3G');
     onTestFinished(() => lab.close(disk.unmount));
-    const { paddock, guest, nodeFile, fingerprint, expectNoSavedData } = helpers(lab);
-    await paddock('up');
+    const { guest, nodeFile, fingerprint, expectNoSavedData } = helpers(lab);
+    await lab.check('up');
     const resized = manifest.replace('vm_cpu: 1', 'vm_cpu: 2').replace('512MiB', '768MiB').replace('64MiB', '128MiB');
     writeFileSync(lab.manifest, resized + peer);
-    await paddock('resize', 'meta');
+    await lab.check('resize meta');
     const before = await fingerprint();
     const memoryFile = nodeFile('paddock-suspend.memory');
     const suspendUntilWriting = async () => {
@@ -77,9 +71,9 @@ withRealQemu(() => {
     killed.child.kill('SIGKILL');
     await killed.finished;
     for (const command of ['resume', 'up']) {
-      await paddock('suspend');
+      await lab.check('suspend');
       expect(lab.vms()).toEqual([]);
-      await paddock(command);
+      await lab.check([command]);
       expect(await fingerprint()).toBe(before);
       await guest('ping -c 1 -W 20 10.10.10.11');
       expectNoSavedData();
@@ -88,17 +82,17 @@ withRealQemu(() => {
     expect(Number(await guest('date +%s'))).toBeGreaterThan(resumedAtSeconds - 6);
 
     await guest('echo kept > /data/file');
-    await paddock('suspend');
+    await lab.check('suspend');
     // Claim a stream version that no QEMU supports.
     writeFileSync(memoryFile, 'QEVM\0\0\0\x7f', { flag: 'r+' });
     expect(JSON.parse((await lab.run(['resume', 'meta', '--json'])).stdout)).toMatchObject({
       reason: 'saved_memory_unusable',
       message: expect.stringContaining('stream version'),
     });
-    await paddock('stop', '--force', 'meta');
-    await paddock('start', 'meta');
+    await lab.check('stop --force meta');
+    await lab.check('start meta');
     expect(await guest('cat /data/file')).toBe('kept\n');
-    await paddock('purge', '--yes');
+    await lab.check('purge --yes');
   });
 
   test('a UEFI node that the release started is suspended and resumed', { timeout }, async () => {
@@ -106,9 +100,9 @@ withRealQemu(() => {
     buildCommand();
     const cache = temporaryDirectory('paddock-suspend-');
     cpSync(release.images, join(cache, 'images'), { recursive: true });
-    const lab = openLab({ manifest: manifest.replace('local-mini', 'local-efi'), cache });
+    const lab = openLab({ manifest: manifest.replace('local-mini', 'local-efi'), cache }).with({ timeoutMs: timeout });
     onTestFinished(() => lab.close());
-    const { paddock, nodeFile, fingerprint, expectNoSavedData } = helpers(lab);
+    const { nodeFile, fingerprint, expectNoSavedData } = helpers(lab);
     const { digest } = JSON.parse(readFileSync(join(cache, cachePaths.record('local-mini', 'amd64')), 'utf8'));
     const image = join(cache, cachePaths.image(digest));
     for (const args of [['image', 'import', image, '--name', 'efi', '--boot', 'uefi'], ['up']]) {
@@ -117,9 +111,9 @@ withRealQemu(() => {
       expect(exit, stderr).toBe(0);
     }
     const before = await fingerprint();
-    await paddock('suspend');
+    await lab.check('suspend');
     expect(existsSync(nodeFile('paddock-suspend.vars'))).toBe(true);
-    await paddock('resume');
+    await lab.check('resume');
     expect(await fingerprint()).toBe(before);
     expectNoSavedData();
   });

@@ -17,15 +17,11 @@ function manifestOf(added: object): string {
 withRealQemu(() => {
   let lab: Lab;
   beforeAll(() => {
-    lab = openLab({ manifest: manifestOf({ vm_provision: [begin] }), isolateNetwork: true });
+    lab = openLab({ manifest: manifestOf({ vm_provision: [begin] }), isolateNetwork: true }).with({
+      timeoutMs: timeout,
+    });
   }, timeout);
   afterAll(() => lab.close());
-
-  async function run(expectedExit: number, ...args: string[]) {
-    const { exit, stdout, stderr } = await lab.run(args, { timeoutMs: timeout });
-    expect(exit, stdout + stderr).toBe(expectedExit);
-    return stdout;
-  }
 
   /** Advances the command's clock by an hour once it waits for cloud-init. */
   async function expire(...args: string[]) {
@@ -36,7 +32,6 @@ withRealQemu(() => {
     );
     const command = lab.start([...args, '--json'], {
       env: { NODE_OPTIONS: `--require ${preload}` },
-      timeoutMs: timeout,
     });
     const isWaiting = () => command.stderr().includes('cloud-init') || command.child.exitCode !== null;
     await until('the wait for cloud-init', isWaiting, timeout);
@@ -52,30 +47,30 @@ withRealQemu(() => {
   });
 
   test('an up with nothing to do does not wait for cloud-init', { timeout }, async () => {
-    expect(JSON.parse(await run(0, 'up', '--json')).nodes).toMatchObject([{ action: 'none' }]);
+    expect((await lab.json('up')).nodes).toMatchObject([{ action: 'none' }]);
   });
 
   test('a step stays pending until cloud-init has finished', { timeout }, async () => {
     writeFileSync(lab.manifest, manifestOf({ vm_provision: [begin, { name: 'next', run: 'echo ran >>log' }] }));
     expect((await expire('up')).provisioning.steps.at(-1).nodes).toMatchObject([{ status: 'pending', ran: false }]);
-    await run(0, 'exec', 'meta', '--', 'sudo', 'touch', '/run/cloud-init/result.json');
-    await run(0, 'up');
-    expect(await run(0, 'exec', 'meta', '--', 'cat', 'log')).toBe('ran\n');
+    await lab.check('exec meta -- sudo touch /run/cloud-init/result.json');
+    await lab.check('up');
+    expect(await lab.output('exec meta -- cat log')).toBe('ran\n');
   });
 
   test('vm_boot_timeout limits a restart, and up continues with a longer limit', { timeout }, async () => {
     writeFileSync(lab.manifest, manifestOf({ vm_boot_timeout: '1s' }));
-    await run(0, 'up');
-    const failed = await run(1, 'restart', '--json');
+    await lab.check('up');
+    const failed = await lab.output('restart --json', { exit: 1 });
     expect(failed).toContain('guest_not_ready');
     expect(failed).toContain('vm_boot_timeout');
     writeFileSync(lab.manifest, manifestOf({ vm_boot_timeout: '10 min' }));
-    expect(JSON.parse(await run(0, 'up', '--json')).nodes).toMatchObject([{ outcome: 'unchanged', ready: true }]);
+    expect((await lab.json('up')).nodes).toMatchObject([{ outcome: 'unchanged', ready: true }]);
   });
 
   test("doctor --boot uses the project's vm_boot_timeout", { timeout }, async () => {
     writeFileSync(lab.manifest, manifestOf({ vm_boot_timeout: '1s' }));
-    const { steps } = JSON.parse(await run(1, 'doctor', '--boot', '--json'));
+    const { steps } = await lab.json('doctor --boot', { exit: 1 });
     expect(steps.find(({ name }) => name === 'boot').problems[0]).toMatchObject({ reason: 'guest_not_ready' });
   });
 });

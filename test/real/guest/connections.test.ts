@@ -12,14 +12,8 @@ import { until } from '../../lab/until.ts';
 const timeoutMs = 600_000;
 let lab: Lab;
 
-async function paddock(...args: string[]) {
-  const ran = await lab.run(args, { timeoutMs });
-  expect(ran.exit, ran.stderr).toBe(0);
-  return ran.stdout.trim();
-}
-
 async function shell(script: string) {
-  const ran = await lab.run(['exec', 'meta', '--', 'sh', '-c', script], { timeoutMs });
+  const ran = await lab.runGuest('meta', script);
   expect([ran.exit, ran.stderr]).toEqual([0, '']);
   return ran.stdout.trim();
 }
@@ -39,14 +33,14 @@ async function startLongCommand() {
 function testsForEveryServer() {
   test('exec and up share a connection', async () => {
     const first = await connection();
-    await paddock('up');
+    await lab.check('up');
     expect(first).toMatch(/ 22$/u);
     expect(await connection()).toBe(first);
   });
 
   test('a new group applies to the next command', async () => {
     await shell('echo "extra:x:4321:$(id -un)" | sudo tee -a /etc/group');
-    expect(await paddock('ssh', 'meta', 'id')).toContain('4321(extra)');
+    expect(await lab.output('ssh meta id')).toContain('4321(extra)');
     expect(await shell('id')).toContain('4321(extra)');
   });
 
@@ -67,7 +61,7 @@ function testsForEveryServer() {
   });
 
   test('plain ssh forwards the agent only with -A', async () => {
-    writeFileSync(join(lab.folder, 'config'), await paddock('ssh-config'));
+    writeFileSync(join(lab.folder, 'config'), await lab.output('ssh-config'));
     const agentSocket = (...flags: string[]) => {
       const ssh = ['ssh-agent', 'ssh', '-F', 'config', ...flags, 'meta', 'echo $SSH_AUTH_SOCK'];
       return execFileSync('env', [...lab.enterNetwork, ...ssh], { cwd: lab.folder, env: lab.env, encoding: 'utf8' });
@@ -80,8 +74,8 @@ function testsForEveryServer() {
 withRealQemu(() => {
   describe('Dropbear', () => {
     beforeAll(async () => {
-      lab = openLab({ manifest: twoNodes, isolateNetwork: true });
-      await paddock('up');
+      lab = openLab({ manifest: twoNodes, isolateNetwork: true }).with({ timeoutMs, trim: true });
+      await lab.check('up');
     }, timeoutMs);
     afterAll(() => lab.close());
 
@@ -89,8 +83,8 @@ withRealQemu(() => {
 
     test('up restores known_hosts although a connection is open', async () => {
       rmSync(join(lab.home, 'keys', 'known_hosts'));
-      await paddock('up');
-      expect(await paddock('ssh', 'meta', 'hostname')).toBe('meta');
+      await lab.check('up');
+      expect(await lab.output('ssh meta hostname')).toBe('meta');
     });
 
     test('the control node reaches a peer after its SSH configuration is replaced', async () => {
@@ -124,10 +118,10 @@ withRealQemu(() => {
       const { finished } = await startLongCommand();
       for (const { name, pid } of lab.vms()) if (name === 'meta') process.kill(pid, 'SIGKILL');
       expect(await finished).toMatchObject({ exit: 255, stderr: 'The connection to meta was lost.\n' });
-      await paddock('up');
+      await lab.check('up');
       expect(await shell('hostname')).toBe('meta');
       expect(poolFiles()).not.toEqual([]);
-      await paddock('stop');
+      await lab.check('stop');
       expect(poolFiles()).toEqual([]);
     });
   });
@@ -135,8 +129,8 @@ withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('OpenSSH', () => {
     beforeAll(async () => {
       const manifest = oneNode.replace('local-mini', 'local-debian').replace('1GiB', '8GiB').replace('256MiB', '1GiB');
-      lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true });
-      await paddock('up');
+      lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true }).with({ timeoutMs, trim: true });
+      await lab.check('up');
     }, 4 * timeoutMs);
     afterAll(() => lab.close());
 

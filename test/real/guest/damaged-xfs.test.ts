@@ -43,8 +43,7 @@ withRealQemu(() => {
       };
       const warningsOf = async (...words: readonly string[]) =>
         (await json<OperationReport>(...words)).nodes[0]?.warnings;
-      const root = async (script: string) =>
-        (await it.run(['exec', 'meta', '--', 'sudo', 'sh', '-c', script], { env })).stdout.trim();
+      const root = async (script: string) => (await it.runGuest('meta', script, { env, sudo: true })).stdout.trim();
       const list = async () => (await json<DiskListReport>('disk', 'list')).disks.find(({ path }) => path === '/data');
 
       expect(await warningsOf('up')).toEqual([]);

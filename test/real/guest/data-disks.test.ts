@@ -105,16 +105,10 @@ let lab: Lab;
 let before: Readonly<Record<string, string>>;
 let warnings: readonly string[];
 
-const root = (script: string) => lab.run(['exec', 'meta', '--', 'sudo', 'sh', '-c', script]);
-
-async function json<T>(words: readonly string[]): Promise<T> {
-  const { exit, stdout, stderr } = await lab.run([...words, '--json'], { timeoutMs: limitMs });
-  expect(exit, stderr).toBe(0);
-  return JSON.parse(stdout) as T;
-}
+const root = (script: string) => lab.runGuest('meta', script, { sudo: true });
 
 async function report(words: readonly string[]): Promise<readonly string[]> {
-  return (await json<OperationReport>(words)).nodes.flatMap((node) => node.warnings);
+  return (await lab.json(words)).nodes.flatMap((node) => node.warnings);
 }
 
 function image(name: Name): string {
@@ -123,7 +117,7 @@ function image(name: Name): string {
 }
 
 async function snapshotsOf(name: Name): Promise<readonly string[]> {
-  const { disks } = await json<DiskListReport>(['disk', 'list']);
+  const { disks } = await lab.json('disk list');
   return disks.find(({ path }) => path === `/${name}`)?.snapshots.map((each) => each.name) ?? [];
 }
 
@@ -159,7 +153,7 @@ withRealQemu(() => {
         names = together;
         formatted = names.filter((name) => isOurs.includes(name));
         left = names.filter((name) => !formatted.includes(name));
-        lab = openLab({ manifest: manifest() });
+        lab = openLab({ manifest: manifest() }).with({ timeoutMs: limitMs });
         expect(await report(['up'])).toEqual([]);
         expect((await root(wrapping)).stderr).toBe('');
         expect((await lab.run(['stop'])).exit).toBe(0);
@@ -260,12 +254,12 @@ withRealQemu(() => {
       expect((await lab.run(['resize', 'meta'], { timeoutMs: limitMs })).exit).toBe(0);
       expect((await lab.run(['stop'])).exit).toBe(0);
       const grown = hashGuestData(image('damaged'));
-      await json(['disk', 'restore', 'meta', '/damaged', snapshot, '--yes']);
+      await lab.json(['disk', 'restore', 'meta', '/damaged', snapshot, '--yes']);
       const small = join(lab.folder, 'small.img');
       const words = ['disk', 'export', 'meta', '/damaged', small, '--format', 'raw'];
-      await json([...words]);
+      await lab.json(words);
       expect((await lab.run(words)).exit).toBe(4);
-      const { disks } = await json<DiskListReport>(['disk', 'list']);
+      const { disks } = await lab.json('disk list');
       const disk = disks.find(({ path }) => path === '/damaged');
       expect(disk?.sizeBytes).toBe(32 * 2 ** 20);
       const [, kept = ''] = disk?.snapshots.map(({ name }) => name) ?? [];
@@ -275,7 +269,7 @@ withRealQemu(() => {
       expect(warned('damaged')).toContain('it was not reformatted: it was restored from a snapshot');
       expect((await formats()).filter((name) => name === 'damaged')).toEqual(['damaged']);
       expect((await lab.run(['stop'])).exit).toBe(0);
-      await json(['disk', 'restore', 'meta', '/damaged', kept, '--yes']);
+      await lab.json(['disk', 'restore', 'meta', '/damaged', kept, '--yes']);
       expect(hashGuestData(image('damaged'))).toBe(grown);
     });
   });

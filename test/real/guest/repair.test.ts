@@ -17,24 +17,14 @@ const badShare = 'shares: /mnt/share: is not a directory, so the share is not mo
 withRealQemu(() => {
   let lab: Lab;
 
-  const inGuest = async (node: string, script: string): Promise<string> => {
-    const { exit, stdout, stderr } = await lab.run(['exec', node, '--', 'sudo', 'sh', '-c', script]);
-    expect(exit, stderr).toBe(0);
-    return stdout;
-  };
-  const report = async (...words: readonly string[]): Promise<OperationReport> => {
-    const { exit, stdout, stderr } = await lab.run([...words, '--json']);
-    expect(exit, stderr).toBe(0);
-    return JSON.parse(stdout) as OperationReport;
-  };
   const seen = ({ nodes }: OperationReport) =>
     nodes.map(({ state, ready, warnings }) => ({ state, ready, warnings: warnings.toSorted() }));
   const dataDisk = (): string => join(lab.home, lab.state().nodes['node-1']?.disks[0]?.file ?? 'none');
   const bootIds = () =>
-    Promise.all(['meta', 'node-1'].map((name) => inGuest(name, 'cat /proc/sys/kernel/random/boot_id')));
+    Promise.all(['meta', 'node-1'].map((name) => lab.guest(name, 'cat /proc/sys/kernel/random/boot_id')));
 
   beforeAll(async () => {
-    lab = openLab({ manifest: '' });
+    lab = openLab({ manifest: '' }).with({ sudo: true });
     mkdirSync(join(lab.folder, 'shared'));
     writeFileSync(join(lab.folder, 'shared', 'hello'), 'from the host\n');
     const share = isRoot ? `, vm_shares: [{ host: ${lab.folder}/shared, guest: /mnt/share }]` : '';
@@ -47,10 +37,10 @@ withRealQemu(() => {
     10.10.10.11: { nodename: node-1, vm_disks: [{ path: /data, size: 1GiB }]${share} }
 `,
     );
-    await report('up');
+    await lab.json('up');
     // Simulate user changes: a file at the share's mount point and a partition table on the disk.
-    if (isRoot) await inGuest('node-1', 'umount /mnt/share; rmdir /mnt/share; touch /mnt/share');
-    await report('stop');
+    if (isRoot) await lab.guest('node-1', 'umount /mnt/share; rmdir /mnt/share; touch /mnt/share');
+    await lab.json('stop');
     fillImage(dataDisk(), foreign.table);
   });
   afterAll(() => lab.close());
@@ -58,24 +48,24 @@ withRealQemu(() => {
   test('guests become ready despite a failed share and disk, and up clears both warnings after repair', async () => {
     const well = { state: 'running', ready: true, warnings: [] };
     const limited = { ...well, warnings: isRoot ? [badDisk, badShare] : [badDisk] };
-    expect(seen(await report('start'))).toEqual([well, limited]);
+    expect(seen(await lab.json('start'))).toEqual([well, limited]);
     const before = [lab.vms(), await bootIds()];
-    expect(seen(await report('up'))).toEqual([well, limited]);
-    await inGuest('node-1', 'rm -f /mnt/share; mkfs.ext4 -q -F /dev/disk/by-id/virtio-data');
-    expect(seen(await report('up'))).toEqual([well, well]);
+    expect(seen(await lab.json('up'))).toEqual([well, limited]);
+    await lab.guest('node-1', 'rm -f /mnt/share; mkfs.ext4 -q -F /dev/disk/by-id/virtio-data');
+    expect(seen(await lab.json('up'))).toEqual([well, well]);
     expect([lab.vms(), await bootIds()]).toEqual(before);
-    const mounts = await inGuest('node-1', 'cut -d " " -f 2,3 /proc/mounts | grep -E "^(/data|/mnt/share) " | sort');
+    const mounts = await lab.guest('node-1', 'cut -d " " -f 2,3 /proc/mounts | grep -E "^(/data|/mnt/share) " | sort');
     expect(mounts).toBe(`/data ext4\n${isRoot ? '/mnt/share virtiofs\n' : ''}`);
-    if (isRoot) expect(await inGuest('node-1', 'cat /mnt/share/hello')).toBe('from the host\n');
+    if (isRoot) expect(await lab.guest('node-1', 'cat /mnt/share/hello')).toBe('from the host\n');
   });
 
   test('space freed in the guest is returned to the host', async () => {
     const allocatedMib = () => (statSync(dataDisk()).blocks * 512) / 2 ** 20;
     const before = allocatedMib();
-    await inGuest('node-1', 'dd if=/dev/urandom of=/data/much bs=1M count=48 2>/dev/null; sync');
+    await lab.guest('node-1', 'dd if=/dev/urandom of=/data/much bs=1M count=48 2>/dev/null; sync');
     expect(allocatedMib() - before).toBeGreaterThan(40);
     // No fstrim: the disk is mounted so that freed blocks are discarded.
-    await inGuest('node-1', 'rm /data/much; sync');
+    await lab.guest('node-1', 'rm /data/much; sync');
     await until('the host to have its room back', () => allocatedMib() - before < 8);
   });
 });

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { inGuest, rebootGuest, startServer, upWith } from '../../lab/company-network.ts';
+import { rebootGuest, startServer, upWith } from '../../lab/company-network.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
@@ -17,12 +17,9 @@ withRealQemu(() => {
   let nameServer;
   let originalFiles: string;
   let originalPids: number[];
-  const shell = (script: string) => inGuest(lab, 'meta', script);
+  const shell = (script: string) => lab.guest('meta', script, { timeoutMs: 30 * 60_000, errexit: true, trim: true });
   const pids = () => lab.vms().map(({ pid }) => pid);
-  const up = async (settings: object) => {
-    const { exit, stderr } = await upWith(lab, { manifest: twoNodes, settings });
-    expect(exit, stderr).toBe(0);
-  };
+  const up = (settings: object) => upWith(lab, { manifest: twoNodes, settings });
   const expectAllSettings = async () => {
     const url = 'http://10.0.2.2:3128';
     expect(await shell('echo $http_proxy; sudo sh -c "echo \\$HTTPS_PROXY"')).toBe(`${url}\n${url}`);
@@ -60,8 +57,7 @@ withRealQemu(() => {
 
   test('a setting that the guest cannot take fails up and changes nothing', async () => {
     const settings = { vm_timezone: 'Asia/Tokyo' };
-    const { exit, stdout, stderr } = await upWith(lab, { manifest: twoNodes, settings });
-    expect(exit).toBe(1);
+    const { stdout, stderr } = await upWith(lab, { manifest: twoNodes, settings }, { exit: 1 });
     expect(stdout + stderr).toContain('step_failed');
     expect(stdout + stderr).toContain('vm_timezone Asia/Tokyo');
     await expectAllSettings();

@@ -28,15 +28,13 @@ async function inGuest(
   node: string,
   script: string,
 ): Promise<{ readonly exit: number | null; readonly stdout: string }> {
-  const { exit, stdout } = await lab.run(['exec', node, '--', 'sh', '-c', script]);
+  const { exit, stdout } = await lab.runGuest(node, script);
   return { exit, stdout: stdout.trim() };
 }
 
-async function up(text: string): Promise<OperationReport> {
+function up(text: string): Promise<OperationReport> {
   writeFileSync(lab.manifest, text);
-  const { exit, stdout, stderr } = await lab.run(['up', '--json']);
-  expect(exit, stderr).toBe(0);
-  return JSON.parse(stdout) as OperationReport;
+  return lab.json('up');
 }
 
 /** Connects to each name with plain ssh, which must not prompt or warn. */

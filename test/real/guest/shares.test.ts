@@ -24,7 +24,7 @@ withRealQemu(() => {
   let sources: string;
 
   const report = (text: string): Report => JSON.parse(text) as Report;
-  const inGuest = (script: string) => lab.run(['exec', 'meta', '--', 'sh', '-c', script]);
+  const inGuest = (script: string) => lab.runGuest('meta', script);
   const servers = (index: number): readonly number[] => pidsOf(`${lab.folder}/.*\\.fs${index}`);
 
   beforeAll(async () => {

@@ -26,9 +26,7 @@ const imageOf = (id: string) =>
   join(lab.home, lab.state().nodes['meta']?.disks.find((resource) => resource.disk === id)?.file ?? 'missing');
 
 async function run(command: string) {
-  const { exit, stdout, stderr } = await lab.run([command, '--json']);
-  expect(exit, stdout + stderr).toBe(0);
-  return (JSON.parse(stdout) as OperationReport).nodes.flatMap((node) => node.warnings);
+  return ((await lab.json(command)) as OperationReport).nodes.flatMap((node) => node.warnings);
 }
 
 beforeAll(async () => {

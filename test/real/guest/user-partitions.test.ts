@@ -16,12 +16,8 @@ partprobe $d; mkfs.ext4 -qF "$d"5; mkdir -p /mine; mount "$d"5 /mine; echo mine 
 
 withRealQemu(() => {
   let lab: Lab;
-  const inGuest = (words: string) => lab.run(['exec', 'meta', '--', 'sudo', 'sh', '-c', words]);
-  const table = async (): Promise<string> => {
-    const read = await inGuest(`dd if=${disk} bs=1M count=1 2>/dev/null | sha256sum`);
-    expect(read.exit, read.stderr).toBe(0);
-    return read.stdout;
-  };
+  const inGuest = (script: string) => lab.runGuest('meta', script, { sudo: true });
+  const table = () => lab.guest('meta', `dd if=${disk} bs=1M count=1 2>/dev/null | sha256sum`, { sudo: true });
 
   beforeAll(async () => {
     lab = openLab({ manifest });

@@ -97,7 +97,7 @@ withRealQemu(() => {
         if (words.length > 0) expect((await run(words, env)).exit).toBe(0);
         const seen = await lab.run(['status', '--json'], { env });
         expect(JSON.parse(seen.stdout)).toMatchObject({ nodes: [{ warnings: [] }] });
-        const inGuest = async (script: string) => (await lab.run(['exec', 'meta', '--', 'sh', '-c', script])).stdout;
+        const inGuest = async (script: string) => (await lab.runGuest('meta', script)).stdout;
         expect(await inGuest('grep -c " 9p " /proc/mounts; cat /mnt/read/hello')).toBe('2\nfrom the host\n');
         expect(await inGuest('sudo mount -o remount,rw /mnt/read; sudo touch /mnt/read/x 2>&1')).toContain('Read-only');
         expect(await inGuest('echo from the guest >"/mnt/w rite/hello"; cat "/mnt/w rite/hello"')).toBe(

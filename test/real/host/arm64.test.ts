@@ -21,8 +21,7 @@ withRealQemu(() => {
     onTestFinished(() => lab.close());
     // With an empty cache, `up` has to build the image.
     rmSync(lab.cache, { recursive: true });
-    const run = (args) => lab.run(args, { timeoutMs: 480_000 });
-    await expectLifeCycle({ ...lab, run }, async () => {
+    await expectLifeCycle(lab.with({ timeoutMs: 480_000 }), async () => {
       const served = await lab.run(['exec', 'meta', '--', 'sh', '-c', networkTools]);
       expect(served.stdout.trim(), served.stderr).toBe('aarch64');
       const built = await lab.run(['image', 'build', 'mini', '--arch', 'arm64', '--json']);

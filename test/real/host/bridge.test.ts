@@ -13,8 +13,8 @@ function openBridgeLab(manifest) {
   const lab = openLab({ manifest, ordinaryUser: true, isolateNetwork: true, isolateHostFiles: true });
   onTestFinished(() => lab.close());
   const run = async (line, options) => {
-    const { exit, stdout } = await lab.run(['--json', ...line.split(' ')], { timeoutMs: 120_000, ...options });
-    return { exit, ...JSON.parse(stdout) };
+    const { exit, json } = await lab.runJson(line, { timeoutMs: 120_000, ...options });
+    return { exit, ...json };
   };
   const inside = (...argv) =>
     execFileSync('env', [...lab.enterNetwork, ...argv], { encoding: 'utf8', timeout: 60_000 });

@@ -19,12 +19,6 @@ function openDarwinLab(manifest: string) {
   return { lab, accessLog };
 }
 
-async function run(lab: Lab, ...args: string[]) {
-  const result = await lab.run(args);
-  expect(result.exit, `${args.join(' ')}: ${result.stderr}`).toBe(0);
-  return result.stdout;
-}
-
 async function expectDirectoryCopy(lab: Lab) {
   const source = join(lab.folder, "it's a tree");
   const longName = 'é'.repeat(80);
@@ -33,9 +27,9 @@ async function expectDirectoryCopy(lab: Lab) {
   symlinkSync(longName, join(source, 'link'));
   writeFileSync(join(source, 'sparse'), 'x');
   truncateSync(join(source, 'sparse'), 1_000_000);
-  await run(lab, 'cp', '-r', source, 'meta:tree');
+  await lab.check(['cp', '-r', source, 'meta:tree']);
   const check = 'cd tree && readlink link && cat link && wc -c <sparse';
-  expect(await run(lab, 'exec', 'meta', '--', 'sh', '-c', check)).toBe(`${longName}\ncopied\n1000000\n`);
+  expect(await lab.guest('meta', check)).toBe(`${longName}\ncopied\n1000000\n`);
   const refused = await lab.run(['cp', '-r', source, 'meta:/missing/', '--json']);
   expect(JSON.parse(refused.stdout)).toMatchObject({ reason: 'copy_failed' });
 }
@@ -51,10 +45,10 @@ async function expectSwitchRecovery(lab: Lab) {
   expect(switches).toHaveLength(1);
   for (const { identity } of switches) process.kill(identity.pid, 'SIGKILL');
   writeFileSync(lab.manifest, twoNodes);
-  await run(lab, 'up');
-  await run(lab, 'exec', 'meta', '--', 'sudo', 'ping', '-c', '1', '10.10.10.11');
+  await lab.check('up');
+  await lab.check('exec meta -- sudo ping -c 1 10.10.10.11');
   writeFileSync(lab.manifest, oneNode);
-  await run(lab, 'destroy', 'node-1', '--yes');
+  await lab.check('destroy node-1 --yes');
 }
 
 withRealQemu(() => {
@@ -72,12 +66,12 @@ withRealQemu(() => {
         operation: null,
         nodes: { meta: { process: { pid: lab.vms()[0]?.pid, pidNamespace: 'pid:[0]' } } },
       });
-      expect(JSON.parse(await run(lab, 'list', '--json'))).toMatchObject({
+      expect(await lab.json('list')).toMatchObject({
         labs: [{ home: lab.home, state: 'running' }],
       });
       await expectDirectoryCopy(lab);
       await expectSwitchRecovery(lab);
-      const connection = () => run(lab, 'exec', 'meta', '--', 'sh', '-c', 'echo "${SSH_CONNECTION:?}"');
+      const connection = () => lab.guest('meta', 'echo "${SSH_CONNECTION:?}"');
       expect(await connection()).toBe(await connection());
     });
     await until('the switch to exit', () => findSwitches(lab).length === 0);

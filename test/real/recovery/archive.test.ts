@@ -13,19 +13,13 @@ const stride = isFull ? 1 : 9;
 let lab: Lab;
 let archive: string;
 
-async function run(words: string[], options = {}) {
-  const { exit, stdout, stderr } = await lab.run(words, { timeoutMs, ...options });
-  expect(exit, `${words.join(' ')}, ${lastKill}: ${stdout}${stderr}`).toBe(0);
-  return stdout;
-}
-
 const temporaryFiles = (directory = lab.folder) =>
   [directory, lab.home].flatMap((each) => readdirSync(each)).filter((name) => /\.paddock-(?:part|export)-/u.test(name));
 /** The directory exists before the checks, and gets its first file after them. */
 const isExtracting = (directory = lab.folder) =>
   temporaryFiles(directory).some((name) => readdirSync(join(directory, name)).length > 0);
 const inHome = (home: string, words: string[]) => ['--home', join(lab.folder, home), ...words];
-const markers = () => run(['exec', '--all', '--', 'cat', 'marker']);
+const markers = () => lab.output('exec --all -- cat marker');
 let lastKill = 'not killed';
 
 /** Yields after each run that was killed at a commit or an effect, until a run finishes. */
@@ -33,7 +27,7 @@ async function* kills(words: string[]) {
   const log = join(lab.folder, 'points');
   for (let point = 1 + (seed % stride); ; point += stride) {
     const env = { PADDOCK_CRASH_AT: String(point), PADDOCK_CRASH_LOG: log };
-    const { signal, exit, stderr } = await lab.run(words, { env, timeoutMs });
+    const { signal, exit, stderr } = await lab.run(words, { env });
     if (signal !== 'SIGKILL') {
       expect([exit, point > 30], stderr).toEqual([0, true]);
       return;
@@ -44,18 +38,18 @@ async function* kills(words: string[]) {
 }
 
 async function killWhen(words: string[], condition: () => boolean) {
-  const command = lab.start(words, { timeoutMs });
+  const command = lab.start(words);
   await until('the temporary file', condition);
   command.child.kill('SIGKILL');
   expect((await command.finished).signal).toBe('SIGKILL');
 }
 
 beforeAll(async () => {
-  lab = openLab({ manifest: twoNodes, script: (await buildCrashCli()).path });
+  lab = openLab({ manifest: twoNodes, script: (await buildCrashCli()).path }).with({ timeoutMs });
   archive = join(lab.folder, 'lab.tar.gz');
-  await run(['up']);
-  await run(['exec', '--all', '--', 'sh', '-c', 'hostname > marker; sync']);
-  await run(['export', archive]);
+  await lab.check('up');
+  await lab.guest('--all', 'hostname > marker; sync');
+  await lab.check(['export', archive]);
 });
 
 afterAll(() => lab.close());
@@ -67,7 +61,7 @@ test('a killed export leaves no archive, and the next export continues the same 
   const [pids, before] = [lab.vms().map(({ pid }) => pid), await markers()];
   const finish = async () => {
     expect(existsSync(file), lastKill).toBe(false);
-    await run(['export', file]);
+    await lab.check(['export', file]);
     rmSync(file);
     expect(temporaryFiles(), lastKill).toEqual([]);
     expect(
@@ -80,26 +74,26 @@ test('a killed export leaves no archive, and the next export continues the same 
   await finish();
   for await (const _ of kills(['export', file])) await finish();
   expect((await markers()).split('\n').sort()).toEqual(before.split('\n').sort());
-  expect(await run(['exec', 'meta', '--', 'ssh', 'node-1', 'hostname'])).toBe('node-1\n');
+  expect(await lab.output('exec meta -- ssh node-1 hostname')).toBe('node-1\n');
 });
 
 test('a killed import leaves all nodes or none, and the next import finishes', { timeout: 3_600_000 }, async () => {
   const words = inHome('copy', ['import', archive, '--no-start', '--json']);
   const finish = async () => {
-    const again = await lab.run(words, { timeoutMs });
+    const again = await lab.run(words);
     if (again.exit !== 0) expect(JSON.parse(again.stdout).reason, `${lastKill}: ${again.stdout}`).toBe('lab_not_empty');
-    const { nodes } = JSON.parse(await run(inHome('copy', ['status', '--json'])));
+    const { nodes } = JSON.parse(await lab.output(inHome('copy', ['status', '--json'])));
     expect(nodes, lastKill).toMatchObject([{ recorded: 'stopped' }, { recorded: 'stopped' }]);
     expect(temporaryFiles(), lastKill).toEqual([]);
-    await run(inHome('copy', ['purge', '--yes']));
+    await lab.check(inHome('copy', ['purge', '--yes']));
     expect(existsSync(join(lab.folder, 'copy')), lastKill).toBe(false);
   };
   await killWhen(words, () => isExtracting());
   await finish();
   for await (const _ of kills(words)) await finish();
-  await run(inHome('copy', ['start', 'meta']));
-  expect(await run(inHome('copy', ['exec', 'meta', '--', 'cat', 'marker']))).toBe('meta\n');
-  await run(inHome('copy', ['purge', '--yes']));
+  await lab.check(inHome('copy', ['start', 'meta']));
+  expect(await lab.output(inHome('copy', ['exec', 'meta', '--', 'cat', 'marker']))).toBe('meta\n');
+  await lab.check(inHome('copy', ['purge', '--yes']));
 });
 
 test('neither command leaves anything on a full disk', async () => {
@@ -107,14 +101,14 @@ test('neither command leaves anything on a full disk', async () => {
   onTestFinished(disk.unmount);
   const importing = inHome('small/copy', ['import', archive, '--json']);
   for (const words of [['export', join(disk.folder, 'lab.tar.gz'), '--json'], importing]) {
-    const { exit, stdout } = await lab.run(words, { timeoutMs });
+    const { exit, stdout } = await lab.run(words);
     expect([exit, JSON.parse(stdout).reason]).toEqual([6, 'disk_space_short']);
     expect(readdirSync(disk.folder)).toEqual([]);
   }
 
   // Another program fills the disk after the check of the free space.
   disk.remount('size=200M');
-  const command = lab.start(importing, { timeoutMs });
+  const command = lab.start(importing);
   await until('the extraction', () => isExtracting(disk.folder));
   disk.remount('size=40M');
   const { exit, stdout } = await command.finished;

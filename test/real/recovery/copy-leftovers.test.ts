@@ -13,27 +13,22 @@ const manifest = (image: string) => `all:
 
 let lab: Lab;
 
-async function json(command: string, expectedExit = 0) {
-  const { exit, stdout, stderr } = await lab.run(['--json', ...command.split(' ')], { timeoutMs: 500_000 });
-  expect(exit, `${command}: ${stdout}${stderr}`).toBe(expectedExit);
-  return JSON.parse(stdout);
-}
-
 beforeAll(async () => {
   const cache = temporaryDirectory('paddock-cache-');
   copyMiniImages(prepareMiniImage(), cache);
-  lab = openLab({ manifest: manifest('local-mini'), cache });
-  await json('up');
-  await json('exec meta -- ln -s kept marker');
+  lab = openLab({ manifest: manifest('local-mini'), cache }).with({ timeoutMs: 500_000 });
+  await lab.json('up');
+  await lab.json('exec meta -- ln -s kept marker');
 });
 afterAll(() => lab.close());
 
 test('an adoption lists the files of a lost snapshot and suspension, which no clone needs', async () => {
   const clone = `--home ${lab.folder}/.paddock-labs/copy`;
-  const listed = async (option: string) => (await json(`recover --adopt ${option}`)).leftAlone.map(({ path }) => path);
+  const listed = async (option: string) =>
+    (await lab.json(`recover --adopt ${option}`)).leftAlone.map(({ path }) => path);
   for (const command of ['exec meta -- sync', 'snapshot save warm', 'clone copy --snapshot warm', 'suspend'])
-    await json(command);
-  await json(`${clone} suspend`);
+    await lab.json(command);
+  await lab.json(`${clone} suspend`);
   expect(await listed('--dry-run')).toEqual([]);
 
   const { folder } = lab.state().nodes.meta;
@@ -46,26 +41,26 @@ test('an adoption lists the files of a lost snapshot and suspension, which no cl
 
   for (const file of files) rmSync(join(lab.home, file));
   expect(await listed('--dry-run')).toEqual([]);
-  await json(`${clone} resume`);
-  expect(await json(`${clone} exec meta -- readlink marker`)).toMatchObject({ stdout: 'kept\n' });
-  await json(`${clone} purge --yes`);
-  await json('up');
+  await lab.json(`${clone} resume`);
+  expect(await lab.json(`${clone} exec meta -- readlink marker`)).toMatchObject({ stdout: 'kept\n' });
+  await lab.json(`${clone} purge --yes`);
+  await lab.json('up');
 });
 
 test("an imported lab whose image is not cached suggests the import of the lab's copy", async () => {
-  await json('image commit meta golden');
+  await lab.json('image commit meta golden');
   writeFileSync(lab.manifest, manifest('local-golden'));
-  for (const command of ['recreate --yes', 'export lab.tar.gz', 'purge --yes']) await json(command);
+  for (const command of ['recreate --yes', 'export lab.tar.gz', 'purge --yes']) await lab.json(command);
   rmSync(join(lab.cache, 'images'), { recursive: true });
-  await json('import lab.tar.gz --no-start');
+  await lab.json('import lab.tar.gz --no-start');
 
-  const { reason, next } = await json('recreate meta --yes', 2);
+  const { reason, next } = await lab.json('recreate meta --yes', { exit: 2 });
   expect([reason, next]).toEqual(['image_unknown', [expect.stringContaining('image import')]]);
   appendFileSync(lab.manifest, '    10.10.10.11: { nodename: added }\n');
-  expect((await json('plan')).blocked).toMatchObject([{ reason, next }]);
-  expect(await json('up added', 2)).toMatchObject({ reason, next });
+  expect((await lab.json('plan')).blocked).toMatchObject([{ reason, next }]);
+  expect(await lab.json('up added', { exit: 2 })).toMatchObject({ reason, next });
 
-  await json(next[0].replace(/^paddock /u, ''));
-  await json('recreate meta --yes');
-  expect(await json('exec meta -- readlink marker')).toMatchObject({ stdout: 'kept\n' });
+  await lab.json(next[0].replace(/^paddock /u, ''));
+  await lab.json('recreate meta --yes');
+  expect(await lab.json('exec meta -- readlink marker')).toMatchObject({ stdout: 'kept\n' });
 });

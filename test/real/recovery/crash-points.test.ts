@@ -115,8 +115,7 @@ function seconds(elapsedMs: number): string {
 /** Writes the text to the persistent disk. */
 async function keep(lab: Lab, text: string): Promise<void> {
   const script = `grep -q ' /data ' /proc/mounts && echo ${text} >/data/sentinel && sync`;
-  const ended = await lab.run(['exec', 'meta', '--', 'sudo', 'sh', '-c', script]);
-  expect(ended.exit, ended.stderr).toBe(0);
+  await lab.guest('meta', script, { sudo: true });
 }
 
 /** Asserts that the state has one disk for the path, and that it contains the text. */

@@ -21,25 +21,10 @@ const manifest = `all:
 `;
 const marked = { node: 'meta', paths: ['/data'] };
 
-interface Answer {
-  readonly exit: number | null;
-  readonly stderr: string;
-  readonly answer: unknown;
-}
-
 withRealQemu(() => {
   let lab: Lab;
   let files: readonly (readonly [string, string])[];
 
-  const run = async (line: string): Promise<Answer> => {
-    const { exit, stdout, stderr } = await lab.run([...line.split(' '), '--json']);
-    return { exit, stderr, answer: JSON.parse(stdout) as unknown };
-  };
-  const succeed = async (line: string): Promise<unknown> => {
-    const { exit, stderr, answer } = await run(line);
-    expect(exit, stderr).toBe(0);
-    return answer;
-  };
   const state = (): string => join(lab.home, 'state');
   const stateFiles = () =>
     readdirSync(state())
@@ -52,23 +37,23 @@ withRealQemu(() => {
   const damageAll = (text: string): void => {
     for (const [file] of stateFiles()) writeFileSync(file, text);
   };
-  const status = async () => (await succeed('status')) as StatusReport;
+  const status = async () => (await lab.json('status')) as StatusReport;
 
   /** Asserts that mutations fail with the cause, and that the VMs are unchanged and reachable. */
   async function expectHarmless(named: string): Promise<void> {
     const [vms, disks, before] = [lab.vms(), diskStats(lab), stateFiles()];
     for (const line of ['up', 'destroy --yes', `recreate ${last} --yes`, 'start']) {
-      const refused = await run(line);
+      const refused = await lab.runJson(line);
       expect([refused.exit, line], refused.stderr).toEqual([7, line]);
-      expect(refused.answer).toMatchObject({ error: 'integrity', left: 'nothing' });
+      expect(refused.json).toMatchObject({ error: 'integrity', left: 'nothing' });
       expect(refused.stderr, line).toContain(named);
     }
     const { nodes } = await status();
     expect(nodes.map(({ name, observed }) => [name, observed])).toEqual(names.map((name) => [name, 'running']));
     await expectEntered();
-    expect((await run('recover --adopt --dry-run')).exit).toBe(0);
-    const unasked = await run('recover --adopt');
-    expect(unasked).toMatchObject({ exit: 2, answer: { reason: 'confirmation_required' } });
+    expect((await lab.runJson('recover --adopt --dry-run')).exit).toBe(0);
+    const unasked = await lab.runJson('recover --adopt');
+    expect(unasked).toMatchObject({ exit: 2, json: { reason: 'confirmation_required' } });
     expect(unasked.stderr).toContain('changes only the state');
     expect([lab.vms(), [...diskStats(lab).keys()], stateFiles()]).toEqual([vms, [...disks.keys()], before]);
   }
@@ -80,22 +65,22 @@ withRealQemu(() => {
   /** Asserts that the state is restored with each node's applied spec, and that `up` has no work. */
   async function expectRecovered(before: LabState): Promise<void> {
     const vms = lab.vms();
-    await succeed('recover --adopt --yes');
+    await lab.json('recover --adopt --yes');
     const { lab: labRecord, nodes } = lab.state();
     expect(labRecord?.applied).toEqual(before.lab?.applied);
     expect(labRecord?.id).toBe(before.lab?.id);
     // A one-node lab never uses the key, so there is none to recover.
     if (isFull) expect(labRecord?.controlKey).toBe(before.lab?.controlKey);
     expect(nodes['meta']).toMatchObject({ uuid: before.nodes['meta']?.uuid, process: before.nodes['meta']?.process });
-    expect(await run('destroy meta --yes')).toMatchObject({ exit: 4, answer: { reason: 'node_protected' } });
-    await succeed('up');
+    expect(await lab.runJson('destroy meta --yes')).toMatchObject({ exit: 4, json: { reason: 'node_protected' } });
+    await lab.json('up');
     expect(lab.vms()).toEqual(vms);
     await expectSentinels(lab, marked);
   }
 
   beforeAll(async () => {
     lab = openLab({ manifest });
-    await succeed('up');
+    await lab.json('up');
     await writeSentinels(lab, marked);
   });
 
@@ -130,7 +115,7 @@ withRealQemu(() => {
       { folder: null, made: { name: last, uuid: before.nodes[last]?.uuid }, pids: [pid] },
     ]);
     for (const line of ['up', 'destroy --yes', 'purge --yes']) {
-      expect(await run(line)).toMatchObject({ exit: 7, answer: { reason: 'unregistered_nodes' } });
+      expect(await lab.runJson(line)).toMatchObject({ exit: 7, json: { reason: 'unregistered_nodes' } });
     }
     renameSync(join(lab.folder, 'away'), folder);
     await expectRecovered(before);
@@ -148,10 +133,10 @@ withRealQemu(() => {
     });
     await expectHarmless(`nodes/${before.nodes['meta']?.folder.slice('nodes/'.length) ?? ''}`);
     const untouched = stateFiles();
-    expect(await succeed('stop node-1')).toMatchObject({ nodes: [{ name: 'node-1', state: 'stopped' }] });
+    expect(await lab.json('stop node-1')).toMatchObject({ nodes: [{ name: 'node-1', state: 'stopped' }] });
     expect([lab.vms().map(({ name }) => name), stateFiles()]).toEqual([['meta'], untouched]);
-    await succeed('recover --adopt --yes');
-    await succeed('up');
+    await lab.json('recover --adopt --yes');
+    await lab.json('up');
     expect(lab.state().lab?.id).toBe(before.lab?.id);
     await expectSentinels(lab, marked);
   });
@@ -163,15 +148,15 @@ withRealQemu(() => {
     );
     const before = stateFiles();
     for (const line of ['up', 'destroy --yes', 'recover --adopt --yes']) {
-      const refused = await run(line);
-      expect(refused).toMatchObject({ exit: 7, answer: { reason: 'state_newer_schema' } });
+      const refused = await lab.runJson(line);
+      expect(refused).toMatchObject({ exit: 7, json: { reason: 'state_newer_schema' } });
       expect(refused.stderr).toContain('9.9.9');
     }
     await expectEntered();
-    await succeed(`stop ${last}`);
+    await lab.json(`stop ${last}`);
     expect([lab.vms().map(({ name }) => name), stateFiles()]).toEqual([names.slice(0, -1), before]);
     for (const [file, text] of files) writeFileSync(file, text);
-    await succeed('up');
+    await lab.json('up');
     await expectSentinels(lab, marked);
   });
 });

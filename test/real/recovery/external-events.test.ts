@@ -30,26 +30,16 @@ withRealQemu(() => {
   let strangers: readonly UnrelatedProcess[] = [];
 
   const words = (script: string) => ['exec', 'meta', '--', 'sudo', 'sh', '-c', script];
-  const inGuest = async (script: string): Promise<string> => {
-    const { exit, stdout, stderr } = await lab.run(words(script));
-    expect(exit, stderr).toBe(0);
-    return stdout;
-  };
+  const inGuest = (script: string) => lab.guest('meta', script, { sudo: true });
   const dataDisk = (): string => join(lab.home, lab.state().nodes['meta']?.disks[0]?.file ?? 'none');
   const expectDurable = async (): Promise<void> => {
     expect(hashesIn(await inGuest(readBack('/data')))).toEqual(durable);
     expect(await inGuest('cat /data/kept')).toBe('kept\n');
   };
-  const statusOf = async (node: string, under: readonly string[] = []): Promise<NodeStatus | undefined> => {
-    const ended = await lab.run(['status', '--json'], { under });
-    expect(ended.exit, ended.stderr).toBe(0);
-    return (JSON.parse(ended.stdout) as StatusReport).nodes.find(({ name }) => name === node);
-  };
-  const up = async (under: readonly string[] = []): Promise<void> => {
-    const ended = await lab.run(['up', '--json'], { under });
-    expect(ended.exit, ended.stderr).toBe(0);
-    expect(JSON.parse(ended.stdout)).toMatchObject({ status: 'complete' });
-  };
+  const statusOf = async (node: string, under: readonly string[] = []): Promise<NodeStatus | undefined> =>
+    ((await lab.json('status', { under })) as StatusReport).nodes.find(({ name }) => name === node);
+  const up = async (under: readonly string[] = []) =>
+    expect(await lab.json('up', { under })).toMatchObject({ status: 'complete' });
   const pidOf = (node: string): number => lab.vms().find(({ name }) => name === node)?.pid ?? 0;
   const kill = async (node: string): Promise<void> => {
     const pid = pidOf(node);

@@ -15,21 +15,13 @@ withRealQemu(() => {
   let lab: Lab;
   let disk: SmallDisk;
 
-  const answer = async (...words: string[]) => {
-    const { exit, stdout, stderr } = await lab.run([...words, '--json']);
-    return { exit, stderr, json: JSON.parse(stdout) as Record<string, unknown> };
-  };
-  const done = async (...words: string[]): Promise<void> => {
-    const { exit, stderr, json } = await answer(...words);
-    expect(exit, `${stderr}${JSON.stringify(json)}`).toBe(0);
-  };
   const here = () => ({ documents: lab.documents(), vms: lab.vms(), nodes: readdirSync(join(lab.home, 'nodes')) });
 
   describe('the file system of the state directory', () => {
     beforeAll(async () => {
       lab = openLab({ manifest: oneNode });
       disk = mountSmallDisk(join(lab.home, 'state'), '1M');
-      await done('up');
+      await lab.json('up');
       writeFileSync(lab.manifest, twoNodes);
       disk.fill();
     });
@@ -41,39 +33,39 @@ withRealQemu(() => {
     test('when full, up reports the file system, starts nothing and keeps every state version', async () => {
       const before = here();
       const names = readdirSync(disk.folder);
-      const up = await answer('up');
+      const up = await lab.runJson('up');
       expect(up.exit).toBe(6);
       expect(up.json).toMatchObject({ error: 'resource', reason: 'disk_full', left: 'nothing' });
       expect(up.stderr).toContain(`no space left on the file system at ${disk.folder}`);
       expect(here()).toEqual(before);
       expect(readdirSync(disk.folder)).toEqual(names);
-      expect(await answer('status')).toMatchObject({ exit: 0, json: { nodes: [{ observed: 'running' }] } });
+      expect(await lab.runJson('status')).toMatchObject({ exit: 0, json: { nodes: [{ observed: 'running' }] } });
     });
 
     test('up succeeds after space is freed', async () => {
       disk.free();
-      await done('up');
+      await lab.json('up');
       expect(lab.vms().map(({ name }) => name)).toEqual(['meta', 'node-1']);
     });
 
     test('when full, stop, recover --adopt and destroy succeed by deleting only old state versions', async () => {
       const before = lab.documents();
       disk.fill();
-      await done('stop', 'node-1');
+      await lab.json('stop node-1');
       expect(lab.vms().map(({ name }) => name)).toEqual(['meta']);
       truncateSync(join(disk.folder, readdirSync(disk.folder).findLast((name) => /^\d+\.json$/.test(name)) ?? ''));
       disk.fill();
-      expect(await answer('destroy', '--yes')).toMatchObject({ exit: 7, json: { reason: 'state_damaged' } });
-      await done('recover', '--adopt', '--yes');
-      await done('destroy', '--yes');
+      expect(await lab.runJson('destroy --yes')).toMatchObject({ exit: 7, json: { reason: 'state_damaged' } });
+      await lab.json('recover --adopt --yes');
+      await lab.json('destroy --yes');
       expect(lab.vms()).toEqual([]);
       expect([readdirSync(join(lab.home, 'nodes')), readdirSync(join(lab.home, 'disks'))]).toEqual([[], []]);
       const { operation, fence, version } = lab.state();
       expect([operation, fence.owner]).toEqual([null, null]);
       expect(lab.documents().map((each) => each.version)).toContain(version - 1);
       expect(lab.documents().length).toBeLessThan(before.length);
-      expect((await answer('status')).exit).toBe(0);
-      const { operations } = (await answer('history')).json as unknown as HistoryReport;
+      expect((await lab.runJson('status')).exit).toBe(0);
+      const { operations } = (await lab.runJson('history')).json as unknown as HistoryReport;
       expect(operations.slice(0, 2).map(({ command, status }) => [command, status])).toEqual([
         ['destroy', 'complete'],
         ['stop', 'complete'],
@@ -98,7 +90,7 @@ withRealQemu(() => {
     });
 
     test('without space for a new disk, up reports the file system and starts nothing, and a retry succeeds', async () => {
-      const up = await answer('up');
+      const up = await lab.runJson('up');
       expect(up.exit).toBe(6);
       expect(up.json).toMatchObject({
         reason: 'disk_full',
@@ -108,17 +100,17 @@ withRealQemu(() => {
       expect(up.stderr).toContain(`no space left on the file system at ${disks.folder}`);
       expect([lab.vms(), readdirSync(disks.folder)]).toEqual([[], []]);
       disks.remount('size=64M');
-      await done('up');
+      await lab.json('up');
       expect(lab.vms()).toHaveLength(1);
-      await done('stop');
+      await lab.json('stop');
     });
 
     test('when read-only, reads succeed and changes fail with the location', async () => {
       disk.remount('ro');
       const before = here();
-      expect(await answer('status')).toMatchObject({ exit: 0, json: { nodes: [{ observed: 'stopped' }] } });
+      expect(await lab.runJson('status')).toMatchObject({ exit: 0, json: { nodes: [{ observed: 'stopped' }] } });
       for (const words of [['start'], ['up'], ['destroy', '--yes']]) {
-        const refused = await answer(...words);
+        const refused = await lab.runJson(words);
         expect(refused.exit).toBe(6);
         expect(refused.json).toMatchObject({ reason: 'read_only', left: 'nothing' });
         expect(refused.stderr).toContain(`the file system at ${lab.home} is read-only`);
@@ -136,10 +128,10 @@ withRealQemu(() => {
         return { full, unbind };
       });
       try {
-        await done('start');
+        await lab.json('start');
         expect((await lab.run(['exec', 'meta', '--', 'true'])).exit).toBe(0);
         for (const { full } of logs) expect(statSync(join(full.folder, 'stand')).size).toBe(0);
-        expect(await answer('status')).toMatchObject({ exit: 0, json: { nodes: [{ observed: 'running' }] } });
+        expect(await lab.runJson('status')).toMatchObject({ exit: 0, json: { nodes: [{ observed: 'running' }] } });
       } finally {
         for (const { full, unbind } of logs) {
           unbind();
@@ -150,13 +142,13 @@ withRealQemu(() => {
 
     test('when full, nodes can be shown, stopped and destroyed', async () => {
       disk.fill();
-      expect(await answer('status')).toMatchObject({ exit: 0, json: { nodes: [{ name: 'meta' }] } });
-      const refused = await answer('restart');
+      expect(await lab.runJson('status')).toMatchObject({ exit: 0, json: { nodes: [{ name: 'meta' }] } });
+      const refused = await lab.runJson('restart');
       expect(refused.json).toMatchObject({ reason: 'disk_full', left: 'nothing' });
       expect(lab.vms()).toHaveLength(1);
-      await done('stop');
+      await lab.json('stop');
       expect(lab.vms()).toEqual([]);
-      await done('destroy', '--yes');
+      await lab.json('destroy --yes');
       expect(readdirSync(join(lab.home, 'nodes'))).toEqual([]);
       expect(lab.state()).toMatchObject({ operation: null, fence: { owner: null } });
     });

@@ -13,7 +13,7 @@ const lab = openLab({
 mkdirSync(join(lab.folder, 'src', 'shared'), { recursive: true });
 afterAll(() => lab.close());
 
-const json = async (...args) => JSON.parse((await lab.run(['--json', ...args])).stdout);
+const json = async (...args) => (await lab.runJson(args)).json;
 
 async function halt() {
   await lab.run(['exec', 'a', '--', 'sudo', 'halt']);

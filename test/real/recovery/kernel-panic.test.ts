@@ -18,15 +18,9 @@ const crashKernel = 'sync; echo 0 >/proc/sys/kernel/panic; (sleep 3; echo c >/pr
 withRealQemu(() => {
   let lab: Lab;
 
-  async function run(...args: string[]) {
-    const result = await lab.run(args);
-    expect(result.exit, result.stderr).toBe(0);
-    return result.stdout.trim();
-  }
-
   beforeAll(async () => {
-    lab = openLab({ manifest: oneNode.replace('vm_cpu: 1', 'vm_cpu: 2') });
-    await run('up');
+    lab = openLab({ manifest: oneNode.replace('vm_cpu: 1', 'vm_cpu: 2') }).with({ trim: true });
+    await lab.check('up');
   });
 
   afterAll(async () => {
@@ -34,12 +28,12 @@ withRealQemu(() => {
   });
 
   test('a guest with two CPUs keeps running while its kernel patches its own code', async () => {
-    expect(await run('exec', 'meta', '--', 'sudo', 'sh', '-c', patchKernel)).toBe('500 rounds on 2 CPUs');
+    expect(await lab.guest('meta', patchKernel, { sudo: true })).toBe('500 rounds on 2 CPUs');
   });
 
   test('up reports a kernel panic, and the suggested commands recover the node', async () => {
-    await run('exec', 'meta', '--', 'sudo', 'sh', '-c', crashKernel);
-    await expect.poll(() => run('logs', 'meta'), { timeout: 60_000, interval: 1000 }).toContain('end Kernel panic');
+    await lab.guest('meta', crashKernel, { sudo: true });
+    await expect.poll(() => lab.output('logs meta'), { timeout: 60_000, interval: 1000 }).toContain('end Kernel panic');
     const failed = await lab.run(['up', '--json']);
     expect(failed.exit, failed.stderr).toBe(1);
     expect(failed.stdout).toContain('the guest halted with a kernel panic (sysrq triggered crash)');
@@ -47,8 +41,8 @@ withRealQemu(() => {
       next: ['paddock logs meta', 'paddock stop --force meta', 'paddock up'],
       failures: [{ node: 'meta', reason: 'guest_not_ready' }],
     });
-    await run('stop', '--force', 'meta');
-    await run('up');
-    expect(await run('exec', 'meta', '--', 'hostname')).toBe('meta');
+    await lab.check('stop --force meta');
+    await lab.check('up');
+    expect(await lab.output('exec meta -- hostname')).toBe('meta');
   });
 });

@@ -15,15 +15,10 @@ withRealQemu(() => {
   let lab: Lab;
   let disk: SmallDisk;
 
-  const answer = async (line: string) => {
-    const { exit, stdout, stderr } = await lab.run([...line.split(' '), '--json']);
-    return { exit, stderr, json: JSON.parse(stdout) as Record<string, unknown> };
-  };
-
   beforeAll(async () => {
     lab = openLab({ manifest: withDisk('512MiB') });
     disk = mountSmallDisk(join(lab.home, 'disks'), '100M');
-    expect((await answer('up')).exit).toBe(0);
+    expect((await lab.runJson('up')).exit).toBe(0);
   });
 
   afterAll(async () => {
@@ -36,8 +31,8 @@ withRealQemu(() => {
   async function stallAt(size: string) {
     writeFileSync(lab.manifest, withDisk(size));
     disk.leave(256 * 1024);
-    const resized = await answer('resize meta');
-    const [seen] = (await answer('status')).json['nodes'] as readonly Record<string, unknown>[];
+    const resized = await lab.runJson('resize meta');
+    const [seen] = (await lab.runJson('status')).json['nodes'] as readonly Record<string, unknown>[];
     expect(seen).toMatchObject({ observed: 'paused', reason: expect.stringContaining('is full') as string });
     return resized;
   }
@@ -45,7 +40,7 @@ withRealQemu(() => {
   async function expectGrown(gibibytes: number): Promise<void> {
     const shown = await lab.run(['exec', 'meta', '--', 'df', '-k', '/data']);
     expect(Number(shown.stdout.split('\n')[1]?.split(/\s+/u)[1])).toBeGreaterThan(0.9 * gibibytes * 2 ** 20);
-    const [seen] = (await answer('status')).json['nodes'] as readonly Record<string, unknown>[];
+    const [seen] = (await lab.runJson('status')).json['nodes'] as readonly Record<string, unknown>[];
     expect(seen).toMatchObject({ observed: 'running', resize: null });
   }
 
@@ -56,31 +51,27 @@ withRealQemu(() => {
       ...{ reason: 'vm_disk_stalled', left: 'known', next: ['paddock start meta', 'paddock resize meta'] },
       failures: [{ node: 'meta', stage: 'grow_guest_disks' }],
     });
-    expect(await answer('start meta')).toMatchObject({ exit: 6, json: { reason: 'vm_disk_stalled' } });
+    expect(await lab.runJson('start meta')).toMatchObject({ exit: 6, json: { reason: 'vm_disk_stalled' } });
     disk.remount('size=400M');
-    for (const line of ['start meta', 'resize meta']) expect(await answer(line), line).toMatchObject({ exit: 0 });
+    for (const line of ['start meta', 'resize meta']) expect(await lab.runJson(line), line).toMatchObject({ exit: 0 });
     await expectGrown(16);
   });
 
   test('stop lets a stalled VM flush its writes once space is free', async () => {
-    const inGuest = async (script: string) => {
-      const { exit, stdout, stderr } = await lab.run(['exec', 'meta', '--', 'sudo', 'sh', '-ec', script]);
-      expect(exit, stderr).toBe(0);
-      return stdout;
-    };
+    const inGuest = (script: string) => lab.guest('meta', script, { sudo: true, errexit: true });
     // Any write can pause the VM once the space is gone, so the file enters the guest's cache before that.
     const written = await inGuest(
       'sync; dd if=/dev/urandom of=/data/kept bs=64k count=64; md5sum /data/kept; (sleep 10; sync) >/dev/null 2>&1 &',
     );
     expect(written).toContain('/data/kept');
     disk.leave(256 * 1024);
-    const observed = async () => JSON.stringify((await answer('status')).json['nodes']);
+    const observed = async () => JSON.stringify((await lab.runJson('status')).json['nodes']);
     await expect.poll(observed, { timeout: 60_000, interval: 500 }).toContain('"observed":"paused"');
     // Until there is free space, stopping the VM would lose its pending writes.
-    expect(await answer('stop meta')).toMatchObject({ exit: 6, json: { reason: 'guest_unwritten' } });
+    expect(await lab.runJson('stop meta')).toMatchObject({ exit: 6, json: { reason: 'guest_unwritten' } });
     expect(await observed()).toContain('"observed":"paused"');
     disk.remount('size=400M');
-    for (const line of ['stop meta', 'start meta']) expect(await answer(line), line).toMatchObject({ exit: 0 });
+    for (const line of ['stop meta', 'start meta']) expect(await lab.runJson(line), line).toMatchObject({ exit: 0 });
     expect(await inGuest('md5sum /data/kept')).toBe(written);
   });
 
@@ -90,7 +81,7 @@ withRealQemu(() => {
       const { json } = await stallAt('32GiB');
       expect(json).toMatchObject({ reason: 'vm_disk_stalled' });
       disk.remount('size=800M');
-      expect(await answer('resize meta')).toMatchObject({ exit: 0 });
+      expect(await lab.runJson('resize meta')).toMatchObject({ exit: 0 });
       await expectGrown(32);
     },
   );

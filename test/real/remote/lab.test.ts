@@ -28,9 +28,9 @@ ${steps.map((step) => `      - { ${step} }\n`).join('')}  hosts:
 const env = { TOKEN: 'secret-0815' };
 
 let hosts: RemoteHosts;
-const { start, run, json, shell, inTerminal } = remoteCli(() => hosts);
+const { start, check, json, shell, inTerminal } = remoteCli(() => hosts);
 const inGuest = async (node, script, ...options) =>
-  (await run([...options, 'exec', node, '--', 'sh', '-c', script])).stdout;
+  (await check([...options, 'exec', node, '--', 'sh', '-c', script])).stdout;
 const fetchPage = async () => (await shell('curl -sS --max-time 20 http://127.0.0.1:18080/page')).stdout;
 const interrupt = async (command) => {
   process.kill(-command.child.pid, 'SIGINT');
@@ -50,12 +50,12 @@ beforeAll(async () => {
 afterAll(() => hosts.close());
 
 test('up through a jump host runs script, copy and playbook steps, and the project remembers the server', async () => {
-  const { stderr } = await run('up --remote inner', { env });
+  const { stderr } = await check('up --remote inner', { env });
   expect(stderr).toContain('meta | token ***');
   expect(hosts.vms().map(({ name }) => name)).toEqual(['db', 'meta']);
   for (const node of ['meta', 'db'])
     expect(await inGuest(node, 'cat order')).toBe('script 11\ncopied\nfrom-the-inventory\n');
-  for (const command of ['status', 'plan']) expect((await run(command)).stdout).toMatch(/^lab: default on inner \(/u);
+  for (const command of ['status', 'plan']) expect((await check(command)).stdout).toMatch(/^lab: default on inner \(/u);
   expect((await json('list')).labs).toMatchObject([{ name: 'default', server: 'inner', state: 'running' }]);
   expect(await json('up', { env })).toMatchObject({ operationId: null });
   expect(await json('network status')).toMatchObject({ transport: 'switch' });
@@ -68,23 +68,23 @@ test('neither a foreign variable nor a secret is stored on the server', () => {
 });
 
 test('exec passes input, output and the exit status, for one node and for a group', async () => {
-  const piped = await run(['exec', 'db', '--', 'sh', '-c', 'tr a-z A-Z; echo "$0" >&2; exit 3', `it's "x"`], {
+  const piped = await check(['exec', 'db', '--', 'sh', '-c', 'tr a-z A-Z; echo "$0" >&2; exit 3', `it's "x"`], {
     stdin: 'in',
     exit: 3,
   });
   expect(piped).toMatchObject({ stdout: 'IN', stderr: `it's "x"\n` });
   expect(await json('exec meta hostname')).toMatchObject({ node: 'meta', stdout: 'meta\n', exitStatus: 0 });
-  expect((await run('exec databases hostname')).stdout).toBe('db | db\n');
-  expect((await run('provision --script - db', { stdin: 'echo from-stdin' })).stdout).toBe('from-stdin\n');
+  expect((await check('exec databases hostname')).stdout).toBe('db | db\n');
+  expect((await check('provision --script - db', { stdin: 'echo from-stdin' })).stdout).toBe('from-stdin\n');
   expect(await json('exec absent true', { exit: 255 })).toMatchObject({ reason: 'unknown_node' });
   const many = await Promise.all(Array.from({ length: 12 }, (_, index) => inGuest('meta', `sleep 2; echo ${index}`)));
   expect(many.map(Number)).toEqual([...Array(12).keys()]);
 });
 
 test('cp copies files and directories in both directions', async () => {
-  await run(['cp', '-r', 'my "conf"', "databases:it's here"]);
-  await run(['cp', "set up's.sh", "db:it's here/"]);
-  await run(['cp', '-r', "db:it's here", 'came "back"']);
+  await check(['cp', '-r', 'my "conf"', "databases:it's here"]);
+  await check(['cp', "set up's.sh", "db:it's here/"]);
+  await check(['cp', '-r', "db:it's here", 'came "back"']);
   expect(readdirSync(join(hosts.project, 'came "back"')).sort()).toEqual(['page', "set up's.sh"]);
   expect(readFileSync(join(hosts.project, 'came "back"/page'), 'utf8')).toBe('copied\n');
 });
@@ -137,7 +137,7 @@ test('ssh and console work on a terminal, and logs follows', async () => {
 });
 
 test('ssh-config and the dynamic inventory reach the nodes, also without the shared connection', async () => {
-  await run('ssh-config --install');
+  await check('ssh-config --install');
   hosts.cut();
   expect((await shell('ssh db.default hostname && ssh 10.10.10.10 hostname')).stdout).toBe('db\nmeta\n');
   const played = await shell(
@@ -157,21 +157,21 @@ test('Ctrl-C stops a step, and up then runs it again', async () => {
   terminal.type('\u0003');
   expect(await terminal.ended, terminal.screen()).toBe(130);
   await inGuest('db', 'touch go');
-  await run('up');
+  await check('up');
 });
 
 test('a snapshot rewinds the lab, and a clone runs beside it', async () => {
-  await run('snapshot save base');
+  await check('snapshot save base');
   await inGuest('db', 'touch /tmp/later');
-  await run('snapshot restore base --yes');
+  await check('snapshot restore base --yes');
   expect(await inGuest('db', 'ls /tmp')).not.toContain('later');
   await inGuest('db', 'echo in-memory >/dev/shm/note || echo in-memory >/tmp/note');
   expect(await json('clone copy')).toMatchObject({ lab: 'copy', home: join(hosts.homes.client, '.paddock-labs/copy') });
-  expect((await run(['ssh', 'db.copy', 'cat /dev/shm/note || cat /tmp/note'])).stdout).toBe('in-memory\n');
+  expect((await check(['ssh', 'db.copy', 'cat /dev/shm/note || cat /tmp/note'])).stdout).toBe('in-memory\n');
   expect(hosts.vms()).toHaveLength(4);
   expect(await json('clone copy', { exit: 4 })).toMatchObject({ reason: 'lab_not_empty' });
-  await run('purge --yes --lab copy');
-  await run('forget copy');
+  await check('purge --yes --lab copy');
+  await check('forget copy');
   expect(await json('clone other --snapshot absent', { exit: 2 })).toMatchObject({ reason: 'snapshot_not_found' });
   expect((await json('list')).labs.map(({ name }) => name)).toEqual(['default']);
 });
@@ -186,13 +186,13 @@ test('export and disk export download, and import uploads', async () => {
   const file = join(hosts.project, "lab's.tar.gz");
   expect(await json(['export', file, '--snapshot', 'base'])).toMatchObject({ file });
   expect(await json(['export', file], { exit: 4 })).toMatchObject({ reason: 'export_exists' });
-  await run('disk export db / root.qcow2 --snapshot base');
+  await check('disk export db / root.qcow2 --snapshot base');
   expect(spawnSync('qemu-img', ['check', join(hosts.project, 'root.qcow2')]).status).toBe(0);
-  await run(['import', file, '--lab', 'imported', '--remote', 'server', '--no-start']);
-  await run('disk import db / root.qcow2 --yes --lab imported');
-  await run('start db --lab imported');
+  await check(['import', file, '--lab', 'imported', '--remote', 'server', '--no-start']);
+  await check('disk import db / root.qcow2 --yes --lab imported');
+  await check('start db --lab imported');
   expect(await inGuest('db', 'cat /etc/app/page', '--lab', 'imported')).toBe('copied\n');
-  await run('purge --yes --lab imported');
+  await check('purge --yes --lab imported');
 });
 
 test('the library runs a temporary lab and its clone on the server', async () => {
@@ -233,7 +233,7 @@ test('destroy asks on the client, names the server, and acts only when it is acc
 });
 
 test('purge removes the keys and the Include line, and the project keeps its server', async () => {
-  await run('purge --yes');
+  await check('purge --yes');
   expect(readdirSync(join(hosts.homes.client, '.paddock'))).toEqual(['remote.json']);
   expect(readFileSync(join(hosts.homes.client, '.ssh/config'), 'utf8')).not.toContain('Include');
   expect(existsSync(join(hosts.homes.server, '.paddock-remote/my-project'))).toBe(false);

@@ -18,7 +18,7 @@ const withSteps = (...more) =>
   twoNodes.replace('vm_disks: []', `vm_disks: [], vm_provision: [${[...steps, ...more].join(', ')}]`);
 
 let hosts: RemoteHosts;
-const { start, run, json, shell } = remoteCli(() => hosts);
+const { start, check, json, shell } = remoteCli(() => hosts);
 const filesIn = (directory) =>
   execFileSync(
     'find',
@@ -29,7 +29,7 @@ const filesIn = (directory) =>
   );
 
 async function expectConverged() {
-  await run('plan --exit-code');
+  await check('plan --exit-code');
   expect(hosts.vms().map(({ name }) => name)).toEqual(['meta', 'node-1']);
   expect((await json('list')).labs).toMatchObject([{ server: 'server', state: 'running' }]);
   const { nodes } = await json('exec --all -- ls scripted played /etc/step.sh');
@@ -45,7 +45,7 @@ beforeAll(async () => {
 afterAll(() => hosts.close());
 
 test('up converges after its connection was cut at each of ten random moments', { timeout: 30 * 60_000 }, async () => {
-  const { elapsedMs } = await run('up --remote server');
+  const { elapsedMs } = await check('up --remote server');
   // One moment in each tenth of the run. The first is early, to meet the login or the creation.
   const fractions = fc
     .sample(fc.noBias(fc.integer({ min: 1, max: 999 })), { numRuns: 10, seed })
@@ -55,7 +55,7 @@ test('up converges after its connection was cut at each of ten random moments', 
     let result;
     // A run that finishes before its cut is repeated with an earlier one.
     for (let delayMs = fraction * elapsedMs; result?.exit !== 1; delayMs *= 0.9) {
-      await run('purge --yes');
+      await check('purge --yes');
       const up = start('up --json');
       await sleep(delayMs);
       hosts.cut(index % 2 === 0 ? 'server' : 'client');
@@ -67,13 +67,13 @@ test('up converges after its connection was cut at each of ten random moments', 
     process.stdout.write(
       `cut at ${fraction.toFixed(2)}: ${reason} after "${result.stderr.split('\n').findLast((line) => !/^(error|next|$)/u.test(line))}"\n`,
     );
-    await run('up');
+    await check('up');
     await expectConverged();
   }
 });
 
 test('with the server down, commands fail clearly and change nothing on either side', async () => {
-  await run('up --remote server');
+  await check('up --remote server');
   await until('the worker to exit', () => hosts.workers().length === 0);
   await hosts.stopSshd();
   const before = [filesIn(hosts.homes.client), filesIn(hosts.homes.server), hosts.vms()];
@@ -95,7 +95,7 @@ test('when the network fails silently, both sides give up and the VMs keep runni
   await until('the worker to exit', () => hosts.workers().length === 0, 90_000);
   hosts.setLink('up');
   expect(hosts.vms()).toEqual(vms);
-  await run('exec --all -- touch go');
-  await run('up');
+  await check('exec --all -- touch go');
+  await check('up');
   await expectConverged();
 });

@@ -7,7 +7,7 @@ import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
 let hosts: RemoteHosts;
-const { run, json } = remoteCli(() => hosts);
+const { check, json } = remoteCli(() => hosts);
 const client = (name) => ({ cwd: join(hosts.homes.client, name, 'p'), env: { HOME: join(hosts.homes.client, name) } });
 const recordPath = (name) => join(hosts.homes.client, name, '.paddock/remote.json');
 const readRecord = (name) => JSON.parse(readFileSync(recordPath(name), 'utf8'));
@@ -16,7 +16,7 @@ const replaced = { reason: 'remote_lab_replaced', left: 'nothing' };
 beforeAll(async () => {
   hosts = await openRemoteHosts();
   for (const name of ['a', 'b']) hosts.write(join(client(name).cwd, 'paddock.yml'), oneNode);
-  await run('up --no-wait --remote server', client('a'));
+  await check('up --no-wait --remote server', client('a'));
 });
 afterAll(() => hosts.close());
 
@@ -24,10 +24,10 @@ test('a record without an ID works, and gains the ID', async () => {
   const { labId, ...withoutId } = readRecord('a');
   expect([labId, withoutId]).toEqual([expect.any(String), { server: 'server', name: 'p', inUse: true }]);
   hosts.write(recordPath('a'), JSON.stringify(withoutId));
-  await run('plan', client('a'));
+  await check('plan', client('a'));
   expect(readRecord('a')).toEqual(withoutId);
   expect(await json('status', client('a'))).toMatchObject({ nodes: [{ name: 'meta' }] });
-  await run('ssh-config --install', client('a'));
+  await check('ssh-config --install', client('a'));
   expect(readRecord('a')).toEqual({ ...withoutId, labId });
 });
 
@@ -39,7 +39,7 @@ test("an old record does not reach another client's new lab until it is attached
     'forget p',
     'up --no-wait --remote server',
   ])
-    await run(line, client('b'));
+    await check(line, client('b'));
   const sshConfig = () => readFileSync(join(hosts.homes.client, 'a/.paddock/keys/ssh_config'), 'utf8');
   const before = [readRecord('a'), sshConfig(), hosts.vms()];
   for (const line of ['purge --yes', 'purge --yes --lab default', 'up', 'status', 'clone copy', 'inventory'])
@@ -47,15 +47,15 @@ test("an old record does not reach another client's new lab until it is attached
   expect(await json('exec meta true', { ...client('a'), exit: 255 })).toMatchObject(replaced);
   expect([readRecord('a'), sshConfig(), hosts.vms()]).toEqual(before);
 
-  for (const line of ['attach default --remote server', 'stop --force', 'purge --yes']) await run(line, client('a'));
+  for (const line of ['attach default --remote server', 'stop --force', 'purge --yes']) await check(line, client('a'));
   expect(hosts.vms()).toEqual([]);
 });
 
 test('a client creates its lab again after another client has purged it, and forgets a replaced lab', async () => {
   const old = readRecord('b');
-  for (const line of ['up --no-wait', 'status']) await run(line, client('b'));
+  for (const line of ['up --no-wait', 'status']) await check(line, client('b'));
   expect(readRecord('b').labId).not.toBe(old.labId);
   hosts.write(recordPath('a'), JSON.stringify(old));
-  await run('forget default', client('a'));
+  await check('forget default', client('a'));
   expect(hosts.vms()).toHaveLength(1);
 });

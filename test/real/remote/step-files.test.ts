@@ -21,8 +21,8 @@ const manifest = `all:
 `;
 
 let hosts: RemoteHosts;
-const { run, json, shell } = remoteCli(() => hosts);
-const inGuest = async (script) => (await run(['exec', 'meta', '--', 'sh', '-c', script])).stdout;
+const { check, json, guest, shell } = remoteCli(() => hosts);
+const inGuest = (script) => guest('meta', script);
 
 beforeAll(async () => {
   hosts = await openRemoteHosts();
@@ -43,10 +43,10 @@ test('steps send no secret file, and block skipped hosts', async () => {
 test('a project that is too large stops a recreate, and a chmod is an edit', async () => {
   await shell('truncate -s 300M large; chmod 600 conf/key');
   expect(await json('recreate --yes', { exit: 2 })).toMatchObject({ reason: 'step_file_unusable' });
-  await run('up');
+  await check('up');
   expect(await inGuest('stat -c "%a %h" /etc/app/link')).toBe('600 2\n');
 });
 
 test('export warns about the project', async () => {
-  expect((await run('export lab.tar.gz')).stderr).toContain('~/paddock-project');
+  expect((await check('export lab.tar.gz')).stderr).toContain('~/paddock-project');
 });

@@ -12,15 +12,11 @@ const MiB = 2 ** 20;
 test('4 GiB are exported and imported in less than 150 MiB of memory', { timeout: 2 * timeoutMs }, async () => {
   const lab = openLab({
     manifest: oneNode.replace('vm_disks: []', 'vm_disks: [{ path: /data, size: 4GiB, fs: ext4 }]'),
-  });
+  }).with({ timeoutMs });
   onTestFinished(() => lab.close());
   const path = (name: string) => join(lab.folder, name);
-  const run = async (words: string[]) => {
-    const { exit, stdout, stderr } = await lab.run(words, { timeoutMs });
-    expect(exit, stdout + stderr).toBe(0);
-  };
-  await run(['up']);
-  await run(['stop']);
+  await lab.check('up');
+  await lab.check('stop');
   // Each MiB is half random and half text.
   const block = Buffer.alloc(MiB, 'a line of a log file\n');
   for (let count = 0; count < 4096; count += 1) {
@@ -38,7 +34,7 @@ test('4 GiB are exported and imported in less than 150 MiB of memory', { timeout
   const measure = async (words: string) => {
     const command = `stty rows 24 cols 100; "$NODE" -r ./peak.cjs "$PROGRAM" ${words}`;
     const under = ['sh', '-c', `TERM=xterm NODE=$0 PROGRAM=$1 script -qec '${command}' /dev/null </dev/null`];
-    const { exit, stdout, elapsedMs } = await lab.run([], { under, timeoutMs });
+    const { exit, stdout, elapsedMs } = await lab.run([], { under });
     expect(exit, stdout.slice(-2000)).toBe(0);
     expect(stdout).toMatch(/█+░+ \d+% of 4\.\dGiB/u);
     const peakMiB = Number(readFileSync(path('peak'), 'utf8')) / 1024;
@@ -47,7 +43,7 @@ test('4 GiB are exported and imported in less than 150 MiB of memory', { timeout
   };
   const exportMiB = await measure('export lab.tar.gz');
   expect(statSync(path('lab.tar.gz')).size).toBeLessThan(2200 * MiB);
-  await run(['purge', '--yes']);
+  await lab.check('purge --yes');
   const importMiB = await measure('import lab.tar.gz --no-start');
   rmSync(path('lab.tar.gz'));
   execFileSync('qemu-img', ['compare', '-q', '-f', 'raw', '-F', 'qcow2', path('data.raw'), dataDisk()]);

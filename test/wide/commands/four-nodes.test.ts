@@ -18,33 +18,27 @@ withRealQemu(() => {
   let lab: Lab;
 
   beforeAll(async () => {
-    lab = openLab({ manifest: `${head}${meta}` });
-    await works(['up']);
+    lab = openLab({ manifest: `${head}${meta}` }).with({ timeoutMs: 300_000, trim: true });
+    await lab.check('up');
   });
 
   afterAll(async () => {
     await lab.close();
   });
 
-  const works = async (words: readonly string[]): Promise<string> => {
-    const ended = await lab.run(words, { timeoutMs: 300_000 });
-    expect(ended.exit, ended.stderr).toBe(0);
-    return ended.stdout.trim();
-  };
-  const inGuest = (node: string, script: string) => lab.run(['exec', node, '--', 'sh', '-c', script]);
   const uptimeOf = async (node: string) =>
-    Number((await works(['exec', node, '--', 'cat', '/proc/uptime'])).split(' ')[0]);
+    Number((await lab.output(['exec', node, '--', 'cat', '/proc/uptime'])).split(' ')[0]);
   /** Values that change if a VM or its guest restarts. */
   const instanceOf = async (node: string) => ({
     vm: lab.vms().find(({ name }) => name === node),
-    boot: await works(['exec', node, '--', 'cat', '/proc/sys/kernel/random/boot_id']),
+    boot: await lab.output(['exec', node, '--', 'cat', '/proc/sys/kernel/random/boot_id']),
   });
   const instancesOf = async (names: readonly string[]) => Promise.all(names.map(instanceOf));
 
   test('adding three nodes does not affect the running node', async () => {
     const [before, uptime] = [await instanceOf('meta'), await uptimeOf('meta')];
     writeFileSync(lab.manifest, `${head}${meta}${peers}`);
-    await works(['up']);
+    await lab.check('up');
     expect(await instanceOf('meta')).toEqual(before);
     expect(await uptimeOf('meta')).toBeGreaterThan(uptime);
     expect(lab.vms()).toHaveLength(4);
@@ -52,34 +46,34 @@ withRealQemu(() => {
 
   test('recreating a node keeps its persistent data and does not affect the others', async () => {
     const others = ['meta', 'node-1', 'node-3'];
-    await works(['exec', 'node-2', '--', 'sudo', 'sh', '-c', 'echo precious > /data/file; touch /old-root; sync']);
+    await lab.guest('node-2', 'echo precious > /data/file; touch /old-root; sync', { sudo: true });
     const before = await instancesOf(others);
-    await works(['recreate', 'node-2', '--yes']);
+    await lab.check('recreate node-2 --yes');
     expect(await instancesOf(others)).toEqual(before);
-    expect(await works(['exec', 'node-2', '--', 'cat', '/data/file'])).toBe('precious');
-    expect((await inGuest('node-2', 'ls /old-root')).exit).not.toBe(0);
+    expect(await lab.output('exec node-2 -- cat /data/file')).toBe('precious');
+    expect((await lab.runGuest('node-2', 'ls /old-root')).exit).not.toBe(0);
   });
 
   test('the control node immediately knows the new instance by name and alias, with no update pending', async () => {
     for (const name of ['node-2', 'store']) {
-      expect((await inGuest('meta', `ssh -n -o BatchMode=yes ${name} hostname`)).stdout).toBe('node-2\n');
+      expect((await lab.runGuest('meta', `ssh -n -o BatchMode=yes ${name} hostname`)).stdout).toBe('node-2\n');
     }
-    await works(['plan', '--exit-code']);
+    await lab.check('plan --exit-code');
   });
 
   test('removing the control node gives its successor SSH access to the peers and revokes the old key', async () => {
-    const key = await works(['exec', 'meta', '--', 'cat', '.ssh/paddock_control']);
+    const key = await lab.output('exec meta -- cat .ssh/paddock_control');
     await lab.run(['exec', 'node-3', '--', 'sh', '-c', 'umask 077; cat > old'], { stdin: `${key}\n` });
     const old = (peer: string) =>
-      inGuest('node-3', `ssh -n -F none -o BatchMode=yes -o StrictHostKeyChecking=no -i ~/old ${peer} hostname`);
+      lab.runGuest('node-3', `ssh -n -F none -o BatchMode=yes -o StrictHostKeyChecking=no -i ~/old ${peer} hostname`);
     expect((await old('node-2')).stdout).toBe('node-2\n');
     const [before, uuids] = [await instancesOf(peerNames), lab.vms().map(({ uuid }) => uuid)];
-    await works(['destroy', 'meta', '--yes']);
+    await lab.check('destroy meta --yes');
     expect(lab.state().lab?.control).toBe('node-1');
     writeFileSync(lab.manifest, `${head}${peers}`);
-    await works(['up']);
+    await lab.check('up');
     for (const [name, peer] of Object.entries({ 'node-2': 'node-2', store: 'node-2', 'node-3': 'node-3' })) {
-      expect((await inGuest('node-1', `ssh -n -o BatchMode=yes ${name} hostname`)).stdout).toBe(`${peer}\n`);
+      expect((await lab.runGuest('node-1', `ssh -n -o BatchMode=yes ${name} hostname`)).stdout).toBe(`${peer}\n`);
     }
     for (const peer of ['node-1', 'node-2']) expect((await old(peer)).exit).toBe(255);
     expect(await instancesOf(peerNames)).toEqual(before);

@@ -19,20 +19,14 @@ const manifest = `all:
 let lab: Lab;
 beforeAll(async () => {
   buildCommand();
-  lab = openLab({ manifest, isolateNetwork: true });
-  await run('up');
+  lab = openLab({ manifest, isolateNetwork: true }).with({ timeoutMs: 600_000 });
+  await lab.check('up');
 }, 600_000);
 afterAll(() => lab.close());
 
-async function run(...args: string[]) {
-  const { exit, stdout, stderr } = await lab.run(args, { timeoutMs: 600_000 });
-  expect(exit, stdout + stderr).toBe(0);
-  return stdout;
-}
-
 const findNic = `nic=$(ip -o -4 addr | awk '/ 10.10.10./ { print $2; exit }')`;
-const shell = (node, script) => run('exec', node, '--', 'sudo', 'sh', '-ec', `${findNic}; ${script}`);
-const network = async () => JSON.parse(await run('status', '--json')).network;
+const shell = (node, script) => lab.guest(node, `${findNic}; ${script}`, { sudo: true, errexit: true });
+const network = async () => (await lab.json('status')).network;
 const expectReply = (node, target) =>
   shell(node, `for i in $(seq 10); do ping -c 1 -W 2 ${target} && exit; done; exit 1`);
 const isAlive = (pid) => createProcesses().inspect(pid).kind === 'present';
@@ -81,22 +75,22 @@ test('IPv6, multicast, jumbo frames and a moving address work', async () => {
 });
 
 test('partition, delay, loss and heal show in ping', async () => {
-  await run('network', 'partition', 'b', 'c');
+  await lab.check('network partition b c');
   expect(await ping('a', 'b')).toMatchObject({ received: 0 });
   await expectReply('b', 'c');
-  await run('network', 'heal');
-  await run('network', 'delay', 'b', '300ms');
+  await lab.check('network heal');
+  await lab.check('network delay b 300ms');
   await expectReply('a', 'b');
   expect((await ping('a', 'b')).minMs).toSatisfy((ms) => ms >= 300 && ms < 600);
   expect((await ping('a', 'c')).minMs).toBeLessThan(300);
-  await run('network', 'delay', 'b', '0ms', '--loss', '50%');
+  await lab.check('network delay b 0ms --loss 50%');
   expect((await ping('a', 'b', 60)).received).toSatisfy((count) => count > 5 && count < 55);
-  await run('network', 'heal');
+  await lab.check('network heal');
   expect((await ping('a', 'b')).minMs).toBeLessThan(300);
 });
 
 test('up replaces a switch that died in the middle of a frame, and keeps the VMs and the faults', async () => {
-  await run('network', 'partition', 'c');
+  await lab.check('network partition c');
   const vms = lab.vms();
   const { pid } = (await network()).switch;
   process.kill(pid, 'SIGKILL');
@@ -113,7 +107,7 @@ test('up replaces a switch that died in the middle of a frame, and keeps the VMs
     switch: { state: 'not_running', pid: null, pending: ['a', 'b', 'c'] },
     faults: [{ kind: 'partition', nodes: ['c'] }],
   });
-  expect(JSON.parse(await run('up', '--json')).nodes.map(({ repairs }) => repairs.length)).toEqual([1, 1, 1]);
+  expect((await lab.json('up')).nodes.map(({ repairs }) => repairs.length)).toEqual([1, 1, 1]);
   expect(lab.vms()).toEqual(vms);
   await expectReply('a', 'b');
   expect(await ping('a', 'c')).toMatchObject({ received: 0 });
@@ -124,15 +118,15 @@ test('up replaces a hung switch that blocks a VM', async () => {
   const { pid } = (await network()).switch;
   await shell('a', 'setsid ping -q -i 0.05 -s 60000 -w 8 b </dev/null >/dev/null 2>&1 & sleep 1');
   process.kill(pid, 'SIGSTOP');
-  await run('up').finally(() => isAlive(pid) && process.kill(pid, 'SIGKILL'));
+  await lab.check('up').finally(() => isAlive(pid) && process.kill(pid, 'SIGKILL'));
   expect(lab.vms()).toEqual(vms);
   await expectReply('a', 'b');
 });
 
 test('a fault survives a restart of its node', async () => {
-  await run('restart', 'c');
+  await lab.check('restart c');
   expect(await ping('c', 'a')).toMatchObject({ received: 0 });
-  await run('network', 'heal', 'c');
+  await lab.check('network heal c');
   await expectReply('c', 'a');
 });
 
@@ -140,6 +134,6 @@ test('the switch exits when its VMs are killed, and purge leaves no runtime file
   const { pid } = (await network()).switch;
   for (const vm of lab.vms()) process.kill(vm.pid, 'SIGKILL');
   await expect.poll(() => isAlive(pid), { timeout: 30_000 }).toBe(false);
-  await run('purge', '--yes');
+  await lab.check('purge --yes');
   expect(runtimeFiles()).toEqual([]);
 });

@@ -19,8 +19,7 @@ withRealQemu(() => {
     const { path, events } = await watchQemuEvents(lab);
     const run = async (line: string) => {
       events.length = 0;
-      const { exit, stdout, stderr } = await lab.run(line.split(' '), { env: { PATH: path }, timeoutMs: 600_000 });
-      expect(exit, `${line}: ${stdout}${stderr}`).toBe(0);
+      await lab.check(line, { env: { PATH: path }, timeoutMs: 600_000 });
     };
     const timesOf = (name: string) => events.filter((event) => event.name === name).map(({ atMs }) => atMs);
     const expectOrder = (earlier: string, later: string) => {

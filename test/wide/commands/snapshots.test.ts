@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cachePaths } from '../../../src/core/image/records.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { rootShell } from '../../lab/commands.ts';
 import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
 import { lacksRoot } from '../../lab/lacks-root.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
@@ -30,24 +31,18 @@ withRealQemu(() => {
     ['the QEMU of the host', false],
     ['QEMU 10', true],
   ])('three nodes return to a snapshot on %s', { timeout: 900_000 }, async (_name, qemu10) => {
-    const lab = openLab({ manifest: manifest(1), qemu10, isolateNetwork: true });
+    const host = openLab({ manifest: manifest(1), qemu10, isolateNetwork: true });
+    const lab = host.with({ ...rootShell, env: { PADDOCK_CACHE: join(host.folder, 'cache') } });
     const disk = mountSmallDisk(lab.home, '2G');
     onTestFinished(() => lab.close(disk.unmount));
-    const env = { PADDOCK_CACHE: join(lab.folder, 'cache') };
-    const run = async (...args: string[]) => {
-      const { exit, stdout, stderr } = await lab.run(args, { env });
-      expect(exit, `${args.join(' ')}: ${stdout}${stderr}`).toBe(0);
-      return stdout.trim();
-    };
-    const guest = (node: string, script: string) => run('exec', node, '--', 'sudo', 'sh', '-ec', script);
     const advances =
       'n=$(tail -1 /run/count); for i in $(seq 150); do [ $(tail -1 /run/count) -le $((n+1)) ] || exit 0; sleep 0.2; done; exit 1';
     const expectCounting = () =>
-      Promise.all(Object.keys(clients).map((node) => guest(node, `test ! -e /run/later; ${advances}`)));
-    const damage = () => guest('meta', 'rm /var/kept /data/kept; sync');
+      Promise.all(Object.keys(clients).map((node) => lab.guest(node, `test ! -e /run/later; ${advances}`)));
+    const damage = () => lab.guest('meta', 'rm /var/kept /data/kept; sync');
     const restore = async (name: string, size: number) => {
-      await run('snapshot', 'restore', name, '--yes');
-      const seen = await guest(
+      await lab.check(['snapshot', 'restore', name, '--yes']);
+      const seen = await lab.guest(
         'meta',
         'echo 3 >/proc/sys/vm/drop_caches; cat /var/kept /data/kept /sys/block/vda/size; nproc; date +%s',
       );
@@ -57,63 +52,62 @@ withRealQemu(() => {
       await expectCounting();
     };
 
-    for (const boot of ['bios', 'uefi']) await run('image', 'import', miniFile(lab), '--name', boot, '--boot', boot);
-    await run('up');
+    for (const boot of ['bios', 'uefi'])
+      await lab.check(['image', 'import', miniFile(lab), '--name', boot, '--boot', boot]);
+    await lab.check('up');
     const servers = Object.values(clients).map((port) => inBackground(`nc -l -p ${port} -e cat`));
-    await guest('meta', `${servers.join(' ')} echo root >/var/kept; echo data >/data/kept; sync; sleep 1`);
+    await lab.guest('meta', `${servers.join(' ')} echo root >/var/kept; echo data >/data/kept; sync; sleep 1`);
     for (const [node, port] of Object.entries(clients))
-      await guest(
+      await lab.guest(
         node,
         `echo 0 >/run/count; echo '${counter}' >/run/counter; ${inBackground(`nc meta ${port} -e sh /run/counter`)} ${advances}`,
       );
 
-    await run('snapshot', 'save', 'small');
+    await lab.check('snapshot save small');
     await damage();
-    await guest('uefi', 'touch /run/later');
-    await guest('bios', inBackground('sh -c "sleep 1; poweroff -f"'));
+    await lab.guest('uefi', 'touch /run/later');
+    await lab.guest('bios', inBackground('sh -c "sleep 1; poweroff -f"'));
     await until('the node to power off', () => readPids(lab).length === 2);
     await restore('small', 1);
 
     writeFileSync(lab.manifest, manifest(2));
-    await run('resize', 'meta');
-    await run('snapshot', 'save', 'large');
+    await lab.check('resize meta');
+    await lab.check('snapshot save large');
     await damage();
     await restore('small', 1);
-    expect(JSON.parse(await run('plan', '--json')).nodes).toContainEqual(
-      expect.objectContaining({ name: 'meta', outcome: 'resize' }),
-    );
+    expect((await lab.json('plan')).nodes).toContainEqual(expect.objectContaining({ name: 'meta', outcome: 'resize' }));
 
     await damage();
-    await run('stop');
+    await lab.check('stop');
     await restore('large', 2);
-    await run('plan', '--exit-code');
-    for (const name of ['small', 'large']) await run('snapshot', 'delete', name, '--yes');
+    await lab.check('plan --exit-code');
+    for (const name of ['small', 'large']) await lab.check(['snapshot', 'delete', name, '--yes']);
 
     // The file system shrinks after the free space check has passed.
     const pids = readPids(lab);
-    const saving = lab.start(['snapshot', 'save', 'full', '--json'], { env });
+    const saving = lab.start(['snapshot', 'save', 'full', '--json']);
     await until('the save to begin', () => lab.state().operation !== null);
     disk.leave(20 * 2 ** 20);
     expect(JSON.parse((await saving.finished).stdout)).toMatchObject({ reason: 'disk_full' });
     await expectCounting();
     expect([readPids(lab), savedData(lab)]).toEqual([pids, []]);
-    expect(JSON.parse(await run('snapshot', 'list', '--json'))).toMatchObject({ snapshots: [], incomplete: [] });
+    expect(await lab.json('snapshot list')).toMatchObject({ snapshots: [], incomplete: [] });
     disk.remount('size=2G');
 
-    const killed = lab.start(['snapshot', 'save', 'again'], { env });
+    const killed = lab.start(['snapshot', 'save', 'again']);
     await until('memory to be written', () => labFiles(lab).some((file) => file.includes('snapshot-again')));
     killed.child.kill('SIGKILL');
     await killed.finished;
-    await run('snapshot', 'save', 'again');
+    await lab.check('snapshot save again');
     await expectCounting();
 
-    await guest('meta', 'echo unsynced >/data/kept');
-    await run('snapshot', 'save', 'disks', 'meta', '--disk-only');
+    await lab.guest('meta', 'echo unsynced >/data/kept');
+    await lab.check('snapshot save disks meta --disk-only');
     await damage();
-    await run('snapshot', 'restore', 'disks', '--yes');
-    expect(await guest('meta', 'cat /data/kept')).toBe('unsynced');
+    await lab.check('snapshot restore disks --yes');
+    expect(await lab.guest('meta', 'cat /data/kept')).toBe('unsynced');
 
-    await run('destroy', '--yes');
+    await lab.check('destroy --yes');
     expect(readdirSync(join(lab.home, 'nodes'))).toEqual([]);
   });
 });

@@ -5,6 +5,7 @@ import { buildSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
 import { checkout } from '../../lab/checkout.ts';
 import { openNetworkNamespace } from '../../lab/network-namespace.ts';
+import { checkExit } from '../../lab/commands.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { stockImage } from '../../lab/stock-image.ts';
 import { vmProcesses } from '../../lab/vm-processes.ts';
@@ -70,8 +71,7 @@ test('an ordinary user installs Paddock, boots a plain inventory and runs Ansibl
   async function shell(line) {
     const result = await spawnCommand([...network.enter, ...asUser, 'sh', '-c', line], { cwd, env, timeoutMs })
       .finished;
-    expect(result.exit, `${line}\n${result.stdout}${result.stderr}`).toBe(0);
-    return result.stdout;
+    return checkExit(line, result).stdout;
   }
 
   await shell('npm install -g --offline --prefix . ./paddock-*.tgz');

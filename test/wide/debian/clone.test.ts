@@ -1,7 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { acceptsKeyOf, labClient } from '../../lab/clones.ts';
+import { acceptsKeyOf } from '../../lab/clones.ts';
+import { rootShell } from '../../lab/commands.ts';
 import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { stockImage } from '../../lab/stock-image.ts';
@@ -33,33 +34,32 @@ withRealQemu(() => {
       onTestFinished(() => lab.close());
       writeFileSync(join(lab.folder, 'user-data'), userData);
       const env = image === 'local-stock' ? { PADDOCK_CACHE: join(lab.folder, 'cache') } : {};
-      const [source, warm, cold] = [null, 'warm', 'cold'].map((name) =>
-        labClient(lab, name, { env, timeoutMs: timeout }),
-      );
+      const source = lab.with({ ...rootShell, env, timeoutMs: timeout });
+      const [warm, cold] = ['warm', 'cold'].map(source.named);
       if (image === 'local-stock')
-        await source.run('image', 'import', stockImage(), '--name', 'stock', '--boot', 'uefi');
-      await source.run('up');
+        await source.check(['image', 'import', stockImage(), '--name', 'stock', '--boot', 'uefi']);
+      await source.check('up');
       await source.guest('meta', 'echo kept >/data/kept');
       const facts = 'cloud-init status --wait >/dev/null; cat /data/kept /var/firsts; wc -l </var/boots';
       const hostKey = 'ssh-keygen -y -f /etc/ssh/ssh_host_ed25519_key';
       const hostKeys = [await source.guest('meta', hostKey)];
 
-      await source.run('snapshot', 'save', 'ready');
-      await source.run('stop');
-      const { nodes } = await source.json('clone', 'warm', '--snapshot', 'ready');
+      await source.check('snapshot save ready');
+      await source.check('stop');
+      const { nodes } = await source.json('clone warm --snapshot ready');
       expect(nodes).toMatchObject([{ ready: true, warnings: [] }]);
       expect(await warm.guest('meta', facts)).toBe('kept\nfirst\n1');
-      expect(await acceptsKeyOf(lab, warm, source)).toBe(false);
-      await warm.run('restart');
+      expect(await acceptsKeyOf(warm, source)).toBe(false);
+      await warm.check('restart');
       expect(await warm.guest('meta', facts)).toBe('kept\nfirst\n2');
-      expect(await acceptsKeyOf(lab, warm, source)).toBe(false);
+      expect(await acceptsKeyOf(warm, source)).toBe(false);
       hostKeys.push(await warm.guest('meta', hostKey));
 
-      await warm.run('stop');
-      await warm.run('clone', 'cold');
+      await warm.check('stop');
+      await warm.check('clone cold');
       expect((await cold.json('up')).nodes).toMatchObject([{ ready: true, warnings: [] }]);
       expect(await cold.guest('meta', facts)).toBe('kept\nfirst\n3');
-      expect(await acceptsKeyOf(lab, cold, warm)).toBe(false);
+      expect(await acceptsKeyOf(cold, warm)).toBe(false);
       expect(new Set([...hostKeys, await cold.guest('meta', hostKey)]).size).toBe(3);
     },
   );

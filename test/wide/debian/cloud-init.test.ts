@@ -60,13 +60,8 @@ withRealQemu(() => {
   }, timeout);
   afterAll(() => lab.close());
 
-  async function guest(script: string) {
-    const { exit, stdout, stderr } = await lab.run(['exec', 'meta', '--', 'sudo', 'sh', '-c', script], {
-      timeoutMs: 10 * 60_000,
-    });
-    expect(exit, stdout + stderr).toBe(0);
-    return stdout.trim().split('\n');
-  }
+  const guest = async (script: string) =>
+    (await lab.guest('meta', script, { timeoutMs: 10 * 60_000, sudo: true, trim: true })).split('\n');
 
   test('a step waits for user data that holds the package lock for longer than guest setup', { timeout }, async () => {
     const up = lab.start(['up'], { timeoutMs: timeout });

@@ -40,9 +40,7 @@ function isolatedLab(cache: string): Lab {
 }
 
 async function expectBootToPass(lab: Lab, image: string, env = {}): Promise<BootReport> {
-  const { exit, stdout, stderr } = await lab.run(['doctor', '--boot', image, '--json'], { env, timeoutMs });
-  expect(exit, stdout + stderr).toBe(0);
-  const report = JSON.parse(stdout) as BootReport;
+  const report: BootReport = await lab.json(['doctor', '--boot', image], { env, timeoutMs });
   expect(report.steps).toMatchObject(bootSteps.map((name) => ({ name, status: 'passed', problems: [], warnings: [] })));
   expect(report.passed).toBe(true);
   return report;

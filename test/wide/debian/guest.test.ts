@@ -47,11 +47,7 @@ withRealQemu(() => {
     expect([first, second, third]).toEqual(['data', 'ext', 'xfs']);
     return [data, ext, xfs];
   };
-  const inGuest = async (script: string) => {
-    const ran = await lab.run(['exec', 'meta', '--', 'sudo', 'sh', '-c', script], { timeoutMs: 3 * minute });
-    expect(ran.exit, ran.stderr).toBe(0);
-    return ran.stdout;
-  };
+  const inGuest = (script: string) => lab.guest('meta', script, { timeoutMs: 3 * minute, sudo: true });
 
   beforeAll(async () => {
     lab = openLab({ manifest: '', cache: prepareDebianImage(), isolateNetwork: true });

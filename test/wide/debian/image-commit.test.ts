@@ -29,38 +29,38 @@ withRealQemu(() => {
   test('a cloud-init guest from a committed image has its own identity before SSH starts', { timeout }, async () => {
     const cache = privateCache(prepareDebianImage(), 'local-debian');
     const source = openImageLab(cache, sourceManifest);
-    await source.paddock('up');
-    await source.shell('meta', 'echo installed | sudo tee /mark');
-    const sourceIdentity = (await source.shell('meta', identity)).split('\n');
-    await source.paddock('image', 'commit', 'meta', 'golden');
-    await source.paddock('stop', '--force');
+    await source.check('up');
+    await source.guest('meta', 'echo installed | sudo tee /mark');
+    const sourceIdentity = (await source.guest('meta', identity)).split('\n');
+    await source.check('image commit meta golden');
+    await source.check('stop --force');
 
     const copy = openImageLab(cache, copyManifest);
-    await copy.paddock('up', '--no-wait');
+    await copy.check('up --no-wait');
     await expect.poll(async () => (await copy.run(['exec', 'web', 'true'])).exit, { timeout, interval: 5000 }).toBe(0);
     expect(copy.accepts('web', 'dba', source.loginKey)).toBe(false);
-    const ownIdentity = await copy.shell('web', identity);
+    const ownIdentity = await copy.guest('web', identity);
     expect(ownIdentity.split('\n').filter((line) => sourceIdentity.includes(line))).toEqual([]);
 
-    expect(JSON.parse(await copy.paddock('up', '--json')).nodes).toMatchObject([{ ready: true, warnings: [] }]);
-    expect(await copy.shell('web', 'id -un; hostname; date +%Z; cat /mark /new/file')).toBe(
+    expect((await copy.json('up')).nodes).toMatchObject([{ ready: true, warnings: [] }]);
+    expect(await copy.guest('web', 'id -un; hostname; date +%Z; cat /mark /new/file')).toBe(
       'alice\nweb\nUTC\ninstalled\nnew',
     );
-    expect(await copy.shell('web', 'systemctl is-system-running --wait; ls /var/lib/cloud/instances')).toBe(
+    expect(await copy.guest('web', 'systemctl is-system-running --wait; ls /var/lib/cloud/instances')).toBe(
       `running\n${copy.state().nodes.web.uuid}`,
     );
-    expect(await copy.shell('web', 'sudo journalctl -b -q -n 1 -o cat --output-fields=_MACHINE_ID')).toBe(
+    expect(await copy.guest('web', 'sudo journalctl -b -q -n 1 -o cat --output-fields=_MACHINE_ID')).toBe(
       ownIdentity.split('\n')[0],
     );
     const configuration = 'cat /etc/hosts /etc/fstab /proc/mounts /etc/systemd/network/*.network; ip address';
-    expect(await copy.shell('web', configuration)).not.toMatch(/10\.10\.10|\/old|\/data|mtu 9000/u);
+    expect(await copy.guest('web', configuration)).not.toMatch(/10\.10\.10|\/old|\/data|mtu 9000/u);
     // The root disk of a clone has the same instance ID and other keys, and must work after `disk import`.
     const hostKey = '/etc/ssh/ssh_host_ed25519_key';
-    await copy.shell(
+    await copy.guest(
       'web',
       `sudo rm ${hostKey}; sudo ssh-keygen -q -t ed25519 -N '' -f ${hostKey}; : >.ssh/authorized_keys`,
     );
-    await copy.paddock('restart');
-    expect(await copy.shell('web', identity)).toBe(ownIdentity);
+    await copy.check('restart');
+    expect(await copy.guest('web', identity)).toBe(ownIdentity);
   });
 });

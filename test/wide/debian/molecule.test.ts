@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { checkout } from '../../lab/checkout.ts';
+import { checkExit } from '../../lab/commands.ts';
 import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
 import { prepareCondaPackage } from '../../lab/conda-package.ts';
 import { openLab } from '../../lab/open-lab.ts';
@@ -22,8 +23,7 @@ test.skipIf(debianSkipReason !== null)('Molecule tests a role and logs in', { ti
   const env = { ...lab.env, PATH: `${bin}:${molecule}:${lab.env.PATH}`, NO_COLOR: '1' };
   async function run(argv, options = {}) {
     const command = spawnCommand([...lab.enterNetwork, ...argv], { cwd, env, timeoutMs, ...options });
-    const { exit, stdout, stderr } = await command.finished;
-    expect(exit, stdout + stderr).toBe(0);
+    const { stdout, stderr } = checkExit(argv, await command.finished);
     return stdout + stderr;
   }
 

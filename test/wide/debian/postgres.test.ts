@@ -20,9 +20,8 @@ let served: () => string[];
 let output = '';
 
 async function paddock(...args: string[]) {
-  const { exit, stdout, stderr } = await lab.run(args, { timeoutMs, env: { DB_PASSWORD: password } });
+  const { stdout, stderr } = await lab.check(args, { timeoutMs, env: { DB_PASSWORD: password } });
   output += stdout + stderr;
-  expect(exit, stdout + stderr).toBe(0);
   return stdout;
 }
 

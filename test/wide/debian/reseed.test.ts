@@ -17,20 +17,15 @@ withRealQemu(() => {
   }
 
   test('twenty restores of one snapshot give twenty different random values', { timeout }, async () => {
-    const lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true });
+    const lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true }).with({ timeoutMs: timeout });
     onTestFinished(() => lab.close());
-    const paddock = async (...words: string[]) => {
-      const { exit, stdout, stderr } = await lab.run(words, { timeoutMs: timeout });
-      expect(exit, stderr).toBe(0);
-      return stdout;
-    };
-    const guest = (script: string) => paddock('exec', 'meta', '--', 'sh', '-c', script);
+    const guest = (script: string) => lab.guest('meta', script);
     const load = async (...words: string[]) =>
-      expect(JSON.parse(await paddock(...words, '--json')).nodes).toMatchObject([{ ready: true, warnings: [] }]);
-    await paddock('up');
+      expect((await lab.json(words)).nodes).toMatchObject([{ ready: true, warnings: [] }]);
+    await lab.check('up');
     // The kernel reseeds by itself, often in its first two minutes and then once a minute. That must not hide a repeat.
     await guest('until [ "$(cut -d. -f1 /proc/uptime)" -ge 120 ]; do sleep 2; done');
-    await paddock('snapshot', 'save', 's');
+    await lab.check('snapshot save s');
     const rounds: string[][] = [];
     for (let round = 0; round < 20; round += 1) {
       await load('snapshot', 'restore', 's', '--yes');
@@ -44,7 +39,7 @@ withRealQemu(() => {
     // Without /dev/snapshot, only the interpreter under test can reseed the kernel.
     await guest('sudo rm -f /dev/snapshot');
     const loadAgain = async () => {
-      await paddock('suspend');
+      await lab.check('suspend');
       await load('resume');
     };
     await guest('sudo mv /usr/bin/python3 /usr/bin/python3.hidden');

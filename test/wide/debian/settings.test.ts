@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { inGuest, rebootGuest, startServer, upWith } from '../../lab/company-network.ts';
+import { rebootGuest, startServer, upWith } from '../../lab/company-network.ts';
 import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
@@ -35,11 +35,10 @@ withRealQemu(() => {
   let proxy;
   let nameServer;
   let originalFiles: string;
-  const shell = (script: string) => inGuest(lab, 'meta', script);
+  const shell = (script: string) => lab.guest('meta', script, { timeoutMs: 30 * 60_000, errexit: true, trim: true });
   const up = async (settings: object) => {
     const env = { http_proxy: proxyUrl, https_proxy: proxyUrl };
-    const { exit, stdout, stderr } = await upWith(lab, { manifest, settings }, { env });
-    expect(exit, stderr).toBe(0);
+    const { stdout, stderr } = await upWith(lab, { manifest, settings }, { env });
     expect(stdout + stderr).not.toContain('ss$word');
   };
   const createCertificate = (name: string) => {

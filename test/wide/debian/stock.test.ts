@@ -26,19 +26,13 @@ function manifest() {
 `;
 }
 
-async function paddock(...args: string[]) {
-  const result = await lab.run(args, { timeoutMs });
-  expect(result.exit, result.stdout + result.stderr).toBe(0);
-  return result.stdout.trim();
-}
-
 async function resize(changes: Partial<typeof sizes>) {
   Object.assign(sizes, changes);
   writeFileSync(lab.manifest, manifest());
-  await paddock('resize', 'meta', '--yes');
+  await lab.check('resize meta --yes');
 }
 
-const inGuest = (script: string) => paddock('exec', 'meta', '--', 'sudo', 'sh', '-ec', script);
+const inGuest = (script: string) => lab.guest('meta', script, { sudo: true, errexit: true });
 const bootId = () => inGuest('cat /proc/sys/kernel/random/boot_id');
 const memoryMib = async () => Number(await inGuest("awk '/^MemTotal/ { print int($2 / 1024) }' /proc/meminfo"));
 const fileSystemMib = async (path: string) => Number(await inGuest(`df -m --output=size ${path} | tail -n 1`));
@@ -48,9 +42,9 @@ withRealQemu(() => {
     beforeAll(async () => {
       buildCommand();
       const cache = mkdtempSync(join(tmpdir(), 'paddock-stock-'));
-      lab = openLab({ manifest: manifest(), cache, isolateNetwork: true });
-      await paddock('image', 'import', stockImage(), '--name', 'stock', '--boot', 'uefi');
-      await paddock('up');
+      lab = openLab({ manifest: manifest(), cache, isolateNetwork: true }).with({ timeoutMs, trim: true });
+      await lab.check(['image', 'import', stockImage(), '--name', 'stock', '--boot', 'uefi']);
+      await lab.check('up');
     }, 2 * timeoutMs);
 
     afterAll(async () => {
