@@ -30,6 +30,10 @@ export interface QemuHost {
   readonly arch: 'amd64' | 'arm64';
   /** How long a guest may take to shut itself down; 90 s by default. */
   readonly powerdownTimeoutMs?: number;
+  /** The longest interval between presses of the power button; 10 s by default. */
+  readonly pressIntervalMs?: number;
+  /** How long to wait for a monitor to identify its VM when observing or stopping the VM, or growing a disk. */
+  readonly monitorTimeoutMs?: number;
   /** How long a memory resize may make no progress; 20 s by default. */
   readonly memoryStallTimeoutMs?: number;
 }

@@ -28,8 +28,8 @@ const qmpTimeoutMs = 3_000;
 const toolTimeoutMs = 4_000;
 
 /** Collects evidence about a VM. The disk lock is checked only if neither a monitor nor a process is found. */
-export async function observeVm(target: VmTarget, host: QemuHost, timeoutMs = qmpTimeoutMs): Promise<Evidence> {
-  const answer = await queryIdentity(target.sockets.probe, target, timeoutMs);
+export async function observeVm(target: VmTarget, host: QemuHost): Promise<Evidence> {
+  const answer = await queryIdentity(target.sockets.probe, target, host.monitorTimeoutMs ?? qmpTimeoutMs);
   const recorded = inspectRecordedProcess(target, host.processes);
   const isVerified = recorded.kind === 'here' && recorded.seen === 'ours';
   const search: UuidSearch = isVerified ? { kind: 'none' } : searchByUuid(target, host.processes);

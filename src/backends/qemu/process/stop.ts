@@ -107,11 +107,11 @@ async function pressPowerButton(
   options: StopOptions,
   host: QemuHost,
 ): Promise<Result<IdentityAnswer>> {
-  const first = await sendCommand(target, options.force ? null : 'system_powerdown', options);
+  const first = await sendCommand(target, options.force ? null : 'system_powerdown', options, host);
   if (!first.ok || !isResumable(first.value) || options.force) return first;
   const resumed = await runIfLockHeld(options, async () => ok(await resumeVm(target)));
   if (!resumed.ok) return resumed;
-  return (await isFrozen(target, host)) ? first : sendCommand(target, 'system_powerdown', options);
+  return (await isFrozen(target, host)) ? first : sendCommand(target, 'system_powerdown', options, host);
 }
 
 function isResumable({ paused, detail }: IdentityAnswer): boolean {
@@ -130,12 +130,12 @@ async function waitForShutdown(
 ): Promise<Result<boolean>> {
   options.onWait?.(waitMs);
   const deadline = performance.now() + waitMs;
-  const intervalMs = Math.min(pressIntervalMs, waitMs / minPresses);
+  const intervalMs = Math.min(host.pressIntervalMs ?? pressIntervalMs, waitMs / minPresses);
   for (;;) {
     const remainingMs = deadline - performance.now();
     if (await waitForVmExit(target, host, Math.min(remainingMs, intervalMs))) return ok(true);
     if (remainingMs <= intervalMs) return ok(false);
-    const pressed = await sendCommand(target, 'system_powerdown', options);
+    const pressed = await sendCommand(target, 'system_powerdown', options, host);
     if (!pressed.ok) return pressed;
     if (pressed.value.paused || findHalt(target, pressed.value.detail) !== null) return ok(false);
   }
@@ -188,7 +188,7 @@ async function checkNoStalledWrites(target: VmTarget, atPowerdown: IdentityAnswe
 }
 
 async function quitQemu(target: VmTarget, options: StopOptions, host: QemuHost): Promise<Result<StopAttempt>> {
-  const sent = await sendCommand(target, 'quit', options);
+  const sent = await sendCommand(target, 'quit', options, host);
   if (!sent.ok) return sent;
   const exited = sent.value.qmp === 'ours' && (await waitForVmExit(target, host, quitTimeoutMs));
   return ok(exited ? { how: 'quit' } : { how: null, answer: sent.value });
@@ -199,11 +199,12 @@ async function sendCommand(
   target: VmTarget,
   command: 'system_powerdown' | 'quit' | null,
   options: StopOptions,
+  { monitorTimeoutMs = qmpTimeoutMs }: QemuHost,
 ): Promise<Result<IdentityAnswer>> {
-  const opened = await openQmp(target.sockets.monitor, qmpTimeoutMs);
+  const opened = await openQmp(target.sockets.monitor, monitorTimeoutMs);
   if (!opened.ok) return ok(identityFromError(opened.error));
   try {
-    const answer = await identify(opened.value, target, qmpTimeoutMs);
+    const answer = await identify(opened.value, target, monitorTimeoutMs);
     if (answer.qmp !== 'ours' || command === null) return ok(answer);
     if (command === 'system_powerdown' && isResumable(answer)) return ok(answer);
     // The connection predates this check, so it cannot lead to a VM that a later lock owner started.

@@ -174,7 +174,7 @@ export async function growDisk(request: GrowRequest, host: QemuHost): Promise<Re
   const evidence = await observeVm(request.target, host);
   switch (evidence.kind) {
     case 'running':
-      return growOnline(request);
+      return growOnline(request, host);
     case 'not_running':
       return growImage(request, host);
     case 'unknown':
@@ -182,10 +182,10 @@ export async function growDisk(request: GrowRequest, host: QemuHost): Promise<Re
   }
 }
 
-function growOnline({ target, file, sizeBytes }: GrowRequest): Promise<Result<GrownDisk>> {
+function growOnline({ target, file, sizeBytes }: GrowRequest, host: QemuHost): Promise<Result<GrownDisk>> {
   const command = 'block_resize';
   return withVm(target, target.sockets.monitor, {
-    timeoutMs: qmpTimeoutMs,
+    timeoutMs: host.monitorTimeoutMs ?? qmpTimeoutMs,
     then: async (client): Promise<Result<GrownDisk>> => {
       const before = await queryLiveImage(client, { target, file, command });
       // block_resize would shrink the image without warning.

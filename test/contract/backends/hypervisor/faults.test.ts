@@ -7,8 +7,9 @@ import type { Hypervisor, VmTarget } from '../../../../src/ports/backend.ts';
 import { queryIdentity, openQmp } from '../../../../src/backends/qemu/monitor/qmp.ts';
 import { qemuHypervisor } from '../../../../src/backends/qemu/backend.ts';
 import { type FakeQemu, installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
-import { type BackendFixture, createBackendFixture, must, runningStep } from './fixture.ts';
+import { type BackendFixture, createBackendFixture, impatient, must, runningStep } from './fixture.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { fullTest } from '../../../setup/tiers.ts';
 
 let fake: FakeQemu;
 let bench: BackendFixture;
@@ -28,8 +29,8 @@ async function running(): Promise<VmTarget> {
   return target;
 }
 
-const stop = (target: VmTarget, how: { readonly force: boolean }) =>
-  bench.hypervisor.stop(runningStep({ kind: 'stop_vm', ...how }), target);
+const stop = (target: VmTarget, how: { readonly force: boolean }, hypervisor = bench.hypervisor) =>
+  hypervisor.stop(runningStep({ kind: 'stop_vm', ...how }), target);
 
 test('stops a cooperative guest with the power button', async () => {
   const target = await running();
@@ -76,7 +77,7 @@ test('stops waiting for a guest that pauses during shutdown', async () => {
     void stand();
   };
   // The test would time out before this wait ends.
-  const patient = qemuHypervisor({ ...bench.host, powerdownTimeoutMs: 3_600_000 });
+  const patient = qemuHypervisor({ ...bench.host, powerdownTimeoutMs: 3_600_000, pressIntervalMs: 200 });
   const stopped = await patient.stop(runningStep({ kind: 'stop_vm', force: false }), target, { onWait });
   expect([must(stopped), asked]).toEqual([{ how: 'quit' }, [3_600_000]]);
 });
@@ -94,15 +95,15 @@ test('stops a VM in another pid namespace through its monitor and waits for the 
 test('does not suggest force when there is no process to signal', async () => {
   const target = await running();
   fake.tell({ silent: ['monitor', 'probe'] });
-  expect(await elsewhere().stop(runningStep({ kind: 'stop_vm', force: true }), target)).toMatchObject({
+  expect(await elsewhere(impatient).stop(runningStep({ kind: 'stop_vm', force: true }), target)).toMatchObject({
     failures: [{ reason: 'stop_unconfirmed', remedy: null }],
   });
 });
 
 /** A backend in another pid namespace, which can reach the sockets of the VM but cannot see its process. */
-function elsewhere(): Hypervisor {
+function elsewhere(createBackend = qemuHypervisor): Hypervisor {
   const { processes } = bench.host;
-  return qemuHypervisor({
+  return createBackend({
     ...bench.host,
     processes: {
       ...processes,
@@ -122,10 +123,13 @@ test('accepts a connection reset as the reply to quit', async () => {
 test('signals an unresponsive QEMU only with force', async () => {
   const target = await running();
   fake.tell({ silent: ['monitor', 'probe'] });
-  expect(await bench.hypervisor.observe(target)).toMatchObject({ kind: 'running', qmp: 'silent', process: 'ours' });
-  expect(await stop(target, { force: false })).toMatchObject({ failures: [{ reason: 'stop_unconfirmed' }] });
+  const hypervisor = impatient(bench.host);
+  expect(await hypervisor.observe(target)).toMatchObject({ kind: 'running', qmp: 'silent', process: 'ours' });
+  expect(await stop(target, { force: false }, hypervisor)).toMatchObject({
+    failures: [{ reason: 'stop_unconfirmed' }],
+  });
   expect(bench.host.processes.inspect(target.process?.pid ?? 0).kind).toBe('present');
-  expect(must(await stop(target, { force: true }))).toEqual({ how: 'signal' });
+  expect(must(await stop(target, { force: true }, hypervisor))).toEqual({ how: 'signal' });
 });
 
 test.each([
@@ -152,7 +156,7 @@ test.each([
 test('a QEMU that also ignores SIGTERM is killed', async () => {
   const target = await running();
   fake.tell({ silent: ['monitor', 'probe'], ignoreSigterm: true });
-  expect(must(await stop(target, { force: true }))).toEqual({ how: 'signal' });
+  expect(must(await stop(target, { force: true }, impatient(bench.host)))).toEqual({ how: 'signal' });
 });
 
 test('never stops a different VM on the same socket, even with force', async () => {
@@ -235,13 +239,17 @@ test('discarding a child that has not yet executed QEMU waits without signaling 
   expect(await ended).toEqual([0, null]);
 });
 
-test('the wait for a discarded child has a timeout', async () => {
-  const { process: child, ended, end } = foreign(60);
-  const target = { ...bench.target, process: child };
-  expect(await bench.hypervisor.discard(runningStep({ kind: 'start_vm' }), target)).toBe(false);
-  end();
-  await ended;
-}, 20_000);
+fullTest(
+  'the wait for a discarded child has a timeout',
+  async () => {
+    const { process: child, ended, end } = foreign(60);
+    const target = { ...bench.target, process: child };
+    expect(await bench.hypervisor.discard(runningStep({ kind: 'start_vm' }), target)).toBe(false);
+    end();
+    await ended;
+  },
+  20_000,
+);
 
 /** Starts a child process whose arguments do not match a VM. */
 function foreign(seconds: number) {

@@ -45,6 +45,11 @@ export function must<T>(result: Result<T>): T {
   return result.value;
 }
 
+/** A backend that soon gives up on a monitor. Use it only for a silent monitor: under load, any monitor is this slow. */
+export function impatient(host: QemuHost): Hypervisor {
+  return qemuHypervisor({ ...host, monitorTimeoutMs: 300 });
+}
+
 export async function launched(bench: BackendFixture): Promise<VmTarget> {
   return { ...bench.target, process: must(await bench.launch()) };
 }

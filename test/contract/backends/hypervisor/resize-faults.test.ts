@@ -1,9 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { VmTarget } from '../../../../src/ports/backend.ts';
 import { type FakeQemu, installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
-import { type BackendFixture, createBackendFixture, must, runningStep } from './fixture.ts';
+import { type BackendFixture, createBackendFixture, impatient, must, runningStep } from './fixture.ts';
 import { grow, resizeContract, plug, launchWithHeadroom } from './resize-suite.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { fullTest } from '../../../setup/tiers.ts';
 
 const gib = 2 ** 30;
 let fake: FakeQemu;
@@ -48,12 +49,16 @@ test('a CPU accepted before the connection broke is not added again', async () =
   expect(added()).toBe(1);
 });
 
-test('fails if an accepted CPU never appears', async () => {
-  fake.tell({ ignore: ['device_add'] });
-  expect(await plug(bench, target, 2)).toMatchObject({
-    failures: [{ reason: 'vm_refused', detail: 'the CPU was accepted but did not appear' }],
-  });
-}, 30_000);
+fullTest(
+  'fails if an accepted CPU never appears',
+  async () => {
+    fake.tell({ ignore: ['device_add'] });
+    expect(await plug(bench, target, 2)).toMatchObject({
+      failures: [{ reason: 'vm_refused', detail: 'the CPU was accepted but did not appear' }],
+    });
+  },
+  30_000,
+);
 
 test('reports the actual memory when the guest accepts or releases only part of it', async () => {
   fake.tell({ guestMemory: { most: gib / 4 } });
@@ -81,7 +86,10 @@ test('never resizes a disk with qemu-img while a VM may be using it', async () =
   const resizes = (): number => fake.journal().filter((entry) => entry.verb === 'resize').length;
   fake.tell({ silent: ['monitor', 'probe'] });
   // The process exists, so the VM counts as running even though it does not respond.
-  expect(await grow(bench, 2 * gib, target)).toMatchObject({ failures: [{ reason: 'vm_unreachable' }] });
+  const hypervisor = impatient(bench.host);
+  expect(await grow({ ...bench, hypervisor }, 2 * gib, target)).toMatchObject({
+    failures: [{ reason: 'vm_unreachable' }],
+  });
   fake.tell({ identity: { name: 'somebody-else' } });
   expect(await grow(bench, 2 * gib, target)).toMatchObject({ failures: [{ reason: 'evidence_unknown' }] });
   expect(resizes()).toBe(0);
