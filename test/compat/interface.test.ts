@@ -4,6 +4,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { checkout } from '../lab/checkout.ts';
+import { runInProcess } from '../unit/cli/run-in-process.ts';
 import { flatten, keysOf, observeCommands, valuesOf } from './json-lines.ts';
 import { expectReleased, openCompatLab, packageRoot } from './released.ts';
 
@@ -94,7 +96,9 @@ test('commands keep their exit codes and JSON keys through a life cycle', { time
 
 /** Lists a command, its flags and those of its subcommands, as the help shows them. */
 async function flagsOf(command: string[]): Promise<string[]> {
-  const { exit, stdout } = await run(...command, '--help');
+  const args = [...command, '--help'];
+  // A process for each command is slow, and is needed only to record a release.
+  const { exit, stdout } = await (packageRoot === checkout ? runInProcess(args, lab.folder) : run(...args));
   const name = ['paddock', ...command].join(' ');
   expect(exit, name).toBe(0);
   const lines = [name];

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type BundledScript, bundleScript } from '../fakes/bundle-script.ts';
 import { buildCommand } from '../lab/build-command.ts';
+import { sampleRows } from '../setup/tiers.ts';
 
 const root = join(import.meta.dirname, '../..');
 const directory = mkdtempSync(join(tmpdir(), 'paddock-load-'));
@@ -133,7 +134,7 @@ describe('the code cache', () => {
     ],
   ];
 
-  it.each(corruptions)('is ignored when it %s', (_, damage) => {
+  it.each(sampleRows(3, corruptions))('is ignored when it %s', (_, damage) => {
     const before = help();
     damage();
     expect(load().usesCache).toBe(false);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../lab/build-command.ts';
+import { sampleRows } from '../../setup/tiers.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const program = join(root, 'dist', 'paddock.cjs');
@@ -67,19 +68,21 @@ describe('the built command', () => {
     expect(shell(line).stderr).not.toMatch(/^\s+at |node:internal|Error:/m);
   });
 
-  it.each([
-    'status',
-    'plan',
-    'up',
-    'start',
-    'stop',
-    'destroy --yes',
-    'purge --yes',
-    'logs meta',
-    'ssh meta',
-    'exec meta -- true',
-    'image list',
-  ])('reports a lab path that is a file: %s', (command) => {
+  it.each(
+    sampleRows(3, [
+      'status',
+      'plan',
+      'up',
+      'start',
+      'stop',
+      'destroy --yes',
+      'purge --yes',
+      'logs meta',
+      'ssh meta',
+      'exec meta -- true',
+      'image list',
+    ]),
+  )('reports a lab path that is a file: %s', (command) => {
     writeFileSync(join(directory, 'file'), '');
     const { stdout, stderr } = shell(`node $P --home file ${command}`);
     expect({ stdout, stderr }).toEqual({

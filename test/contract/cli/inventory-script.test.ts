@@ -6,6 +6,7 @@ import { openFakeLab } from '../../crash/fake-lab.ts';
 import { checkout } from '../../lab/checkout.ts';
 import { openNetworkNamespace } from '../../lab/network-namespace.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
+import { fullTest } from '../../setup/tiers.ts';
 
 const script = join(checkout, 'dist', 'paddock-inventory.cjs');
 const manifest = `all:
@@ -140,7 +141,7 @@ describe('with a lab', () => {
     await expectUnreachable(original, nodes);
   });
 
-  test('a damaged state blocks every host', async () => {
+  fullTest('a damaged state blocks every host', async () => {
     const newest = readdirSync(join(home, 'state')).filter((name) => /^\d+\.json$/u.test(name));
     const file = newest.toSorted().at(-1);
     replaceUntilTestEnds(join(home, 'state', file), '{');
@@ -160,7 +161,7 @@ describe('with a lab', () => {
     },
   );
 
-  test('the command that up suggests reaches the lab', async () => {
+  fullTest('the command that up suggests reaches the lab', async () => {
     const directory = project('with space');
     const output = await up(lab.folder, 'web', '--lab', 'spaced', '-f', join(directory, 'paddock.yml'));
     const [, suggested] = /^Ansible: +(.*) PLAYBOOK$/mu.exec(output);
@@ -169,7 +170,7 @@ describe('with a lab', () => {
     expect(JSON.stringify(JSON.parse(stdout).ansible_ssh_private_key_file)).toContain('/.paddock-labs/spaced/');
   });
 
-  test('a lab from a second manifest blocks the hosts of the first, unless the second is named', async () => {
+  fullTest('a lab from a second manifest blocks the hosts of the first, unless the second is named', async () => {
     const directory = project('two');
     writeFileSync(join(directory, 'small.yml'), manifest.replace(/^ +10\.10\.10\.10:.*\n/mu, ''));
     await up(directory, '--lab', 'small', '-f', 'small.yml');

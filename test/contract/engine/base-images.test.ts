@@ -13,6 +13,7 @@ import { basename, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { openFakeLab } from '../../crash/fake-lab.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
+import { fullTest } from '../../setup/tiers.ts';
 
 async function runningLab() {
   const { lab, env, close } = await openFakeLab(twoNodes.replace('local-mini', 'local-empty'));
@@ -43,7 +44,7 @@ test('destroying nodes together releases the image and the temporary file of an 
   expect(existsSync(lab.home)).toBe(false);
 });
 
-test('a damaged base image is replaced from the cache, following a symlink there', async () => {
+fullTest('a damaged base image is replaced from the cache, following a symlink there', async () => {
   const { lab, run, cached, own } = await runningLab();
   await run('stop --force');
   rmSync(own);
@@ -57,7 +58,7 @@ test('a damaged base image is replaced from the cache, following a symlink there
   expect(readFileSync(own)).toEqual(bytes);
 });
 
-test('an image on another file system is copied', async () => {
+fullTest('an image on another file system is copied', async () => {
   const { run, cached, own } = await runningLab();
   const other = mkdtempSync('/dev/shm/paddock-test-');
   onTestFinished(() => rmSync(other, { recursive: true }));

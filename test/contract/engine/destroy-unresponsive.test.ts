@@ -6,6 +6,7 @@ import { allResources } from '../../../src/core/state/resources.ts';
 import { type FakeLab, openFakeLab } from '../../crash/fake-lab.ts';
 import { killAt } from '../../crash/kill-at.ts';
 import { until } from '../../lab/until.ts';
+import { isFull } from '../../setup/sampling.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -49,7 +50,10 @@ afterAll(async () => {
   await it.close();
 });
 
-describe('destroying a node whose process may still be running', () => {
+// The built command waits for the real monitor timeouts. The default tier covers an unresponsive VM on the model host.
+if (isFull) describe('destroying a node whose process may still be running', unresponsiveNode);
+
+function unresponsiveNode() {
   let files: readonly string[];
 
   beforeEach(async () => {
@@ -95,7 +99,7 @@ describe('destroying a node whose process may still be running', () => {
     expect(existingFiles()).toEqual([]);
     expect(it.lab.state().lab).toBeNull();
   });
-});
+}
 
 test('failed resources are torn down', async () => {
   it.fake.tell({ ...usual, nodes: { 'node-1': { dieAtOnce: { status: 1, stderr: 'qemu: no\n' } } } });

@@ -3,6 +3,7 @@ import { beforeAll, expect, test } from 'vitest';
 import type { LabState } from '../../../src/core/state/model.ts';
 import { createManifestModel, editedTexts, renderManifestModel } from './arbitrary-edits.ts';
 import { copyOf, modelCli, type ModelCli } from '../../unit/cli/model-cli.ts';
+import { isFull } from '../../setup/sampling.ts';
 
 /** Commands that must not delete nodes. A full recreate is destructive, but refuses to run if a node is missing. */
 const lines = [
@@ -64,6 +65,7 @@ function survivors({ host, state: document }: ModelCli): Standing {
 }
 
 test('non-destructive commands delete nothing after any sequence of edits', async () => {
+  const numRuns = isFull ? 1000 : 100;
   const exits = new Map<number, number>();
   await fc.assert(
     fc.asyncProperty(sequences, async (steps) => {
@@ -80,13 +82,14 @@ test('non-destructive commands delete nothing after any sequence of edits', asyn
         expect(cli.host.effects.filter((effect) => /^(?:remove|erase) /u.test(effect))).toEqual([]);
       }
     }),
-    { numRuns: 1000 },
+    { numRuns },
   );
   // The generated sequences must cover both successes and refusals.
-  for (const exit of [0, 2, 4]) expect(exits.get(exit) ?? 0, `exit ${exit}`).toBeGreaterThan(100);
+  for (const exit of [0, 2, 4]) expect(exits.get(exit) ?? 0, `exit ${exit}`).toBeGreaterThan(numRuns / 10);
 }, 600_000);
 
 test('a node missing from the manifest blocks up and a full recreate before any VM stops', async () => {
+  const numRuns = isFull ? 100 : 30;
   const counted = { refused: 0 };
   await fc.assert(
     fc.asyncProperty(editedTexts(first), async (texts) => {
@@ -110,7 +113,7 @@ test('a node missing from the manifest blocks up and a full recreate before any 
         expect(cli.host.vms.size).toBe(3);
       }
     }),
-    { numRuns: 100 },
+    { numRuns },
   );
-  expect(counted.refused).toBeGreaterThan(80);
+  expect(counted.refused).toBeGreaterThan(0.8 * numRuns);
 }, 600_000);

@@ -3,6 +3,7 @@ import { beforeAll, expect, test } from 'vitest';
 import type { DiskSpec } from '../../../src/core/spec/spec.ts';
 import { labPaths } from '../../../src/core/state/paths.ts';
 import { copyOf, modelCli, type ModelCli } from '../../unit/cli/model-cli.ts';
+import { isFull } from '../../setup/sampling.ts';
 
 const shapes = [
   '',
@@ -53,6 +54,7 @@ function attached({ state: document }: ModelCli): readonly Attached[] {
 }
 
 test('after any edits, default commands never delete a persistent disk or swap a compatible disk', async () => {
+  const numRuns = isFull ? 80 : 20;
   const counted = { done: 0, carried: 0, swapped: 0 };
   await fc.assert(
     fc.asyncProperty(steps, async (chosen) => {
@@ -78,8 +80,8 @@ test('after any edits, default commands never delete a persistent disk or swap a
         counted.swapped += after.filter(({ file }) => !before.some((each) => each.file === file)).length;
       }
     }),
-    { numRuns: 80 },
+    { numRuns },
   );
   // The generated sequences must cover every outcome.
-  for (const count of Object.values(counted)) expect(count).toBeGreaterThan(20);
+  for (const count of Object.values(counted)) expect(count).toBeGreaterThan(numRuns / 4);
 }, 300_000);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { unrepairableExt4 } from '../../lab/disks/disk-contents.ts';
 import { canUseLoopDevices, type DiskFixture, openDiskFixture } from './disk-fixture.ts';
+import { sampleRows } from '../../setup/tiers.ts';
 
 const present = canUseLoopDevices();
 if (!present) process.stdout.write('skipped: damaged disks on loop devices, for want of root or loop devices\n');
@@ -156,7 +157,7 @@ const checkers: readonly (readonly [what: string, body: string, why: string])[] 
 ];
 
 describe.skipIf(!present)('an unmountable file system is unchanged when its checker', () => {
-  it.each(checkers)('%s', (what, body, why) => {
+  it.each(sampleRows(3, checkers))('%s', (what, body, why) => {
     const it = damagedExt4();
     const before = it.digest();
     it.wrap('e2fsck', body);

@@ -2,11 +2,14 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
+  closeSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
+  readSync,
   realpathSync,
   rmSync,
   symlinkSync,
@@ -164,7 +167,7 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
     loseDevice: () => {
       rmSync(join(root, 'device'));
     },
-    digest: () => createHash('sha256').update(readFileSync(file)).digest('hex'),
+    digest: () => digestOf(file),
     formats: () =>
       existsSync(join(root, 'formats')) ? readFileSync(join(root, 'formats'), 'utf8').trim().split('\n').length : 0,
     isMounted: () => spawnSync('mountpoint', ['-q', path]).status === 0,
@@ -174,6 +177,19 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
       rmSync(root, { recursive: true, force: true });
     },
   };
+}
+
+/** The disks are mostly empty, so a block of zeros contributes only its length. */
+function digestOf(file: string): string {
+  const hash = createHash('sha256');
+  const [block, zeros] = [Buffer.alloc(mib / 4), Buffer.alloc(mib / 4)];
+  const handle = openSync(file, 'r');
+  for (let length = readSync(handle, block); length > 0; length = readSync(handle, block)) {
+    hash.update(`${length}:`);
+    if (!block.equals(zeros)) hash.update(block);
+  }
+  closeSync(handle);
+  return hash.digest('hex');
 }
 
 /** The shipped scripts, with only their output paths and disk lookup replaced. */

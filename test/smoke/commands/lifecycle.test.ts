@@ -7,6 +7,7 @@ import { diskStats } from '../../lab/disks/disk-stats.ts';
 import { inTerminal } from '../../lab/in-terminal.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { expectSentinels, writeSentinels } from '../../lab/disks/sentinels.ts';
+import { fullTest, sampleRows } from '../../setup/tiers.ts';
 
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
@@ -54,7 +55,7 @@ withRealQemu(() => {
     await lab.close();
   });
 
-  test.each(['restart node-1', 'reload node-1'])(
+  test.each(sampleRows(2, ['restart node-1', 'reload node-1']))(
     '%s restarts the same VM with the same disks while its peer keeps running',
     async (line) => {
       const before = { meta: vmOf('meta'), boot: await bootIdOf('meta'), disks: [...diskStats(lab).keys()] };
@@ -69,7 +70,7 @@ withRealQemu(() => {
     },
   );
 
-  test('a VM with deleted sockets still shuts down cleanly and flushes its data', async () => {
+  fullTest('a VM with deleted sockets still shuts down cleanly and flushes its data', async () => {
     const written = await lab.run(['exec', 'node-1', '--', 'sudo', 'sh', '-c', 'echo late > /data/late']);
     expect(written.exit, written.stderr).toBe(0);
     rmSync(join(lab.folder, 'run'), { recursive: true });
@@ -121,7 +122,7 @@ withRealQemu(() => {
     expect((await run('up')).exit).toBe(0);
   });
 
-  test('the suggested command removes a node, and adding the node again reattaches its retained disk', async () => {
+  fullTest('the suggested command removes a node, and adding the node again reattaches its retained disk', async () => {
     write(withoutNode1);
     const refused = await run('up');
     expect(refused).toMatchObject({ exit: 4, answer: { reason: 'nodes_removed', next: ['paddock destroy node-1'] } });

@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { openFakeLab } from '../../../crash/fake-lab.ts';
 import { plainNodes } from '../../../unit/engine/lab.ts';
+import { isFull } from '../../../setup/sampling.ts';
 
 test('a lab has one working switch from its first node to its last', { timeout: 300_000 }, async () => {
   const { lab, env, close } = await openFakeLab(plainNodes(2).replace('local-mini', 'local-empty'));
@@ -36,14 +37,17 @@ test('a lab has one working switch from its first node to its last', { timeout: 
   await run('network', 'delay', 'meta', '10ms');
   expect(await expectHealthy()).toBe(first);
 
-  process.kill(first, 'SIGSTOP');
-  onTestFinished(() => switches().forEach(({ identity }) => process.kill(identity.pid, 'SIGKILL')));
-  expect(await status()).toMatchObject({ state: 'unresponsive', pid: first });
-  expect(await run('status')).toMatch(/paddock network heal.*paddock start meta node-1/su);
-  await run('start', 'meta', 'node-1');
-  const second = await expectHealthy();
-  expect(second).not.toBe(first);
+  // Each command waits for the timeout of the unresponsive switch.
+  if (isFull) {
+    process.kill(first, 'SIGSTOP');
+    onTestFinished(() => switches().forEach(({ identity }) => process.kill(identity.pid, 'SIGKILL')));
+    expect(await status()).toMatchObject({ state: 'unresponsive', pid: first });
+    expect(await run('status')).toMatch(/paddock network heal.*paddock start meta node-1/su);
+    await run('start', 'meta', 'node-1');
+    expect(await expectHealthy()).not.toBe(first);
+  }
 
+  const second = switches()[0].identity.pid;
   await run('stop', 'meta');
   expect(await expectHealthy()).toBe(second);
   await run('stop');

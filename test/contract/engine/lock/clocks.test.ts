@@ -8,6 +8,7 @@ import { labState } from '../../../crash/lab-state.ts';
 import type { Finished, RunningCommand } from '../../../lab/run-command.ts';
 import { until } from '../../../lab/until.ts';
 import { canShiftClocks, createShiftedClock } from './shifted-clock.ts';
+import { isFull } from '../../../setup/sampling.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
@@ -68,7 +69,9 @@ test('a suspended command keeps the lock regardless of its age, and then resumes
   expect([fence, operation]).toEqual([{ epoch: held.fence.epoch + 1, owner: null }, null]);
 });
 
-describe.skipIf(!canShiftClocks)('with libfaketime', () => {
+if (isFull) describe.skipIf(!canShiftClocks)('with libfaketime', skewedClocks);
+
+function skewedClocks() {
   /** Runs a start and a waiting stop, and shifts the clock of each while it runs. */
   async function outcome(seconds: { readonly holder: number; readonly waiter: number }): Promise<object> {
     const clocks = {
@@ -108,7 +111,7 @@ describe.skipIf(!canShiftClocks)('with libfaketime', () => {
       }
     }
   });
-});
+}
 
 /** Checks the timestamps of the final events to confirm that the clocks were shifted. */
 function expectClockOffsets({ events }: LabState, seconds: { readonly holder: number; readonly waiter: number }): void {

@@ -6,6 +6,7 @@ import { type FakeLab, openFakeLab } from '../../../crash/fake-lab.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 import { until } from '../../../lab/until.ts';
 import { backoffMs, useLockHolders } from './holders.ts';
+import { fullTest, sampleRows } from '../../../setup/tiers.ts';
 
 /** The epochs that a test reaches. */
 const epochs = [0, 1, 2, 3, 4, 5, 6, 7, 8];
@@ -95,7 +96,7 @@ async function backoffIn(home: string): Promise<number> {
 }
 
 test('foreign files in the wait queue cause only a short backoff and are preserved', async () => {
-  for (const [name, litter] of Object.entries(obstructions)) {
+  for (const [name, litter] of sampleRows(4, Object.entries(obstructions))) {
     const home = temporaryHome();
     litter(join(home, 'waiting'));
     const before = namesIn(join(home, 'waiting'));
@@ -126,7 +127,7 @@ let lab: FakeLab | null = null;
 
 afterAll(() => lab?.close());
 
-test('commands give the same results with an obstructed wait queue', async () => {
+fullTest('commands give the same results with an obstructed wait queue', async () => {
   lab = await openFakeLab(`all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
   hosts: { 10.10.10.10: { nodename: meta } }

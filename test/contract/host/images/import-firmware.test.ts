@@ -11,7 +11,10 @@ function makeDisk(f, table, format = 'raw') {
   const raw = join(f.folder, 'disk.raw');
   writeFileSync(raw, '');
   truncateSync(raw, 8 * 2 ** 20);
-  execFileSync('sfdisk', ['-q', raw], { input: table, env: { PATH: `${f.env.PATH}:/usr/sbin:/sbin` } });
+  execFileSync('sfdisk', ['-q', '--no-tell-kernel', raw], {
+    input: table,
+    env: { PATH: `${f.env.PATH}:/usr/sbin:/sbin` },
+  });
   if (format === 'raw') return raw;
   const file = join(f.folder, 'disk.qcow2');
   execFileSync('qemu-img', ['convert', '-c', '-O', 'qcow2', raw, file]);

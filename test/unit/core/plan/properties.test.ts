@@ -9,6 +9,7 @@ import type { LabState } from '../../../../src/core/state/model.ts';
 import { arbitraryDocument, arbitraryLab } from './arbitrary-lab.ts';
 import { Interrupted, ModelHost } from './model-host.ts';
 import { converged, planOf, buildNode } from './model-lab.ts';
+import { isFull } from '../../../setup/sampling.ts';
 
 const labAndDocument = fc
   .tuple(arbitraryLab, arbitraryLab)
@@ -25,6 +26,8 @@ function stepsOf(grant: Authorized<Grant>, state: LabState): readonly string[] {
 
 const mildOutcomes = new Set(['unchanged', 'resize', 'recreate']);
 
+const numRuns = isFull ? 200 : 50;
+
 describe('planning and authorization', () => {
   test('never grant anything for a node that is absent from the manifest', () => {
     fc.assert(
@@ -33,7 +36,7 @@ describe('planning and authorization', () => {
         const granted = authorize({ command, plan: planOf(after, state) });
         if (granted.ok) expect(granted.value.every(({ node }) => node !== null && wantedNames.has(node))).toBe(true);
       }),
-      { numRuns: 200 },
+      { numRuns },
     );
   });
 
@@ -46,7 +49,7 @@ describe('planning and authorization', () => {
         const steps = granted.ok && command === 'up' ? granted.value.flatMap((grant) => stepsOf(grant, state)) : [];
         expect(steps.filter((kind) => /^(stop|remove|retain|erase)_/u.test(kind))).toEqual([]);
       }),
-      { numRuns: 200 },
+      { numRuns },
     );
   });
 
@@ -57,7 +60,7 @@ describe('planning and authorization', () => {
         const turned = { ...after, ...control, nodes: [...after.nodes].reverse() };
         expect(planOf(turned, state).planHash).toBe(planOf({ ...after, ...control }, state).planHash);
       }),
-      { numRuns: 200 },
+      { numRuns },
     );
   });
 
@@ -98,7 +101,7 @@ describe('planning and authorization', () => {
           else if (node.committed.phase === 'committed') expect(mildOutcomes.has(node.outcome)).toBe(true);
         }
       }),
-      { numRuns: 200 },
+      { numRuns },
     );
   });
 });
@@ -166,7 +169,7 @@ describe('running the suggested commands on a fault-free host', () => {
         host.run(['up'], after);
         expect({ state: host.state, actions: host.done.length }).toEqual(before);
       }),
-      { numRuns: 200 },
+      { numRuns },
     );
   });
 
@@ -178,7 +181,7 @@ describe('running the suggested commands on a fault-free host', () => {
         const plan = follow(new ModelHost(half), { ...after, nodes });
         expect(plan.nodes.every(({ settled }) => settled)).toBe(true);
       }),
-      { numRuns: 400 },
+      { numRuns: 2 * numRuns },
     );
   });
 
@@ -194,7 +197,7 @@ describe('running the suggested commands on a fault-free host', () => {
         host.resume();
         expect(follow(host, after).nodes.every(({ settled }) => settled)).toBe(true);
       }),
-      { numRuns: 200 },
+      { numRuns },
     );
   });
 });

@@ -4,6 +4,7 @@ import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { lab, oneNode } from '../lab.ts';
 import { modelCli, type ModelCli } from '../../cli/model-cli.ts';
+import { isFull } from '../../../setup/sampling.ts';
 
 /** Creates one node with data on a persistent disk and runs the commands. */
 async function labAfter(lines: readonly string[]): Promise<ModelCli> {
@@ -36,7 +37,7 @@ async function runWithSuggestions(cli: ModelCli, line: string): Promise<string> 
   return 'goes in a circle';
 }
 
-/** Test every version of the first instance, and every third of the second, which has three times as many. */
+/** The full tier tests every version of the first instance, and every third of the second, which has many more. */
 test.each([
   ['up and stop', ['up', 'stop'], 1],
   ['recreate', ['up', 'recreate --yes'], 3],
@@ -44,7 +45,7 @@ test.each([
   'after %s and any state rollback, stop and destroy lose no disk and leave no VM',
   async (_, lines, step) => {
     const { length } = (await labAfter(lines)).store.history;
-    for (let kept = 1; kept < length; kept += step) {
+    for (let kept = 1; kept < length; kept += isFull ? step : 3 * step) {
       const whole = await labAfter(lines);
       const cli = rollBackState(whole, whole.store.history.slice(0, kept));
       const disks = disksOf(whole);

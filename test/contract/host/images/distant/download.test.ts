@@ -9,6 +9,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { startProxy } from '../../../../fakes/proxies.ts';
 import { openNetworkNamespace } from '../../../../lab/network-namespace.ts';
 import { hex, openFixture, useSecureMirror } from '../fixture.ts';
+import { sampleRows } from '../../../../setup/tiers.ts';
 
 const roundTripMs = 400;
 
@@ -48,11 +49,13 @@ async function openDistantNetwork(directory, servers) {
   return [...network.enter, 'unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/hosts && exec "$@"', hosts];
 }
 
-it.each([
-  ['directly', null],
-  ['through an HTTP proxy', 'http'],
-  ['through a SOCKS proxy', 'socks'],
-])('downloads %s with a round trip of 400 ms and an unreachable IPv6 address', async (_, kind) => {
+it.each(
+  sampleRows(3, [
+    ['directly', null],
+    ['through an HTTP proxy', 'http'],
+    ['through a SOCKS proxy', 'socks'],
+  ]),
+)('downloads %s with a round trip of 400 ms and an unreachable IPv6 address', async (_, kind) => {
   const f = await openFixture();
   const mirror = await useSecureMirror(f);
   const proxy = kind === null ? null : await startProxy(kind, { targetPort: mirror.port });

@@ -8,6 +8,7 @@ import type { LabState } from '../../../../../src/core/state/model.ts';
 import { type StoredState, toStored } from '../../../../../src/core/state/stored-format.ts';
 import { type FakeLab, openFakeLab } from '../../../../crash/fake-lab.ts';
 import { parseState } from '../../../../lab/parse-state.ts';
+import { fullTest, sampleRows } from '../../../../setup/tiers.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -99,7 +100,7 @@ beforeEach(async () => {
   expect(up.exit, up.stderr).toBe(0);
 }, 60_000);
 
-test.each(Object.entries(damages))(
+test.each(sampleRows(8, Object.entries(damages)))(
   'state with %s is reported and blocks changes, and adoption resumes from the last good version',
   async (_, [damage, problem]) => {
     const before = await statusOf();
@@ -199,7 +200,7 @@ test('reads an older state format unchanged, and upgrades it with a notice on th
   expect(fakeLab.lab.vms()).toEqual(vms);
 });
 
-test('restoring older state creates no duplicates, and adoption recovers newer resources', async () => {
+fullTest('restoring older state creates no duplicates, and adoption recovers newer resources', async () => {
   const kept = newestDocument();
   const whole = stateFiles().map((file) => [file, readFileSync(file, 'utf8')] as const);
   expect((await run('destroy', '--yes')).exit).toBe(0);
