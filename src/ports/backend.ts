@@ -202,6 +202,8 @@ export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares'>, HotplugLim
   readonly privateNetwork: { readonly mac: string } & PrivateTransport;
   /** The VM cannot run until `loadMemory` has succeeded. */
   readonly awaitsMemory?: true;
+  /** The CPU model that the awaited memory records. */
+  readonly savedCpuModel?: string | undefined;
   /** Set for memory that was saved with the default interrupt controller of the machine type. */
   readonly usesDefaultIrqchip?: boolean;
   readonly serialLog: string;

@@ -31,6 +31,8 @@ const vmHardwareSchema = z.strictObject({
   balloon: flag,
   /** QEMU was told to emulate the interrupt controller. Absent if it used the default of the machine type. */
   emulatedIrqchip: flag.exactOptional(),
+  /** Absent in memory that Paddock 0.3 or older saved. */
+  cpu: z.strictObject({ accelerator: z.enum(['kvm', 'hvf', 'tcg']), model: text }).exactOptional(),
 });
 
 export type SavedMemory = Infer<typeof savedMemorySchema>;

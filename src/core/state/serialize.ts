@@ -159,7 +159,9 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
 
 /** The oldest format that has all keys of the node, so that a creation that an earlier release began can resume. */
 function nodeFileFormat({ origin }: NodeRecord): NodeFile['format'] {
-  return origin?.wasProtected === undefined && origin?.memory?.saved.cpuIdentity === undefined ? 1 : 2;
+  const memory = origin?.memory?.saved;
+  const newValues = [origin?.wasProtected, memory?.cpuIdentity, memory?.hardware.cpu];
+  return newValues.every((value) => value === undefined) ? 1 : 2;
 }
 
 export function decodeNodeFile(content: string): NodeFile | { readonly problem: string } {

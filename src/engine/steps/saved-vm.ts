@@ -17,6 +17,7 @@ import { getNodeRecord, guestTarget, type NodeContext, vmTarget } from '../runti
 import type { EnginePorts } from '../runtime/ports.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
 import { orDiskFull } from './disk-full.ts';
+import { selectAccelerator } from './vm-config.ts';
 
 const progressIntervalMs = 2_000;
 const syncTimeoutMs = 30_000;
@@ -117,7 +118,11 @@ export async function requireLoadableMemory(context: NodeContext): Promise<Resul
   if (!condition.ok) return condition;
   const type = record.machine?.type ?? '';
   const hasMachineType = context.host?.features.machines.includes(type) ?? true;
+  const savedWith = suspended.memory.hardware.cpu?.accelerator;
+  const available = selectAccelerator(context, record);
+  const hasAccelerator = savedWith === undefined || available === undefined || available.accelerator === savedWith;
   const [problem] = [
+    ...(hasAccelerator ? [] : [`it was saved under ${savedWith}, which is not available (${available.reason})`]),
     ...(hasMachineType ? [] : [`the installed QEMU has no machine type ${type}`]),
     ...condition.value.missing.map((file) => `${file} is missing, incomplete or was replaced`),
     ...condition.value.changed.map((file) => `${file} has changed since the memory was saved`),

@@ -58,20 +58,23 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
 }
 
 /**
- * The accelerator that works on this host now, or undefined before preflight. An upgrade can make HVF work where an
- * arm64 guest was emulated, and memory that was saved without HVF does not load with it.
+ * The accelerator that works on this host now, or undefined before preflight. Memory that was saved under emulation
+ * stays emulated, because the host's CPU may lack features that the guest uses.
  */
 export function selectAccelerator({ host }: NodeContext, record: NodeRecord): AcceleratorReport | undefined {
   const { machine, suspended } = record;
-  const wasEmulated = machine?.accelerator === 'tcg' && suspended?.memory.hardware.emulatedIrqchip !== true;
-  if (suspended === undefined || !wasEmulated || host?.accelerator.accelerator !== 'hvf') return host?.accelerator;
+  if (host === null || suspended === undefined || host.accelerator.accelerator === 'tcg') return host?.accelerator;
+  const { cpu, emulatedIrqchip } = suspended.memory.hardware;
+  // Memory from 0.3 or older records no accelerator. Only HVF has the interrupt controller option.
+  const savedWith = cpu?.accelerator ?? (emulatedIrqchip === true ? 'hvf' : machine?.accelerator);
+  if (savedWith !== 'tcg') return host.accelerator;
   return { accelerator: 'tcg', reason: 'its memory was saved under software emulation' };
 }
 
 /** A suspended node gets the hardware that it was saved with, whatever this host would choose for a new VM. */
 function savedHardware({ suspended }: NodeRecord, features: VmConfig['features']): Partial<VmConfig> {
   if (suspended === undefined) return {};
-  const { bootCpus, maxCpus, bootMemoryBytes, hotplugMemoryBytes, balloon, emulatedIrqchip } =
+  const { bootCpus, maxCpus, bootMemoryBytes, hotplugMemoryBytes, balloon, emulatedIrqchip, cpu } =
     suspended.memory.hardware;
   const savedFeatures = { ...features, freePageReporting: balloon };
   return {
@@ -81,6 +84,7 @@ function savedHardware({ suspended }: NodeRecord, features: VmConfig['features']
     hotplugMemoryBytes,
     features: savedFeatures,
     usesDefaultIrqchip: emulatedIrqchip !== true,
+    savedCpuModel: cpu?.model,
     awaitsMemory: true,
   };
 }

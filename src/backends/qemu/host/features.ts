@@ -20,6 +20,8 @@ export interface MachineProfile {
   /** Options after the machine type. */
   readonly machineOptions: PerAccelerator;
   readonly cpuModels: PerAccelerator;
+  /** The models of Paddock 0.3 and older, where they differ. Memory from those releases records no model. */
+  readonly legacyCpuModels?: Partial<PerAccelerator>;
   /** The supported firmware types, default first. */
   readonly firmwares: readonly string[];
   /** The name of QEMU's BIOS image. Null if the architecture has no BIOS. */

@@ -86,11 +86,18 @@ function machineArgv(config: VmConfig, profile: MachineProfile): readonly string
     ...firmwareArgv(config.firmware),
     ...['-machine', `${type},${profile.machineOptions[accelerator]}${pflash}${sharedMemory}`],
     ...['-accel', acceleratorValue(config, profile)],
-    ...['-cpu', profile.cpuModels[accelerator]],
+    ...['-cpu', cpuModel(config, profile)],
     // With one socket and one thread per core, hot-plugged CPUs differ only in core-id.
     ...['-smp', `cpus=${config.cpus},maxcpus=${maxCpus},sockets=1,cores=${maxCpus},threads=1`],
     ...memoryArgv(config),
   ];
+}
+
+/** A guest reads its CPU features at boot, so saved memory keeps its model. */
+function cpuModel({ machine, awaitsMemory, savedCpuModel }: VmConfig, profile: MachineProfile): string {
+  const current = profile.cpuModels[machine.accelerator];
+  if (awaitsMemory !== true) return current;
+  return savedCpuModel ?? profile.legacyCpuModels?.[machine.accelerator] ?? current;
 }
 
 function acceleratorValue(config: VmConfig, profile: MachineProfile): string {

@@ -39,6 +39,7 @@ import {
 import { emulatedIrqchipAccelerator } from '../host/features.ts';
 import { freezeVm } from './layers.ts';
 import { observeVm } from '../process/observe.ts';
+import { acceleratorOf } from '../process/process-table.ts';
 import { connectSocket, hasReleasedDisks } from '../monitor/qmp.ts';
 import { parseLoadError } from '../monitor/replies.ts';
 import { compareWithSnapshot } from './snapshot-table.ts';
@@ -97,14 +98,20 @@ async function saveVm(target: VmTarget, request: SaveRequest, host: QemuHost): P
   if (!isLaunched || request.contents === 'disks') return ok({ tag, memory: null });
   const memory = await withMonitor(target, qmpTimeoutMs, (monitor) => saveMemory(monitor, target, request));
   if (!memory.ok) return memory;
-  const hardware = { ...memory.value.hardware, ...(emulatesIrqchip(evidence, host) && { emulatedIrqchip: true }) };
+  const hardware = { ...memory.value.hardware, ...readCpuOptions(evidence, host) };
   return ok({ tag, memory: { ...memory.value, hardware } });
 }
 
-/** QMP cannot report the options of an accelerator, so this reads the command line. */
-function emulatesIrqchip(evidence: Evidence, { processes }: QemuHost): boolean {
+/** QMP cannot report the options of the accelerator or the CPU model, so this reads the command line. */
+function readCpuOptions(evidence: Evidence, { processes }: QemuHost): Pick<VmHardware, 'emulatedIrqchip' | 'cpu'> {
   const vm = evidence.kind === 'running' && evidence.pid !== null ? processes.inspect(evidence.pid) : null;
-  return vm?.kind === 'present' && vm.argv.includes(emulatedIrqchipAccelerator);
+  if (vm?.kind !== 'present') return {};
+  const accelerator = acceleratorOf(vm.argv);
+  const model = vm.argv.find((_, index) => vm.argv[index - 1] === '-cpu');
+  return {
+    ...(vm.argv.includes(emulatedIrqchipAccelerator) && { emulatedIrqchip: true }),
+    ...(accelerator !== null && model !== undefined && { cpu: { accelerator, model } }),
+  };
 }
 
 const versionReply = z.object({ qemu: z.object({ major: z.number(), minor: z.number(), micro: z.number() }) });

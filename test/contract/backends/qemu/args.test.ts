@@ -30,7 +30,7 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
     '-trace qemu_system_shutdown_request',
     '-machine pc-q35-7.2,vmport=off',
     '-accel tcg,thread=single',
-    '-cpu max,la57=off',
+    '-cpu max,la57=off,erms=off,fsrm=off',
     '-smp cpus=2,maxcpus=4,sockets=1,cores=4,threads=1',
     '-m size=1024M',
     '-pidfile /run/p/8f14e45f/l',
@@ -219,4 +219,13 @@ test.each([
   const { argv } = vmProcess({ ...sampleVm, features });
   expect(lines(argv)).toContain(expected);
   expect(argv.filter((word) => word === '-mon')).toHaveLength(legacyOptions);
+});
+
+test.each([
+  ['tcg', 'max,avx=off', 'max,avx=off'],
+  ['tcg', undefined, 'max,la57=off'],
+  ['kvm', undefined, 'host'],
+])('memory under %s with the recorded CPU model %s loads with %s', (accelerator, savedCpuModel, expected) => {
+  const vm = { ...sampleVm, machine: { ...sampleVm.machine, accelerator }, awaitsMemory: true, savedCpuModel };
+  expect(lines(vmProcess(vm).argv)).toContain(`-cpu ${expected}`);
 });

@@ -59,17 +59,36 @@ test('saved memory loads only with its recorded headroom and interrupt controlle
   expect(vmOf(fixture).config).toMatchObject({ hotplugMemoryBytes, usesDefaultIrqchip: true, awaitsMemory: true });
 });
 
-test('memory that was saved under emulation is loaded under emulation once HVF works', async () => {
+function withAccelerator({ ports }, accelerator) {
+  const probeAccelerator = () => Promise.resolve(ok({ accelerator, reason: 'probed' }));
+  return { ...ports, hypervisor: { ...ports.hypervisor, probeAccelerator } };
+}
+
+test.each(['hvf', 'kvm'])('memory that was saved under emulation stays emulated once %s works', async (accelerator) => {
   const fixture = lab();
   await bringUp(fixture, oneNode);
   valueOf(await suspend(fixture.ports, stateRequest()));
-  const probeAccelerator = () => Promise.resolve(ok({ accelerator: 'hvf', reason: 'hvf works' } as const));
-  const ports = { ...fixture.ports, hypervisor: { ...fixture.ports.hypervisor, probeAccelerator } };
+  const ports = withAccelerator(fixture, accelerator);
   valueOf(await start(ports, stateRequest()));
   expect(vmOf(fixture).config.machine.accelerator).toBe('tcg');
   expect(fixture.store.history.at(-1)?.nodes['meta']?.machine?.accelerator).toBe('tcg');
   valueOf(await restart(ports, stateRequest()));
-  expect(vmOf(fixture).config.machine.accelerator).toBe('hvf');
+  expect(vmOf(fixture).config.machine.accelerator).toBe(accelerator);
+});
+
+test('memory that was saved under KVM is kept until KVM works again, and loads with its CPU model', async () => {
+  const fixture = lab();
+  const ports = withAccelerator(fixture, 'kvm');
+  ports.hypervisor.saveVm = async (...args) => {
+    const { tag, memory } = valueOf(await fixture.ports.hypervisor.saveVm(...args));
+    const cpu = { accelerator: 'kvm', model: 'host,avx=off' };
+    return ok({ tag, memory: { ...memory, hardware: { ...memory.hardware, cpu } } });
+  };
+  valueOf(await converge(ports, upRequest(oneNode)));
+  valueOf(await suspend(ports, stateRequest()));
+  expect(JSON.stringify(await start(fixture.ports, stateRequest()))).toContain('saved_memory_unusable');
+  valueOf(await start(ports, stateRequest()));
+  expect(vmOf(fixture).config).toMatchObject({ machine: { accelerator: 'kvm' }, savedCpuModel: 'host,avx=off' });
 });
 
 test('status reports forwards that have stopped working, and up reopens them without a restart', async () => {
