@@ -40,7 +40,12 @@ async function fingerprint() {
 }
 
 async function setUp() {
-  const { status } = await run([join(root, 'scripts', 'setup.sh')], { env, cwd: root, timeoutMs: 1_800_000 });
+  const { status } = await run([join(root, 'scripts', 'setup.sh')], {
+    env,
+    cwd: root,
+    timeoutMs: 1_800_000,
+    usesTerminal: true,
+  });
   if (status !== 0) process.exit(status);
 }
 

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Usage: setup.sh [--no-image | --tests]
+# Usage: setup.sh [--no-image | --tests | --full-tests]
 # Installs missing system and npm packages, then builds Paddock and the mini image. Needs sh and node. Safe to repeat.
+# --tests adds the tools of the tests, and --full-tests also builds the debian image.
 # Without apt, it only checks the system packages and builds no image.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
@@ -108,13 +109,14 @@ install_npm_packages() {
   touch node_modules/.package-lock.json
 }
 
+# build_image RECIPE DURATION
 build_image() {
   # An existing image is rebuilt only if its recipe changed.
-  if node dist/paddock.cjs image list --json 2>/dev/null | grep -q '"local-mini"'; then
-    node dist/paddock.cjs image build mini >/dev/null 2>&1 || node dist/paddock.cjs image build mini
+  if node dist/paddock.cjs image list --json 2>/dev/null | grep -q "\"local-$1\""; then
+    node dist/paddock.cjs image build "$1" >/dev/null 2>&1 || node dist/paddock.cjs image build "$1"
   else
-    say 'building the mini image (about a minute, once)'
-    node dist/paddock.cjs image build mini
+    say "building the $1 image ($2, once)"
+    node dist/paddock.cjs image build "$1"
   fi
 }
 
@@ -132,8 +134,8 @@ check_host() {
 case ${1:-} in
   '') wanted=image ;;
   --no-image) wanted='built command' ;;
-  --tests) wanted=tests ;;
-  *) die "unknown option $1; use --no-image or --tests" ;;
+  --tests | --full-tests) wanted=tests ;;
+  *) die "unknown option $1; use --no-image, --tests or --full-tests" ;;
 esac
 check_node
 if has_apt; then
@@ -147,5 +149,6 @@ node scripts/build.mjs --if-stale >/dev/null
 if ! has_apt; then
   check_host
 elif [ "$wanted" != 'built command' ]; then
-  build_image
+  build_image mini 'about a minute'
+  [ "${1:-}" != --full-tests ] || build_image debian 'a few minutes'
 fi

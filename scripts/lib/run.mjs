@@ -2,14 +2,23 @@ import { spawn } from 'node:child_process';
 
 /**
  * Runs a program and returns its exit status, and its stdout if `capture` is set. Kills its process group after
- * `timeoutMs`. `into` redirects all output to a file descriptor.
+ * `timeoutMs`. `into` redirects all output to a file descriptor. A program that `usesTerminal` stays in this process
+ * group, so that sudo can ask for a password.
  */
-export function run(argv, { timeoutMs = 600_000, env = process.env, capture = false, cwd, into = 'inherit' } = {}) {
+export function run(argv, options = {}) {
+  const {
+    timeoutMs = 600_000,
+    env = process.env,
+    capture = false,
+    cwd,
+    into = 'inherit',
+    usesTerminal = false,
+  } = options;
   return new Promise((resolve) => {
     const child = spawn(argv[0], argv.slice(1), {
       cwd,
       env,
-      detached: true,
+      detached: !usesTerminal,
       stdio: ['ignore', capture ? 'pipe' : into, into],
     });
     let stdout = '';
@@ -18,7 +27,7 @@ export function run(argv, { timeoutMs = 600_000, env = process.env, capture = fa
     });
     const end = (signal) => {
       try {
-        process.kill(-child.pid, signal);
+        process.kill(usesTerminal ? child.pid : -child.pid, signal);
       } catch {
         // The process has already exited.
       }

@@ -1,0 +1,43 @@
+// A Vitest reporter that stores the result of each file as soon as the file ends.
+import { relative } from 'node:path';
+import { countTests, openResults } from './results.mjs';
+
+class ResultReporter {
+  #results = openResults(process.env.PADDOCK_VERIFY_RESULTS);
+  #vitest;
+
+  onInit(vitest) {
+    this.#vitest = vitest;
+    // The tests have their own process group, and must not outlive a `verify` that was killed.
+    const parent = Number(process.env.PADDOCK_VERIFY_PID);
+    setInterval(() => {
+      if (process.ppid !== parent) process.kill(-process.pid, 'SIGKILL');
+    }, 500).unref();
+  }
+
+  onTestModuleEnd(module) {
+    // A cancelled run reports its remaining tests as skipped.
+    if (this.#vitest.isCancelling || ['pending', 'queued'].includes(module.state())) return;
+    const tests = [...module.children.allTests()].map((test) => ({
+      name: test.fullName,
+      state: test.result().state,
+      tags: test.tags,
+    }));
+    const errors = [
+      ...[module, ...module.children.allSuites()].flatMap((suite) => suite.errors()),
+      ...this.#vitest.state.getUnhandledErrors().filter((error) => error.VITEST_TEST_PATH === module.moduleId),
+    ].map(({ message }) => message);
+    this.#results.write(relative(this.#vitest.config.root, module.moduleId), {
+      ...countTests({ tests, errors }, { isRoot: process.getuid() === 0 }),
+      seconds: Math.round(module.diagnostic().duration / 100) / 10,
+    });
+  }
+
+  /** An unhandled error can arrive after its file has ended. */
+  onTestRunEnd(modules, errors) {
+    const blamed = errors.map((error) => error.VITEST_TEST_PATH);
+    for (const module of modules.filter(({ moduleId }) => blamed.includes(moduleId))) this.onTestModuleEnd(module);
+  }
+}
+
+export { ResultReporter as default };

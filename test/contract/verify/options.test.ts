@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import { parseOptions, selectSuites, UsageError } from '../../../scripts/verify/options.mjs';
+
+const select = (...args) => selectSuites(parseOptions(args));
+const filesOf = ({ suites }) => suites.flatMap(({ files }) => files);
+
+test('the shards run each file and the static checks exactly once', () => {
+  const shards = ['1/3', '2/3', '3/3'].map((shard) => select('--full', '--shard', shard));
+  expect(shards.flatMap(filesOf).sort()).toEqual(filesOf(select('--full')).sort());
+  expect(shards.map(({ hasStaticChecks }) => hasStaticChecks)).toEqual([true, false, false]);
+});
+
+test.each([
+  [[], 'static unit compat contract sequence crash smoke'],
+  [['--full'], 'static unit+ compat+ contract+ sequence+ crash+ smoke+ real+ wide+ kvm+'],
+  [['--suite', 'real,crash', '--suite=static'], 'static crash real+'],
+  [['--full', './test/crash/'], 'crash+'],
+])('%j selects %s', (args, expected) => {
+  const { suites, hasStaticChecks } = select(...args);
+  const names = suites.map(({ name, isFull }) => (isFull ? `${name}+` : name));
+  expect([...(hasStaticChecks ? ['static'] : []), ...names].join(' ')).toBe(expected);
+});
+
+test.each(['--suite=reall', '--suite=', '--shard=0/2', '--shard=3/2', '--shard=2', '--fast', 'test/none'])(
+  '%s is refused',
+  (arg) => {
+    expect(() => select(arg)).toThrow(UsageError);
+  },
+);

@@ -1,0 +1,66 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { countTests } from '../../../scripts/verify/results.mjs';
+import { currentRevision, findEarlierRun } from '../../../scripts/verify/revisions.mjs';
+import { runSuite } from '../../../scripts/verify/suite.mjs';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+
+test.each([
+  ['passed', [], true, { passed: 1, skipped: 0, failures: [] }],
+  ['failed', [], true, { passed: 0, failures: ['boots'] }],
+  ['pending', [], false, { skipped: 0, failures: ['boots'] }],
+  ['skipped', ['optional'], true, { skipped: 1, failures: [] }],
+  ['skipped', [], true, { skipped: 0, failures: ['unexpected skip: boots'] }],
+  ['skipped', [], false, { skipped: 1, failures: [] }],
+])('counts a %s test with the tags %j (root: %s)', (state, tags, isRoot, expected) => {
+  expect(countTests({ tests: [{ name: 'boots', state, tags }], errors: [] }, { isRoot })).toMatchObject(expected);
+});
+
+/** A repository whose test files log their names. */
+function project(sources) {
+  const checkout = temporaryDirectory();
+  const write = (file, text) => writeFileSync(join(checkout, file), text);
+  const writeTest = (name, source) =>
+    write(`${name}.test.mjs`, `import fs from 'node:fs'; fs.appendFileSync('log', '${name} '); ${source}`);
+  write('vitest.config.mjs', 'export default { test: { globals: true } };');
+  write('.gitignore', 'log\n.cache\nnode_modules\n');
+  for (const [name, source] of Object.entries(sources)) writeTest(name, source);
+  const commit = 'git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm Test';
+  execFileSync('sh', ['-c', commit], { cwd: checkout });
+  const files = Object.keys(sources).map((name) => `${name}.test.mjs`);
+  const resume = async ({ isFull = false, earlier = null } = {}) => {
+    write('log', '');
+    const context = { checkout, env: { PATH: process.env.PATH }, revision: currentRevision(checkout), into: 'ignore' };
+    const counts = await runSuite({ files, isFull }, { ...context, resume: true, earlier });
+    return { ...counts, ran: readFileSync(join(checkout, 'log'), 'utf8').split(' ').filter(Boolean).sort() };
+  };
+  return { checkout, writeTest, resume };
+}
+
+const passes = "test('works', () => {});";
+
+test('a resumed suite repeats every kind of failure, and no passed file', async () => {
+  const failing = {
+    empty: '',
+    hook: `${passes} afterAll(() => { throw new Error('cleanup'); });`,
+    killed: "test('dies', () => process.kill(process.pid, 'SIGKILL'));",
+    stray: "test('leaks', () => new Promise((done) => { Promise.reject(new Error('late')); setTimeout(done, 50); }));",
+  };
+  const { resume } = project({ good: passes, ...failing });
+  const first = await resume();
+  expect(first).toMatchObject({ failed: 4, ran: expect.arrayContaining(['good']) });
+  expect(await resume()).toMatchObject({ passed: first.passed, failed: 4, ran: Object.keys(failing) });
+});
+
+test('a result counts for another revision only on request, and never for another tier', async () => {
+  const { checkout, writeTest, resume } = project({ edited: passes, same: passes });
+  await resume();
+  writeTest('edited', passes.repeat(2));
+  const earlier = findEarlierRun(checkout, 'HEAD');
+  expect(await resume({ earlier })).toMatchObject({ passed: 3, failed: 0, ran: ['edited'] });
+  expect(await resume({ isFull: true })).toMatchObject({ ran: ['edited', 'same'] });
+  writeTest('edited', passes.repeat(3));
+  expect(await resume()).toMatchObject({ passed: 4, ran: ['edited', 'same'] });
+});
