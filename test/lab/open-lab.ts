@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { LabState } from '../../src/core/state/model.ts';
 import { labPaths } from '../../src/core/state/paths.ts';
 import { type CommandOptions, type Commands, commandsOf, mergeOptions } from './commands.ts';
+import { recordLab } from './abandoned-labs.ts';
 import { prepareMiniImage } from './mini-image.ts';
 import { openNetworkNamespace } from './network-namespace.ts';
 import { type RunningCommand, spawnCommand } from './run-command.ts';
@@ -60,6 +61,7 @@ export interface Lab extends Commands {
 export function openLab(options: LabOptions): Lab {
   const sourceCache = options.cache ?? prepareMiniImage();
   const folder = mkdtempSync('/tmp/paddock-lab-');
+  recordLab(folder);
   const home = join(folder, options.homeName ?? 'home');
   const manifest = join(folder, 'paddock.yml');
   writeFileSync(manifest, options.manifest);

@@ -3,6 +3,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
+import { recordLab } from './abandoned-labs.ts';
 import { checkout } from './checkout.ts';
 import { copyMiniImages, imageCache, prepareMiniImage } from './mini-image.ts';
 import { spawnCommand } from './run-command.ts';
@@ -32,6 +33,7 @@ export async function openRemoteHosts() {
   const cache = prepareMiniImage();
   // Each side gets its own /tmp and /run, which may hide the checkout. Everything that a side runs is copied here.
   const folder = fs.mkdtempSync('/var/tmp/paddock-remote-');
+  recordLab(folder);
   fs.chmodSync(folder, 0o755);
   const homes = { client: join(folder, "client's home"), server: join(folder, "server's home") };
   const bin = join(folder, 'bin');

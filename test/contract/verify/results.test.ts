@@ -20,7 +20,7 @@ test.each([
 
 /** A repository whose test files log their names. */
 function project(sources) {
-  const checkout = temporaryDirectory();
+  const checkout = temporaryDirectory('paddock-verify-');
   const write = (file, text) => writeFileSync(join(checkout, file), text);
   const writeTest = (name, source) =>
     write(`${name}.test.mjs`, `import fs from 'node:fs'; fs.appendFileSync('log', '${name} '); ${source}`);

@@ -33,9 +33,10 @@ test.each([
   [1, {}, {}],
   [2, { wasProtected: true }, {}],
   [2, {}, { cpuIdentity: 'model 1' }],
+  [2, {}, { hardware: { cpu: { accelerator: 'tcg', model: 'max' } } }],
 ])('a copy has format %i with %j and memory with %j', (format, added, addedToMemory) => {
   const { lab, nodes } = modelDocument();
-  const origin = { ...added, memory: { saved: addedToMemory } };
+  const origin = { ...added, memory: { saved: { hardware: {}, ...addedToMemory } } };
   expect(JSON.parse(encodeNodeFile({ ...nodes.meta, origin }, lab.id))).toMatchObject({ format, origin });
   const file = { ...JSON.parse(encodeNodeFile(nodes.meta, lab.id)), format };
   expect(decodeNodeFile(JSON.stringify(file))).toEqual(file);
