@@ -31,7 +31,10 @@ export default defineConfig({
     coverage: { provider: 'v8', include: ['src/core/**', 'src/engine/**'] },
     globalSetup: ['test/setup/global.ts', 'test/setup/mirror.ts'],
     setupFiles: ['test/setup/each-file.ts'],
-    tags: [{ name: 'optional', description: 'May be skipped: needs something that the setup script cannot provide.' }],
+    tags: [
+      { name: 'optional', description: 'May be skipped: needs something that the setup script cannot provide.' },
+      { name: 'root', description: 'Skipped for an ordinary user.', ...(process.getuid() !== 0 && { skip: true }) },
+    ],
     experimental: { fsModuleCache: true },
     // Taking the state lock stops V8's young generation from growing, which would slow every later test in the worker.
     execArgv: ['--min-semi-space-size=16'],

@@ -1,3 +1,4 @@
+/** @module-tag root */
 // The connection to a server, through a real sshd. No VM runs here.
 import { randomBytes } from 'node:crypto';
 import { copyFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
