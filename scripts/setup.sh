@@ -47,6 +47,7 @@ need_system_packages() {
 # Tools for the checks and tests. A test that is skipped for lack of a tool fails `npm run verify`.
 need_test_packages() {
   need curl curl
+  need kmod depmod
   need qemu-system-arm qemu-system-aarch64
   need qemu-efi-aarch64 /usr/share/AAVMF
   need strace strace

@@ -61,7 +61,8 @@ test('saved memory loads only with its recorded headroom and interrupt controlle
 
 function withAccelerator({ ports }, accelerator) {
   const probeAccelerator = () => Promise.resolve(ok({ accelerator, reason: 'probed' }));
-  return { ...ports, hypervisor: { ...ports.hypervisor, probeAccelerator } };
+  const resources = { ...ports.resources, cpuIdentity: () => 'model 1' };
+  return { ...ports, resources, hypervisor: { ...ports.hypervisor, probeAccelerator } };
 }
 
 test.each(['hvf', 'kvm'])('memory that was saved under emulation stays emulated once %s works', async (accelerator) => {
