@@ -2,7 +2,7 @@
 import { relative } from 'node:path';
 import { countTests, openResults } from './results.mjs';
 
-class ResultReporter {
+export default class ResultReporter {
   #results = openResults(process.env.PADDOCK_VERIFY_RESULTS);
   #vitest;
 
@@ -39,5 +39,3 @@ class ResultReporter {
     for (const module of modules.filter(({ moduleId }) => blamed.includes(moduleId))) this.onTestModuleEnd(module);
   }
 }
-
-export { ResultReporter as default };

@@ -7,7 +7,7 @@ import type { Clock, Processes } from '../../src/ports/host.ts';
 import type { StateStore } from '../../src/ports/state.ts';
 import { withCrashPoints } from './crash-ports.ts';
 
-// eslint-disable-next-line no-restricted-syntax -- replaces that module and overrides one function
+// oxlint-disable-next-line paddock/no-barrels -- replaces that module and overrides one function
 export * from '../../src/api/compose.ts';
 
 const {

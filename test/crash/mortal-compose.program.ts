@@ -5,7 +5,7 @@ import type { Environment } from '../../src/api/environment.ts';
 import { ok, type Result } from '../../src/core/errors/result.ts';
 import { withCrashPoints } from './crash-ports.ts';
 
-// eslint-disable-next-line no-restricted-syntax -- replaces that module and overrides one function
+// oxlint-disable-next-line paddock/no-barrels -- replaces that module and overrides one function
 export * from '../../src/api/compose.ts';
 
 /**
