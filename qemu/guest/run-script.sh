@@ -6,7 +6,7 @@
 # The script's stdout is framed by `paddock: begin` and `paddock: end STATUS in-time|late`. Without the first line,
 # nothing ran. Without the last, the outcome is unknown.
 # Prefer shell builtins here: starting a process takes about 10 ms under TCG.
-# Global REPLY: the result of read_uptime, in seconds.
+# Global REPLY: the result of read_uptime, in hundredths of a second.
 set -u
 umask 077
 export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -17,7 +17,7 @@ refuse() {
 }
 read_uptime() {
   read -r REPLY _ </proc/uptime
-  REPLY=${REPLY%%.*}
+  REPLY=${REPLY%.*}${REPLY#*.}
 }
 
 read -r limit script_bytes sha256 || exit 0
@@ -36,7 +36,7 @@ read_uptime
 started=$REPLY
 until flock -n 9; do
   read_uptime
-  [ $((REPLY - started)) -lt "$limit" ] || refuse 'an earlier script is still running in the guest'
+  [ $((REPLY - started)) -lt $((limit * 100)) ] || refuse 'an earlier script is still running in the guest'
   sleep 1
 done
 
@@ -51,7 +51,7 @@ setsid sh -c 'echo $$ >"$0/session"; exec "$@"' "$dir" timeout -k 5 "$limit" sh 
 status=$?
 timing=in-time
 read_uptime
-if [ $((REPLY - started)) -ge "$limit" ]; then
+if [ $((REPLY - started)) -ge $((limit * 100)) ]; then
   timing=late
   read -r session <"$dir/session" || session=none
   survivors=$(sed -n "s/^\([0-9]*\) (.*) [^Z] [0-9]* [0-9]* $session .*/\1/p" /proc/[0-9]*/stat 2>/dev/null)
