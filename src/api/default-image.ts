@@ -1,6 +1,6 @@
 // Chooses the image of a new manifest.
 import { ok, type Result } from '../core/errors/result.ts';
-import { miniImage } from '../core/manifest/templates.ts';
+import { miniImage } from '../core/manifest/presets.ts';
 import { isInstalled } from './compose.ts';
 import type { LabLocation, ReadOnlyPorts } from './environment.ts';
 

@@ -1,8 +1,8 @@
-// Converts the options of `init` to settings for the manifest template.
+// Converts the options of `init` to settings for the manifest preset.
 import { defaultImage } from '../api/default-image.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
-import { miniImage, settingsFor, type TemplateSettings } from '../core/manifest/templates.ts';
+import { miniImage, settingsFor, type PresetSettings } from '../core/manifest/presets.ts';
 import { checkAddresses } from '../core/manifest/validate.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { parseImageSelector } from '../core/spec/spec.ts';
@@ -12,8 +12,8 @@ import { textOption } from './options.ts';
 
 const noPosition = { file: '', line: 1, column: 1 };
 
-/** The template settings for the options of `init`, with defaults that fit the image. */
-export async function initSettings(invocation: Invocation): Promise<Result<TemplateSettings>> {
+/** The preset settings for the options of `init`, with defaults that fit the image. */
+export async function initSettings(invocation: Invocation): Promise<Result<PresetSettings>> {
   const requested = textOption(invocation, 'image');
   const selected = requested === null ? await defaultImage(invocation.env, invocation.readOnlyPorts) : ok(requested);
   if (!selected.ok) return selected;

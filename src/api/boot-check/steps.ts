@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { displaySize } from '../../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
-import { miniImage } from '../../core/manifest/templates.ts';
+import { miniImage } from '../../core/manifest/presets.ts';
 import { bytesPerUnit } from '../../core/spec/units.ts';
 import { applyOperation } from '../operations/apply.ts';
 import { destroyOperation, restoreSnapshot, saveSnapshot } from '../operations/changes.ts';

@@ -4,7 +4,7 @@ import { packageRoot } from '../../api/environment.ts';
 import { initProject, rememberServerOf } from '../../api/lab-choice.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
-import { initTemplate, templateNames } from '../../core/manifest/templates.ts';
+import { miniImage, presetManifest, presetNames } from '../../core/manifest/presets.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
@@ -14,19 +14,21 @@ import { flag, requestedArch, resolvePath, textOption, yesOption, timeoutOption 
 
 const defaultFile = 'paddock.yml';
 
+const miniImageNote = `note: the image ${miniImage} has no package manager or Python. For Ubuntu, set vm_image: u24, vm_mem: 2GiB and vm_disk: 64`;
+
 const shells = ['bash', 'zsh', 'fish'] as const;
 
 export const initCommand: Command = {
   name: 'init',
-  summary: 'Create a manifest from a template',
+  summary: 'Create a manifest from a preset',
   details: 'Never overwrites an existing file. Creates a separate lab if the default lab belongs to another project.',
   arguments: [
     {
-      name: 'template',
+      name: 'preset',
       required: false,
       variadic: false,
-      description: `One of ${templateNames.join(', ')} (default: single)`,
-      choices: templateNames,
+      description: `One of ${presetNames.join(', ')} (default: single)`,
+      choices: presetNames,
     },
   ],
   options: [
@@ -42,9 +44,9 @@ export const initCommand: Command = {
   examples: ['paddock init', 'paddock init --image u24 --cpu 4 --mem 8G', 'paddock init trio -f lab.yml'],
   async run(invocation) {
     const [requested = 'single'] = invocation.arguments;
-    const name = templateNames.find((template) => template === requested);
+    const name = presetNames.find((preset) => preset === requested);
     if (name === undefined)
-      return usageError(`unknown template ${JSON.stringify(requested)}; expected one of ${templateNames.join(', ')}`);
+      return usageError(`unknown preset ${JSON.stringify(requested)}; expected one of ${presetNames.join(', ')}`);
     const file = textOption(invocation, 'file') ?? defaultFile;
     if (file === '-') return usageError('init cannot write to stdout; specify a file, for example -f lab.yml');
     const path = resolvePath(invocation, file);
@@ -60,7 +62,7 @@ export const initCommand: Command = {
       lab: invocation.global.lab ?? null,
     };
     const written = await initProject(location, path.value, () =>
-      invocation.newFiles().create(path.value, initTemplate(name, schema, settings.value)),
+      invocation.newFiles().create(path.value, presetManifest(name, schema, settings.value)),
     );
     if (!written.ok) return written;
     const lab = written.value;
@@ -74,6 +76,7 @@ export const initCommand: Command = {
       text: [
         `wrote ${file} (${name})`,
         ...(lab === null ? [] : [`created lab ${lab} for this project`]),
+        ...(settings.value.image === miniImage ? [miniImageNote] : []),
         ...next.map((line) => `next: ${line}`),
       ].join('\n'),
     });

@@ -51,7 +51,10 @@ const restoreCommand: Command = {
   name: 'snapshot restore',
   summary: 'Return nodes to a snapshot',
   details: 'Discards all later changes to the restored nodes, including their persistent disks. Asks for confirmation.',
-  arguments: [nameArgument, { ...nodesArgument, description: 'Node names (default: all nodes of the snapshot)' }],
+  arguments: [
+    nameArgument,
+    { ...nodesArgument, description: 'Node or group names (default: all nodes of the snapshot)' },
+  ],
   options: [
     { flags: '--keep-clock', description: "Leave the guests' clocks at the time of the save, also in later commands" },
     noWaitOption,

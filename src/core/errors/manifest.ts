@@ -445,8 +445,8 @@ const manifestValueTexts = {
       'YAML 1.1 and 1.2 read the value differently, so Ansible and Paddock could disagree. Use the spelling that the error shows.',
   },
   jinja_value: {
-    ...valueError(() => 'templates are not evaluated here. Use a literal value'),
-    explanation: 'A variable that Paddock reads contains a Jinja template. Use a literal value.',
+    ...valueError(() => 'Jinja is not evaluated here. Use a literal value'),
+    explanation: 'A variable that Paddock reads contains a Jinja expression. Use a literal value.',
   },
   tagged_value: {
     ...valueError((f) => `the tag ${f.tag} is not accepted here. Use an untagged value`),

@@ -141,7 +141,7 @@ function readLiteral(node: YamlNode, context: ReadContext): string | undefined {
   }
   if (node.tag === null && /\{\{\s*[A-Za-z_]/u.test(node.text)) {
     const { at, subject, variable } = locateValue(node, context);
-    const message = `${subject} ${variable}: Paddock does not evaluate templates, and passes {{ }} on as text. Tag the value with !unsafe to confirm that`;
+    const message = `${subject} ${variable}: Paddock does not evaluate Jinja, and passes {{ }} on as text. Tag the value with !unsafe to confirm that`;
     context.notify({ level: 'warning', reason: 'template_not_evaluated', at, message });
   }
   return node.text;

@@ -1,7 +1,7 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { settingsFor, templateNames } from '../../../../src/core/manifest/templates.ts';
+import { settingsFor, presetNames } from '../../../../src/core/manifest/presets.ts';
 import { resolved } from '../../core/manifest/resolve-text.ts';
 import { createTestDirectory, runInProcess } from '../run-in-process.ts';
 
@@ -13,7 +13,7 @@ async function init(...argv) {
   return resolved(readFileSync(join(folder, 'paddock.yml'), 'utf8'));
 }
 
-test.each(templateNames)('the options apply to every node of %s', async (name) => {
+test.each(presetNames)('the options apply to every node of %s', async (name) => {
   const lab = await init(name, '--image', 'ubuntu:24.04', '--cpu', '3', '--mem', '1.5g', '--cidr', '172.20.5.0/24');
   expect(lab.envelope.subnet).toBe('172.20.5.0/24');
   for (const { spec } of lab.nodes)
@@ -26,6 +26,15 @@ test.each([
   [['--image', 'local-debian'], { cpus: 2, memoryBytes: 2 * GiB, rootDiskBytes: 64 * GiB }],
 ])('init %j chooses sizes that fit the image', async (argv, spec) => {
   expect((await init(...argv)).nodes).toMatchObject([{ spec }]);
+});
+
+test.each([
+  [[], true],
+  [['--image', 'u24'], false],
+])('init %j notes the limits of local-mini: %s', async (argv, isNoted) => {
+  const { exit, stdout } = await runInProcess(['init', ...argv], createTestDirectory());
+  expect(exit).toBe(0);
+  expect(/^note: .*local-mini/mu.test(stdout)).toBe(isNoted);
 });
 
 test('the root disk holds a large image', () => {

@@ -1,7 +1,7 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { initTemplate, templateNames } from '../../../../src/core/manifest/templates.ts';
+import { presetManifest, presetNames } from '../../../../src/core/manifest/presets.ts';
 import { manifestJsonSchema, manifestSchema } from '../../../../src/core/manifest/json-schema.ts';
 import { variableNames } from '../../../../src/core/manifest/variables.ts';
 import { publishedSchemas } from '../../../../src/core/report/schemas.ts';
@@ -32,8 +32,8 @@ function accepts(text: string): boolean {
   return manifestSchema.safeParse(parse(text, { merge: true, logLevel: 'silent' })).success;
 }
 
-test.each(templateNames)('it accepts what init writes: %s', (name) => {
-  expect(accepts(initTemplate(name, 'x'))).toBe(true);
+test.each(presetNames)('it accepts what init writes: %s', (name) => {
+  expect(accepts(presetManifest(name, 'x'))).toBe(true);
 });
 
 const agreed = [

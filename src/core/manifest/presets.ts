@@ -1,16 +1,16 @@
 // The starter manifests that `paddock init` writes.
 import { bytesPerUnit, formatSize } from '../spec/units.ts';
 
-const templates = { single, meta: single, dual, trio, full } as const;
+const presets = { single, meta: single, dual, trio, full } as const;
 
-export type TemplateName = keyof typeof templates;
+export type PresetName = keyof typeof presets;
 
 const { MiB, GiB } = bytesPerUnit;
 
-export const templateNames = Object.keys(templates) as readonly TemplateName[];
+export const presetNames = Object.keys(presets) as readonly PresetName[];
 
-/** The values that fill a template. They are written without quotes, so the caller validates them first. */
-export interface TemplateSettings {
+/** The values that fill a preset. They are written without quotes, so the caller validates them first. */
+export interface PresetSettings {
   readonly image: string;
   readonly cpus: number;
   readonly memoryBytes: number;
@@ -22,16 +22,16 @@ export interface TemplateSettings {
 export const miniImage = 'local-mini';
 
 /** The manifest that `init` writes. `schema` is the path of the JSON Schema, which editors use for completion. */
-export function initTemplate(
-  name: TemplateName,
+export function presetManifest(
+  name: PresetName,
   schema: string,
-  settings: TemplateSettings = settingsFor(miniImage),
+  settings: PresetSettings = settingsFor(miniImage),
 ): string {
-  return `# yaml-language-server: $schema=${schema}\n${templates[name](settings)}`;
+  return `# yaml-language-server: $schema=${schema}\n${presets[name](settings)}`;
 }
 
 /** Sizes that fit an image. Disks are sparse, so a generous size takes no space on the host. */
-export function settingsFor(image: string, imageBytes = 0): TemplateSettings {
+export function settingsFor(image: string, imageBytes = 0): PresetSettings {
   const common = { image, network: '10.10.10' };
   if (image === miniImage)
     return { ...common, cpus: 1, memoryBytes: 256 * MiB, rootDiskBytes: GiB, dataDiskBytes: GiB };
@@ -39,7 +39,7 @@ export function settingsFor(image: string, imageBytes = 0): TemplateSettings {
   return { ...common, cpus: 2, memoryBytes: 2 * GiB, rootDiskBytes, dataDiskBytes: 128 * GiB };
 }
 
-function machineVars({ image, cpus, memoryBytes, rootDiskBytes }: TemplateSettings): string {
+function machineVars({ image, cpus, memoryBytes, rootDiskBytes }: PresetSettings): string {
   const commented = (line: string, comment: string): string => `${line.padEnd(27)} # ${comment}`;
   return [
     commented(`vm_image: ${image}`, 'see: paddock image list'),
@@ -50,7 +50,7 @@ function machineVars({ image, cpus, memoryBytes, rootDiskBytes }: TemplateSettin
   ].join('\n    ');
 }
 
-function single(settings: TemplateSettings): string {
+function single(settings: PresetSettings): string {
   return `# One node. After a change, run: paddock plan
 all:
   vars:
@@ -62,7 +62,7 @@ all:
 `;
 }
 
-function dual(settings: TemplateSettings): string {
+function dual(settings: PresetSettings): string {
   const { network, dataDiskBytes } = settings;
   return `# Two nodes. meta can ssh to node-1 by name.
 all:
@@ -79,7 +79,7 @@ all:
 `;
 }
 
-function trio(settings: TemplateSettings): string {
+function trio(settings: PresetSettings): string {
   const { network, dataDiskBytes } = settings;
   return `# A control node and two database nodes, pg-test-1 and pg-test-2.
 all:
@@ -100,7 +100,7 @@ all:
 `;
 }
 
-function full(settings: TemplateSettings): string {
+function full(settings: PresetSettings): string {
   const { network, dataDiskBytes, memoryBytes } = settings;
   return `# Four nodes. The comments show the optional variables.
 all:

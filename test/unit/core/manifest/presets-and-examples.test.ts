@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync, readdirSync } from 'node:fs';
 import { normalize } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { initTemplate, templateNames } from '../../../../src/core/manifest/templates.ts';
+import { presetManifest, presetNames } from '../../../../src/core/manifest/presets.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import type { ResolvedLab } from '../../../../src/core/manifest/model.ts';
 import { hashSpec } from '../../../../src/core/spec/spec.ts';
@@ -18,7 +18,7 @@ const manifests = readdirSync(examples).flatMap((folder) =>
 
 const texts = [
   ...manifests.map((name) => ({ name, text: readFileSync(new URL(name, examples), 'utf8') })),
-  ...templateNames.map((name) => ({ name: `init ${name}`, text: initTemplate(name, './manifest.schema.json') })),
+  ...presetNames.map((name) => ({ name: `init ${name}`, text: presetManifest(name, './manifest.schema.json') })),
 ];
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
@@ -44,9 +44,9 @@ describe.each(texts)('$name', ({ text }) => {
   });
 });
 
-test('the first line of a template names the schema for editors', () => {
-  for (const name of templateNames) {
-    expect(initTemplate(name, '/opt/schema.json')).toMatch(/^# yaml-language-server: \$schema=\/opt\/schema\.json\n/);
+test('the first line of a preset names the schema for editors', () => {
+  for (const name of presetNames) {
+    expect(presetManifest(name, '/opt/schema.json')).toMatch(/^# yaml-language-server: \$schema=\/opt\/schema\.json\n/);
   }
 });
 
