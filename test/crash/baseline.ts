@@ -8,6 +8,7 @@ export interface BaselineRun {
   readonly command: ChainedCommand;
   /** The number of crash points that the command passes. */
   readonly points: number;
+  readonly pointNames: readonly string[];
   readonly state: object;
 }
 
@@ -18,7 +19,7 @@ export async function runBaseline(lab: ChainLab, chain: readonly ChainedCommand[
   for (const command of chain) {
     const ended = await runner.run(command);
     expect(ended.exit, ended.stderr).toBe(0);
-    ran.push({ command, points: ended.points.length, state: await labState(lab) });
+    ran.push({ command, points: ended.points.length, pointNames: ended.points, state: await labState(lab) });
   }
   return ran;
 }

@@ -2,16 +2,11 @@ import { expect, test } from 'vitest';
 import { frozenFiles } from '../../src/core/copy/model.ts';
 import { failure } from '../../src/core/errors/result.ts';
 import { destroy } from '../../src/engine/commands/nodes/destroy.ts';
-import { modelPorts } from '../fakes/model-ports.ts';
-import { isFull, seed } from '../setup/sampling.ts';
 import { cachedUp, labWithTemplate } from '../unit/engine/cached-lab.ts';
 import { lab, reasonsOf, stateRequest, valueOf } from '../unit/engine/lab.ts';
 import { statuses, withSteps } from '../unit/engine/provision/steps-lab.ts';
-import { withCrashPoints } from './crash-ports.ts';
-import { createCrashTrigger } from './crash-trigger.ts';
-import { cloneLab } from './model/clone-lab.ts';
+import { killedLabs } from './model/killed-labs.ts';
 
-const stride = isFull ? 1 : 7;
 const steps = ['name: a, run: one', 'name: b, hosts: db, run: two'];
 const manifest = withSteps(steps);
 
@@ -29,18 +24,9 @@ test.each([
 ])(
   '$name, killed at any point, leaves only whole templates and a lab that up finishes',
   async ({ begin }) => {
-    const begun = await begin();
-    let point = 1 + (seed % stride);
-    for (; ; point += stride) {
-      const { host, store } = cloneLab(begun);
-      const trigger = createCrashTrigger(point);
-      const mortal = withCrashPoints(modelPorts(host, { store, pid: 2 }), trigger);
-      const where = await Promise.race([cachedUp(mortal, manifest).then(() => null), trigger.death]);
-      await new Promise((resolve) => setImmediate(resolve));
-      if (where === null) break;
-
-      const ports = modelPorts(host, { store, pid: 3 });
-      const label = `killed ${where} (point ${point})`;
+    const command = (ports) => cachedUp(ports, manifest);
+    for await (const { killed, label } of killedLabs(await begin(), command, { stride: 29, minPoints: 50 })) {
+      const { host, ports } = killed;
       for (const { directory, record } of valueOf(await ports.templates.list())) {
         // A model host has no base images.
         const names = frozenFiles(record.frozen).filter((name) => name.startsWith('frozen-'));
@@ -64,7 +50,6 @@ test.each([
       ).toEqual(['running', 'running']);
       expect(new Set(host.steps.runs).size, label).toBe(host.steps.runs.length);
     }
-    expect(point).toBeGreaterThan(50);
   },
   900_000,
 );

@@ -24,8 +24,8 @@ const grownManifest = firstManifest
   .replaceAll('size: 1GiB', 'size: 2GiB');
 
 /**
- * A command sequence that starts and ends with no lab. Insert a new command where it has work to do. The expected
- * result of each command comes from an uninterrupted baseline run.
+ * A command sequence that starts and ends with no lab. Insert a new command where it has work to do, and add it
+ * to a cycle below. The expected result of each command comes from an uninterrupted baseline run.
  */
 export const commandChain: readonly ChainedCommand[] = [
   { words: ['up'], manifest: firstManifest },
@@ -38,3 +38,18 @@ export const commandChain: readonly ChainedCommand[] = [
   { words: ['destroy', '--yes'] },
   { words: ['purge', '--yes'] },
 ];
+
+/** Commands that return the lab to the state after `setup`, so that they can be repeated for each crash point. */
+export interface Cycle {
+  readonly setup: readonly ChainedCommand[];
+  readonly commands: readonly ChainedCommand[];
+}
+
+const named = (...names: readonly string[]) => commandChain.filter(({ words }) => names.includes(words[0] ?? ''));
+
+/** The longest command of a cycle sets the number of rounds, so a cycle groups commands of similar length. */
+export const cycles = {
+  lifetime: { setup: [], commands: named('up', 'resize', 'destroy', 'purge') },
+  power: { setup: named('up'), commands: named('stop', 'start', 'restart', 'reload') },
+  recreate: { setup: named('up'), commands: named('recreate') },
+} as const satisfies Record<string, Cycle>;

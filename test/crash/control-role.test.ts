@@ -5,10 +5,7 @@ import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import { converge } from '../../src/engine/commands/nodes/apply.ts';
 import { destroy } from '../../src/engine/commands/nodes/destroy.ts';
 import { bringUp, lab, type Lab, stateRequest, twoNodes, upRequest, valueOf } from '../unit/engine/lab.ts';
-import { modelPorts } from '../fakes/model-ports.ts';
-import { withCrashPoints } from './crash-ports.ts';
-import { createCrashTrigger } from './crash-trigger.ts';
-import { cloneLab } from './model/clone-lab.ts';
+import { killedLabs } from './model/killed-labs.ts';
 
 const fourNodes = `${twoNodes}    10.10.10.12: { nodename: node-2, vm_disks: [] }
     10.10.10.13: { nodename: node-3, vm_disks: [] }
@@ -40,17 +37,10 @@ test.each(ways)(
     const begun = lab();
     await bringUp(begun, fourNodes);
     const peers = peersOf(begun);
-    const whole = createCrashTrigger(null);
-    await run(withCrashPoints(cloneLab(begun).ports, whole));
-    expect(whole.passed).toBeGreaterThan(20);
-    for (let point = 1; point <= whole.passed; point += 1) {
-      const it = cloneLab(begun);
-      const trigger = createCrashTrigger(point);
-      const where = await Promise.race([run(withCrashPoints(it.ports, trigger)), trigger.death]);
-      const name = `killed ${where} (point ${point})`;
+    for await (const { killed: it, label: name } of killedLabs(begun, run, { stride: 5, minPoints: 21 })) {
       expect(['meta', heir], name).toContain(holderOf(it));
       expect(peersOf(it), name).toEqual(peers);
-      await run(modelPorts(it.host, { store: it.store, pid: 3 }));
+      await run(it.ports);
       expect(holderOf(it), name).toBe(heir);
       expect(peersOf(it), name).toEqual(peers);
       expectOneKey(it, { heir, name });

@@ -5,9 +5,8 @@ import type { Result } from '../../src/core/errors/result.ts';
 import { converge } from '../../src/engine/commands/nodes/apply.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import { bringUp, type Lab, lab, oneNode, reasonsOf, upRequest } from '../unit/engine/lab.ts';
-import { createCrashTrigger } from './crash-trigger.ts';
-import { withCrashPoints } from './crash-ports.ts';
 import { cloneLab } from './model/clone-lab.ts';
+import { killedLabs } from './model/killed-labs.ts';
 
 const manifest = oneNode.replace('persistent: true }', 'persistent: true }, { path: /log, size: 1GiB }');
 
@@ -15,17 +14,6 @@ const commands = {
   up: (ports: EnginePorts) => converge(ports, upRequest(manifest)),
   recreate: (ports: EnginePorts) => converge(ports, upRequest(manifest, { command: 'recreate', scope: ['meta'] })),
 };
-
-/** A full run tests every point. Other runs take a sample. */
-const stride = process.env['PADDOCK_TEST_FULL'] === '1' ? 1 : 3;
-
-/** Returns the lab after killing recreate at this point, or null if it has fewer points. */
-async function killedAt(begun: Lab, point: number): Promise<Lab | null> {
-  const it = cloneLab(begun);
-  const trigger = createCrashTrigger(point);
-  const ended = commands.recreate(withCrashPoints(it.ports, trigger)).then(() => null);
-  return (await Promise.race([ended, trigger.death])) === null ? null : it;
-}
 
 /** The instance directories that a killed recreate left behind. */
 function instanceDirectories({ host }: Lab): readonly string[] {
@@ -57,15 +45,13 @@ test('the suggested commands recover a killed recreate whose instance files were
   const diskOf = ({ store }: Lab): unknown =>
     store.history.at(-1)?.nodes['meta']?.disks.find((resource) => resource.disk === 'data')?.diskUuid;
   let tried = 0;
-  for (let point = 1; ; point += stride) {
-    const left = await killedAt(begun, point);
-    if (left === null) break;
+  for await (const { killed: left, label } of killedLabs(begun, commands.recreate, { stride: 11 })) {
     const ways = instanceDirectories(left).flatMap((folder) =>
       (['up', 'recreate'] as const).map((first) => ({ folder, first })),
     );
     for (const { folder, first } of ways) {
       const it = deleteDirectory(left, folder);
-      const name = `killed at point ${point}, without ${folder}, ${first}`;
+      const name = `${label}, without ${folder}, ${first}`;
       expect(await followAdvice(it, first, name), name).toMatchObject({ ok: true, value: { status: 'complete' } });
       expect(diskOf(it), name).toBe(diskOf(begun));
     }

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
-import { copyOf, modelCli } from '../unit/cli/model-cli.ts';
+import { modelCli } from '../unit/cli/model-cli.ts';
 import { oneNode } from '../unit/engine/lab.ts';
+import { killedClis } from './model/killed-clis.ts';
 
 const withPorts = (ports) => `${oneNode}      vm_ports: ${JSON.stringify(ports)}\n`;
 
@@ -15,10 +16,7 @@ test.each([
   for (const each of before) expect((await begun.run(each)).exit).toBe(0);
   const remembered = begun.state()?.lab.applied.meta.hostPorts ?? {};
   begun.manifests.set('paddock.yml', withPorts([80, 5432]));
-  for (let point = 1; ; point += 1) {
-    const cli = await copyOf(begun);
-    const where = await cli.killedAt(line, point);
-    if (where === null) return expect(point).toBeGreaterThan(5);
+  for await (const { cli, point: where } of killedClis(begun, line, { stride: 7, minPoints: 5 })) {
     expect((await cli.run(line)).exit, where).toBe(0);
     const { hostPorts } = cli.state().lab.applied.meta;
     const [vm] = cli.host.vms.values();

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { runningLab, savedLab, succeed, vmStates } from '../unit/cli/snapshot-lab.ts';
+import { killedClis } from './model/killed-clis.ts';
 
 const inLab = ({ host }) => [...host.files].filter(([file]) => !file.includes('/.incoming-'));
 const labels = (files) =>
@@ -11,11 +12,9 @@ test.each([
 ])(
   'a killed "%s" leaves the source intact, and can be repeated',
   async (line, open, snapshots) => {
-    for (let at = 1; ; at += 1) {
-      const cli = await open();
-      const before = labels(inLab(cli));
-      const point = await cli.killedAt(line, at);
-      if (point === null) return expect(at).toBeGreaterThan(10);
+    const begun = await open();
+    const before = labels(inLab(begun));
+    for await (const { cli, point } of killedClis(begun, line, { stride: 3, minPoints: 10 })) {
       const { image } = await succeed(cli, line);
       expect(image, point).toMatchObject({ alias: 'local-golden', arch: 'amd64', boot: 'bios' });
       const written = [...cli.host.files].filter(([file]) => file.endsWith('/image.qcow2'));

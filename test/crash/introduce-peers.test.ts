@@ -15,7 +15,7 @@ import { expectNoDuplicateVms } from './lab-state.ts';
 import { withCrashPoints } from './crash-ports.ts';
 import { createCrashTrigger } from './crash-trigger.ts';
 import { cloneLab } from './model/clone-lab.ts';
-import { isFull, seed } from '../setup/sampling.ts';
+import { sample, upTo } from './sample.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
@@ -24,9 +24,6 @@ const manifest = `all:
     10.10.10.11: { nodename: node-1 }
 `;
 const recreate = { words: ['recreate', 'node-1', '--yes'] };
-
-/** A full run tests every point. Other runs take a sample and print the seed. */
-const stride = isFull ? 1 : 4;
 
 let mortal: CrashBuild;
 let fakeLab: FakeLab;
@@ -77,8 +74,7 @@ test('on the fake QEMU, up completes a peer introduction killed at any point, an
   expect(from).toBeGreaterThan(0);
   const step = whole.points.slice(from);
   expect(step.filter((point) => point.includes('guest.runScript'))).toHaveLength(2);
-  process.stderr.write(`killed at one of every ${stride} of ${step.length} points (seed ${seed})\n`);
-  for (let at = from + 1 + (seed % stride); at <= whole.points.length; at += stride) {
+  for (const at of sample(upTo(whole.points.length).slice(from), step.length, 3)) {
     const killed = await runner.run(recreate, { at });
     const name = `killed ${killed.points.at(-1)}`;
     expect(killed.signal, name).toBe('SIGKILL');
@@ -110,7 +106,7 @@ test('on the model host, a rerun or up completes a peer introduction killed at a
   expect(from).toBeGreaterThan(0);
   expect(points.slice(from).filter((point) => point.includes('guest.runScript'))).toHaveLength(2);
   for (const next of ['recreate', 'up'] as const) {
-    for (let at = from + 1; at <= points.length; at += 1) {
+    for (const at of sample(upTo(points.length).slice(from), 3)) {
       const it = cloneLab(begun);
       const trigger = createCrashTrigger(at);
       await Promise.race([again.recreate(withCrashPoints(it.ports, trigger)), trigger.death]);

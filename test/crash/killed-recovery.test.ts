@@ -1,14 +1,12 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Finished } from '../lab/run-command.ts';
 import { buildCrashCli, type CrashBuild } from './crash-build.ts';
 import { firstManifest } from './command-chain.ts';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
 import { labState } from './lab-state.ts';
-
-/** Kill after the archive and the verdict. A full run also covers every point after the fence. */
-const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
+import { sample } from './sample.ts';
 
 let mortal: CrashBuild;
 let it: FakeLab;
@@ -27,10 +25,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await it.close();
 });
-
-beforeEach(async () => {
-  await succeed('stop');
-}, 60_000);
 
 const log = (): string => join(it.lab.folder, 'points.log');
 
@@ -58,6 +52,7 @@ function operationEvents(): readonly string[] {
 }
 
 test('a recovery that was killed around the commit of its verdict converges on the next run', async () => {
+  await succeed('stop');
   // An uninterrupted recovery takes the lock, archives and commits the verdict, then releases the lock.
   await run(['start'], 'before hypervisor.cont');
   const whole = await run(['recover']);
@@ -68,7 +63,8 @@ test('a recovery that was killed around the commit of its verdict converges on t
     'store.commit',
   ]);
   await succeed('start');
-  for (const point of isFull ? [3, 4, 5, 6, 7, 8] : [4, 6]) {
+  // The first two points take the lock.
+  for (const point of sample([3, 4, 5, 6, 7, 8], 6)) {
     await succeed('stop');
     await run(['start'], 'before hypervisor.cont');
     const [vm] = it.lab.vms();

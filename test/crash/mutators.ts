@@ -122,5 +122,5 @@ export const mutatedPorts = Object.keys(changes) as readonly MutatedPort[];
 
 /** Whether a call of this method is an effect or a commit. */
 export function isMutator(port: MutatedPort, method: string): boolean {
-  return Object.entries(changes[port]).some(([name, mutates]) => name === method && mutates);
+  return Reflect.get(changes[port], method) === true;
 }

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
 import { killAt } from './kill-at.ts';
 import { expectNoDuplicateVms, labState } from './lab-state.ts';
+import { sample } from './sample.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -25,6 +26,7 @@ const commands = [
 /** Rounds of all commands, and how often each command is killed in a round before it may finish. */
 const rounds = 4;
 const killsEach = 2;
+const sampledRounds = sample([...Array(rounds).keys()], rounds);
 
 let fakeLab: FakeLab;
 const undisturbed: object[] = [];
@@ -44,26 +46,23 @@ afterAll(async () => {
   await fakeLab.close();
 });
 
-test.each(Array.from({ length: rounds }, (_, round) => round))(
-  'round %i: rerunning killed commands gives the uninterrupted result',
-  async (round) => {
-    for (const [at, command] of commands.entries()) {
-      const name = `${command.words[0]} in round ${round}`;
-      const moments = Array.from({ length: killsEach }, (_, kill) => momentOf(command.commits, round + kill * rounds));
-      for (const moment of moments) {
-        const killed = fakeLab.lab.start(command.words, fakeLab);
-        if (await killAt(killed, { state: join(fakeLab.lab.home, 'state'), ...moment })) kills += 1;
-        expectNoDuplicateVms(fakeLab);
-      }
-      const again = await fakeLab.lab.run(command.words, fakeLab);
-      expect(again.exit, `${name}, killed at ${JSON.stringify(moments)}: ${again.stderr}`).toBe(0);
-      expect(await labState(fakeLab), `${name}, killed at ${JSON.stringify(moments)}`).toEqual(undisturbed[at]);
+test.each(sampledRounds)('round %i: rerunning killed commands gives the uninterrupted result', async (round) => {
+  for (const [at, command] of commands.entries()) {
+    const name = `${command.words[0]} in round ${round}`;
+    const moments = Array.from({ length: killsEach }, (_, kill) => momentOf(command.commits, round + kill * rounds));
+    for (const moment of moments) {
+      const killed = fakeLab.lab.start(command.words, fakeLab);
+      if (await killAt(killed, { state: join(fakeLab.lab.home, 'state'), ...moment })) kills += 1;
+      expectNoDuplicateVms(fakeLab);
     }
-  },
-);
+    const again = await fakeLab.lab.run(command.words, fakeLab);
+    expect(again.exit, `${name}, killed at ${JSON.stringify(moments)}: ${again.stderr}`).toBe(0);
+    expect(await labState(fakeLab), `${name}, killed at ${JSON.stringify(moments)}`).toEqual(undisturbed[at]);
+  }
+});
 
 test('the run killed enough commands', () => {
-  expect(kills).toBeGreaterThanOrEqual(24);
+  expect(kills).toBeGreaterThanOrEqual(6 * sampledRounds.length);
 });
 
 test('temporary links left by a kill do not affect later commands, and destroy removes them', async () => {

@@ -1,14 +1,8 @@
 import { expect, test } from 'vitest';
-import { modelPorts } from '../fakes/model-ports.ts';
-import { isFull, seed } from '../setup/sampling.ts';
 import { lab, valueOf } from '../unit/engine/lab.ts';
 import { apply, provision, withSteps } from '../unit/engine/provision/steps-lab.ts';
-import { withCrashPoints } from './crash-ports.ts';
-import { createCrashTrigger } from './crash-trigger.ts';
-import { cloneLab } from './model/clone-lab.ts';
+import { killedLabs } from './model/killed-labs.ts';
 
-/** Outside a full run, the second kill happens at a sample of the points. */
-const secondStride = isFull ? 1 : 6;
 const playbookRun = 'host --limit=10.10.10.10,10.10.10.11,localhost /p/site.yml';
 const manifest = withSteps(
   [
@@ -35,15 +29,6 @@ const cases = [
   { name: 'provision', before: (it) => apply(it.ports, withSteps([])), run: (ports) => provision(ports, manifest) },
 ];
 
-/** Returns false if the command ended before the point. */
-async function runUntilKilled(it, run, { point, pid }): Promise<boolean> {
-  const trigger = createCrashTrigger(point);
-  const ports = withCrashPoints(modelPorts(it.host, { store: it.store, pid }), trigger);
-  const isKilled = await Promise.race([run(ports).then(() => false), trigger.death.then(() => true)]);
-  await new Promise((resolve) => setImmediate(resolve));
-  return isKilled;
-}
-
 function expectOnlySuccessesRecorded({ host, store }, label: string): void {
   for (const { name, provisioning } of Object.values(store.history.at(-1)?.nodes ?? {})) {
     for (const { step } of provisioning?.results.filter(({ status }) => status === 'done') ?? []) {
@@ -55,7 +40,7 @@ function expectOnlySuccessesRecorded({ host, store }, label: string): void {
 
 /** Finishes the work as a user would. Returns true if that needed a decision about the playbook on the host. */
 async function finish(it, run, label: string): Promise<boolean> {
-  const ports = modelPorts(it.host, { store: it.store, pid: 9 });
+  const { ports } = it;
   let report = valueOf(await run(ports));
   const isUndecided = report.status !== 'complete';
   if (isUndecided) {
@@ -80,24 +65,20 @@ test.each(cases)(
     await command.before(begun);
     begun.host.steps.ends.set('db-1 flaky', [{ kind: 'exit', status: 1 }]);
     let undecided = 0;
-    let point = 1;
-    for (; ; point += 1) {
-      const killed = cloneLab(begun);
-      if (!(await runUntilKilled(killed, command.run, { point, pid: 2 }))) break;
-      expectOnlySuccessesRecorded(killed, `point ${point}`);
+    // A larger stride could miss the playbook on the host.
+    for await (const { killed, at, label } of killedLabs(begun, command.run, { stride: 3, minPoints: 50 })) {
+      expectOnlySuccessesRecorded(killed, label);
       // Only an open attempt makes recovery differ from a first run.
       const hasAttempt = Object.values(killed.store.history.at(-1)?.nodes ?? {}).some(
         (node) => node.provisioning?.attempt,
       );
-      for (let second = 1 + ((seed + point) % secondStride); hasAttempt && second <= 12; second += secondStride) {
-        const again = cloneLab(killed);
-        await runUntilKilled(again, command.run, { point: second, pid: 3 });
-        expectOnlySuccessesRecorded(again, `points ${point} and ${second}`);
-        await finish(again, command.run, `points ${point} and ${second}`);
+      const secondKills = hasAttempt ? killedLabs(killed, command.run, { lastPoint: 12, stride: 11, offset: at }) : [];
+      for await (const second of secondKills) {
+        expectOnlySuccessesRecorded(second.killed, `${label}, then ${second.label}`);
+        await finish(second.killed, command.run, `${label}, then ${second.label}`);
       }
-      if (await finish(killed, command.run, `point ${point}`)) undecided += 1;
+      if (await finish(killed, command.run, label)) undecided += 1;
     }
-    expect(point).toBeGreaterThan(50);
     expect(undecided).toBeGreaterThan(0);
   },
 );

@@ -5,13 +5,12 @@ import { acquireLock } from '../../src/engine/runtime/lock.ts';
 import { recover, type RecoverRequest } from '../../src/engine/commands/state/recover.ts';
 import type { EvidencePorts, ResolvePorts } from '../../src/engine/recovery/resolve.ts';
 import { recoverInterrupted } from '../../src/engine/runtime/mutation.ts';
-import { lab, type Lab } from '../unit/engine/lab.ts';
-import { createMemoryStore } from '../fakes/memory-store.ts';
-import { modelPorts, type ModelPorts } from '../fakes/model-ports.ts';
-import { type ModelCase, modelCases } from './model/model-cases.ts';
-import { createCrashTrigger } from './crash-trigger.ts';
-import { withCrashPoints } from './crash-ports.ts';
+import { lab } from '../unit/engine/lab.ts';
+import type { ModelPorts } from '../fakes/model-ports.ts';
+import { modelCases } from './model/model-cases.ts';
 import { type MethodOf, recordingPorts } from './model/recording-ports.ts';
+import { cloneLab } from './model/clone-lab.ts';
+import { killedLabs } from './model/killed-labs.ts';
 
 /** Methods without side effects. */
 const reads = [
@@ -33,24 +32,8 @@ const besides = ['lockQueue.tryEnter', 'events.emit'] as const satisfies readonl
 
 const allowed: readonly string[] = [...reads, ...records, ...besides];
 
-/** A full run tests every point. Other runs take a sample. */
-const stride = process.env['PADDOCK_TEST_FULL'] === '1' ? 1 : 9;
-
 function requestOf(changes: Partial<RecoverRequest> = {}): RecoverRequest {
   return { dryRun: false, accept: null, yes: false, signal: new AbortController().signal, ...changes };
-}
-
-/** Returns the lab after killing the command at this point, or null if it has fewer points. */
-async function killedAt(command: ModelCase, begun: Lab, point: number): Promise<(() => ModelPorts) | null> {
-  const host = structuredClone(begun.host);
-  const store = createMemoryStore({ history: begun.store.history });
-  const trigger = createCrashTrigger(point);
-  const ended = command.run(withCrashPoints(modelPorts(host, { store, pid: 2 }), trigger)).then(() => null);
-  if ((await Promise.race([ended, trigger.death])) === null) return null;
-  return () => {
-    const copy = structuredClone(host);
-    return modelPorts(copy, { store: createMemoryStore({ history: store.history }), pid: 3 });
-  };
 }
 
 test.each(modelCases)('recovery of $name only reads evidence and writes state', async (command) => {
@@ -58,9 +41,8 @@ test.each(modelCases)('recovery of $name only reads evidence and writes state', 
   await command.before(begun);
   const calls: string[] = [];
   const recording = (ports: ModelPorts): ModelPorts => recordingPorts(ports, { allowed, calls });
-  for (let point = 1; ; point += stride) {
-    const left = await killedAt(command, begun, point);
-    if (left === null) break;
+  for await (const { killed } of killedLabs(begun, command.run, { stride: 9 })) {
+    const left = () => cloneLab(killed, 3).ports;
     await recover(recording(left()), requestOf());
     await recover(recording(left()), requestOf({ dryRun: true }));
     await recover(recording(left()), requestOf({ accept: { nodes: null } }));

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { failure } from '../../src/core/errors/result.ts';
 import { type ModelCli, modelCli } from '../unit/cli/model-cli.ts';
 import { plainNodes } from '../unit/engine/lab.ts';
+import { killedClis } from './model/killed-clis.ts';
 
 const manifest = (host: string): string =>
   plainNodes(1).replace('nodename: meta', `nodename: meta, vm_shares: [{ host: ${host}, guest: /src }]`);
@@ -31,14 +32,10 @@ it.each(['', ' --no-wait'])('a failed recreate%s restarts the old node with its 
 });
 
 it('a failing recreate that is killed at any point can be repeated', async () => {
-  let at = 1;
-  for (; ; at += 1) {
-    const cli = await failingRecreate();
-    const point = await cli.killedAt('recreate meta --yes', at);
-    if (point === null) break;
+  const begun = await failingRecreate();
+  for await (const { cli, point } of killedClis(begun, 'recreate meta --yes', { stride: 7, minPoints: 40 })) {
     cli.host.failing.clear();
     expect(await cli.run('recreate meta --yes'), point).toMatchObject({ exit: 0 });
     expect([running(cli), served(cli)], point).toEqual([[cli.state()?.nodes['meta']?.uuid], ['/srv/new']]);
   }
-  expect(at).toBeGreaterThan(40);
 }, 120_000);

@@ -3,6 +3,7 @@ import { failure } from '../../src/core/errors/result.ts';
 import { type ModelCli, modelCli } from '../unit/cli/model-cli.ts';
 import { plainNodes } from '../unit/engine/lab.ts';
 import { endState } from './model/end-state.ts';
+import { killedClis } from './model/killed-clis.ts';
 
 function manifest(sources: readonly string[], more = ''): string {
   const shares = sources.map((host, index) => ({ host, guest: `/mnt/${index}` }));
@@ -45,16 +46,12 @@ describe.each([
   it('are applied by a rerun after a kill at any point', async () => {
     const whole = await editedLab(manifest(before), manifest(after));
     await whole.run('reload --shares');
-    let at = 1;
-    for (; ; at += 1) {
-      const cli = await editedLab(manifest(before), manifest(after));
-      const point = await cli.killedAt('reload --shares', at);
-      if (point === null) break;
+    const begun = await editedLab(manifest(before), manifest(after));
+    for await (const { cli, point } of killedClis(begun, 'reload --shares', { stride: 7, minPoints: 20 })) {
       expect(await cli.run('reload --shares'), point).toMatchObject({ exit: 0 });
       expect(endState(cli.host, cli.state()), point).toEqual(endState(whole.host, whole.state()));
       expect([served(cli), tags(cli)], point).toEqual([after, tags(whole)]);
     }
-    expect(at).toBeGreaterThan(20);
   }, 60_000);
 });
 

@@ -1,20 +1,14 @@
 import { expect, test } from 'vitest';
 import { contents, runningLab, savedData, savedLab, succeed, vmStates } from '../unit/cli/snapshot-lab.ts';
+import { killedClis } from './model/killed-clis.ts';
 
 const restored = { disks: ['saved'], memory: ['saved', 'saved'] };
 
-async function* killedAtEveryPoint(open, line) {
-  for (let at = 1; ; at += 1) {
-    const cli = await open();
-    const point = await cli.killedAt(line, at);
-    if (point === null) return expect(at).toBeGreaterThan(10);
-    yield { cli, point: `${point} (point ${at})` };
-  }
-}
+const kills = { stride: 5, minPoints: 10 };
 
 test('a killed restore never lets different moments run together', async () => {
   const reasons = new Set();
-  for await (const { cli, point } of killedAtEveryPoint(savedLab, 'snapshot restore base --yes')) {
+  for await (const { cli, point } of killedClis(await savedLab(), 'snapshot restore base --yes', kills)) {
     reasons.add((await cli.run('start')).answer.reason);
     const { disks, memory } = contents(cli);
     if (memory.length > 0) expect(new Set([...disks, ...memory.filter(Boolean)]).size, point).toBe(1);
@@ -30,7 +24,7 @@ test.each([
 ])(
   'a killed "%s" leaves a whole snapshot or none',
   async (line, open, label) => {
-    for await (const { cli, point } of killedAtEveryPoint(open, line)) {
+    for await (const { cli, point } of killedClis(await open(), line, kills)) {
       const { snapshots, incomplete } = await succeed(cli, 'snapshot list');
       const { answer } = await cli.run('snapshot restore base --yes');
       if (snapshots.length > 0) {

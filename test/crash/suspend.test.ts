@@ -4,6 +4,7 @@ import { type ModelCli, modelCli } from '../unit/cli/model-cli.ts';
 import { twoNodes } from '../unit/engine/lab.ts';
 import { modelFeatures } from '../fakes/model-hypervisor.ts';
 import { endState } from './model/end-state.ts';
+import { killedClis } from './model/killed-clis.ts';
 
 /** A lab whose guests hold their own names in memory. */
 async function labAfter(...commands: string[]): Promise<ModelCli> {
@@ -26,15 +27,8 @@ const memories = ({ host }: ModelCli) =>
 const leftovers = ({ host }: ModelCli) => [...host.files].filter((entry) => entry.join().includes('paddock-suspend'));
 const bothKept = ['meta', 'node-1'];
 
-async function* killedLabs(before: string[], command: string) {
-  let at = 1;
-  for (; ; at += 1) {
-    const cli = await labAfter(...before);
-    const point = await cli.killedAt(command, at);
-    if (point === null) break;
-    yield { cli, point: `${at} ${point}` };
-  }
-  expect(at).toBeGreaterThan(15);
+async function* killedAfter(before: string[], command: string, stride = 7) {
+  yield* killedClis(await labAfter(...before), command, { stride, minPoints: 15 });
 }
 
 describe('after a kill at any point', { timeout: 180_000 }, () => {
@@ -46,7 +40,7 @@ describe('after a kill at any point', { timeout: 180_000 }, () => {
     ['destroy meta --yes', ['suspend'], ['node-1']],
   ])('%s finishes when it is repeated', async (command, before, expected) => {
     const whole = await labAfter(...before, command);
-    for await (const { cli, point } of killedLabs(before, command)) {
+    for await (const { cli, point } of killedAfter(before, command)) {
       await succeed(cli, command, point);
       expect(endState(cli.host, cli.state()), point).toEqual(endState(whole.host, whole.state()));
       await succeed(cli, 'start', point);
@@ -58,14 +52,14 @@ describe('after a kill at any point', { timeout: 180_000 }, () => {
     ['suspend', [], ['resume']],
     ['resume', ['suspend'], ['suspend', 'resume']],
   ])('%s can be reversed without losing memory', async (command, before, after) => {
-    for await (const { cli, point } of killedLabs(before, command)) {
+    for await (const { cli, point } of killedAfter(before, command)) {
       for (const next of after) await succeed(cli, next, point);
       expect([memories(cli), leftovers(cli)], point).toEqual([bothKept, []]);
     }
   });
 
   it('memory is never loaded again once the guest has run', async () => {
-    for await (const { cli, point } of killedLabs(['suspend'], 'resume meta')) {
+    for await (const { cli, point } of killedAfter(['suspend'], 'resume meta', 1)) {
       if (memories(cli).length === 0) continue;
       cli.host.vms.clear();
       await succeed(cli, 'start', point);

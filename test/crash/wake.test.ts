@@ -3,11 +3,28 @@ import { fail, failure, ok } from '../../src/core/errors/result.ts';
 import { pendingGuestUpdates } from '../../src/core/guest/pending.ts';
 import { modelCli } from '../unit/cli/model-cli.ts';
 import { oneNode, twoNodes } from '../unit/engine/lab.ts';
+import { killedClis } from './model/killed-clis.ts';
 
-/** A lab that logs the seeds and clock changes that reach its guests. `guests` overrides what they report. */
 async function labAfter(commands: string[], manifest = oneNode) {
-  const cli = modelCli();
-  cli.manifests.set('paddock.yml', manifest);
+  const lab = watchGuests(modelCli());
+  lab.cli.manifests.set('paddock.yml', manifest);
+  for (const command of ['up', ...commands]) await lab.run(command);
+  Object.assign(lab.log, { seeds: [], logins: 0 });
+  return lab;
+}
+
+/** Yields the lab after each kill of `load` that leaves a new VM. */
+async function* killedWithNewVm(save: string, load: string) {
+  const { cli: begun } = await labAfter([save]);
+  const [original] = begun.host.vms.values();
+  for await (const { cli, point } of killedClis(begun, load)) {
+    const [vm] = cli.host.vms.values();
+    if (vm !== undefined && vm.identity.pid !== original?.identity.pid) yield { ...watchGuests(cli), vm, point };
+  }
+}
+
+/** Logs the seeds and clock changes that reach the guests. `guests` overrides what they report. */
+function watchGuests(cli) {
   const guests = { clockAheadSeconds: 0, bootId: 'first' };
   const log = { seeds: [], clockSteps: 0, logins: 0 };
   const record = (script, stdin = '') => {
@@ -41,8 +58,6 @@ async function labAfter(commands: string[], manifest = oneNode) {
     expect(exit, `${command}: ${stderr}`).toBe(0);
     return answer;
   };
-  for (const command of ['up', ...commands]) await run(command);
-  Object.assign(log, { seeds: [], logins: 0 });
   const pending = () => pendingGuestUpdates(cli.state().nodes['meta'], cli.state());
   return { cli, run, guests, log, pending };
 }
@@ -69,18 +84,15 @@ describe('reseeding', { timeout: 180_000 }, () => {
 
   it.each(loads)('after %s, a reseed is due whenever a kill leaves the guest of %s running', async (save, load) => {
     let unseededKills = 0;
-    for (let at = 1; ; at += 1) {
-      const { cli, run, log, pending } = await labAfter([save]);
-      const [original] = cli.host.vms.values();
-      const point = await cli.killedAt(load, at);
-      if (point === null) break;
-      const [vm] = cli.host.vms.values();
-      const isSetUp = cli.state().nodes['meta'].guestSetup.state === 'complete';
-      if (vm === original || vm?.state !== 'running' || isSetUp) continue;
-      unseededKills += 1;
-      expect(pending(), point).toEqual(['reseed']);
-      await run(['up', 'start', 'resume'][at % 3]);
-      expect([log.seeds.length, pending()], point).toEqual([1, []]);
+    for (const next of ['up', 'start', 'resume']) {
+      for await (const { cli, run, log, pending, vm, point } of killedWithNewVm(save, load)) {
+        const isSetUp = cli.state().nodes['meta'].guestSetup.state === 'complete';
+        if (vm.state !== 'running' || isSetUp) continue;
+        unseededKills += 1;
+        expect(pending(), point).toEqual(['reseed']);
+        await run(next);
+        expect([log.seeds.length, pending()], point).toEqual([1, []]);
+      }
     }
     expect(unseededKills).toBeGreaterThan(3);
   });
@@ -153,13 +165,7 @@ describe('--keep-clock', { timeout: 180_000 }, () => {
 
   it.each(loads)('after %s, survives a kill of %s once the VM exists', async (save, load) => {
     let kills = 0;
-    for (let at = 1; ; at += 1) {
-      const { cli, run, guests, log } = await labAfter([save]);
-      const [original] = cli.host.vms.values();
-      const point = await cli.killedAt(`${load} --keep-clock`, at);
-      if (point === null) break;
-      const [vm] = cli.host.vms.values();
-      if (vm === undefined || vm === original) continue;
+    for await (const { run, guests, log, point } of killedWithNewVm(save, `${load} --keep-clock`)) {
       kills += 1;
       guests.clockAheadSeconds = -600;
       await run('up');

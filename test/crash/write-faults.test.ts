@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { encodeStateFile } from '../../src/core/state/serialize.ts';
 import type { LabState } from '../../src/core/state/model.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
@@ -15,7 +15,8 @@ import { modelPorts } from '../fakes/model-ports.ts';
 import { endState } from './model/end-state.ts';
 import { type ModelCase, modelCases } from './model/model-cases.ts';
 import { withCrashPoints } from './crash-ports.ts';
-import { isFull, seed } from '../setup/sampling.ts';
+import { seed } from '../setup/sampling.ts';
+import { sample, upTo } from './sample.ts';
 
 /** A fault to inject into a state write. */
 interface Fault {
@@ -28,9 +29,6 @@ interface Fault {
   /** The failures that the command may report. */
   readonly reason: string;
 }
-
-/** A full run tests every commit. Other runs take a sample and print the seed. */
-const stride = isFull ? 1 : 6;
 
 const faults: readonly Fault[] = [
   { name: 'a full file system', at: 'write', strike: fillDisk, lasts: true, reason: 'disk_full' },
@@ -76,9 +74,9 @@ function truncateDraft(state: string): void {
   truncateSync(join(state, draft), 100);
 }
 
-const cases = modelCases
-  .filter(({ name }) => ['up', 'stop', 'destroy', 'snapshot save', 'snapshot restore'].includes(name))
-  .flatMap((command) => faults.map((fault) => ({ name: command.name, what: fault.name, command, fault })));
+const commands = modelCases.filter(({ name }) =>
+  ['up', 'stop', 'destroy', 'snapshot save', 'snapshot restore'].includes(name),
+);
 
 let injected = 0;
 
@@ -90,28 +88,38 @@ afterAll(() => {
   rmSync(mountPoint, { recursive: true, force: true });
 });
 
-test.each(cases)('$name with $what at each of its commits', async ({ command, fault }) => {
+describe.each(commands)('$name', (command) => {
   const begun = lab();
-  await command.before(begun);
-  const whole = new FileWorld(begun);
-  expect(await whole.run(command, null)).toEqual([]);
-  const right = await whole.endState();
-  expect(whole.commits).toBeGreaterThan(5);
-  for (let commit = 1 + (seed % stride); commit <= whole.commits; commit += stride) {
-    const name = `${command.name}, ${fault.name} at commit ${commit}`;
-    const world = new FileWorld(begun);
-    const reasons = await world.run(command, { fault, commit });
-    freeDisk();
-    injected += 1;
-    expect(reasons, name).toContain(fault.reason);
-    expect(world.unrecorded, name).toEqual([]);
-    expect(await world.drafts(), name).toEqual([]);
-    const unexpected = (await world.run(command, null)).filter((reason) => !command.finished?.includes(reason));
-    expect(unexpected, name).toEqual([]);
-    expect(await world.endState(), name).toEqual(right);
-    world.remove();
-  }
-  whole.remove();
+  let right: object;
+  let commits: readonly number[];
+
+  beforeAll(async () => {
+    await command.before(begun);
+    const whole = new FileWorld(begun);
+    expect(await whole.run(command, null)).toEqual([]);
+    right = await whole.endState();
+    expect(whole.commits).toBeGreaterThan(5);
+    commits = upTo(whole.commits);
+    whole.remove();
+  });
+
+  test.each(faults)('with $name at each of its commits', async (fault) => {
+    // In a sample, each fault strikes different commits.
+    for (const commit of sample(commits, 3 * faults.length, 3 * faults.indexOf(fault))) {
+      const name = `${command.name}, ${fault.name} at commit ${commit}`;
+      const world = new FileWorld(begun);
+      const reasons = await world.run(command, { fault, commit });
+      freeDisk();
+      injected += 1;
+      expect(reasons, name).toContain(fault.reason);
+      expect(world.unrecorded, name).toEqual([]);
+      expect(await world.drafts(), name).toEqual([]);
+      const unexpected = (await world.run(command, null)).filter((reason) => !command.finished?.includes(reason));
+      expect(unexpected, name).toEqual([]);
+      expect(await world.endState(), name).toEqual(right);
+      world.remove();
+    }
+  });
 });
 
 /** A model host that stores its state in real files. */
