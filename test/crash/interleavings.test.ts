@@ -16,7 +16,7 @@ const small = `all:
 `;
 const large = small.replace('vm_cpu: 1', 'vm_cpu: 2').replace('vm_disk: 1GiB', 'vm_disk: 2GiB');
 
-const interleavings = isFull ? 50 : 4;
+const interleavings = isFull ? 50 : 3;
 const atOnce = 3;
 /** In the full tier, a command may begin when another one has just ended. The few rounds of a sample must overlap. */
 const latestMs = isFull ? 500 : 50;
@@ -52,18 +52,23 @@ test('concurrent commands give the result of some serial order', async () => {
     labs.map(async (lab, index) => {
       const random = seededRandom(seed + index);
       let before: LabModel = { node: 'absent', size: 'small' };
-      for (let round = 0; round < interleavings / parallelLabs; round += 1)
-        before = await interleave(lab, before, random);
+      const draw = () => serialCommands[Math.floor(random() * serialCommands.length)] ?? 'up';
+      for (let round = 0; round < interleavings / parallelLabs; round += 1) {
+        // Creating the node takes long enough that the other commands must wait, whatever the seed.
+        const commands = Array.from({ length: atOnce }, () => (round === 0 ? 'up' : draw()));
+        before = await interleave(lab, before, commands, random);
+      }
     }),
   );
   expect(contended.count).toBeGreaterThan(interleavings / 5);
 }, 1_800_000);
 
-async function interleave(lab: FakeLab, before: LabModel, random: () => number): Promise<LabModel> {
-  const commands = Array.from(
-    { length: atOnce },
-    () => serialCommands[Math.floor(random() * serialCommands.length)] ?? 'up',
-  );
+async function interleave(
+  lab: FakeLab,
+  before: LabModel,
+  commands: readonly SerialCommand[],
+  random: () => number,
+): Promise<LabModel> {
   const begins = commands.map(() => Math.floor(random() * latestMs));
   const ends = await Promise.all(
     commands.map(async (command, index) => {

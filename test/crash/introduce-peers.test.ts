@@ -1,13 +1,13 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import type { LabState } from '../../src/core/state/model.ts';
 import { pendingGuestUpdates } from '../../src/core/guest/pending.ts';
 import { converge } from '../../src/engine/commands/nodes/apply.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import { bringUp, lab, twoNodes, upRequest, valueOf } from '../unit/engine/lab.ts';
 import { modelPorts } from '../fakes/model-ports.ts';
-import { buildCrashCli, type CrashBuild } from './crash-build.ts';
+import { buildCrashCli } from './crash-build.ts';
 import { ChainRunner } from './chain-runner.ts';
 import { endState } from './model/end-state.ts';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
@@ -15,6 +15,7 @@ import { expectNoDuplicateVms } from './lab-state.ts';
 import { withCrashPoints } from './crash-ports.ts';
 import { createCrashTrigger } from './crash-trigger.ts';
 import { cloneLab } from './model/clone-lab.ts';
+import { isFull } from '../setup/sampling.ts';
 import { sample, upTo } from './sample.ts';
 
 const manifest = `all:
@@ -25,18 +26,7 @@ const manifest = `all:
 `;
 const recreate = { words: ['recreate', 'node-1', '--yes'] };
 
-let mortal: CrashBuild;
 let fakeLab: FakeLab;
-
-beforeAll(async () => {
-  mortal = await buildCrashCli();
-  fakeLab = await openFakeLab(manifest, mortal.path);
-  await runOk(['up']);
-}, 120_000);
-
-afterAll(async () => {
-  await fakeLab.close();
-});
 
 async function runOk(words: readonly string[]): Promise<void> {
   const ended = await fakeLab.lab.run(words, { env: fakeLab.env });
@@ -63,32 +53,37 @@ function pendingUpdates(): readonly string[] {
   return Object.values(state.nodes).flatMap((node) => pendingGuestUpdates(node, state));
 }
 
-test('on the fake QEMU, up completes a peer introduction killed at any point, and nothing is lost', async () => {
-  const runner = new ChainRunner(fakeLab);
-  const whole = await runner.run(recreate);
-  expect(whole.exit, whole.stderr).toBe(0);
-  expect(keys().told).toEqual(keys().wanted);
-  const control = { ...documentNow().nodes['meta'] };
-  // Only the peer introduction and the end of the operation follow the last removal.
-  const from = 1 + whole.points.findLastIndex((point) => point.includes('remove_other_life'));
-  expect(from).toBeGreaterThan(0);
-  const step = whole.points.slice(from);
-  expect(step.filter((point) => point.includes('guest.runScript'))).toHaveLength(2);
-  for (const at of sample(upTo(whole.points.length).slice(from), step.length, 3)) {
-    const killed = await runner.run(recreate, { at });
-    const name = `killed ${killed.points.at(-1)}`;
-    expect(killed.signal, name).toBe('SIGKILL');
+if (isFull) {
+  test('on the fake QEMU, up completes a peer introduction killed at any point, and nothing is lost', async () => {
+    fakeLab = await openFakeLab(manifest, (await buildCrashCli()).path);
+    onTestFinished(fakeLab.close);
     await runOk(['up']);
-    expect({ pendingUpdates: pendingUpdates(), told: keys().told }, name).toEqual({
-      pendingUpdates: [],
-      told: keys().wanted,
-    });
-    expectNoDuplicateVms(fakeLab);
-    const { uuid, process: vm, guestSetup } = documentNow().nodes['meta'] ?? {};
-    expect({ uuid, vm }, name).toEqual({ uuid: control.uuid, vm: control.process });
-    expect(guestSetup?.state, name).toBe('complete');
-  }
-}, 600_000);
+    const runner = new ChainRunner(fakeLab);
+    const whole = await runner.run(recreate);
+    expect(whole.exit, whole.stderr).toBe(0);
+    expect(keys().told).toEqual(keys().wanted);
+    const control = { ...documentNow().nodes['meta'] };
+    // Only the peer introduction and the end of the operation follow the last removal.
+    const from = 1 + whole.points.findLastIndex((point) => point.includes('remove_other_life'));
+    expect(from).toBeGreaterThan(0);
+    const step = whole.points.slice(from);
+    expect(step.filter((point) => point.includes('guest.runScript'))).toHaveLength(2);
+    for (let at = from + 1; at <= whole.points.length; at += 1) {
+      const killed = await runner.run(recreate, { at });
+      const name = `killed ${killed.points.at(-1)}`;
+      expect(killed.signal, name).toBe('SIGKILL');
+      await runOk(['up']);
+      expect({ pendingUpdates: pendingUpdates(), told: keys().told }, name).toEqual({
+        pendingUpdates: [],
+        told: keys().wanted,
+      });
+      expectNoDuplicateVms(fakeLab);
+      const { uuid, process: vm, guestSetup } = documentNow().nodes['meta'] ?? {};
+      expect({ uuid, vm }, name).toEqual({ uuid: control.uuid, vm: control.process });
+      expect(guestSetup?.state, name).toBe('complete');
+    }
+  });
+}
 
 test('on the model host, a rerun or up completes a peer introduction killed at any point', async () => {
   const again = {

@@ -52,7 +52,6 @@ function operationEvents(): readonly string[] {
 }
 
 test('a recovery that was killed around the commit of its verdict converges on the next run', async () => {
-  await succeed('stop');
   // An uninterrupted recovery takes the lock, archives and commits the verdict, then releases the lock.
   await run(['start'], 'before hypervisor.cont');
   const whole = await run(['recover']);

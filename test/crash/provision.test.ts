@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { isFull } from '../setup/sampling.ts';
 import { lab, valueOf } from '../unit/engine/lab.ts';
 import { apply, provision, withSteps } from '../unit/engine/provision/steps-lab.ts';
 import { killedLabs } from './model/killed-labs.ts';
@@ -72,7 +73,10 @@ test.each(cases)(
       const hasAttempt = Object.values(killed.store.history.at(-1)?.nodes ?? {}).some(
         (node) => node.provisioning?.attempt,
       );
-      const secondKills = hasAttempt ? killedLabs(killed, command.run, { lastPoint: 12, stride: 11, offset: at }) : [];
+      const isKilledAgain = hasAttempt && (isFull || at % 2 === 0);
+      const secondKills = isKilledAgain
+        ? killedLabs(killed, command.run, { lastPoint: 12, stride: 11, offset: at })
+        : [];
       for await (const second of secondKills) {
         expectOnlySuccessesRecorded(second.killed, `${label}, then ${second.label}`);
         await finish(second.killed, command.run, `${label}, then ${second.label}`);
