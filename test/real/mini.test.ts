@@ -167,8 +167,24 @@ describe.skipIf(!present)('the mini guest', () => {
   });
 
   it('keeps time under load', () => {
-    const guestSeconds = Number(inGuest('date', '+%s'));
-    expect(Math.abs(guestSeconds - Date.now() / 1000)).toBeLessThan(5);
+    // The host's time is known only to lie between the start and the end of the command.
+    const readClock = () => {
+      const earliest = Date.now() / 1000;
+      const [date, uptime, idle] = inGuest('sh', '-c', 'date +%s; cat /proc/uptime').split(/\s/u).map(Number);
+      return { earliest, latest: Date.now() / 1000, date, uptime, idle };
+    };
+    const spin = `for cpu in 1 2; do setsid sh -c 'while :; do :; done' </dev/null >/dev/null 2>&1 & echo $!; done`;
+    const pids = inGuest('sh', '-c', spin).split('\n');
+    const before = readClock();
+    inGuest('sleep', '10');
+    const after = readClock();
+    inGuest('kill', ...pids);
+    const elapsed = after.uptime - before.uptime;
+    expect(after.idle - before.idle).toBeLessThan(0.2 * elapsed);
+    expect(elapsed).toBeGreaterThan(after.earliest - before.latest - 0.1);
+    expect(elapsed).toBeLessThan(after.latest - before.earliest + 0.1);
+    expect(after.date).toBeGreaterThan(after.earliest - 5);
+    expect(after.date).toBeLessThan(after.latest + 5);
   });
 
   it('brings a hotplugged CPU and memory online', async () => {

@@ -101,7 +101,7 @@ withRealQemu(() => {
       }
     });
 
-    it('updates the configuration when a node is destroyed', async () => {
+    it('keeps the configuration while a node is stopped', async () => {
       const fragment = join(lab.home, 'keys', 'ssh_config');
       const before = readFileSync(fragment, 'utf8');
       expect((await lab.run(['stop', 'node-1'])).exit).toBe(0);
@@ -270,6 +270,14 @@ withRealQemu(() => {
         expect(memory).toBeLessThan(150);
       }
     });
+  });
+
+  it('removes a destroyed node from the SSH configuration', async () => {
+    const userOf = async (name: string) => /^user (.*)/mu.exec((await ssh('-G', name)).stdout)?.[1];
+    const users = () => Promise.all(['meta', 'node-1', 'pg.lab', '10.10.10.11'].map(userOf));
+    expect(await users()).toEqual(['dba', 'dba', 'dba', 'dba']);
+    await lab.check('destroy node-1 --yes');
+    expect(await users()).toEqual(['dba', 'nobody', 'nobody', 'nobody']);
   });
 
   it('refuses a guest whose host key has changed', async () => {

@@ -11,6 +11,7 @@ import {
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
+import { diskFacts } from '../../lab/disks/disk-facts.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
@@ -116,12 +117,9 @@ withRealQemu(() => {
   });
 
   test('a second destroy changes nothing', async () => {
-    const before = lab.state().version;
-    const ended = await lab.run(['destroy', '--yes', '--json']);
-    expect([0, 2, 4]).toContain(ended.exit);
-    expect(lab.state().nodes['meta']?.phase).toBe('destroyed');
-    expect(disks()).toHaveLength(1);
-    expect(lab.state().version).toBeLessThanOrEqual(before + 4);
+    const before = [lab.state(), diskFacts(lab)];
+    expect(await lab.json('destroy --yes')).toMatchObject({ operationId: null, steps: [] });
+    expect([lab.state(), diskFacts(lab)]).toEqual(before);
   });
 
   test('purge deletes the lab directory and sockets but not the image cache', async () => {

@@ -2,11 +2,15 @@ import * as fc from 'fast-check';
 import { execFileSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { commands } from '../../../src/cli/command-table.ts';
+import { startMirror } from '../../fakes/image-mirror.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { createManifestModel, editedTexts, renderManifestModel } from '../../contract/engine/arbitrary-edits.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { diskHashes, diskStats, type DiskStats } from '../../lab/disks/disk-stats.ts';
-import { nonDestructiveCommands } from '../../lab/non-destructive-commands.ts';
+import { inTerminal } from '../../lab/in-terminal.ts';
+import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { expectSentinels, writeSentinels } from '../../lab/disks/sentinels.ts';
 
@@ -25,6 +29,9 @@ const manifest = renderManifestModel(first) ?? '';
 const meta = { node: 'meta', paths: ['/data', '/log'] };
 const second = { node: 'node-1', paths: ['/data'] };
 
+/** These may delete guest data. A restore replaces it with older data. */
+const destructiveCommands = ['recreate', 'destroy', 'purge', 'disk restore', 'disk import', 'snapshot restore'];
+const diskSnapshot = 'paddock-reset-20260101T120000Z';
 /** These take a temporary snapshot of every node, which changes the metadata of a stopped disk's file. */
 const copyingCommands = ['clone', 'export'];
 
@@ -33,6 +40,9 @@ interface PlanAnswer {
 }
 
 withRealQemu(() => {
+  // The image commands must not change the cache of other tests.
+  const cache = temporaryDirectory('paddock-cache-');
+  let mirror;
   let lab: Lab;
   let uuids: Readonly<Record<string, string | undefined>>;
   let disks: ReadonlyMap<string, DiskStats>;
@@ -65,7 +75,12 @@ withRealQemu(() => {
   }
 
   beforeAll(async () => {
-    lab = openLab({ manifest });
+    copyMiniImages(prepareMiniImage(), cache);
+    mirror = await startMirror();
+    // `attach` and `forget` work only on labs in their usual directories.
+    const env = { PADDOCK_HOME: undefined, PADDOCK_MIRROR: mirror.url };
+    lab = openLab({ manifest, cache, homeName: '.paddock' }).with({ env, timeoutMs: 300_000 });
+    writeFileSync(join(lab.folder, 'script.sh'), '#!/bin/sh\ntrue\n');
     const up = await lab.run(['up']);
     expect(up.exit, up.stderr).toBe(0);
     for (const each of [meta, second]) await writeSentinels(lab, each);
@@ -81,17 +96,120 @@ withRealQemu(() => {
 
   afterAll(async () => {
     await lab.close();
+    await mirror.close();
   });
 
-  test.each(nonDestructiveCommands().map((words) => ({ line: words.join(' '), words })))(
-    '$line preserves all disks',
-    async ({ line, words }) => {
-      const ended = await lab.run(words, { timeoutMs: 300_000 });
-      expect(ended.signal, ended.stderr).toBeNull();
-      if (copyingCommands.includes(words[0])) expectSameContents();
-      expectUnharmed(line);
-    },
-  );
+  const after = (prepare: () => unknown) => async (line: string) => {
+    await prepare();
+    await lab.check(line);
+  };
+  const refused = (reason: string) => async (line: string) =>
+    expect((await lab.runJson(line)).json).toMatchObject({ reason });
+  const addDiskSnapshot = () =>
+    execFileSync('qemu-img', ['snapshot', '-c', diskSnapshot, join(lab.home, lab.state().nodes['meta'].disks[0].file)]);
+
+  async function runProxy(line: string) {
+    const proxy = lab.start(line);
+    await expect.poll(() => proxy.stdout() + proxy.stderr(), { timeout: 60_000 }).toContain('127.0.0.1:');
+    proxy.child.kill('SIGINT');
+    expect((await proxy.finished).exit).toBe(130);
+  }
+
+  async function runConsole(line: string) {
+    const terminal = inTerminal(lab, `paddock ${line}`);
+    onTestFinished(terminal.close);
+    await terminal.shows(/Ctrl-\]/u);
+    terminal.type('\x1d');
+    expect(await terminal.ended).toBe(0);
+  }
+
+  /** The lines run in order. A line without its own function must succeed. */
+  const cases: [line: string, run?: (line: string) => Promise<unknown>][] = [
+    ['init -f other.yml'],
+    ['validate'],
+    ['plan meta'],
+    ['up meta'],
+    ['resize meta', after(() => writeFileSync(lab.manifest, manifest.replace('vm_cpu: 1', 'vm_cpu: 2')))],
+    ['resize --restart meta', after(() => writeFileSync(lab.manifest, manifest))],
+    ['stop meta'],
+    ['disk list'],
+    ['disk export meta /data data.qcow2'],
+    ['disk export meta / root.qcow2'],
+    [`disk delete-snapshot meta /data ${diskSnapshot} --yes`, after(addDiskSnapshot)],
+    ['disk delete meta /data --yes', refused('disk_attached')],
+    ['start meta'],
+    ['restart meta'],
+    ['reload meta'],
+    ['suspend meta'],
+    ['resume meta'],
+    ['unprotect meta'],
+    ['snapshot save saved meta'],
+    ['snapshot list'],
+    ['snapshot delete saved --yes'],
+    ['clone copy'],
+    ['export lab.tar.gz'],
+    ['import lab.tar.gz', refused('lab_not_empty')],
+    ['import lab.tar.gz --lab imported --no-start'],
+    ['ssh meta true'],
+    ['exec meta true'],
+    ['console meta', runConsole],
+    ['cp script.sh meta:'],
+    ['port meta'],
+    ['tunnel meta', refused('usage_error')],
+    ['proxy meta --port 0', runProxy],
+    ['provision meta --script script.sh'],
+    ['ssh-config'],
+    ['inventory'],
+    ['hosts'],
+    ['hosts install --dry-run'],
+    ['hosts uninstall --dry-run'],
+    ['status meta --check'],
+    ['groups'],
+    ['logs meta'],
+    ['logs meta --source qemu'],
+    ['history'],
+    ['history show', async (line) => lab.check(`${line} ${(await lab.json('history')).operations[0].id}`)],
+    ['recover --dry-run'],
+    ['recover --yes'],
+    ['network status'],
+    ['network install --dry-run', refused('bridge_not_requested')],
+    ['network uninstall --dry-run'],
+    ['network partition meta'],
+    ['network delay meta 1ms'],
+    ['network heal meta'],
+    ['list'],
+    ['attach default'],
+    ['forget default', refused('lab_not_empty')],
+    ['image list'],
+    ['image info local-mini'],
+    ['image build mini'],
+    ['image pull u24', after(() => mirror.publish('u24', { file: join(lab.folder, 'root.qcow2') }))],
+    ['image update'],
+    ['update'],
+    ['image import root.qcow2 --name imported'],
+    ['image commit meta committed'],
+    ['image rm local-committed'],
+    ['image prune --dry-run'],
+    ['image prune --all'],
+    ['doctor'],
+    ['setup --dry-run'],
+    ['completion bash'],
+    ['explain nodes_removed'],
+    ['version'],
+    ['stop --force meta'],
+  ];
+
+  test('every command has a case or is known to be destructive', () => {
+    const names = commands.map(({ name }) => name);
+    const untested = names.filter((name) => !cases.some(([line]) => `${line} `.startsWith(`${name} `)));
+    expect(untested.sort()).toEqual(destructiveCommands.toSorted());
+  });
+
+  test.for(cases)('%s preserves all disks', async ([line, run = lab.check]) => {
+    await run(line);
+    if (copyingCommands.includes(line.split(' ')[0])) expectSameContents();
+    expectUnharmed(line);
+  });
 
   test('every sentinel on the target node is still intact', async () => {
     expect((await lab.run(['up', 'meta'])).exit).toBe(0);

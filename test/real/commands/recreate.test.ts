@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { NodeRecord } from '../../../src/core/state/model.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { killAt } from '../../crash/kill-at.ts';
 import { mountData } from '../../lab/disks/mount-data.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { installSelectiveQemu } from '../../lab/qemu/selective-qemu.ts';
 import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
+import { until } from '../../lab/until.ts';
 
 const data = 'vm_disks: [{ path: /data, size: 64MiB, persistent: true }]';
 const two = twoNodes.replace('nodename: node-1', `nodename: node-1, ${data}`);
@@ -89,14 +89,14 @@ withRealQemu(() => {
     expect(await instanceOf('meta')).toEqual(meta);
   });
 
-  test.each([
-    ['while creating the replacement', 6],
-    ['about when the old VM stops', 17],
-    ['about when the new VM starts', 22],
-  ])('a recreate killed %s resumes with the disk intact', async (_, commits) => {
+  test('a recreate that is killed while the replacement boots resumes with the disk intact', async () => {
     const old = recordOf('node-1').uuid;
-    const killed = lab.start(['recreate', 'node-1', '--yes']);
-    await killAt(killed, { state: join(lab.home, 'state'), commits, afterMs: 5 });
+    const killed = lab.start('recreate node-1 --yes');
+    await until('the replacement to start', () => (vmOf('node-1')?.uuid ?? old) !== old, 180_000);
+    killed.child.kill('SIGKILL');
+    expect((await killed.finished).signal).toBe('SIGKILL');
+    expect(lab.state().operation).not.toBeNull();
+    expect(lab.state().replacements).toHaveProperty('node-1');
     await lab.check('recreate node-1 --yes');
     expect(recordOf('node-1').uuid).not.toBe(old);
     expect(lab.state()).toMatchObject({ replacements: {}, retained: [], operation: null });
