@@ -1,8 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { OperationReport } from '../../../src/core/report/reports.ts';
-import type { DiskListReport } from '../../../src/core/report/schemas.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import {
   type Content,

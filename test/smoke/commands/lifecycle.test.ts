@@ -18,31 +18,14 @@ const manifest = `all:
 const withoutNode1 = manifest.replace(/ *10\.10\.10\.11.*\n/u, '');
 const marked = { node: 'node-1', paths: ['/data'] };
 
-interface Answer {
-  readonly reason?: string;
-  readonly message?: string;
-  readonly planHash?: string;
-  readonly next?: readonly string[];
-  readonly retained?: readonly { readonly node: string; readonly path: string }[];
-  readonly nodes?: readonly { readonly name: string; readonly settled?: boolean }[];
-}
-
 withRealQemu(() => {
   let lab: Lab;
 
-  const run = async (line: string): Promise<{ readonly exit: number | null; readonly answer: Answer }> => {
-    const ended = await lab.run([...line.replace(/^paddock /u, '').split(' '), '--json']);
-    return { exit: ended.exit, answer: JSON.parse(ended.stdout) as Answer };
-  };
   const write = (text: string): void => {
     writeFileSync(lab.manifest, text);
   };
   const vmOf = (name: string) => lab.vms().find((vm) => vm.name === name);
-  const bootIdOf = async (name: string): Promise<string> => {
-    const ended = await lab.run(['exec', name, '--', 'cat', '/proc/sys/kernel/random/boot_id']);
-    expect(ended.exit, ended.stderr).toBe(0);
-    return ended.stdout.trim();
-  };
+  const bootIdOf = (name: string) => lab.output(`exec ${name} -- cat /proc/sys/kernel/random/boot_id`, { trim: true });
 
   beforeAll(async () => {
     lab = openLab({ manifest });
@@ -60,7 +43,7 @@ withRealQemu(() => {
     async (line) => {
       const before = { meta: vmOf('meta'), boot: await bootIdOf('meta'), disks: [...diskStats(lab).keys()] };
       const [vm, boot] = [vmOf('node-1'), await bootIdOf('node-1')];
-      expect((await run(line)).exit).toBe(0);
+      expect((await lab.runJson(line)).exit).toBe(0);
       expect(vmOf('node-1')).toMatchObject({ uuid: vm?.uuid });
       expect(vmOf('node-1')?.pid).not.toBe(vm?.pid);
       expect(await bootIdOf('node-1')).not.toBe(boot);
@@ -74,20 +57,20 @@ withRealQemu(() => {
     const written = await lab.run(['exec', 'node-1', '--', 'sudo', 'sh', '-c', 'echo late > /data/late']);
     expect(written.exit, written.stderr).toBe(0);
     rmSync(join(lab.folder, 'run'), { recursive: true });
-    const { exit, answer } = await run('restart node-1');
-    expect([exit, answer.nodes]).toMatchObject([0, [{ name: 'node-1', warnings: [] }]]);
+    const { exit, json } = await lab.runJson('restart node-1');
+    expect([exit, json.nodes]).toMatchObject([0, [{ name: 'node-1', warnings: [] }]]);
     expect((await lab.run(['exec', 'node-1', '--', 'cat', '/data/late'])).stdout).toBe('late\n');
-    expect((await run('restart meta')).exit).toBe(0);
+    expect((await lab.runJson('restart meta')).exit).toBe(0);
   });
 
   test('a reviewed plan authorizes only the reviewed changes', async () => {
-    const { planHash = '' } = (await run('plan')).answer;
+    const { planHash = '' } = (await lab.runJson('plan')).json;
     write(manifest.replace('nodename: node-1', 'nodename: node-1, vm_alias: [db]'));
-    const refused = await run(`up --expect-plan ${planHash}`);
-    expect(refused).toMatchObject({ exit: 4, answer: { reason: 'plan_changed', nodes: ['node-1'] } });
-    expect(refused.answer.message).toContain('node-1 (now unchanged, vm_alias none → db)');
+    const refused = await lab.runJson(`up --expect-plan ${planHash}`);
+    expect(refused).toMatchObject({ exit: 4, json: { reason: 'plan_changed', nodes: ['node-1'] } });
+    expect(refused.json.message).toContain('node-1 (now unchanged, vm_alias none → db)');
     write(manifest);
-    expect((await run(`up --expect-plan ${planHash}`)).exit).toBe(0);
+    expect((await lab.runJson(`up --expect-plan ${planHash}`)).exit).toBe(0);
   });
 
   test('a mistyped confirmation reports the input and that nothing changed', async () => {
@@ -105,7 +88,7 @@ withRealQemu(() => {
 
   test('a protected node survives even when it is missing from the manifest', async () => {
     write(manifest.replace('nodename: meta', 'nodename: meta, vm_protect: true'));
-    expect((await run('up')).exit).toBe(0);
+    expect((await lab.runJson('up')).exit).toBe(0);
     const before = lab.vms();
     write(`all:\n  vars: { vm_image: local-mini }\n  hosts:\n    10.10.10.11: { nodename: node-1 }\n`);
     for (const line of [
@@ -115,30 +98,30 @@ withRealQemu(() => {
       'recreate --yes',
       'recreate meta --yes',
     ]) {
-      expect((await run(line)).exit, line).toBe(4);
+      expect((await lab.runJson(line)).exit, line).toBe(4);
     }
     expect(lab.vms()).toEqual(before);
     write(manifest);
-    expect((await run('up')).exit).toBe(0);
+    expect((await lab.runJson('up')).exit).toBe(0);
   });
 
   fullTest('the suggested command removes a node, and adding the node again reattaches its retained disk', async () => {
     write(withoutNode1);
-    const refused = await run('up');
-    expect(refused).toMatchObject({ exit: 4, answer: { reason: 'nodes_removed', next: ['paddock destroy node-1'] } });
-    const dryRun = await run('destroy node-1 --dry-run');
-    expect(destructionDocumentSchema.safeParse(dryRun.answer).success).toBe(true);
-    const changed = await run(`destroy --yes --expect-plan ${dryRun.answer.planHash ?? ''}`);
-    expect(changed).toMatchObject({ exit: 4, answer: { reason: 'plan_changed', nodes: ['meta'] } });
+    const refused = await lab.runJson('up');
+    expect(refused).toMatchObject({ exit: 4, json: { reason: 'nodes_removed', next: ['paddock destroy node-1'] } });
+    const dryRun = await lab.runJson('destroy node-1 --dry-run');
+    expect(destructionDocumentSchema.safeParse(dryRun.json).success).toBe(true);
+    const changed = await lab.runJson(`destroy --yes --expect-plan ${dryRun.json.planHash ?? ''}`);
+    expect(changed).toMatchObject({ exit: 4, json: { reason: 'plan_changed', nodes: ['meta'] } });
     const first = lab.state().nodes['node-1']?.uuid;
-    expect((await run(`destroy node-1 --yes --expect-plan ${dryRun.answer.planHash ?? ''}`)).exit).toBe(0);
-    expect((await run('status')).answer.retained).toMatchObject([{ node: 'node-1', path: '/data' }]);
-    expect((await run('up')).exit).toBe(0);
+    expect((await lab.runJson(`destroy node-1 --yes --expect-plan ${dryRun.json.planHash ?? ''}`)).exit).toBe(0);
+    expect((await lab.runJson('status')).json.retained).toMatchObject([{ node: 'node-1', path: '/data' }]);
+    expect((await lab.runJson('up')).exit).toBe(0);
     write(manifest);
-    const up = await run('up');
-    expect(up.exit, up.answer.message).toBe(0);
+    const up = await lab.runJson('up');
+    expect(up.exit, up.json.message).toBe(0);
     expect(lab.state().nodes['node-1']?.uuid).not.toBe(first);
-    expect((await run('status')).answer.retained).toEqual([]);
+    expect((await lab.runJson('status')).json.retained).toEqual([]);
     await expectSentinels(lab, { ...marked, root: 'new' });
   });
 });
