@@ -9,10 +9,18 @@ const minute = 60_000;
 /** For suites that reach no registry. Node parses these certificates on every start, which doubles its start-up time. */
 const offline = { NODE_EXTRA_CA_CERTS: '' };
 
-/** Each suite is the directory of that name in `test/`. The last one runs first. */
+/** The files of `wide` that keep about one core busy and tolerate load. Load sends a stock image to emergency mode. */
+const paired = [
+  'test/wide/debian/{cloud-init,guest,image-commit,molecule,reseed,settings}.test.ts',
+  'test/wide/commands/{archive,plan}.test.ts',
+  'test/wide/github-actions.test.ts',
+];
+
+/** By default, a suite is the directory of that name in `test/`. The last one runs first. */
 const suites = [
   // Large labs and full distributions: one file at a time.
-  { name: 'wide', timeoutMs: 10 * minute, maxWorkers: 1 },
+  { name: 'wide', timeoutMs: 10 * minute, maxWorkers: 1, exclude: paired },
+  { name: 'wide-paired', timeoutMs: 10 * minute, maxWorkers: 2, include: paired },
   { name: 'smoke', timeoutMs: 10 * minute, maxWorkers: 2 },
   { name: 'real', timeoutMs: 10 * minute, maxWorkers: 2 },
   { name: 'sequence', timeoutMs: 10 * minute },
@@ -45,8 +53,8 @@ export default defineConfig({
       test: {
         // Zero defers to the root setting, which `--maxWorkers` overrides.
         maxWorkers: 0,
-        ...suite,
         include: [`test/${suite.name}/**/*.test.{ts,tsx}`],
+        ...suite,
         testTimeout: timeoutMs,
         hookTimeout: timeoutMs,
         sequence: { groupOrder: suites.length - index },

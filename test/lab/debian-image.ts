@@ -14,10 +14,14 @@ export function prepareDebianImage(): string {
   mkdirSync(imageCache, { recursive: true });
   const env = { ...process.env, PADDOCK_CACHE: imageCache };
   const before = packageLists();
-  // The same recipe is not built twice.
-  execFileSync(process.execPath, [program, 'image', 'build', 'debian', '--json'], {
-    ...{ cwd: checkout, stdio: 'ignore', timeout: 30 * 60_000, env },
-  });
+  // The same recipe is not built twice, even by two workers.
+  execFileSync(
+    'flock',
+    [`${imageCache}.debian.lock`, process.execPath, program, 'image', 'build', 'debian', '--json'],
+    {
+      ...{ cwd: checkout, stdio: 'ignore', timeout: 30 * 60_000, env },
+    },
+  );
   // The image build runs its own apt, which must not touch the host's package lists.
   if (packageLists() < before) throw new Error('the build has emptied the package lists of this host');
   return imageCache;

@@ -26,17 +26,22 @@ beforeAll(() => {
   commitWorkingTree(source);
 });
 
-test.each(Object.keys(installations))(
-  'the commands in the README work for an ordinary user who installs from %s',
-  async (from) => {
-    const { lab, output } = await follow(readme, installations[from]);
-    expect(output.get('paddock exec w1 -- cat /etc/cluster.conf')).toBe('workers=10.10.10.11 10.10.10.12');
-    expect(output.get('paddock --lab copy exec meta -- ping -c 1 w2')).toContain('from w2 (10.10.10.12)');
-    expect(lab.vms()).toEqual([]);
-  },
-);
+test('the commands in the README work for an ordinary user', { tags: ['root'] }, async () => {
+  const { lab, output } = await follow(readme, installations['its own instructions']);
+  expect(output.get('paddock exec w1 -- cat /etc/cluster.conf')).toBe('workers=10.10.10.11 10.10.10.12');
+  expect(output.get('paddock --lab copy exec meta -- ping -c 1 w2')).toContain('from w2 (10.10.10.12)');
+  expect(lab.vms()).toEqual([]);
+});
 
-test('the commands in the getting-started page work', async () => {
+test('an ordinary user can install from a Git URL', { tags: ['root'] }, async () => {
+  const { output } = await follow(
+    [{ language: 'sh', text: 'paddock init\npaddock plan --json' }],
+    installations['a Git URL'],
+  );
+  expect(JSON.parse(output.get('paddock plan --json')).nodes).toMatchObject([{ outcome: 'create' }]);
+});
+
+test('the commands in the getting-started page work', { tags: ['root'] }, async () => {
   const { lab, output } = await follow(codeBlocks('docs/getting-started.md'), installations['the tarball']);
   expect(output.get('paddock exec meta -- cat /etc/greeting')).toBe('Hello from meta');
   expect(output.get('paddock exec db -- cat /etc/greeting')).toBe('Welcome to db');

@@ -58,7 +58,7 @@ function logIn(port: number, key: string) {
   return stdout + stderr;
 }
 
-describe('a lab that one ordinary user gives to another', () => {
+describe('a lab that one ordinary user gives to another', { tags: ['root'] }, () => {
   let sender: Lab;
   let recipient: Lab;
   let archive: string;

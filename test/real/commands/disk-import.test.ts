@@ -95,7 +95,7 @@ withRealQemu(() => {
     expect(statSync(join(lab.folder, 'moved.qcow2')).size).toBeGreaterThan(2 ** 25);
   });
 
-  test('on a full disk, an import keeps the previous contents', async () => {
+  test('on a full disk, an import keeps the previous contents', { tags: ['root'] }, async () => {
     const disks = join(lab.home, 'disks');
     const file = dataFile();
     const before = readFileSync(file);

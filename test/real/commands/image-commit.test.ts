@@ -123,7 +123,7 @@ withRealQemu(() => {
     );
   });
 
-  test('a full cache or a kill leaves a whole image or none', async () => {
+  test('a full cache or a kill leaves a whole image or none', { tags: ['root'] }, async () => {
     const cache = privateCache(prepareMiniImage(), 'local-mini');
     const small = mountSmallDisk(cache, '1G');
     onTestFinished(small.unmount);

@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { buildCrashCli } from '../../crash/crash-build.ts';
+import { seededRandom } from '../../crash/random.ts';
 import { mountSmallDisk } from '../../lab/disks/small-disk.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
@@ -9,7 +10,6 @@ import { until } from '../../lab/until.ts';
 import { isFull, seed } from '../../setup/sampling.ts';
 
 const timeoutMs = 5 * 60_000;
-const stride = isFull ? 1 : 9;
 let lab: Lab;
 let archive: string;
 
@@ -22,10 +22,21 @@ const inHome = (home: string, words: string[]) => ['--home', join(lab.folder, ho
 const markers = () => lab.output('exec --all -- cat marker');
 let lastKill = 'not killed';
 
-/** Yields after each run that was killed at a commit or an effect, until a run finishes. */
-async function* kills(words: string[]) {
+/**
+ * Yields after each killed run, until a run finishes. `undo` removes the result of a finished run. The model host covers
+ * every point of a copy, so this takes the points after real effects and a sample of the others.
+ */
+async function* kills(words: string[], undo: () => unknown) {
+  onTestFailed(() => void process.stderr.write(`${lastKill}\n`));
   const log = join(lab.folder, 'points');
-  for (let point = 1 + (seed % stride); ; point += stride) {
+  rmSync(log, { force: true });
+  await lab.check(words, { env: { PADDOCK_CRASH_LOG: log } });
+  await undo();
+  const names = readFileSync(log, 'utf8').trim().split('\n');
+  const random = seededRandom(seed);
+  const isChosen = (name: string) => (isFull && /^after (?!store\.commit)/u.test(name)) || random() < 0.1;
+  for (let point = 1; ; point += 1) {
+    if (point <= names.length && !isChosen(names[point - 1])) continue;
     const env = { PADDOCK_CRASH_AT: String(point), PADDOCK_CRASH_LOG: log };
     const { signal, exit, stderr } = await lab.run(words, { env });
     if (signal !== 'SIGKILL') {
@@ -72,7 +83,7 @@ test('a killed export leaves no archive, and the next export continues the same 
   };
   await killWhen(['export', file], () => temporaryFiles().some((name) => name.startsWith('.paddock-export-')));
   await finish();
-  for await (const _ of kills(['export', file])) await finish();
+  for await (const _ of kills(['export', file], () => rmSync(file))) await finish();
   expect((await markers()).split('\n').sort()).toEqual(before.split('\n').sort());
   expect(await lab.output('exec meta -- ssh node-1 hostname')).toBe('node-1\n');
 });
@@ -90,13 +101,13 @@ test('a killed import leaves all nodes or none, and the next import finishes', {
   };
   await killWhen(words, () => isExtracting());
   await finish();
-  for await (const _ of kills(words)) await finish();
+  for await (const _ of kills(words, finish)) await finish();
   await lab.check(inHome('copy', ['start', 'meta']));
   expect(await lab.output(inHome('copy', ['exec', 'meta', '--', 'cat', 'marker']))).toBe('meta\n');
   await lab.check(inHome('copy', ['purge', '--yes']));
 });
 
-test('neither command leaves anything on a full disk', async () => {
+test('neither command leaves anything on a full disk', { tags: ['root'] }, async () => {
   const disk = mountSmallDisk(join(lab.folder, 'small'), '70M');
   onTestFinished(disk.unmount);
   const importing = inHome('small/copy', ['import', archive, '--json']);

@@ -1,3 +1,4 @@
+/** @module-tag root */
 // A lab on a server, used from a client that has no QEMU.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+/** @module-tag root */
 // Commands whose connection to the server fails.
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';

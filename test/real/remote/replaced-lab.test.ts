@@ -1,3 +1,4 @@
+/** @module-tag root */
 // Two clients of one account, whose projects have the same name.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

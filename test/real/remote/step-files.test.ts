@@ -1,3 +1,4 @@
+/** @module-tag root */
 // The files of steps stay on the client, which therefore measures, digests and packs them.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { remoteCli } from '../../lab/remote-cli.ts';

@@ -3,7 +3,8 @@ import { openLab } from '../../lab/open-lab.ts';
 import { watchQemuEvents } from '../../lab/qemu/watched-qemu.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
-const count = 20;
+/** Twice the parallel limit, so that nodes have to wait for each other. */
+const count = 6;
 const hosts = Array.from({ length: count }, (_, index) => `    10.10.10.${10 + index}: { nodename: n${index} }\n`);
 const manifest = `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
@@ -11,7 +12,7 @@ const manifest = `all:
 ${hosts.join('')}`;
 
 withRealQemu(() => {
-  test('20 guests are all paused before the first ends, and all launched before the first continues', {
+  test('six guests are all paused before the first ends, and all launched before the first continues', {
     timeout: 900_000,
   }, async () => {
     const lab = openLab({ manifest });
@@ -19,7 +20,7 @@ withRealQemu(() => {
     const { path, events } = await watchQemuEvents(lab);
     const run = async (line: string) => {
       events.length = 0;
-      await lab.check(line, { env: { PATH: path }, timeoutMs: 600_000 });
+      await lab.check(`${line} --parallel 3`, { env: { PATH: path }, timeoutMs: 600_000 });
     };
     const timesOf = (name: string) => events.filter((event) => event.name === name).map(({ atMs }) => atMs);
     const expectOrder = (earlier: string, later: string) => {
@@ -33,8 +34,8 @@ withRealQemu(() => {
     expectOrder('LAUNCH', 'RESUME');
     await run('suspend');
     expectOrder('STOP', 'EXIT');
-    await run('resume --parallel 3');
+    await run('resume');
     expectOrder('LAUNCH', 'RESUME');
-    await run(`exec n0 -- ping -c 1 -W 30 n${count - 1}`);
+    await lab.check(`exec n0 -- ping -c 1 -W 30 n${count - 1}`);
   });
 });

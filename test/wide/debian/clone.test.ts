@@ -1,3 +1,4 @@
+/** @module-tag root */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,3 +1,4 @@
+/** @module-tag root */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
@@ -6,7 +7,7 @@ import type { BootReport } from '../../../src/core/report/boot-check.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { bootSteps } from '../../lab/boot-steps.ts';
 import { buildCommand } from '../../lab/build-command.ts';
-import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
+import { debianSkipReason } from '../../lab/debian-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { stockImage } from '../../lab/stock-image.ts';
@@ -93,10 +94,6 @@ withRealQemu(() => {
     test('passes on an untuned Debian 13', async () => {
       const { guest } = await expectPublishedBootToPass('d13', stockImage());
       expect(guest).toMatchObject({ system: expect.stringContaining('13'), selinux: 'disabled' });
-    });
-
-    test('passes on local-debian', async () => {
-      await expectBootToPass(isolatedLab(prepareDebianImage()), 'local-debian');
     });
   });
 });

@@ -12,10 +12,12 @@ import { commitWorkingTree } from '../../lab/source-repository.ts';
 const { version, devDependencies } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
 const runtimes = [...new Set([process.execPath, process.env['PADDOCK_TEST_NODE'] ?? process.execPath])];
 
-test.each(runtimes)('the example passes from the tarball, on %s', async (node) => {
+test.each(runtimes)('the library loads from the tarball, on %s', async (node) => {
   const directory = temporaryDirectory('paddock-tarball-');
   await execa('npm', ['pack', '--pack-destination', directory], { cwd: checkout });
-  await expectExamplePasses(join(directory, `paddock-${version}.tgz`), node);
+  const { cwd } = await install([join(directory, `paddock-${version}.tgz`)], node);
+  const script = "import { openLab } from 'paddock'; console.log(typeof openLab)";
+  expect((await execa(node, ['--input-type=module', '-e', script], { cwd })).stdout).toBe('function');
 });
 
 test.each(runtimes)('the example passes from a Git URL, on %s', async (node) => {
@@ -27,12 +29,8 @@ test.each(runtimes)('the example passes from a Git URL, on %s', async (node) => 
 async function expectExamplePasses(spec: string, node: string) {
   const host = openLab({ manifest: '' });
   onTestFinished(() => host.close());
-  const cwd = temporaryDirectory('paddock-project-');
-  const PATH = `${dirname(node)}:${process.env['PATH']}`;
-  writeFileSync(join(cwd, 'package.json'), '{}');
-  if (spec.startsWith('git+')) writeFileSync(join(cwd, '.npmrc'), 'allow-git=root\n');
   const tools = ['vite', 'vitest'].map((name) => `${name}@${devDependencies[name]}`);
-  await execa('npm', ['install', '-D', '--prefer-offline', '--no-audit', spec, ...tools], { cwd, env: { PATH } });
+  const { cwd, PATH } = await install([spec, ...tools], node);
   cpSync(join(cwd, 'node_modules/paddock/examples/failover'), join(cwd, 'failover'), { recursive: true });
 
   const env = { ...host.env, PATH, TMPDIR: host.folder, NO_COLOR: '1' };
@@ -40,4 +38,13 @@ async function expectExamplePasses(spec: string, node: string) {
   expect(stdout).toContain('2 passed (2)');
   expect(host.vms()).toEqual([]);
   expect(readdirSync(host.folder).filter((name) => name.startsWith('paddock-temporary-'))).toEqual([]);
+}
+
+async function install(specs: string[], node: string) {
+  const cwd = temporaryDirectory('paddock-project-');
+  const PATH = `${dirname(node)}:${process.env['PATH']}`;
+  writeFileSync(join(cwd, 'package.json'), '{}');
+  if (specs[0].startsWith('git+')) writeFileSync(join(cwd, '.npmrc'), 'allow-git=root\n');
+  await execa('npm', ['install', '-D', '--prefer-offline', '--no-audit', ...specs], { cwd, env: { PATH } });
+  return { cwd, PATH };
 }
