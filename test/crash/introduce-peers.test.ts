@@ -15,7 +15,7 @@ import { expectNoDuplicateVms } from './lab-state.ts';
 import { withCrashPoints } from './crash-ports.ts';
 import { createCrashTrigger } from './crash-trigger.ts';
 import { cloneLab } from './model/clone-lab.ts';
-import { isFull } from '../setup/sampling.ts';
+import { fullTest } from '../setup/tiers.ts';
 import { sample, upTo } from './sample.ts';
 
 const manifest = `all:
@@ -53,37 +53,35 @@ function pendingUpdates(): readonly string[] {
   return Object.values(state.nodes).flatMap((node) => pendingGuestUpdates(node, state));
 }
 
-if (isFull) {
-  test('on the fake QEMU, up completes a peer introduction killed at any point, and nothing is lost', async () => {
-    fakeLab = await openFakeLab(manifest, (await buildCrashCli()).path);
-    onTestFinished(fakeLab.close);
+fullTest('on the fake QEMU, up completes a peer introduction killed at any point, and nothing is lost', async () => {
+  fakeLab = await openFakeLab(manifest, (await buildCrashCli()).path);
+  onTestFinished(fakeLab.close);
+  await runOk(['up']);
+  const runner = new ChainRunner(fakeLab);
+  const whole = await runner.run(recreate);
+  expect(whole.exit, whole.stderr).toBe(0);
+  expect(keys().told).toEqual(keys().wanted);
+  const control = { ...documentNow().nodes['meta'] };
+  // Only the peer introduction and the end of the operation follow the last removal.
+  const from = 1 + whole.points.findLastIndex((point) => point.includes('remove_other_life'));
+  expect(from).toBeGreaterThan(0);
+  const step = whole.points.slice(from);
+  expect(step.filter((point) => point.includes('guest.runScript'))).toHaveLength(2);
+  for (let at = from + 1; at <= whole.points.length; at += 1) {
+    const killed = await runner.run(recreate, { at });
+    const name = `killed ${killed.points.at(-1)}`;
+    expect(killed.signal, name).toBe('SIGKILL');
     await runOk(['up']);
-    const runner = new ChainRunner(fakeLab);
-    const whole = await runner.run(recreate);
-    expect(whole.exit, whole.stderr).toBe(0);
-    expect(keys().told).toEqual(keys().wanted);
-    const control = { ...documentNow().nodes['meta'] };
-    // Only the peer introduction and the end of the operation follow the last removal.
-    const from = 1 + whole.points.findLastIndex((point) => point.includes('remove_other_life'));
-    expect(from).toBeGreaterThan(0);
-    const step = whole.points.slice(from);
-    expect(step.filter((point) => point.includes('guest.runScript'))).toHaveLength(2);
-    for (let at = from + 1; at <= whole.points.length; at += 1) {
-      const killed = await runner.run(recreate, { at });
-      const name = `killed ${killed.points.at(-1)}`;
-      expect(killed.signal, name).toBe('SIGKILL');
-      await runOk(['up']);
-      expect({ pendingUpdates: pendingUpdates(), told: keys().told }, name).toEqual({
-        pendingUpdates: [],
-        told: keys().wanted,
-      });
-      expectNoDuplicateVms(fakeLab);
-      const { uuid, process: vm, guestSetup } = documentNow().nodes['meta'] ?? {};
-      expect({ uuid, vm }, name).toEqual({ uuid: control.uuid, vm: control.process });
-      expect(guestSetup?.state, name).toBe('complete');
-    }
-  });
-}
+    expect({ pendingUpdates: pendingUpdates(), told: keys().told }, name).toEqual({
+      pendingUpdates: [],
+      told: keys().wanted,
+    });
+    expectNoDuplicateVms(fakeLab);
+    const { uuid, process: vm, guestSetup } = documentNow().nodes['meta'] ?? {};
+    expect({ uuid, vm }, name).toEqual({ uuid: control.uuid, vm: control.process });
+    expect(guestSetup?.state, name).toBe('complete');
+  }
+});
 
 test('on the model host, a rerun or up completes a peer introduction killed at any point', async () => {
   const again = {

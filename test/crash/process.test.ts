@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
 import { killAt } from './kill-at.ts';
 import { expectNoDuplicateVms, labState } from './lab-state.ts';
-import { isFull } from '../setup/sampling.ts';
+import { fullTest } from '../setup/tiers.ts';
 import { sample } from './sample.ts';
 
 const manifest = `all:
@@ -66,24 +66,22 @@ test('the run killed enough commands', () => {
   expect(kills).toBeGreaterThanOrEqual(6 * sampledRounds.length);
 });
 
-if (isFull) {
-  test('temporary links left by a kill do not affect later commands, and destroy removes them', async () => {
-    const { lab } = fakeLab;
-    expect((await lab.run(['up'], fakeLab)).exit).toBe(0);
-    const created = readdirSync(lab.home, { recursive: true }).filter((name) =>
-      /^(?:nodes\/.*\.(?:json|qcow2|img)|disks\/.*|keys\/.*[0-9a-f]{12}(?:\.pub)?)$/u.test(name),
-    );
-    // Three files for each node, two data disks and three key pairs.
-    expect(created).toHaveLength(14);
-    for (const name of created) linkSync(join(lab.home, name), join(lab.home, `${name}.new`));
+fullTest('temporary links left by a kill do not affect later commands, and destroy removes them', async () => {
+  const { lab } = fakeLab;
+  expect((await lab.run(['up'], fakeLab)).exit).toBe(0);
+  const created = readdirSync(lab.home, { recursive: true }).filter((name) =>
+    /^(?:nodes\/.*\.(?:json|qcow2|img)|disks\/.*|keys\/.*[0-9a-f]{12}(?:\.pub)?)$/u.test(name),
+  );
+  // Three files for each node, two data disks and three key pairs.
+  expect(created).toHaveLength(14);
+  for (const name of created) linkSync(join(lab.home, name), join(lab.home, `${name}.new`));
 
-    for (const [at, { words }] of commands.entries()) {
-      const ended = await lab.run(words, fakeLab);
-      expect(ended.exit, ended.stderr).toBe(0);
-      expect(await labState(fakeLab), words[0]).toEqual(undisturbed[at]);
-    }
-  });
-}
+  for (const [at, { words }] of commands.entries()) {
+    const ended = await lab.run(words, fakeLab);
+    expect(ended.exit, ended.stderr).toBe(0);
+    expect(await labState(fakeLab), words[0]).toEqual(undisturbed[at]);
+  }
+});
 
 /** Spreads the kills over the whole command; some fall on a commit, some into the effect that follows it. */
 function momentOf(commits: number, number: number): { readonly commits: number; readonly afterMs: number } {
