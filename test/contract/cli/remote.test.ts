@@ -9,6 +9,7 @@ import { remoteCli } from '../../lab/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts, serverAddress } from '../../lab/remote-hosts.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
+import { fullTest } from '../../setup/tiers.ts';
 
 let hosts: RemoteHosts;
 const { check, json, shell, inTerminal } = remoteCli(() => hosts);
@@ -55,7 +56,7 @@ test('plan names the server, suggests a command that reaches it, and records not
   expect(existsSync(join(hosts.homes.server, '.paddock-remote'))).toBe(false);
 });
 
-test('a damaged build is replaced, and another build gets its own directory', async () => {
+fullTest('a damaged build is replaced, and another build gets its own directory', async () => {
   const [first] = builds();
   hosts.onServer('rm .cache/paddock-builds/*/dist/program.cjs');
   expect(await json('status', { env: { PADDOCK_REMOTE: 'ssh://server@server:22' } })).toMatchObject({
@@ -67,13 +68,13 @@ test('a damaged build is replaced, and another build gets its own directory', as
   expect(builds()).toContain(first);
 });
 
-test('doctor and setup check the server, not the client', async () => {
+fullTest('doctor and setup check the server, not the client', async () => {
   expect((await json('setup --dry-run', { exit: 3 })).message).toContain('qemu-utils');
   expect(await json('setup --dry-run --remote inner')).toMatchObject({ status: 'nothing_missing' });
   expect((await check('doctor --remote inner')).stdout).toMatch(/^server: inner\n/u);
 });
 
-test('image import uploads a sparse file, and errors name the local path', async () => {
+fullTest('image import uploads a sparse file, and errors name the local path', async () => {
   const bootRecord = Buffer.concat([Buffer.alloc(510), Buffer.from([0x55, 0xaa])]);
   hosts.write("it's.raw", Buffer.concat([bootRecord, randomBytes(1_500_000)]));
   await shell(`truncate -s 64M "it's.raw"`);
