@@ -232,7 +232,7 @@ export interface HostResources {
   diskSpace(path: string): Promise<Result<{ readonly freeBytes: number; readonly mountPoint: string }>>;
   memory(): { readonly totalBytes: number; readonly availableBytes: number };
   cpus(): number;
-  /** The CPU model and the kernel release, which decide the CPU features of an accelerated guest. */
+  /** The CPU's model and flags and the kernel release, which decide the CPU features of an accelerated guest. */
   cpuIdentity(): string;
   /** The user who runs Paddock. */
   uid(): number;

@@ -19,6 +19,7 @@ export const darwin: SystemAdapter = {
   allowsOverlappingListeners: true,
   createProcesses,
   availableMemoryBytes: () => parseVmStat(runTool('vm_stat', [])),
+  cpuFeatureDigest: () => null,
   rawCommandLine: () => Buffer.alloc(0),
 };
 

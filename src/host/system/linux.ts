@@ -14,6 +14,7 @@ export const linux: SystemAdapter = {
   allowsOverlappingListeners: false,
   createProcesses,
   availableMemoryBytes,
+  cpuFeatureDigest: () => digestCpuFeatures(readText('/proc/cpuinfo') ?? ''),
   rawCommandLine: () => readBytes('/proc/self/cmdline') ?? Buffer.alloc(0),
 };
 
@@ -221,6 +222,12 @@ function checkFileLock(proc: string, path: string): ImageLock {
 function availableMemoryBytes(): number | null {
   const kibibytes = /^MemAvailable:\s+(\d+) kB$/m.exec(readText('/proc/meminfo') ?? '')?.[1];
   return kibibytes === undefined ? null : Number(kibibytes) * 1024;
+}
+
+/** The list is called `flags` on amd64 and `Features` on arm64. */
+export function digestCpuFeatures(cpuinfo: string): string | null {
+  const features = /^(?:flags|Features)\s*: (.+)$/m.exec(cpuinfo)?.[1];
+  return features === undefined ? null : createHash('sha256').update(features).digest('hex').slice(0, 8);
 }
 
 // A process can exit at any moment, so the readers below return null on any error.

@@ -19,13 +19,19 @@ export function createHostResources(): HostResources {
     diskSpace,
     memory,
     cpus: availableParallelism,
-    cpuIdentity: () => `${cpus()[0]?.model ?? ''} ${release()}`,
+    cpuIdentity,
     uid: () => process.getuid?.() ?? 0,
     arch: () => (process.arch === 'arm64' ? 'arm64' : 'amd64'),
     freeLoopbackPort,
     checkPort: probePort,
     canJoinMulticast: canBindGroup,
   };
+}
+
+/** A hypervisor, a firmware setting or a microcode update can remove features without changing the model's name. */
+function cpuIdentity(): string {
+  const features = system.cpuFeatureDigest();
+  return `${cpus()[0]?.model ?? ''} ${release()}${features === null ? '' : ` (features ${features})`}`;
 }
 
 async function diskSpace(path: string): Promise<Result<{ readonly freeBytes: number; readonly mountPoint: string }>> {

@@ -9,6 +9,8 @@ export interface SystemAdapter {
   createProcesses(): Processes;
   /** Free memory plus reclaimable caches. Null if unknown. */
   availableMemoryBytes(): number | null;
+  /** A short digest of the CPU's feature flags. Null if unknown. */
+  cpuFeatureDigest(): string | null;
   /** The undecoded, NUL-terminated arguments of this process. Empty if unknown. */
   rawCommandLine(): Buffer;
 }

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { createProcesses } from '../../../../src/host/system/linux.ts';
+import { createProcesses, digestCpuFeatures } from '../../../../src/host/system/linux.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 
 /** Creates a fake /proc. It uses the pid of this process so that the kernel also finds the pid. */
@@ -82,5 +82,17 @@ describe('process liveness', () => {
     expect(processes.checkLiveness({ ...createProcesses().self(), pid: 999_999_999 })).toBe('unverifiable');
     expect(processes.findByArguments(['node'])).toEqual([]);
     expect(processes.findPortHolder('127.0.0.1', 22, 'tcp')).toBeNull();
+  });
+});
+
+describe('the digest of the CPU features', () => {
+  it.each(['flags', 'Features'])('depends only on the %s line', (key) => {
+    const digest = (features, speed) => digestCpuFeatures(`BogoMIPS\t: ${speed}\n${key}\t\t: ${features}\n`);
+    expect(digest('fp aes', 50)).toBe(digest('fp aes', 51));
+    expect(digest('fp aes', 50)).not.toBe(digest('fp', 50));
+  });
+
+  it('is null without that line', () => {
+    expect(digestCpuFeatures('')).toBeNull();
   });
 });
