@@ -18,6 +18,8 @@ const paired = [
 
 /** By default, a suite is the directory of that name in `test/`. The last one runs first. */
 const suites = [
+  // Each file may emulate a host, which needs a core to itself.
+  { name: 'kvm', timeoutMs: 30 * minute, maxWorkers: 1 },
   // Large labs and full distributions: one file at a time.
   { name: 'wide', timeoutMs: 10 * minute, maxWorkers: 1, exclude: paired },
   { name: 'wide-paired', timeoutMs: 10 * minute, maxWorkers: 2, include: paired },

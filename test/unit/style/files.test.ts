@@ -20,7 +20,7 @@ describe('files', () => {
   });
 
   it('with tests belong to a suite', () => {
-    const inSuite = /^test\/(unit|compat|contract|crash|sequence|smoke|real|wide)\//;
+    const inSuite = /^test\/(unit|compat|contract|crash|sequence|smoke|real|wide|kvm)\//;
     expect(files.filter((path) => /\.test\.tsx?$/.test(path) && !inSuite.test(path))).toEqual([]);
   });
 
