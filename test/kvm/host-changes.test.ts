@@ -87,7 +87,7 @@ describe('a lab with the default accelerator', () => {
   test('fails the check for KVM after a fallback to TCG, and returns to KVM only at its next boot', async () => {
     const { disk } = await writeData(lab);
     host.allowKvm(false);
-    await lab.check('restart --no-wait');
+    await lab.check('reload --no-wait');
     expect(await queryKvm(host)).toEqual(underTcg);
     await expect(expectKvm(host, ['meta'])).rejects.toThrow('query-kvm');
 
