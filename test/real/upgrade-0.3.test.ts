@@ -38,7 +38,17 @@ test('a provisioned lab, a snapshot, a clone and an archive of 0.3 work and repe
 
   const old = inLab(current, 'old');
   expect(await takeOver(old)).toEqual(cloned);
+  // Saved memory keeps its CPU model, also when this version saves it again. A boot takes the current model.
+  const cpuModel = () => /\0-cpu\0(.*?)\0/u.exec(readFileSync(`/proc/${lab.vms()[0].pid}/cmdline`, 'utf8'))[1];
+  const cpuModelAfterResume = async () => {
+    await old('suspend');
+    await old('resume');
+    return cpuModel();
+  };
+  const isEmulated = cpuModel() !== 'host';
+  expect(await cpuModelAfterResume()).toBe(isEmulated ? 'max,la57=off' : 'host');
   await old('restart');
+  expect(await cpuModelAfterResume()).toBe(isEmulated ? 'max,la57=off,erms=off,fsrm=off' : 'host');
   expect((await takeOver(old)).files).toBe(cloned.files);
   // The marks that the release left in the source's guest replace the lost results.
   rmSync(join(lab.folder, '.paddock-labs', 'old', 'state'), { recursive: true });
