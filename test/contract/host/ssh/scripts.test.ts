@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { guestScripts } from '../../../../src/core/guest/commands.ts';
@@ -92,11 +91,11 @@ describe.skipIf(!linux)('a script in a guest', () => {
 
   it('is killed on timeout with its children, which BusyBox timeout does not kill', async () => {
     program('timeout', 'shift 2; (sleep "$1"; kill $$) >/dev/null & shift; exec "$@"');
-    const late = await run(`sh -c 'sleep 3 & sleep 3; touch ${directory}/ran'\n`, { timeoutMs: 1000 });
+    const late = await run(`sh -c '(sleep 10; touch ${directory}/ran) & sleep 10; touch ${directory}/ran'\n`, { timeoutMs: 1000 });
     expect(late).toMatchObject({ failures: [{ reason: 'guest_script_late' }] });
-    // The lock holder has exited.
-    expect(await run('exit 0\n', { timeoutMs: 1000 })).toMatchObject({ value: { exitStatus: 0 } });
-    await setTimeout(2500);
+    // The next script waits for the lock, which a surviving child would hold until it has created the file.
+    program('timeout', 'shift 3; exec "$@"');
+    expect(await run('exit 0\n', { timeoutMs: 60_000 })).toMatchObject({ value: { exitStatus: 0 } });
     expect(readdirSync(directory)).not.toContain('ran');
   });
 
