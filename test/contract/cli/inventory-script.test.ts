@@ -114,7 +114,7 @@ describe('with a lab', () => {
     expect(await json('--host', 'constructor')).toEqual({});
   });
 
-  test('a copy reaches the original lab only if it names that lab', async () => {
+  fullTest('a copy reaches the original lab only if it names that lab', async () => {
     const copy = join(lab.folder, 'copy');
     cpSync(original, copy, { recursive: true });
     const nested = project('original/worktree');

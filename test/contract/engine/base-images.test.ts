@@ -35,7 +35,7 @@ test('a base image is hard-linked into the lab and deleted with its last node', 
   expect(statSync(cached).nlink).toBe(1);
 });
 
-test('destroying nodes together releases the image and the temporary file of an interrupted copy', async () => {
+fullTest('destroying nodes together releases the image and the temporary file of an interrupted copy', async () => {
   const { lab, run, own } = await runningLab();
   writeFileSync(`${own}.${crypto.randomUUID()}`, 'partial');
   await run('destroy --yes');

@@ -2,6 +2,7 @@ import { readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type FakeLab, openFakeLab } from '../../crash/fake-lab.ts';
+import { sampleRows } from '../../setup/tiers.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -25,17 +26,19 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(() => fake.close());
 
-test.each([
-  ['destroy', 'NODE'],
-  ['destroy', 'nodes'],
-  ['destroy', 'disks'],
-  ['destroy', 'keys'],
-  ['destroy', 'NODE/seed.img'],
-  ['recreate meta', 'NODE'],
-  ['purge', 'NODE'],
-  ['purge', 'operations'],
-  ['disk delete old /data', 'disks'],
-])('%s deletes nothing when %s is a symlink', { timeout: 60_000 }, async (command, relative) => {
+test.each(
+  sampleRows(2, [
+    ['destroy', 'NODE'],
+    ['destroy', 'nodes'],
+    ['destroy', 'disks'],
+    ['destroy', 'keys'],
+    ['destroy', 'NODE/seed.img'],
+    ['recreate meta', 'NODE'],
+    ['purge', 'NODE'],
+    ['purge', 'operations'],
+    ['disk delete old /data', 'disks'],
+  ]),
+)('%s deletes nothing when %s is a symlink', { timeout: 60_000 }, async (command, relative) => {
   const { lab } = fake;
   const path = join(lab.home, relative.replace('NODE', lab.state().nodes['meta'].folder));
   const outside = join(lab.folder, 'outside');

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { damagedExt4, foreign, unrepairableExt4 } from '../../lab/disks/disk-contents.ts';
 import { canUseLoopDevices, type DiskFixture, openDiskFixture } from './disk-fixture.ts';
+import { sampleRows } from '../../setup/tiers.ts';
 
 const present = canUseLoopDevices();
 if (!present) process.stdout.write('skipped: data disks at boot on loop devices, for want of root or loop devices\n');
@@ -42,13 +43,15 @@ describe.skipIf(!present)('at boot a data disk', () => {
     expect(bench.isMounted()).toBe(false);
   });
 
-  it.each([
-    ['is damaged', damagedExt4, /^\/data: mount: /u],
-    // A mount attempt would record errors in the superblock.
-    ['has lost its journal', unrepairableExt4, /^\/data: mount: /u],
-    ['holds swap by now', foreign.swap, /^\/data: its disk holds swap, so it is not mounted/u],
-    ['has been wiped', () => undefined, /^\/data: its disk holds no recognized file system, so it is not mounted/u],
-  ])('that %s is neither mounted nor modified', (_what, content, why) => {
+  it.each(
+    sampleRows(2, [
+      ['is damaged', damagedExt4, /^\/data: mount: /u],
+      // A mount attempt would record errors in the superblock.
+      ['has lost its journal', unrepairableExt4, /^\/data: mount: /u],
+      ['holds swap by now', foreign.swap, /^\/data: its disk holds swap, so it is not mounted/u],
+      ['has been wiped', () => undefined, /^\/data: its disk holds no recognized file system, so it is not mounted/u],
+    ]),
+  )('that %s is neither mounted nor modified', (_what, content, why) => {
     const before = fill(content);
     expect(bench.boot()).toMatch(why);
     expect(bench.boot()).toMatch(/\n32$/u);

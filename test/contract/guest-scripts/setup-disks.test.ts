@@ -17,6 +17,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { foreign } from '../../lab/disks/disk-contents.ts';
 import { canUseLoopDevices, openDiskFixture, type DiskFixture } from './disk-fixture.ts';
+import { sampleRows } from '../../setup/tiers.ts';
 
 const present = canUseLoopDevices();
 if (!present)
@@ -90,65 +91,67 @@ describe.skipIf(!present)('a data disk', () => {
     expect([bench.formats(), bench.isMounted()]).toEqual([0, false]);
   });
 
-  it.each([
-    [
-      'text at its start',
-      () => {
-        put('mine', 0);
-      },
-      'its disk has no signature but is not proven empty, and was left unchanged; see disk list for its snapshots, or save its data with disk export. Once ext4 or XFS on /dev/disk is repaired or created, up mounts it',
-    ],
-    [
-      'text near its end',
-      () => {
-        put('mine', 64 * 1024 * 1024 - 5);
-      },
-      'its disk has no signature but is not proven empty, and was left unchanged; see disk list for its snapshots, or save its data with disk export. Once ext4 or XFS on /dev/disk is repaired or created, up mounts it',
-    ],
-    [
-      'a partition table',
-      () => {
-        put('\x00\x00\x02\x00\x83\xff\xff\xff\x00\x08\x00\x00\x00\x00\x01\x00', 446);
-        put('\x55\xaa', 510);
-      },
-      'its disk has a partition table (dos) and was left unchanged',
-    ],
-    [
-      'swap',
-      () => {
-        execFileSync('mkswap', ['-q', bench.file]);
-      },
-      'its disk holds swap and was left unchanged',
-    ],
-    [
-      'LUKS',
-      () => {
-        put('LUKS\xba\xbe\x00\x01', 0);
-      },
-      'its disk holds crypto_LUKS and was left unchanged',
-    ],
-    [
-      'LVM',
-      () => {
-        foreign.lvm(bench.file);
-      },
-      'its disk holds LVM2_member and was left unchanged',
-    ],
-    [
-      'ZFS',
-      () => {
-        foreign.zfs(bench.file);
-      },
-      'its disk holds zfs_member and was left unchanged',
-    ],
-    [
-      'vfat',
-      () => {
-        execFileSync('mformat', ['-i', bench.file, '-T', '131072', '-h', '16', '-s', '63', '::']);
-      },
-      'was left unchanged',
-    ],
-  ])('that holds %s is left alone', (_what, fill, why) => {
+  it.each(
+    sampleRows(2, [
+      [
+        'text at its start',
+        () => {
+          put('mine', 0);
+        },
+        'its disk has no signature but is not proven empty, and was left unchanged; see disk list for its snapshots, or save its data with disk export. Once ext4 or XFS on /dev/disk is repaired or created, up mounts it',
+      ],
+      [
+        'text near its end',
+        () => {
+          put('mine', 64 * 1024 * 1024 - 5);
+        },
+        'its disk has no signature but is not proven empty, and was left unchanged; see disk list for its snapshots, or save its data with disk export. Once ext4 or XFS on /dev/disk is repaired or created, up mounts it',
+      ],
+      [
+        'a partition table',
+        () => {
+          put('\x00\x00\x02\x00\x83\xff\xff\xff\x00\x08\x00\x00\x00\x00\x01\x00', 446);
+          put('\x55\xaa', 510);
+        },
+        'its disk has a partition table (dos) and was left unchanged',
+      ],
+      [
+        'swap',
+        () => {
+          execFileSync('mkswap', ['-q', bench.file]);
+        },
+        'its disk holds swap and was left unchanged',
+      ],
+      [
+        'LUKS',
+        () => {
+          put('LUKS\xba\xbe\x00\x01', 0);
+        },
+        'its disk holds crypto_LUKS and was left unchanged',
+      ],
+      [
+        'LVM',
+        () => {
+          foreign.lvm(bench.file);
+        },
+        'its disk holds LVM2_member and was left unchanged',
+      ],
+      [
+        'ZFS',
+        () => {
+          foreign.zfs(bench.file);
+        },
+        'its disk holds zfs_member and was left unchanged',
+      ],
+      [
+        'vfat',
+        () => {
+          execFileSync('mformat', ['-i', bench.file, '-T', '131072', '-h', '16', '-s', '63', '::']);
+        },
+        'was left unchanged',
+      ],
+    ]),
+  )('that holds %s is left alone', (_what, fill, why) => {
     fill();
     const before = bench.digest();
     const [warning = '', ...rest] = bench.setUp();

@@ -129,7 +129,7 @@ test.each(sampleRows(8, Object.entries(damages)))(
   },
 );
 
-test('recovers a lab and its disks without any state file and without stopping its VMs', async () => {
+fullTest('recovers a lab and its disks without any state file and without stopping its VMs', async () => {
   const before = newestDocument();
   const vms = fakeLab.lab.vms();
   for (const file of stateFiles()) writeFileSync(file, '{}');
