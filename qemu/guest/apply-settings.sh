@@ -357,11 +357,13 @@ set_block() {
 # replace_file FILE TEXT MODE: renames a complete file into place. sudo and apt ignore a name that ends in ~.
 replace_file() {
   local temporary="$1.paddock~"
-  : >"$temporary"
-  chmod "$3" "$temporary"
-  [ -z "$2" ] || cat >"$temporary" <<END
+  # shellcheck disable=SC2094 # chmod does not read the file.
+  {
+    chmod "$3" "$temporary"
+    [ -z "$2" ] || cat <<END
 ${2%"$NL"}
 END
+  } >"$temporary"
   sync "$temporary"
   mv -f "$temporary" "$1"
   relabel "$1"

@@ -6,6 +6,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { recordLab } from '../lab/abandoned-labs.ts';
 import { checkout, program } from '../lab/checkout.ts';
 import { checkExit, type CommandOptions } from '../lab/commands.ts';
 import { copyMiniImages, imageCache, prepareMiniImage } from '../lab/mini-image.ts';
@@ -43,6 +44,7 @@ export async function openEmulatedHost(arch: Arch) {
   // On the file system of the root, which is copied as hard links.
   const directory = mkdtempSync(join(dirname(root), 'host-'));
   const sockets = mkdtempSync('/tmp/paddock-kvm-');
+  for (const path of [directory, sockets]) recordLab(path);
   const port = await freePort();
   let vm: RunningCommand | undefined;
   let groups = '--groups=kvm';

@@ -122,7 +122,11 @@ export async function requireLoadableMemory(context: NodeContext): Promise<Resul
   const available = selectAccelerator(context, record);
   const hasAccelerator = savedWith === undefined || available === undefined || available.accelerator === savedWith;
   const [problem] = [
-    ...(hasAccelerator ? [] : [`it was saved under ${savedWith}, which is not available (${available.reason})`]),
+    ...(hasAccelerator
+      ? []
+      : [
+          `it was saved under ${savedWith}, which is not available (${available.reason}). Retry once ${savedWith} works`,
+        ]),
     ...(hasMachineType ? [] : [`the installed QEMU has no machine type ${type}`]),
     ...condition.value.missing.map((file) => `${file} is missing, incomplete or was replaced`),
     ...condition.value.changed.map((file) => `${file} has changed since the memory was saved`),

@@ -91,7 +91,9 @@ describe.skipIf(!linux)('a script in a guest', () => {
 
   it('is killed on timeout with its children, which BusyBox timeout does not kill', async () => {
     program('timeout', 'shift 2; (sleep "$1"; kill $$) >/dev/null & shift; exec "$@"');
-    const late = await run(`sh -c '(sleep 10; touch ${directory}/ran) & sleep 10; touch ${directory}/ran'\n`, { timeoutMs: 1000 });
+    const late = await run(`sh -c '(sleep 10; touch ${directory}/ran) & sleep 10; touch ${directory}/ran'\n`, {
+      timeoutMs: 1000,
+    });
     expect(late).toMatchObject({ failures: [{ reason: 'guest_script_late' }] });
     // The next script waits for the lock, which a surviving child would hold until it has created the file.
     program('timeout', 'shift 3; exec "$@"');
