@@ -102,7 +102,7 @@ export function shareContract(kind: string, make: () => BackendFixture): void {
         socket,
         source: folder,
         readonly: false,
-        login: null,
+        login: server.asRoot ? null : { uid: 1000, gid: 1000 },
         uncached: false,
         logFile: spec.logFile,
       };

@@ -44,7 +44,7 @@ function guest(exitStatus: number, stdout: 'terminal' | 'pipe', says = '') {
 const options = (progress: 'auto' | 'never') => ({
   direction: 'from_node' as const,
   sources: ['/x'],
-  destination: '/y',
+  destination: join(temporaryDirectory('paddock-copy-'), 'y'),
   recursive: false,
   preserve: false,
   progress,
@@ -67,7 +67,13 @@ describe('copy', () => {
     const directory = temporaryDirectory('paddock-copy-');
     const file = join(directory, 'f');
     writeFileSync(file, '');
-    const copy = { ...options('auto'), direction: 'to_node' as const, sources: [directory, file], recursive: true };
+    const copy = {
+      ...options('auto'),
+      direction: 'to_node' as const,
+      destination: '/y',
+      sources: [directory, file],
+      recursive: true,
+    };
     expect(await port.copy(target, copy)).toEqual(ok(undefined));
     expect(ran.map(({ executable }) => executable)).toEqual(['tar', 'scp']);
     expect(ran[0]?.arguments.slice(0, 2)).toEqual(['-C', directory]);
