@@ -42,12 +42,16 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   const selected = await selectLab(query);
   if (!selected.ok) return selected;
   const lab = selected.value;
-  if (lab.selectedBy === 'home' && query.lab !== null && query.lab !== lab.name)
+  if (lab.selectedBy === 'home' && query.lab !== null && query.lab !== lab.name) {
+    const labs = traits[command].discards ? await labRegistry.read(env) : null;
+    if (labs?.ok === true && labs.value.some(({ name }) => name === query.lab))
+      return fail(failure('lab_ambiguous', { name: query.lab, home: lab.home }));
     await request.notify({
       kind: 'warning',
       node: null,
       warning: warning('lab_option_ignored', { lab: query.lab, home: lab.home }),
     });
+  }
   if (traits[command].changes === 'nodes') await preserveProject(lab, query);
   const locate = (): Promise<Result<SelectedLab>> =>
     locateLab(lab, { server: server.value, env, cwd, ignoresLab: traits[command].lab === 'unused' });

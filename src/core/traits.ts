@@ -10,6 +10,8 @@ interface Traits {
    * - `nodes`: like `lab`, and also the set of nodes or their ports, so the SSH configuration is updated afterwards.
    */
   readonly changes: 'nothing' | 'host' | 'guest' | 'lab' | 'nodes';
+  /** It can discard disk data, so the lab must be clearly selected. */
+  readonly discards: boolean;
   /** How much it reads of the manifest in `-f`. Only with `files` may a server ask for the files and secrets of its steps. */
   readonly manifest: 'none' | 'definitions' | 'files';
   /** Where it runs for a remote lab. With `both`, the client has its own part in `api/remote/operations.ts`. */
@@ -32,6 +34,7 @@ interface HistoryTraits {
 const query = {
   lab: 'required',
   changes: 'nothing',
+  discards: false,
   manifest: 'none',
   runsOn: 'server',
   transfer: null,
@@ -46,10 +49,11 @@ const clientChange = { ...clientQuery, changes: 'host' } as const;
 const session = { ...query, changes: 'guest', runsOn: 'both' } as const;
 const labChange = { ...query, changes: 'lab' } as const;
 const snapshotChange = { ...labChange, history: { stopsVms: false, omits: null } } as const;
-const diskChange = { ...labChange, history: { stopsVms: false, omits: 'disk' } } as const;
+const diskChange = { ...labChange, discards: true, history: { stopsVms: false, omits: 'disk' } } as const;
 const copy = { ...labChange, history: { stopsVms: false, omits: 'other side' } } as const;
 const nodeChange = { ...query, changes: 'nodes', history: { stopsVms: false, omits: null } } as const;
 const stoppingChange = { ...nodeChange, history: { stopsVms: true, omits: null } } as const;
+const discardingChange = { ...stoppingChange, discards: true } as const;
 
 const upload = { direction: 'upload', field: 'file' } as const;
 
@@ -58,7 +62,7 @@ export const traits = {
   plan: { ...query, lab: 'optional', manifest: 'files' },
   up: { ...nodeChange, lab: 'optional', manifest: 'files', runsOn: 'both' },
   resize: { ...nodeChange, manifest: 'files' },
-  recreate: { ...stoppingChange, manifest: 'files' },
+  recreate: { ...discardingChange, manifest: 'files' },
   reload: { ...stoppingChange, manifest: 'files' },
   provision: { ...labChange, manifest: 'files' },
   'provision --script': { ...labChange, reportedAs: 'provision' },
@@ -68,15 +72,15 @@ export const traits = {
   restart: stoppingChange,
   suspend: nodeChange,
   resume: nodeChange,
-  destroy: stoppingChange,
-  purge: stoppingChange,
+  destroy: discardingChange,
+  purge: discardingChange,
   'destroy preview': query,
   unprotect: labChange,
 
   'snapshot save': snapshotChange,
   'snapshot list': query,
-  'snapshot restore': stoppingChange,
-  'snapshot delete': snapshotChange,
+  'snapshot restore': discardingChange,
+  'snapshot delete': { ...snapshotChange, discards: true },
   clone: { ...copy, runsOn: 'both' },
   export: { ...copy, transfer: { direction: 'download', field: 'file' } },
   import: { ...copy, lab: 'optional', changes: 'nodes', runsOn: 'both', transfer: upload },

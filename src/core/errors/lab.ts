@@ -5,6 +5,7 @@ import { didYouMean } from './hints.ts';
 export interface LabFailures {
   lab_unknown: { readonly name: string; readonly nearest: string | null };
   /** `move` is set if `owner` no longer exists. */
+  lab_ambiguous: { readonly name: string; readonly home: string };
   lab_name_taken: { readonly name: string; readonly owner: string; readonly move?: { readonly selectedLab: string } };
   /** `directory` is the project of the working directory. */
   lab_of_other_project: {
@@ -26,6 +27,16 @@ export const labTexts = {
     message: (f) => `no lab is named ${f.name}${didYouMean(f.nearest)}`,
     next: () => [['list']],
     explanation: 'No lab has the name in --lab or PADDOCK_LAB. Only up and init create a lab.',
+    commands: ['list'],
+  },
+  lab_ambiguous: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f) =>
+      `--lab selects lab ${f.name}, but --home or PADDOCK_HOME selects ${f.home}. This command discards data, so select only one lab`,
+    next: () => [['list']],
+    explanation:
+      'A command that discards data was given two different labs. Omit --lab, or omit --home and unset PADDOCK_HOME.',
     commands: ['list'],
   },
   lab_name_taken: {
