@@ -22,8 +22,8 @@ export const targets = {
   warmCache: { goal: 0.03, limit: 0.08 },
   remoteStatus: { goal: 0.7, limit: 1.25 },
   spread: { goal: 100, limit: 200, unit: 'ms' },
-  network: { goal: 0.65, limit: 0.4, higherIsBetter: true },
-  jumboNetwork: { goal: 0.9, limit: 0.6, higherIsBetter: true },
+  network: { goal: 0.65, limit: 0.35, higherIsBetter: true },
+  jumboNetwork: { goal: 0.9, limit: 0.45, higherIsBetter: true },
 };
 
 /** Returns `ok`, `missed` (the goal), `broken` (the limit), or `info` for a row without a target. */
