@@ -43,9 +43,7 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   if (!selected.ok) return selected;
   const lab = selected.value;
   if (lab.selectedBy === 'home' && query.lab !== null && query.lab !== lab.name) {
-    const labs = traits[command].discards ? await labRegistry.read(env) : null;
-    if (labs?.ok === true && labs.value.some(({ name }) => name === query.lab))
-      return fail(failure('lab_ambiguous', { name: query.lab, home: lab.home }));
+    if (traits[command].discards) return fail(failure('lab_ambiguous', { name: query.lab, home: lab.home }));
     await request.notify({
       kind: 'warning',
       node: null,

@@ -22,7 +22,10 @@ export const globalOptions: readonly OptionSpec[] = [
     flags: '--remote <server>',
     description: "Server: [USER@]HOST[:PORT] or none (default: $PADDOCK_REMOTE or the lab's server)",
   },
-  { flags: '--home <directory>', description: 'Lab directory; overrides --lab (default: $PADDOCK_HOME)' },
+  {
+    flags: '--home <directory>',
+    description: 'Lab directory; overrides --lab, except to discard data (default: $PADDOCK_HOME)',
+  },
 ];
 
 export const helpOption: OptionSpec = { flags: '-h, --help', description: 'Show help' };

@@ -46,7 +46,7 @@ export async function serveCall(stop: AbortController): Promise<void> {
 
 /**
  * Selects the lab. Fails if PADDOCK_HOME overrides the requested lab, or if the lab belongs to another project. The CLI
- * only warns in these cases, but a program would not notice a warning.
+ * mostly only warns in these cases, but a program would not notice a warning.
  */
 async function select({ cwd, home, lab, remote, file }: WorkerRequest): Promise<WorkerReply> {
   const query = { env: process.env, cwd, home, lab, file: file ?? null, allowNew: true };

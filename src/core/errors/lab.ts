@@ -33,8 +33,8 @@ export const labTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `--lab selects lab ${f.name}, but --home or PADDOCK_HOME selects ${f.home}. This command discards data, so select only one lab`,
-    next: () => [['list']],
+      `--lab selects lab ${f.name}, but --home or PADDOCK_HOME selects ${f.home}. This command discards data, so omit --lab, or omit --home and unset PADDOCK_HOME`,
+    next: () => [],
     explanation:
       'A command that discards data was given two different labs. Omit --lab, or omit --home and unset PADDOCK_HOME.',
     commands: ['list'],

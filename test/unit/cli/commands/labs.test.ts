@@ -76,6 +76,7 @@ describe('lab selection', () => {
   it.each([
     ['purge --yes --lab wbe', {}, 'lab_unknown'],
     ['purge --yes --lab web', { PADDOCK_HOME: '../.paddock' }, 'lab_ambiguous'],
+    ['purge --yes --lab wbe', { PADDOCK_HOME: '../.paddock' }, 'lab_ambiguous'],
     ['snapshot restore a --yes --lab web --home ../.paddock', {}, 'lab_ambiguous'],
     ['up --lab ../web', {}, 'usage_error'],
     ['purge --yes', { PADDOCK_LAB: '' }, 'usage_error'],
