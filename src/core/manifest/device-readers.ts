@@ -1,12 +1,10 @@
-// Readers for a node's disks, shares, forwarded ports and image. Each returns undefined after reporting an error.
+// Readers for a node's disks, shares and forwarded ports. Each returns undefined after reporting an error.
 import { compareText } from '../base/text.ts';
 import { failure } from '../errors/result.ts';
 import {
   automaticPort,
   type DiskSpec,
-  type ImageSelector,
   managementAddress,
-  parseImageSelector,
   type PortForward,
   type Protocol,
   type ShareSpec,
@@ -23,7 +21,6 @@ import {
   readFields,
   readHostPath,
   readList,
-  readMatching,
   readMountPoint,
   readSize,
   readText,
@@ -319,24 +316,4 @@ function compareForwards(left: PortForward, right: PortForward): number {
     left.guestPort - right.guestPort ||
     compareText(left.guestAddress ?? '', right.guestAddress ?? '')
   );
-}
-
-export function readImage(node: YamlNode, context: ReadContext): ImageSelector | undefined {
-  const text = readText(node, context);
-  if (text === undefined) return undefined;
-  const selector = parseImageSelector(text) ?? parseImageSelector(text.toLowerCase());
-  if (selector !== null) return selector;
-  const rule = 'expected an image name such as u24, ubuntu:24.04, el9@9.6 or local-mini';
-  context.report(failure('bad_image', { ...locateValue(node, context), rule }));
-  return undefined;
-}
-
-/** A dotted prefix of versions, taken as written: an unquoted 8.10 is not the number 8.1. */
-export function readVersionPrefix(node: YamlNode, context: ReadContext): string | undefined {
-  const isNumber = node.kind === 'scalar' && /^\d/.test(node.text);
-  return readMatching(isNumber ? { ...node, style: 'quoted' } : node, context, {
-    pattern: /^[0-9A-Za-z]+(?:[._-][0-9A-Za-z]+)*$/,
-    toFailure: (about) =>
-      failure('bad_version', { ...about, rule: 'expected a dotted version number, for example "24.04"' }),
-  });
 }

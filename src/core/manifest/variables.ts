@@ -17,13 +17,12 @@ import {
   diskSizeRule,
   disksLimit,
   readDisks,
-  readImage,
   readPorts,
   readShares,
-  readVersionPrefix,
   sharesLimit,
   writeDisk,
 } from './device-readers.ts';
+import { readImage, readVersionPrefix } from './image-readers.ts';
 import { readProxy, readTimezone, mtuRange } from './setting-readers.ts';
 import { readPath, readSteps, readTimeout } from './step-readers.ts';
 import {
