@@ -199,7 +199,8 @@ export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares'>, HotplugLim
     | (Pick<FirmwareFiles, 'code' | 'codeFormat'> & { readonly vars: string; readonly varsFormat: 'qcow2' | 'raw' })
     | null;
   readonly management: { readonly mac: string; readonly sshPort: number; readonly forwards: readonly PortForward[] };
-  readonly privateNetwork: { readonly mac: string } & PrivateTransport;
+  /** The NICs on the lab's networks, in device order. The first has the inventory address. */
+  readonly nics: readonly [VmNic, ...VmNic[]];
   /** The VM cannot run until `loadMemory` has succeeded. */
   readonly awaitsMemory?: true;
   /** The CPU model that the awaited memory records. */
@@ -211,6 +212,8 @@ export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares'>, HotplugLim
   readonly logFile: string;
   readonly sockets: VmSockets;
 }
+
+export type VmNic = { readonly id: string; readonly mac: string } & PrivateTransport;
 
 /** Carries the private network. All running VMs of a lab use the same transport. */
 export type PrivateTransport =

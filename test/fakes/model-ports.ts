@@ -75,8 +75,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     frozen: modelFrozenFiles(host, modelLayout.absolute('bases')),
     hypervisor: modelHypervisor(host),
     labSwitch: {
-      isMulticastInUse: () =>
-        [...host.vms.values()].some(({ config }) => config.privateNetwork.transport === 'multicast'),
+      isMulticastInUse: () => [...host.vms.values()].some(({ config }) => config.nics[0].transport === 'multicast'),
       inspect: async () => null,
       connect: async () => ok(undefined),
       stopIfUnused: async () => ok(undefined),

@@ -42,14 +42,7 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
     seed: layout.absolute(labPaths.seed(record.folder)),
     firmware: firmware.value,
     management: { mac: macOf(context, record, 'management'), sshPort, forwards: context.forwards },
-    privateNetwork: {
-      mac: macOf(context, record, 'private'),
-      ...buildTransport(
-        context,
-        record,
-        record.labSettings.runtime.network === 'bridge' ? 'bridge' : context.host.transport,
-      ),
-    },
+    nics: buildNics(context, record, context.host.transport),
     serialLog: layout.absolute(labPaths.serialLog(record.folder)),
     logFile: layout.absolute(labPaths.qemuLog(record.folder)),
     sockets: layout.sockets(record.uuid),
@@ -87,6 +80,15 @@ function savedHardware({ suspended }: NodeRecord, features: VmConfig['features']
     savedCpuModel: cpu?.model,
     awaitsMemory: true,
   };
+}
+
+function buildNics(
+  context: NodeContext,
+  record: NodeRecord,
+  labTransport: PrivateTransport['transport'],
+): VmConfig['nics'] {
+  const transport = record.labSettings.runtime.network === 'bridge' ? 'bridge' : labTransport;
+  return [{ id: 'private', mac: macOf(context, record, 'private'), ...buildTransport(context, record, transport) }];
 }
 
 function buildTransport(

@@ -197,7 +197,7 @@ function serverChardev(id: string, path: string): string {
 
 /** Both NICs: management through QEMU's user network, private through the lab's transport. */
 function networkArgv(config: VmConfig, searchDomains: readonly string[]): readonly string[] {
-  const { management, privateNetwork } = config;
+  const { management, nics } = config;
   const ssh = { hostAddress: '127.0.0.1', hostPort: management.sshPort, guestPort: 22 };
   // The relay serves the user's TCP forwards.
   const udp = management.forwards.filter((forward) => !isTcp(forward));
@@ -206,23 +206,22 @@ function networkArgv(config: VmConfig, searchDomains: readonly string[]): readon
   return [
     ...jsonOption('-netdev', { type: 'user', id: 'management', hostfwd, ...search }),
     ...nicArgv('management', management.mac),
-    ...jsonOption('-netdev', privateNetdev(privateNetwork)),
-    ...nicArgv('private', privateNetwork.mac),
+    ...nics.flatMap((nic) => [...jsonOption('-netdev', privateNetdev(nic, nic.id)), ...nicArgv(nic.id, nic.mac)]),
   ];
 }
 
 /** Running VMs are recognized by the JSON text of these values, so the order of the keys must not change. */
-export function privateNetdev(network: PrivateTransport): object {
+export function privateNetdev(network: PrivateTransport, id = 'private'): object {
   switch (network.transport) {
     case 'switch':
       // QEMU listens, so that a new switch can connect to a running VM.
-      return { type: 'stream', id: 'private', server: true, addr: { type: 'unix', path: network.socket } };
+      return { type: 'stream', id, server: true, addr: { type: 'unix', path: network.socket } };
     case 'bridge':
-      return { type: 'tap', id: 'private', ifname: network.tap, script: 'no', downscript: 'no' };
+      return { type: 'tap', id, ifname: network.tap, script: 'no', downscript: 'no' };
     case 'multicast':
       return {
         type: 'socket',
-        id: 'private',
+        id,
         mcast: `${network.multicast}:${network.port}`,
         localaddr: '127.0.0.1',
       };

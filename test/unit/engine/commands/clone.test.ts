@@ -12,7 +12,7 @@ import { bringUp, type Lab, lab, oneNode, reasonsOf, stateRequest, twoNodes, upR
 
 const stateOf = ({ store }: Lab) => store.history.at(-1);
 const vmsOf = ({ host }: Lab) => [...host.vms.values()].sort((a, b) => a.config.name.localeCompare(b.config.name));
-const macsOf = (it: Lab) => vmsOf(it).map(({ config }) => [config.management.mac, config.privateNetwork.mac]);
+const macsOf = (it: Lab) => vmsOf(it).map(({ config }) => [config.management.mac, config.nics[0].mac]);
 const frozenOf = ({ host }: Lab) => [...host.files.keys()].filter((file) => file.includes('/bases/frozen-'));
 const save = (it: Lab, name: string) => saveSnapshot(it.ports, { ...stateRequest(), name, diskOnly: false });
 const diskFull = [failure('disk_full', { path: '/x', mountPoint: '/' })];

@@ -8,7 +8,7 @@ import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, va
 async function multicastLab() {
   const fixture = lab();
   await bringUp(fixture, oneNode);
-  const networks = () => [...fixture.host.vms.values()].map(({ config }) => config.privateNetwork);
+  const networks = () => [...fixture.host.vms.values()].map(({ config }) => config.nics[0]);
   const group = multicastGroup(fixture.store.history.at(-1).lab.id, fixture.ports.identifiers.sha256);
   Object.assign(networks()[0], { transport: 'multicast', ...group });
   return { ...fixture, networks, group };
