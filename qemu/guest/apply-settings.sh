@@ -217,9 +217,9 @@ apply_mtu() {
   set_link_mtu private "$PRIVATE_MAC" "$MTU"
   set_link_mtu management "$MANAGEMENT_MAC" "$management_mtu"
   for mac in $macs; do
-    find_interface "$mac"
     rules="${rules}ACTION==\"add\", SUBSYSTEM==\"net\", DRIVERS==\"?*\", ATTR{address}==\"$mac\", ATTR{mtu}=\"$MTU\"$NL"
-    commands="$commands::sysinit:/sbin/ip link set $REPLY mtu $MTU$NL"
+    # vm_interface can change the name of the interface.
+    commands="$commands::sysinit:for f in \$(grep -l $mac /sys/class/net/*/address); do echo $MTU >\${f%/*}/mtu; done$NL"
   done
   if [ -d /etc/udev ]; then
     set_file /etc/udev/rules.d/90-paddock-mtu.rules "$rules"

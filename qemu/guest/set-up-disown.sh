@@ -10,13 +10,24 @@ CLOUD_DIR=/var/lib/cloud
 disown_at_boot() {
   local instance="$1" user="$2" uid="$3"
   is_inherited "$instance" || return 0
-  # cloud-init cannot create a user whose uid belongs to the earlier login user.
-  find_account "$user"
-  if [ -z "$REPLY" ] && [ -n "$uid" ]; then useradd -o -u "$uid" -g "$user" -m -s /bin/bash "$user"; fi
+  share_taken_uid "$user" "$uid"
   disown_root "$instance" "$user" '' || return 1
   rm -rf "$CLOUD_DIR/instance" "$CLOUD_DIR"/instances/* "$CLOUD_DIR"/data/*
   sync
   reboot -f
+}
+
+# share_taken_uid USER UID: creates the login user if its uid belongs to an account of the image, such as an earlier
+# login user. cloud-init would fail to. UID may be empty.
+share_taken_uid() {
+  local user="$1" uid="$2" name number is_taken=''
+  while IFS=: read -r name _ number _; do
+    [ "$name" != "$user" ] || return 0
+    [ "$number" != "$uid" ] || is_taken=yes
+  done </etc/passwd
+  [ -z "$uid" ] || [ -z "$is_taken" ] || {
+    useradd -o -u "$uid" -g "$user" -m -s /bin/bash "$user" && prefer_entry /etc/passwd "$user"
+  }
 }
 
 # disown_in_setup INSTANCE_ID USER LOGIN_KEY: does the same for a guest that ran no boot hook, without a reboot.

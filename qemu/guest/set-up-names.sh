@@ -1,5 +1,5 @@
 # shellcheck shell=dash
-# Setup stages for the host name, /etc/hosts, the private address and the clock.
+# Setup stages for the host name, /etc/hosts, the addresses and the clock.
 
 stage_hostname() {
   local wanted current
@@ -50,9 +50,12 @@ filter_loopback_line() {
   [ -n "$other_names" ]
 }
 
+# Input lines: `address ADDRESS`, then the input of configure_nics.
 stage_address() {
-  local wanted tries=0
+  local wanted tries=0 nics='' line
   read -r _ wanted
+  while read -r line; do nics=$nics$line$NL; done
+  configure_nics "$nics" >"$WORK_DIR/output" 2>&1 || warn "the NICs cannot be configured ($(last_error))"
   until has_address "$wanted"; do
     tries=$((tries + 1))
     [ "$tries" -le 10 ] || {

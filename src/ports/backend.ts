@@ -183,7 +183,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
  * Everything a backend needs to launch a VM; paths are absolute. It includes the node's spec, so a new `NodeSpec` field
  * reaches the backend without a change here or in the engine.
  */
-export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares'>, HotplugLimits {
+export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares' | 'nics'>, HotplugLimits {
   readonly uuid: Uuid;
   readonly machine: MachineRecord;
   /** The installation that preflight checked. Launching does not probe again. */

@@ -8,7 +8,8 @@ import type { ResolvedLab } from '../core/manifest/model.ts';
 import { blockerFailures } from '../core/plan/blockers.ts';
 import { destructionLines, type LastWritten } from '../core/plan/describe.ts';
 import type { Destruction, AffectedDisk } from '../core/plan/destroy.ts';
-import { canReloadShares } from '../core/plan/diff.ts';
+import { canReloadShares, changesNics } from '../core/plan/diff.ts';
+import { describeNic } from '../core/spec/nics.ts';
 import type { Change, Outcome, Plan, PlanNode, PlanSource } from '../core/plan/model.ts';
 import type { AcceleratorReport } from '../core/spec/vm.ts';
 import type { DestructionDocument, MissingImage, PlanDocument, ValidateDocument } from '../core/report/schemas.ts';
@@ -153,15 +154,23 @@ function effectLines(node: PlanNode): readonly string[] {
       : null,
     ...detached,
     introducedTo === null ? null : `sends the new SSH host key to ${introducedTo}`,
+    node.outcome === 'resize' && changesNics(node) ? 'needs reload afterwards to change the NICs' : null,
     clause('needs up afterwards to apply', node.leaves),
   ].filter((line) => line !== null);
 }
 
-/** Lists the forwards of a new node and the shares of any node. Changes to either already appear in the diff. */
+/** Lists the NICs and forwards of a new node and the shares of any node. Changes already appear in the diff. */
 function accessLines({ outcome, desired, changes }: PlanNode): readonly string[] {
   if (desired === null) return [];
   const shares = changes.some(({ path }) => path.startsWith('vm_shares')) ? [] : desired.spec.shares;
-  return [...(outcome === 'create' ? forwardLines(desired.ports) : []), ...shares.map(describeShare)];
+  return [
+    ...(outcome === 'create' ? [...nicLines(desired.spec), ...forwardLines(desired.ports)] : []),
+    ...shares.map(describeShare),
+  ];
+}
+
+function nicLines({ nics = [] }: NodeSpec): readonly string[] {
+  return nics.map((nic) => `NIC on ${describeNic(nic)}`);
 }
 
 function forwardLines(ports: readonly PortForward[]): readonly string[] {
@@ -176,6 +185,7 @@ function describeVmEffect({ outcome, committed, effects, settled, desired }: Pla
       return committed === null && desired !== null ? describeSpec(desired.spec) : 'resumes the unfinished creation';
     case 'unchanged':
       if (effects.starts) return committed?.suspended === true ? 'resumes the suspended VM' : 'starts the stopped VM';
+      if (effects.restarts) return 'reload restarts the VM and keeps all disks';
       return settled ? null : 'no restart needed';
     case 'resize':
       return effects.restarts ? 'restarts the VM' : 'no restart needed';

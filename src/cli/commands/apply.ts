@@ -121,7 +121,7 @@ export const recreateCommand: Command = {
 export const reloadCommand: Command = {
   name: 'reload',
   summary: 'Stop nodes and bring them up from the manifest',
-  details: 'Fails if a change in the manifest requires another command.',
+  details: 'Applies changes to vm_nics and vm_interface. Fails if a change in the manifest requires another command.',
   arguments: [nodesArgument],
   options: [
     { flags: '--shares', description: 'Also apply changes to vm_shares, keeping the disks' },

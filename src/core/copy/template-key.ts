@@ -103,7 +103,9 @@ const fieldNames: ReadonlyMap<string, string> = new Map([
   ...specVariables.map(({ field, name }) => [field, name] as const),
   ['address', 'the address'],
   ['control', 'the control role'],
+  ['domain', 'vm_domain'],
   ['image', 'vm_image'],
+  ['nics', 'vm_nics'],
   ['userDataSha256', 'vm_user_data'],
 ]);
 

@@ -172,6 +172,9 @@ interface ManifestValueFailures {
   too_many_shares: ValueLocation & { readonly limit: number };
   bad_alias: ValueLocation & { readonly rule: string };
   duplicate_alias: ValueLocation & { readonly holder: string };
+  bad_nic: ValueLocation & { readonly rule: string };
+  duplicate_nic_value: ValueLocation & { readonly holder: string };
+  bad_domain: ValueLocation & { readonly rule: string };
   bad_port_forward: ValueLocation & { readonly rule: string };
   duplicate_port: ValueLocation & { readonly holder: string };
   unknown_field: {
@@ -539,6 +542,18 @@ const manifestValueTexts = {
   duplicate_alias: {
     ...valueError((f) => `already ${f.holder}. Names and aliases must be unique`),
     explanation: 'An alias is already a node name or another alias. Make it unique in the lab.',
+  },
+  bad_nic: {
+    ...valueError((f) => f.rule),
+    explanation: 'An entry in vm_nics or the value of vm_interface is invalid. The error states the rule.',
+  },
+  duplicate_nic_value: {
+    ...valueError((f) => `already used by ${f.holder}. Choose another value`),
+    explanation: 'Addresses and MAC addresses must be unique in the lab, and interface names must be unique in a node.',
+  },
+  bad_domain: {
+    ...valueError((f) => f.rule),
+    explanation: 'The value of vm_domain is not a DNS domain, such as lab.test.',
   },
   bad_port_forward: {
     ...valueError((f) => f.rule),

@@ -24,6 +24,7 @@ interface StartOffer {
 }
 
 export interface PlanFailures {
+  reload_required: StartOffer & { readonly nodes: readonly NodeName[] };
   resize_required: StartOffer & { readonly nodes: readonly NodeName[] };
   recreate_required: StartOffer &
     AffectedNodes & {
@@ -73,6 +74,15 @@ const jointRecreateWarning =
   '. Revert the change to keep all data; recreate erases root disks and non-persistent data disks';
 
 export const planTexts = {
+  reload_required: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f) =>
+      `${f.nodes.join(', ')}: vm_nics or vm_interface changed. This needs a restart, which keeps all disks`,
+    next: (f) => [['reload', ...f.nodes]],
+    explanation: 'The NICs or their names changed. A reload restarts the node with the change and keeps all data.',
+    commands: ['reload <node>'],
+  },
   resize_required: {
     class: 'conflict',
     left: 'nothing',

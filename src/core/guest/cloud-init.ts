@@ -45,6 +45,8 @@ export interface GuestSeed {
   readonly disownScript: string;
   readonly managementMac: string;
   readonly privateNetwork: { readonly mac: string; readonly address: string };
+  /** Set if the node has added NICs or a named interface: the guest script `nics` and its input. */
+  readonly nics?: { readonly script: string; readonly lines: readonly string[] };
   /** The contents of the `vm_user_data` file, if any. */
   readonly userData: Uint8Array | null;
   /** Set for a copy: the login keys of earlier labs. */
@@ -165,8 +167,9 @@ ${createGroupCommand(login.user)}
 (
 ${disownScript}
 disown_at_boot ${uuid} ${login.user} '${login.uid ?? ''}'
+share_taken_uid ${login.user} '${login.uid ?? ''}'
 )
-
+${firstBootNicsScript(seed)}
 # Unlike a rename, an alternative name can be added to an interface that is up.
 for interface in /sys/class/net/*; do
   [ -e "$interface/device" ] || continue
@@ -186,6 +189,17 @@ if [ -d "\${config%/*}" ] && [ ! -e "$config" ] && sshd -G -o PerSourcePenalties
   echo 'PerSourcePenalties no' >"$config"
 fi
 ${disableUpgradesScript(seed)}${ownKeysScript(seed)}exit 0
+`;
+}
+
+/** Configures the NICs before user data runs. Guest setup makes all later changes, which the seed does not describe. */
+function firstBootNicsScript({ uuid, nics }: GuestSeed): string {
+  if (nics === undefined) return '';
+  return `
+grep -qsxF 'uuid ${uuid}' /var/lib/paddock/ready || (
+${nics.script}
+configure_nics '${joinLines(nics.lines)}'
+)
 `;
 }
 

@@ -188,6 +188,8 @@ export const guestScripts = {
     'clock',
     'entropy',
     'set-up-names',
+    'boot-nics',
+    'set-up-nics',
     'set-up-control',
     'set-up-keys',
     'set-up-disown',
@@ -202,6 +204,7 @@ export const guestScripts = {
   ],
   // Only functions, for the boot hook.
   disown: ['set-up-report', 'set-up-control', 'set-up-disown'],
+  nics: ['set-up-report', 'boot-nics', 'set-up-nics'],
   'reset-disk': ['set-up-report', 'set-up-look', 'set-up-mount', 'set-up-check', 'set-up-disks', 'reset-disk'],
 } as const satisfies { readonly [script: string]: readonly string[] };
 

@@ -5,13 +5,24 @@ import { compareText } from '../base/text.ts';
 import { effectiveControlNode } from '../plan/desired.ts';
 import type { Plan } from '../plan/model.ts';
 import { diskSerial } from '../spec/devices.ts';
+import { withNicLayout } from '../spec/nics.ts';
 import { shareTag } from '../spec/shares.ts';
-import { type Envelope, hashSpec, type NodeSpec, type ShareSpec, sizesOf, withSizes } from '../spec/spec.ts';
+import {
+  type Envelope,
+  fullName,
+  hashSpec,
+  namesOf,
+  type NodeSpec,
+  type ShareSpec,
+  sizesOf,
+  withSizes,
+} from '../spec/spec.ts';
 import { type GuestRecord, type GuestStage, guestStages, type NodeRecord, type LabState } from '../state/model.ts';
 import { instanceIdOf } from '../state/origin.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import { filesChecksumCommand } from './commands.ts';
+import { nicLines } from './nics.ts';
 import { peerKeyTag } from './pending.ts';
 import { isClockOff, type ObservedGuest } from './results.ts';
 
@@ -50,8 +61,8 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
   const node = isResizeOpen(record) ? withSizes(spec, sizesOf(requestedSpec(record))) : spec;
   const lines: { readonly [S in GuestStage]: readonly string[] } = {
     hostname: [`hostname ${record.name}`],
-    names: labMembers(context).map((peer) => `host ${[peer.address, ...namesOf(peer)].join(' ')}`),
-    address: [`address ${record.address}`],
+    names: labMembers(context).map(hostLine),
+    address: [`address ${record.address}`, ...nicLines(record, { labId: context.state.lab?.id, sha256 })],
     time: [],
     control: controlLines(record, context),
     // Sorting by path mounts parents before nested mount points.
@@ -67,6 +78,11 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
     specHash: guestSpecHash({ envelope: lab.envelope, node }, sha256),
     stages: Object.fromEntries(stages) as DesiredSetup['stages'],
   };
+}
+
+/** `hostname -f` prints the first name. */
+function hostLine(node: NodeSpec): string {
+  return `host ${[node.address, ...new Set([fullName(node), ...namesOf(node)])].join(' ')}`;
 }
 
 function shareLine({ guest, readonly }: ShareSpec, index: number): string {
@@ -86,10 +102,6 @@ function labMembers({ state, lab }: SetupContext): readonly NodeSpec[] {
 
 function sortableAddress(address: string): string {
   return address.replaceAll(/\d+/gu, (digits) => digits.padStart(3, '0'));
-}
-
-function namesOf({ name, aliases }: NodeSpec): readonly string[] {
-  return [name, ...aliases];
 }
 
 /**
@@ -124,16 +136,17 @@ function knownHostLines(node: NodeSpec, { nodes }: LabState): readonly string[] 
 }
 
 /**
- * The spec hash in the guest's marker. It omits everything that `up` can change in place: the control role, aliases,
- * the default image and disk persistence. The marker therefore still matches after an interrupted `up`.
+ * The spec hash in the guest's marker. It omits everything that `up` and `reload` can change in place: the control
+ * role, names, NICs, the default image and disk persistence. The marker therefore still matches after an interrupted `up`.
  */
 export function guestSpecHash(
   { envelope, node }: { readonly envelope: Envelope; readonly node: NodeSpec },
   sha256: Sha256,
 ): SpecHash {
   const disks = node.disks.map((disk) => ({ ...disk, persistent: false }));
+  const { domain: _, ...fixed } = withNicLayout(node, {});
   return hashSpec(
-    { envelope: { ...envelope, image: '' }, node: { ...node, disks, aliases: [], control: false } },
+    { envelope: { ...envelope, image: '' }, node: { ...fixed, disks, aliases: [], control: false } },
     sha256,
   );
 }

@@ -35,10 +35,10 @@ interface Options<T> {
 }
 
 /**
- * How a change reaches an existing node. `grow` is a resize upwards and a recreate downwards, `record` is applied
- * in place by `up`, and `drift` needs a recreate of the whole lab.
+ * How a change reaches an existing node. `grow` is a resize upwards and a recreate downwards, `reload` applies
+ * `restart`, `up` applies `record` in place, and `drift` needs a recreate of the whole lab.
  */
-export type ChangeClass = 'recreate' | 'resize' | 'grow' | 'record' | 'drift' | 'rename' | 'none';
+export type ChangeClass = 'recreate' | 'resize' | 'grow' | 'restart' | 'record' | 'drift' | 'rename' | 'none';
 
 /**
  * A variable with a `field` is copied to that NodeSpec field, compared by `plan` and written to the saved manifest.
@@ -56,7 +56,13 @@ type FieldBinding<F extends keyof NodeSpec, T> = {
   : { readonly default: T; readonly omitDefault?: never });
 
 /** The changes that the engine can apply without a recreate. */
-type InPlaceChange<F> = F extends keyof NodeSizes ? 'resize' | 'grow' : F extends 'aliases' ? 'record' : never;
+type InPlaceChange<F> = F extends keyof NodeSizes
+  ? 'resize' | 'grow'
+  : F extends 'aliases'
+    ? 'record'
+    : F extends 'interface'
+      ? 'restart'
+      : never;
 
 export function valueType<T>(
   read: ValueType<T>['read'],

@@ -3,6 +3,7 @@ import { ipv4Octets } from '../spec/units.ts';
 import { isImplicitGroup } from '../state/groups.ts';
 import { formatForward } from '../state/queries.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
+import { writeNic } from './nic-readers.ts';
 import { writeStep, writeSettings } from './provisioning.ts';
 import { isNodeName } from './value-readers.ts';
 import { type DerivedField, specVariables, type VariableName, writeValue } from './variables.ts';
@@ -66,6 +67,8 @@ function nodeVars(node: ResolvedNode): Vars {
     name: { nodename: spec.name },
     image: ownImage ? imageVars(spec.image) : {},
     userDataSha256: userDataFile === null ? {} : { vm_user_data: userDataFile },
+    nics: spec.nics === undefined ? {} : { vm_nics: spec.nics.map(writeNic) },
+    domain: spec.domain === undefined ? {} : { vm_domain: spec.domain },
   };
   const direct = specVariables
     .filter(({ field }) => field in spec)

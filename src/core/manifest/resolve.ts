@@ -12,6 +12,7 @@ import { explainWithLookAlikes } from './look-alikes.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
 import { resolveSteps, resolveSettings } from './provisioning.ts';
 import { checkAddresses, checkMounts, checkRootDiskSize, checkUnique } from './validate.ts';
+import { checkNics } from './validate-nics.ts';
 import {
   cpuRange,
   type DerivedField,
@@ -41,7 +42,7 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
   const { notify, notices } = collectNotices(manifest.notices);
   const { managed, skipped } = resolveHosts(manifest, report, notify);
   const resolved = managed.map((host) => ({ ...host, node: resolveNode(host, report) }));
-  for (const error of [...checkAddresses(managed), ...checkUnique(resolved)]) report(error);
+  for (const error of [...checkAddresses(managed), ...checkUnique(resolved), ...checkNics(managed)]) report(error);
   const adminAddress = resolveAdminAddress(manifest, managed, skipped, report);
   const [first] = managed;
   if (first === undefined) return null;
@@ -71,7 +72,7 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
     envelope: {
       subnet: subnetOf(first.address),
       user,
-      ...(uid === 'host' ? { uid } : {}),
+      ...(uid !== null && !isDefaultUserId(user, uid) && { uid }),
       arch,
       image: defaultImage(manifest),
     },
@@ -87,6 +88,8 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
   for (const name of variableNames) if (!namingVariables.includes(name)) vars.checkConflict(name, named.name);
   const fields = resolveFields(vars);
   checkMounts(named.name, fields.disks, vars.get('vm_shares'), report);
+  const nics = (vars.get('vm_nics')?.value ?? []).map(({ spec }) => spec);
+  const domain = vars.get('vm_domain')?.value ?? null;
   const extraHosts = vars.get('vm_hosts')?.value;
   const bootTimeoutSeconds = vars.get('vm_boot_timeout')?.value;
   const settings = resolveSettings(named.name, vars, report);
@@ -98,6 +101,8 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
       ...scaledResources(named.name, fields, vars, report),
       image: resolveImage(named.name, vars, report),
       userDataSha256: null,
+      ...(nics.length > 0 && { nics }),
+      ...(domain !== null && { domain }),
     },
     hostKey,
     protect: vars.get('vm_protect')?.value ?? variables.vm_protect.default,
@@ -173,12 +178,18 @@ function globalAssignment<V extends VariableName>(manifest: Manifest, name: V): 
     | undefined;
 }
 
-/** The guest gives `dba` UID 88 and any other user the next free UID, so no other number can be honored. */
+/** The default is left out of the envelope, so that stating it changes no hash. */
+function isDefaultUserId(user: string, uid: number | 'host'): boolean {
+  return user === 'dba' && uid === 88;
+}
+
+/** Lower numbers belong to system accounts, which an image or a package may already have. */
+const firstOrdinaryUid = 1000;
+
 function checkUserId(user: string, uid: number, first: Host, report: Report): void {
   const assignment = first.vars.get('node_admin_uid');
-  if (assignment === undefined || (user === 'dba' && uid === 88)) return;
-  const rule =
-    user === 'dba' ? 'the uid of dba must be 88 or host' : `the guest assigns the uid of ${user}. Remove this variable`;
+  if (assignment === undefined || uid >= firstOrdinaryUid || isDefaultUserId(user, uid)) return;
+  const rule = `lower numbers are for system accounts. Use ${user === 'dba' ? '88, ' : ''}host, or ${firstOrdinaryUid} or higher`;
   const { at, shown } = assignment;
   report(failure('bad_user_id', { at, subject: first.named.name, variable: 'node_admin_uid', shown, rule }));
 }

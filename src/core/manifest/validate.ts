@@ -3,7 +3,7 @@ import type { Position } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
 import { failure, type Failure } from '../errors/result.ts';
 import { findCatalogImage } from '../image/catalog.ts';
-import type { DiskSpec } from '../spec/spec.ts';
+import { type DiskSpec, fullName } from '../spec/spec.ts';
 import { bytesPerUnit, ipv4Octets, subnetOf } from '../spec/units.ts';
 import { isAutomatic } from '../state/host-ports.ts';
 import { formatForward, hostPortKey } from '../state/queries.ts';
@@ -52,10 +52,13 @@ function* duplicateNames(hosts: readonly Host[]): Generator<Failure> {
 
 function* duplicateAliases(hosts: readonly ResolvedHost[]): Generator<Failure> {
   const holders = new Map<string, string>(hosts.map(({ named }) => [named.name, `the name of node ${named.name}`]));
+  for (const { node } of hosts)
+    if (node.spec.domain !== undefined) holders.set(fullName(node.spec), `the full name of node ${node.spec.name}`);
   for (const { node, vars } of hosts) {
     const subject = node.spec.name;
     const at = vars.get('vm_alias')?.at;
     for (const shown of node.spec.aliases) {
+      if (node.spec.domain !== undefined && shown === fullName(node.spec)) continue;
       const holder = holders.get(shown);
       if (holder === undefined) holders.set(shown, `an alias of node ${subject}`);
       else if (at !== undefined) yield failure('duplicate_alias', { at, subject, variable: 'vm_alias', shown, holder });

@@ -1,4 +1,5 @@
 // The table of manifest variables. Parsing, defaults, planning, help and the JSON Schema are all derived from it.
+import { nicsLimit } from '../spec/nics.ts';
 import type { NodeSpec } from '../spec/spec.ts';
 import { bytesPerUnit } from '../spec/units.ts';
 import {
@@ -23,6 +24,7 @@ import {
   writeDisk,
 } from './device-readers.ts';
 import { readImage, readVersionPrefix } from './image-readers.ts';
+import { nicSchema, readDomain, readInterfaceName, readNics } from './nic-readers.ts';
 import { readProxy, readTimezone, mtuRange } from './setting-readers.ts';
 import { readPath, readSteps, readTimeout } from './step-readers.ts';
 import {
@@ -50,7 +52,7 @@ export const memoryRule: SizeRule = {
 const address = valueType(readAddress, (s) => s.address);
 const nodeName = valueType(readNodeName, (s) => s.text.regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/));
 const userName = valueType(readUserName, (s) => s.text.regex(/^[a-z_][a-z0-9_-]{0,31}$/));
-const numericUserId = integer({ min: 1, max: 65_533, example: '88' });
+const numericUserId = integer({ min: 1, max: 65_533, example: '1000' });
 const userId = valueType<number | 'host'>(
   (node, context) =>
     node.kind === 'scalar' && node.text.toLowerCase() === 'host' ? 'host' : numericUserId.read(node, context),
@@ -113,8 +115,8 @@ export const variables = {
     change: 'drift',
   }),
   node_admin_uid: variable(userId, {
-    help: 'User ID of the login user. host applies your own uid, for writable 9p shares. A number is only checked.',
-    example: 'host',
+    help: 'User ID of the login user: 1000 or higher, or host for your own uid, which writable 9p shares need.',
+    example: '1000',
     defaultHelp: '88 for dba',
     change: 'drift',
   }),
@@ -283,6 +285,35 @@ export const variables = {
     change: 'none',
     changeHelp: 'up records it without a restart, and later commands use it',
   }),
+  vm_nics: variable(
+    valueType(readNics, (s) => s.oneOrMany(nicSchema(s), nicsLimit)),
+    {
+      help: `Up to ${nicsLimit} added NICs, each with network, and optionally address (one or a list), name and mac.`,
+      example: '[{ network: dmz, address: 192.168.1.1/28, name: eth2 }]',
+      default: [],
+      change: 'restart',
+    },
+  ),
+  vm_interface: variable(
+    valueType(readInterfaceName, (s) => s.text),
+    {
+      help: 'Name of the interface that has the inventory address.',
+      example: 'eth1',
+      defaultHelp: 'the name that the image chooses',
+      change: 'restart',
+      field: 'interface',
+      omitDefault: true,
+    },
+  ),
+  vm_domain: variable(
+    valueType(readDomain, (s) => s.text.nullable()),
+    {
+      help: 'Domain that follows the node name in hostname -f and in the hosts files.',
+      example: 'lab.test',
+      defaultHelp: 'none',
+      change: 'record',
+    },
+  ),
 };
 
 type Variables = typeof variables;
@@ -355,6 +386,7 @@ function describeDefault(descriptor: Documented): string | null {
 const changeTexts: Readonly<Record<ChangeClass, string>> = {
   recreate: 'recreate NODE applies it, and erases the root disk and non-persistent data disks',
   resize: 'resize NODE applies it, without a restart where possible',
+  restart: 'reload NODE applies it with a restart, and keeps all disks',
   grow: 'resize NODE grows the disk; shrinking it needs recreate NODE',
   record: 'plan lists the change and up applies it',
   drift: 'recreate the whole lab (plan reports envelope-drift)',

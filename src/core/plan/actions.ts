@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import type { Brand, NodeName } from '../base/primitives.ts';
 import { flag, type Infer, matching, nodeName, positiveInt, text, uuid } from '../base/schema.ts';
+import { type NicLayout, nicLayoutShape } from '../spec/nics.ts';
 import { nodeSpecSchema, portForwardSchema, type ShareSpec } from '../spec/spec.ts';
 
 /** `uuid` identifies the VM instance. A recreated node gets a new one. */
@@ -31,6 +32,8 @@ export const actionSchema = z.lazy(() =>
     action('attach_memory', onNode),
     // `shares` is the complete list for a stopped VM.
     action('set_shares', { ...onNode, shares: nodeSpecSchema.shape.shares }),
+    // Replaces the added NICs and the interface names of a stopped VM.
+    action('set_nics', { ...onNode, ...nicLayoutShape }),
     // Starts one server process per share, before QEMU connects to them.
     action('start_shares', onNode),
     action('start_vm', onNode),
@@ -102,8 +105,13 @@ export type Grant =
   | { readonly kind: 'start'; readonly node: NodeName }
   | { readonly kind: 'suspend'; readonly node: NodeName }
   | { readonly kind: 'stop'; readonly node: NodeName; readonly force: boolean }
-  /** `shares`, if present, replaces the node's shares while it is stopped. */
-  | { readonly kind: 'restart'; readonly node: NodeName; readonly shares?: readonly ShareSpec[] }
+  /** `shares` and `nicLayout`, if present, replace those of the node while it is stopped. */
+  | {
+      readonly kind: 'restart';
+      readonly node: NodeName;
+      readonly shares?: readonly ShareSpec[];
+      readonly nicLayout?: NicLayout;
+    }
   | { readonly kind: 'resize'; readonly node: NodeName; readonly allowRestart: boolean }
   | { readonly kind: 'recreate'; readonly node: NodeName }
   | { readonly kind: 'destroy'; readonly node: NodeName; readonly force: boolean; readonly deletePersistent: boolean }

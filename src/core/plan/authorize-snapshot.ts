@@ -2,6 +2,8 @@
 import { fail, type Failed, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { isRekeyDue } from '../guest/wake.ts';
 import { finishRecreateCommand } from '../report/history.ts';
+import { nicLayoutOf } from '../spec/nics.ts';
+import { canonicalJson } from '../spec/spec.ts';
 import { unfinishedRestores } from '../state/disks.ts';
 import type { NodeRecord, LabState } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
@@ -206,6 +208,7 @@ export function restoreActions(
     return [
       ...suspendCleanupActions(grant.record),
       ...shares,
+      ...(rewindsNics(grant) ? [{ kind: 'set_nics' as const, ...target, ...nicLayoutOf(grant.saved) }] : []),
       { kind: 'revert_disks', ...target, snapshot: grant.snapshot },
     ];
   });
@@ -222,6 +225,11 @@ export function restoreActions(
 /** Memory is saved only from a VM without shares, and loads only into the same hardware. */
 export function detachesShares({ record, saved }: RestoreGrant): boolean {
   return saved.memory !== null && record.spec.shares.length > 0;
+}
+
+/** Saved memory needs the NICs that it was saved with, and the saved disks are configured for them. */
+export function rewindsNics({ record, saved }: RestoreGrant): boolean {
+  return canonicalJson(nicLayoutOf(record.spec)) !== canonicalJson(nicLayoutOf(saved));
 }
 
 function authorized(actions: readonly Action[]): Actions {

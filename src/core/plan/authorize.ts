@@ -3,9 +3,10 @@
 import type { NodeName } from '../base/primitives.ts';
 import type { PlanFailures } from '../errors/plan.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
+import { nicLayoutOf } from '../spec/nics.ts';
 import type { Authorized, Grant, GrantKind } from './actions.ts';
 import { isProtected, blockerFailures } from './blockers.ts';
-import { canReloadShares } from './diff.ts';
+import { canReloadShares, changesNics } from './diff.ts';
 import type { Outcome, PlannedCommand, LabPlan, PlanNode } from './model.ts';
 
 interface AuthorizeRequest {
@@ -51,6 +52,7 @@ type PlannedAction = 'up' | 'reload' | 'resize' | 'recreate nodes' | 'recreate w
 
 type Refusal =
   | 'not_created'
+  | 'reload_required'
   | 'resize_required'
   | 'recreate_required'
   | 'nodes_removed'
@@ -120,7 +122,12 @@ function plannedAction(command: PlannedCommand, plan: LabPlan): PlannedAction {
   return plan.scope === null ? 'recreate whole' : 'recreate nodes';
 }
 
-function lookUpAuthority({ outcome }: PlanNode, action: PlannedAction, plan: LabPlan): Authority {
+function lookUpAuthority(node: PlanNode, action: PlannedAction, plan: LabPlan): Authority {
+  const { outcome, effects, committed } = node;
+  if (action === 'up' && outcome === 'unchanged' && changesNics(node)) {
+    // `up` never restarts a node, but it can change the NICs of a node that it boots anyway.
+    return effects.starts && committed?.suspended !== true ? restart : { refuse: 'reload_required' };
+  }
   const authority: Authority = authorityTable[action][outcome];
   if (!('refuse' in authority) || authority.ifAllOutdatedSelected === undefined || plan.outdatedNodes.length === 0)
     return authority;
@@ -168,6 +175,7 @@ function refusalFailure(reason: Refusal, nodes: readonly NodeName[], plan: LabPl
       return failure(reason, { nodes, paths: driftPaths(plan), outdatedNodes, blockedNodes });
     case 'whole_recreate_required':
       return failure(reason, { nodes, outdatedNodes, blockedNodes });
+    case 'reload_required':
     case 'resize_required':
       return failure(reason, { nodes });
     case 'recreate_required': {
@@ -294,8 +302,11 @@ function planGrants(
   if (authority.grant === 'resize') {
     return [authorized({ kind: 'resize', node: name, allowRestart: restart || node.effects.restarts })];
   }
-  if (authority.grant === 'restart' && node.desired !== null && canReloadShares(node)) {
-    return [authorized({ kind: 'restart', node: name, shares: node.desired.spec.shares })];
+  if (authority.grant === 'restart' && node.desired !== null) {
+    const { spec } = node.desired;
+    const shares = canReloadShares(node) && { shares: spec.shares };
+    const nics = changesNics(node) && { nicLayout: nicLayoutOf(spec) };
+    return [authorized({ kind: 'restart', node: name, ...shares, ...nics })];
   }
   return [authorized({ kind: authority.grant, node: name })];
 }

@@ -10,6 +10,7 @@ import {
   variables,
   writeValue,
 } from '../manifest/variables.ts';
+import { describeNic, type NicSpec } from '../spec/nics.ts';
 import {
   canonicalJson,
   type DiskSpec,
@@ -43,7 +44,14 @@ export function classify({ committed, isWanted, drifts, changes }: Difference): 
   if (committed.phase === 'destroying') return 'recreate';
   if (changes.some((change) => change.needs === 'recreate')) return 'recreate';
   if (changes.some((change) => change.needs === 'resize')) return 'resize';
-  return committed.phase === 'creating' ? 'create' : 'unchanged';
+  if (committed.phase !== 'creating') return 'unchanged';
+  // An unfinished creation continues with the NICs that it began with.
+  return changesNics({ changes }) ? 'recreate' : 'create';
+}
+
+/** True if the node's NICs or their names differ from the manifest. Only a restart applies that. */
+export function changesNics({ changes }: Pick<PlanNode, 'changes'>): boolean {
+  return changes.some(({ needs }) => needs === 'restart');
 }
 
 /** True if only shares make the outcome `recreate`, so that `reload --shares` can keep the disks instead. */
@@ -119,6 +127,8 @@ function compareNode(from: ComparedNode, to: ComparedNode): readonly ClassifiedC
     address: compareValue('recreate', 'address', a.address, b.address),
     image: compareValue(variables.vm_image.change, 'vm_image', a.image, b.image),
     userDataSha256: compareValue(variables.vm_user_data.change, 'vm_user_data', formatDigest(a), formatDigest(b)),
+    nics: compareNics(a.nics ?? [], b.nics ?? []),
+    domain: compareValue(variables.vm_domain.change, 'vm_domain', a.domain ?? null, b.domain ?? null),
     ports: compareValue(variables.vm_ports.change, 'vm_ports', formatForwards(from.ports), formatForwards(to.ports)),
     protect: compareValue(variables.vm_protect.change, 'vm_protect', from.protect, to.protect),
     control: compareValue(variables.admin_ip.change, 'control', a.control, b.control),
@@ -156,6 +166,13 @@ function compareShares(from: readonly ShareSpec[], to: readonly ShareSpec[]): re
     const b = to.find((share) => share.guest === guest);
     return compareValue(variables.vm_shares.change, `vm_shares[${guest}]`, a ?? null, b ?? null);
   });
+}
+
+function compareNics(from: readonly NicSpec[], to: readonly NicSpec[]): readonly ClassifiedChange[] {
+  const describe = (nic: NicSpec | undefined): string | null => (nic === undefined ? null : describeNic(nic));
+  return (from.length > to.length ? from : to).flatMap((_, index) =>
+    compareValue(variables.vm_nics.change, `vm_nics[${index}]`, describe(from[index]), describe(to[index])),
+  );
 }
 
 function formatDigest({ userDataSha256 }: NodeSpec): string | null {

@@ -25,9 +25,9 @@ export interface Change {
   readonly to: unknown;
 }
 
-/** A change and how it is applied. `up` applies `record` changes without a resize or recreate. */
+/** A change and how it is applied. `reload` applies `restart` changes, and `up` applies `record` changes. */
 export interface ClassifiedChange extends Change {
-  readonly needs: 'recreate' | 'resize' | 'record';
+  readonly needs: 'recreate' | 'resize' | 'restart' | 'record';
 }
 
 /** What the resolving command (the command that makes the node match the manifest) would do to this node. */

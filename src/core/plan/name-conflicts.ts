@@ -2,7 +2,7 @@
 // commands that transfer them.
 import type { NodeName } from '../base/primitives.ts';
 import type { NextCommand } from '../errors/classes.ts';
-import type { NodeSpec } from '../spec/spec.ts';
+import { namesOf } from '../spec/spec.ts';
 import type { ExistingNode } from './diff.ts';
 import type { DesiredNode, HeldName } from './model.ts';
 
@@ -34,10 +34,6 @@ export function claimedNames(
       return [{ node: spec.name, name, holder }];
     });
   });
-}
-
-function namesOf({ name, aliases }: NodeSpec): readonly string[] {
-  return [name, ...aliases];
 }
 
 interface NameContext {

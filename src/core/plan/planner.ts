@@ -25,6 +25,7 @@ import {
 } from './desired.ts';
 import {
   canReloadShares,
+  changesNics,
   classify,
   compareExisting,
   type Drift,
@@ -253,7 +254,7 @@ function planDesired(desired: DesiredNode, context: NodeContext): ClassifiedNode
   const effects =
     outcome === 'create' || existing === undefined
       ? creationEffects(desired.spec, { state, keyRecipient })
-      : effectsOn(outcome, { existing, to: desired.spec, state, keyRecipient });
+      : effectsOn(outcome, { existing, to: desired.spec, state, keyRecipient, needsRestart: changesNics({ changes }) });
   const matchesApplied = applied?.specHash === desired.specHash && changes.length === 0;
   const isDone = !effects.starts && effects.removes.length === 0;
   const settled =
@@ -309,14 +310,16 @@ interface NodeChange extends EffectContext {
   readonly existing: ExistingNode;
   /** Null if the node was removed from the manifest. */
   readonly to: NodeSpec | null;
+  readonly needsRestart?: boolean;
 }
 
 /** Returns the effects of the resolving command on an existing node. */
 function effectsOn(outcome: Exclude<Outcome, 'create'>, change: NodeChange): Effects {
-  const { existing, to, state, keyRecipient } = change;
+  const { existing, to, state, keyRecipient, needsRestart = false } = change;
   const { record } = existing;
   const running = recordedPower(record) !== 'stopped';
-  if (outcome === 'unchanged') return { ...noEffects, starts: !running, removes: replacedDisks(record, state) };
+  if (outcome === 'unchanged')
+    return { ...noEffects, starts: !running, restarts: running && needsRestart, removes: replacedDisks(record, state) };
   if (to === null || state === null || existing.phase !== 'committed') {
     return destructionEffects(record, existing.compared.spec);
   }
@@ -406,6 +409,7 @@ function nextCommand(node: Omit<PlanNode, 'next'>, context: NextContext): readon
       return ['up', name];
     case 'unchanged':
       if (taken !== undefined) return taken.next;
+      if (changesNics(node)) return ['reload', name];
       return context.movesControlRole ? ['up'] : ['up', name];
     case 'resize':
       return taken !== undefined && (effects.starts || effects.restarts) ? taken.next : ['resize', name];

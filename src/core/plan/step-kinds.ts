@@ -96,6 +96,14 @@ const table = {
     label: 'changing the shares',
     milestone: true,
   },
+  set_nics: {
+    resource: null,
+    effect: 'change',
+    recovery: 'repeatable',
+    event: 'NICs changed',
+    label: 'changing the NICs',
+    milestone: true,
+  },
   // Stops any leftover servers first, so it is safe to repeat.
   start_shares: {
     resource: 'shares',

@@ -126,7 +126,11 @@ function currentInstanceActions(grant: StepGrant, observed: NodeObservation): re
     case 'suspend':
       return [{ kind: 'suspend_vm', ...target }];
     case 'restart':
-      return [{ kind: 'stop_vm', ...target, force: false }, ...startWithShares(record, grant.shares)];
+      return [
+        { kind: 'stop_vm', ...target, force: false },
+        ...(grant.nicLayout === undefined ? [] : [{ kind: 'set_nics' as const, ...target, ...grant.nicLayout }]),
+        ...startWithShares(record, grant.shares),
+      ];
     case 'resize':
       return resizeActions(record, {
         vm: requireKnownPower(observed),

@@ -1,7 +1,8 @@
 // Turns the guest settings of the nodes into the built-in first step.
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
-import { canonicalJson } from '../spec/spec.ts';
+import { withoutPrefix } from '../spec/addresses.ts';
+import { canonicalJson, namesOf } from '../spec/spec.ts';
 import { settingsStepName, type ProvisionStep, type Variables } from './model.ts';
 
 /** The digest of a node without settings. The step then runs only to remove earlier settings. */
@@ -64,7 +65,8 @@ export function proxyVariables(lab: ResolvedLab, { settings }: ResolvedNode, env
   const exempt = [
     ...['localhost', '127.0.0.1', '::1', hostAlias, lab.envelope.subnet],
     // Many programs do not understand the subnet.
-    ...lab.nodes.flatMap(({ spec }) => [spec.address, spec.name, ...spec.aliases]),
+    ...lab.nodes.flatMap(({ spec }) => [spec.address, ...namesOf(spec)]),
+    ...lab.nodes.flatMap(({ spec }) => spec.nics ?? []).flatMap(({ addresses }) => addresses.map(withoutPrefix)),
     ...(isInherited ? (hostVariable(env, 'no_proxy').match(/[^\s,]+/gu) ?? []) : []),
   ];
   const variables: Record<string, string> = {};

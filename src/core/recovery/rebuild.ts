@@ -5,6 +5,7 @@ import { parseManifest } from '../manifest/inventory.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { resolveManifest } from '../manifest/resolve.ts';
 import type { MutatingCommand } from '../plan/actions.ts';
+import { withNicLayout } from '../spec/nics.ts';
 import { canonicalJson, hashSpec, type NodeSpec, type PortForward } from '../spec/spec.ts';
 import { isAutomatic } from '../state/host-ports.ts';
 import {
@@ -300,16 +301,29 @@ function isDone({ steps }: Operation, name: NodeName): boolean {
   return steps.every(({ action, state }) => action.node !== name || state === 'complete');
 }
 
-/** Applies sizes, aliases and persistence. A spec that differs in any other way was meant for another instance. */
+/**
+ * Applies sizes, names and persistence. node.json has the current NICs. A spec that differs in any other way was meant
+ * for another instance.
+ */
 function applyInPlaceChanges(spec: NodeSpec, { spec: requested }: ResolvedNode): NodeSpec {
-  const { cpus, memoryBytes, rootDiskBytes, aliases } = requested;
+  const { cpus, memoryBytes, rootDiskBytes, aliases, domain } = requested;
+  const { domain: _, ...withoutDomain } = spec;
   const disks = spec.disks.map((disk) => {
     const { sizeBytes, persistent } = requested.disks.find(({ id }) => id === disk.id) ?? disk;
     return { ...disk, sizeBytes, persistent: disk.persistent || persistent };
   });
-  const updated = { ...spec, cpus, memoryBytes, rootDiskBytes, aliases, disks };
+  const updated = {
+    ...withoutDomain,
+    cpus,
+    memoryBytes,
+    rootDiskBytes,
+    aliases,
+    disks,
+    ...(domain !== undefined && { domain }),
+  };
   const { userDataSha256, control } = spec;
-  return canonicalJson(updated) === canonicalJson({ ...requested, image: spec.image, userDataSha256, control })
+  return canonicalJson(updated) ===
+    canonicalJson({ ...withNicLayout(requested, spec), image: spec.image, userDataSha256, control })
     ? updated
     : spec;
 }

@@ -30,7 +30,7 @@ interface OutcomeHelp {
 const outcomes: Readonly<Record<Outcome, OutcomeHelp>> = {
   create: { says: 'The node is in the manifest, but has not been created yet.', next: [['up']] },
   unchanged: {
-    says: 'The node needs no resize and no new VM. The plan shows start if it is stopped or suspended, and update if a setting such as vm_ports has changed.',
+    says: 'The node needs no resize and no new VM. The plan shows start if it is stopped or suspended, and update if a setting such as vm_ports has changed. Changed NICs need reload, which restarts the node.',
     next: [['up']],
   },
   resize: {

@@ -42,7 +42,7 @@ const sourceSchema = z.discriminatedUnion('kind', [
 const envelopeFields = {
   subnet: z.string(),
   user: z.string(),
-  uid: z.enum(['host']).exactOptional(),
+  uid: z.union([z.enum(['host']), z.int()]).exactOptional(),
   arch: z.enum(['native', 'amd64', 'arm64']),
   image: z.string().describe('Default image selector'),
   accel: z.enum(['auto', 'kvm', 'hvf', 'tcg']),
@@ -253,7 +253,9 @@ const node = z.strictObject({
   outcome: z.enum(['create', 'unchanged', 'resize', 'recreate', 'missing', 'envelope-drift']),
   changes: z.array(
     change.extend({
-      needs: z.enum(['recreate', 'resize', 'record']).describe('The command that applies the change; record means up'),
+      needs: z
+        .enum(['recreate', 'resize', 'restart', 'record'])
+        .describe('The command that applies the change; restart means reload, and record means up'),
     }),
   ),
   effects: effects.describe('The effects of the command that brings the node up to date'),

@@ -1,5 +1,6 @@
 // Derives stable multicast groups, MAC addresses and disk serials.
 import type { Sha256, Uuid } from '../base/primitives.ts';
+import type { NicSpec } from './nics.ts';
 
 export type ShareTransport = 'virtiofs' | '9p';
 
@@ -54,6 +55,26 @@ export function nodeMac(
   { labId, sha256 }: { readonly labId: Uuid; readonly sha256: Sha256 },
 ): string {
   return macAddress({ labId: macSeed ?? labId, address, nic }, sha256);
+}
+
+/**
+ * A node's added NICs, each with its MAC address. A derived address depends on the NIC's network instead of its
+ * position, so that adding a NIC does not change the others.
+ */
+export function addedNics(
+  {
+    spec,
+    macSeed,
+  }: { readonly spec: { readonly address: string; readonly nics?: readonly NicSpec[] }; readonly macSeed?: Uuid },
+  { labId, sha256 }: { readonly labId: Uuid; readonly sha256: Sha256 },
+): readonly (NicSpec & { readonly mac: string })[] {
+  const { address, nics = [] } = spec;
+  const lastOctet = Number(address.split('.').at(-1)).toString(16).padStart(2, '0');
+  return nics.map((nic, index) => {
+    const earlier = nics.slice(0, index).filter(({ network }) => network === nic.network).length;
+    const digits = `5256${sha256(`mac ${macSeed ?? labId} ${nic.network} ${earlier}`).slice(0, 6)}${lastOctet}`;
+    return { ...nic, mac: nic.mac ?? digits.replaceAll(/..(?=.)/gu, '$&:') };
+  });
 }
 
 /** virtio-blk truncates longer serials. */

@@ -4,6 +4,7 @@ import * as z from 'zod';
 import type { Sha256, SpecHash } from '../base/primitives.ts';
 import { flag, type Infer, nodeName, nonNegativeInt, positiveInt, text } from '../base/schema.ts';
 import { findCatalogImage } from '../image/catalog.ts';
+import { nicLayoutShape } from './nics.ts';
 
 /** A data disk. */
 export type DiskSpec = Infer<typeof diskSpecSchema>;
@@ -46,7 +47,22 @@ export const nodeSpecSchema = z.strictObject({
   userDataSha256: text.nullable(),
   /** The control node holds a key that its peers accept. */
   control: flag,
+  ...nicLayoutShape,
+  /** Follows the node name in its full name. */
+  domain: text.exactOptional(),
 });
+
+type Named = Pick<NodeSpec, 'name' | 'domain' | 'aliases'>;
+
+/** The node's fully qualified name, or its plain name if it has no domain. */
+export function fullName({ name, domain }: Named): string {
+  return domain === undefined ? name : `${name}.${domain}`;
+}
+
+/** Every name of a node, once: the plain name, the full name and the aliases. */
+export function namesOf(node: Named): readonly string[] {
+  return [...new Set([node.name, fullName(node), ...node.aliases])];
+}
 
 /** Lab-wide settings that are part of every spec hash. */
 export type Envelope = Infer<typeof envelopeSchema>;
@@ -55,8 +71,8 @@ const envelopeSchema = z.strictObject({
   subnet: text,
   /** Login user of every guest. */
   user: text,
-  /** The login user takes the uid of the host user who creates the node. */
-  uid: z.enum(['host']).exactOptional(),
+  /** The uid of the login user. `host` is that of the host user who creates the node. */
+  uid: z.union([z.enum(['host']), positiveInt]).exactOptional(),
   arch: z.enum(['native', 'amd64', 'arm64']),
   /** Default image selector, normalized. */
   image: text,
@@ -211,6 +227,7 @@ function notJsonError(path: readonly string[], what: string): TypeError {
 
 /** Pigsty inventories, whose login user is `dba`, expect uid 88. For other users, the guest chooses. */
 export function loginUid({ user, uid }: Envelope, hostUid: number | null): number | null {
+  if (typeof uid === 'number') return uid;
   // The login user must not become a second root.
   if (uid === 'host' && hostUid !== null && hostUid !== 0) return hostUid;
   return user === 'dba' ? 88 : null;

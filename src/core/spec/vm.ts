@@ -17,6 +17,11 @@ export function relaySockets({ monitor }: VmSockets): { readonly control: string
   return { control: `${monitor}.c`, monitor: `${monitor}.r` };
 }
 
+/** The socket on which an added NIC listens for the switch. It is no longer than the VM's other socket paths. */
+export function nicSocket({ network }: VmSockets, index: number): string {
+  return `${network}${index}`;
+}
+
 /** Prefers BIOS, which every amd64 host has. arm64 supports only UEFI. */
 export function chooseFirmware(arch: 'amd64' | 'arm64', boot: 'bios' | 'uefi' | 'both'): 'bios' | 'uefi' {
   if (arch === 'arm64') return 'uefi';

@@ -1,7 +1,8 @@
-// State transitions in the lifecycle of a node: creation, replacement, changed shares, stopping and destruction.
+// State transitions in the lifecycle of a node: creation, replacement, changed devices, stopping and destruction.
 import type { Instant, NodeName, Sha256, Uuid } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
-import type { Action, ActionOf } from '../plan/actions.ts';
+import type { Action } from '../plan/actions.ts';
+import { type NicLayout, withNicLayout } from '../spec/nics.ts';
 import { hashSpec, type NodeSpec, type SharedPolicy, type ShareSpec } from '../spec/spec.ts';
 import { persistentDisks } from './disks.ts';
 import { inheritHostPorts } from './host-ports.ts';
@@ -268,14 +269,23 @@ export function updateInstance(
   };
 }
 
-/** Updates the instance and its applied configuration together, so that a plan always sees the shares in effect. */
-export function commitShares(state: LabState, action: ActionOf<'set_shares'>, sha256: Sha256): LabState {
-  const { node, shares } = action;
-  const next = updateInstance(action, (record) => withShares(record, shares))(state);
+/**
+ * Changes the shares or NICs of an instance and of its applied configuration together, so that a plan always sees the
+ * devices in effect.
+ */
+export function commitDevices(
+  state: LabState,
+  target: InstanceRef,
+  change: (record: NodeRecord) => NodeRecord,
+  sha256: Sha256,
+): LabState {
+  const { node } = target;
+  const next = updateInstance(target, change)(state);
   const { lab } = next;
   const current = lab?.applied[node];
-  if (lab === null || current === undefined) return next;
-  const spec = { ...current.spec, shares };
+  const record = findInstance(next, target);
+  if (lab === null || current === undefined || record === undefined) return next;
+  const spec = withNicLayout({ ...current.spec, shares: record.spec.shares }, record.spec);
   const specHash = hashSpec({ envelope: lab.envelope, node: spec }, sha256);
   const applied = { ...lab.applied, [node]: { ...current, spec, specHash } };
   return { ...next, lab: { ...lab, applied } };
@@ -290,4 +300,8 @@ export function withShares(record: NodeRecord, shares: readonly ShareSpec[]): No
   const shareServers = shares.length === 0 ? null : (record.shareServers ?? pendingResource('shares', null));
   const firstShareTag = (record.firstShareTag ?? 0) + record.spec.shares.length;
   return { ...record, spec: { ...record.spec, shares }, shareServers, firstShareTag };
+}
+
+export function withNics(record: NodeRecord, layout: NicLayout): NodeRecord {
+  return { ...record, spec: withNicLayout(record.spec, layout) };
 }

@@ -11,6 +11,7 @@ import {
   text,
   uuid,
 } from '../base/schema.ts';
+import { nicLayoutShape } from '../spec/nics.ts';
 import { diskMarksSchema } from './outputs.ts';
 import { nodeProvisioningSchema } from './step-records.ts';
 
@@ -78,6 +79,7 @@ const savedNodeSchema = z.lazy(() =>
     wasRunning: flag,
     cpus: positiveInt,
     memoryBytes: positiveInt,
+    ...nicLayoutShape,
     disks: z.array(savedDiskSchema),
     /** The space that the disks occupied on the host. */
     diskBytes: nonNegativeInt,

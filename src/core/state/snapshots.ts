@@ -1,9 +1,10 @@
 // Queries and state transitions for lab snapshots.
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { clearedReformatOutputs } from '../spec/disks.ts';
+import { nicLayoutOf } from '../spec/nics.ts';
 import type { NodeSizes } from '../spec/spec.ts';
 import { diskMarks, type NodeRecord, type LabState } from './model.ts';
-import { updateInstance, updateNode } from './nodes.ts';
+import { commitDevices, updateInstance, updateNode, withNics } from './nodes.ts';
 import { withProvisioning } from './provisioning.ts';
 import { beginResize, commitResize, observedSpec } from './resize.ts';
 import { isDiskResource, type Resource, allDisks, mapResources } from './resources.ts';
@@ -71,6 +72,7 @@ export function newSavedNode(record: NodeRecord, observed: Pick<SavedNode, 'wasR
     ...observed,
     cpus: spec.cpus,
     memoryBytes: spec.memoryBytes,
+    ...nicLayoutOf(spec),
     disks,
     memory: null,
     ...(provisioning && { provisioning }),
@@ -95,8 +97,8 @@ export function finishRestore(state: LabState, snapshot: LabSnapshot, nodes: rea
 }
 
 /**
- * Records that a node's disks were reverted. The saved sizes become its applied configuration and replace an unfinished
- * resize.
+ * Records that a node's disks were reverted. The saved sizes and NICs become its applied configuration, and the sizes
+ * replace an unfinished resize.
  */
 export function revertNode(state: LabState, saved: SavedNode, sha256: Sha256): LabState {
   const revert = (record: NodeRecord): NodeRecord => {
@@ -105,7 +107,9 @@ export function revertNode(state: LabState, saved: SavedNode, sha256: Sha256): L
     );
     return beginResize(reverted, savedSizes(record, saved), { startDue: false });
   };
-  return commitResize(updateNode(saved.name, revert)(state), [saved.name], sha256);
+  const target = { node: saved.name, uuid: saved.uuid };
+  const rewired = commitDevices(state, target, (record) => withNics(record, saved), sha256);
+  return commitResize(updateNode(saved.name, revert)(rewired), [saved.name], sha256);
 }
 
 function savedSizes({ spec }: NodeRecord, { cpus, memoryBytes, disks }: SavedNode): NodeSizes {

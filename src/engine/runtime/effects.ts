@@ -11,6 +11,7 @@ import { guestEffects } from '../steps/guest-setup.ts';
 import { powerEffects } from '../steps/power.ts';
 import { removeEffects } from '../steps/remove.ts';
 import { resizeEffects } from '../steps/resize.ts';
+import { deviceEffects } from '../steps/reconfigure.ts';
 import { shareEffects } from '../steps/shares.ts';
 import { snapshotEffects } from '../steps/snapshots.ts';
 import { suspendEffects } from '../steps/suspend.ts';
@@ -23,6 +24,7 @@ const effects = {
   ...diskImportEffects,
   ...powerEffects,
   ...shareEffects,
+  ...deviceEffects,
   ...removeEffects,
   ...resizeEffects,
   ...suspendEffects,

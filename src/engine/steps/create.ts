@@ -2,6 +2,7 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cloudInitFiles, type GuestSeed, seedLabel } from '../../core/guest/cloud-init.ts';
 import { buildFat12Volume } from '../../core/guest/fat12.ts';
+import { nicLines } from '../../core/guest/nics.ts';
 import { loginUid } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
@@ -89,6 +90,7 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
   const userData = await readUserData(context, record);
   if (!userData.ok) return userData;
   const uid = origin === undefined ? loginUid(envelope, resources.uid()) : origin.loginUid;
+  const lines = nicLines(record, { labId: getLab(context).id, sha256: context.ports.identifiers.sha256 });
   return ok({
     uuid: instanceIdOf(record),
     hostname: record.name,
@@ -98,6 +100,7 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
     managementMac: macOf(context, record, 'management'),
     userData: userData.value,
     privateNetwork: { mac: macOf(context, record, 'private'), address: record.address },
+    ...(lines.length > 0 && { nics: { script: await guest.readScript('nics'), lines } }),
     ...(origin && { revokedKeys: origin.revokedKeys }),
   });
 }

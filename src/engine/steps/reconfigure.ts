@@ -1,22 +1,33 @@
-// Changes the shares or the SSH port of a stopped instance, in its node.json and in the state.
+// Changes the shares, the NICs or the SSH port of a stopped instance, in its node.json and in the state.
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
-import { commitShares, updateInstance, withShares } from '../../core/state/nodes.ts';
+import { commitDevices, updateInstance, withNics, withShares } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { encodeNodeFile } from '../../core/state/serialize.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { listLabVms } from '../inspect/orphans.ts';
 import { type Effect, getLab, getNodeRecord, type NodeContext } from '../runtime/context.ts';
-import type { RecordUpdate } from '../runtime/step-runner.ts';
+import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
 import { withReservedPorts } from './host-ports.ts';
 
 /** Replaces the shares. The preceding step has stopped the VM and the servers of its old shares. */
-export const setShares: Effect<'set_shares'> = async (context, permit) => {
-  const written = await rewriteNodeFile(context, permit, withShares(getNodeRecord(context), permit.shares));
+const setShares: Effect<'set_shares'> = (context, permit) =>
+  changeDevices(context, permit, (record) => withShares(record, permit.shares));
+
+/** Replaces the NICs of a stopped VM. The next guest setup configures them. */
+const setNics: Effect<'set_nics'> = (context, permit) =>
+  changeDevices(context, permit, (record) => withNics(record, permit));
+
+async function changeDevices(
+  context: NodeContext,
+  permit: Running<ActionOf<'set_shares' | 'set_nics'>>,
+  change: (record: NodeRecord) => NodeRecord,
+): Promise<Result<StepUpdate>> {
+  const written = await rewriteNodeFile(context, permit, change(getNodeRecord(context)));
   if (!written.ok) return written;
-  return ok({ change: (state) => commitShares(state, permit, context.ports.identifiers.sha256) });
-};
+  return ok({ change: (state) => commitDevices(state, permit, change, context.ports.identifiers.sha256) });
+}
 
 /** Moves a busy SSH port. The new port is committed before QEMU launches, so an adopted VM always matches the state. */
 export async function moveBusySshPort(
@@ -49,7 +60,7 @@ export async function moveBusySshPort(
 /** Call this before the commit, so that repeating an interrupted step also repeats the write. */
 function rewriteNodeFile(
   context: NodeContext,
-  permit: Running<ActionOf<'start_vm' | 'set_shares'>>,
+  permit: Running<ActionOf<'start_vm' | 'set_shares' | 'set_nics'>>,
   record: NodeRecord,
 ): Promise<Result<void>> {
   const { layout, nodeFiles } = context.ports;
@@ -74,3 +85,5 @@ export async function replaceRemovedMachineType(
   });
   return recordUpdate({ change: updateInstance(permit, (record) => ({ ...record, machine: { ...machine, type } })) });
 }
+
+export const deviceEffects = { set_shares: setShares, set_nics: setNics };

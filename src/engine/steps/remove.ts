@@ -1,7 +1,8 @@
 // Steps that delete a node's files, retain its persistent disks and erase the lab directory.
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
-import { relaySockets } from '../../core/spec/vm.ts';
+import { nicsLimit } from '../../core/spec/nics.ts';
+import { nicSocket, relaySockets } from '../../core/spec/vm.ts';
 import { retainDisk } from '../../core/state/disks.ts';
 import { applyRemoval } from '../../core/state/nodes.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -23,7 +24,9 @@ const removeRuntime: Effect<'remove_runtime'> = async (context, permit) => {
   const vmSockets = layout.sockets(permit.uuid);
   const { monitor, probe, console, network, lock } = vmSockets;
   const relay = relaySockets(vmSockets);
-  const sockets = [monitor, probe, console, network, relay.control, relay.monitor, ...shares];
+  // The node may have had more NICs before a reload.
+  const nics = Array.from({ length: nicsLimit }, (_, index) => nicSocket(vmSockets, index));
+  const sockets = [monitor, probe, console, network, relay.control, relay.monitor, ...shares, ...nics];
   const removed = await nodeFiles.removeSockets(permit, { sockets, lock });
   return removed.ok ? done : removed;
 };

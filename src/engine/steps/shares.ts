@@ -11,7 +11,6 @@ import type { Running } from '../../core/state/permits.ts';
 import { identifyShareSource, selectShareTransport } from '../inspect/shares.ts';
 import { type Effect, getNodeRecord, type NodeContext, shareSockets } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
-import { setShares } from './reconfigure.ts';
 import { observeBeforeStart } from './unfinished-shutdown.ts';
 
 /**
@@ -120,4 +119,4 @@ async function requireSameSource(
   return fail(failure('share_source', { node: context.name, source: share.host, problem }));
 }
 
-export const shareEffects = { start_shares: startShares, set_shares: setShares };
+export const shareEffects = { start_shares: startShares };

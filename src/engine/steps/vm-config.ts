@@ -1,13 +1,13 @@
 // Builds the VM configuration that the backend launches.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { tapName } from '../../core/network/bridge.ts';
-import { diskSerial, multicastGroup } from '../../core/spec/devices.ts';
+import { addedNics, diskSerial, multicastGroup } from '../../core/spec/devices.ts';
 import { shareTag, recordedShareTransport } from '../../core/spec/shares.ts';
-import type { AcceleratorReport } from '../../core/spec/vm.ts';
+import { type AcceleratorReport, nicSocket } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { requestedSpec } from '../../core/state/resize.ts';
-import type { PrivateTransport, VmConfig } from '../../ports/backend.ts';
+import type { PrivateTransport, VmConfig, VmNic } from '../../ports/backend.ts';
 import { selectFirmware } from '../inspect/firmware.ts';
 import { getLab, type NodeContext, shareSockets, macOf } from '../runtime/context.ts';
 
@@ -88,7 +88,20 @@ function buildNics(
   labTransport: PrivateTransport['transport'],
 ): VmConfig['nics'] {
   const transport = record.labSettings.runtime.network === 'bridge' ? 'bridge' : labTransport;
-  return [{ id: 'private', mac: macOf(context, record, 'private'), ...buildTransport(context, record, transport) }];
+  const { layout, identifiers } = context.ports;
+  const added = addedNics(record, { labId: getLab(context).id, sha256: identifiers.sha256 }).map(
+    ({ network, mac }, index): VmNic => ({
+      // The switch's supervisor reads the network from the command line of the running VM.
+      id: `nic${index}.${network}`,
+      mac,
+      transport: 'switch',
+      socket: nicSocket(layout.sockets(record.uuid), index),
+    }),
+  );
+  return [
+    { id: 'private', mac: macOf(context, record, 'private'), ...buildTransport(context, record, transport) },
+    ...added,
+  ];
 }
 
 function buildTransport(

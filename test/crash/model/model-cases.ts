@@ -187,6 +187,11 @@ export const modelCases: readonly ModelCase[] = [
     },
     run: (ports) => converge(ports, upRequest(sharing, { command: 'reload', shares: true })),
   },
+  {
+    name: 'reload with a new NIC',
+    before: (it) => bringUp(it, oneNode),
+    run: (ports) => converge(ports, upRequest(withVariable('vm_nics: [dmz]'), { command: 'reload' })),
+  },
   { name: 'up with UEFI', before: nothing, run: (ports) => converge(withUefi(ports), upRequest(oneNode)) },
   {
     name: 'destroy with UEFI',

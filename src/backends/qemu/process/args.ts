@@ -2,7 +2,14 @@
 import type { Uuid } from '../../../core/base/primitives.ts';
 import { rootSerial, seedSerial } from '../../../core/spec/devices.ts';
 import { relaySockets, type VmSockets } from '../../../core/spec/vm.ts';
-import type { HotplugLimits, HotplugRequest, PrivateTransport, VmConfig, VmShare } from '../../../ports/backend.ts';
+import type {
+  HotplugLimits,
+  HotplugRequest,
+  PrivateTransport,
+  VmConfig,
+  VmNic,
+  VmShare,
+} from '../../../ports/backend.ts';
 import { acceleratorOption, hasTcgThreadRace, type MachineProfile, machineProfiles } from '../host/features.ts';
 import { forwardRule, isTcp, relayChardev, shutdownEvent } from '../monitor/replies.ts';
 
@@ -59,6 +66,7 @@ export function vmArgv(
     ...networkArgv(config, searchDomains),
     ...jsonOption('-object', { 'qom-type': 'rng-builtin', id: 'entropy' }),
     ...rngAndBalloonArgv(config),
+    ...addedNicArgv(config),
     ...memoryDeviceArgv(config),
     ...config.shares.flatMap((share, index) => shareArgv(share, `share${index}`)),
     ...diskArgv('root', config.rootDisk, { serial: rootSerial, bootindex: 1 }),
@@ -154,12 +162,22 @@ function needsSharedMemory({ shares }: VmConfig): boolean {
  * The balloon only reports free pages, and is never inflated. It shares the slot after the NICs with the RNG, so that
  * the addresses and the maximum number of the other devices do not depend on it.
  */
-function rngAndBalloonArgv({ features }: VmConfig): readonly string[] {
+function rngAndBalloonArgv({ features, nics }: VmConfig): readonly string[] {
   const rng = { driver: 'virtio-rng-pci', rng: 'entropy' };
-  if (!features.freePageReporting) return jsonOption('-device', rng);
+  if (!features.freePageReporting && nics.length === 1) return jsonOption('-device', rng);
+  const balloon = { driver: 'virtio-balloon-pci', id: 'balloon', addr: '3.1', 'free-page-reporting': true };
   return [
     ...jsonOption('-device', { ...rng, addr: '3.0', multifunction: true }),
-    ...jsonOption('-device', { driver: 'virtio-balloon-pci', id: 'balloon', addr: '3.1', 'free-page-reporting': true }),
+    ...(features.freePageReporting ? jsonOption('-device', balloon) : []),
+  ];
+}
+
+/** Disks and shares can fill the root bus, so the added NICs are behind a bridge in the slot of the RNG. */
+function addedNicArgv({ nics: [, ...added] }: VmConfig): readonly string[] {
+  if (added.length === 0) return [];
+  return [
+    ...jsonOption('-device', { driver: 'pci-bridge', id: 'nics', addr: '3.2', chassis_nr: 1, shpc: false }),
+    ...added.flatMap((nic, index) => labNicArgv(nic, { bus: 'nics', addr: `${(index + 1).toString(16)}.0` })),
   ];
 }
 
@@ -195,7 +213,7 @@ function serverChardev(id: string, path: string): string {
   return `socket,id=${id},path=${escapeOption(path)},server=on,wait=off`;
 }
 
-/** Both NICs: management through QEMU's user network, private through the lab's transport. */
+/** The first two NICs: management through QEMU's user network, private through the lab's transport. */
 function networkArgv(config: VmConfig, searchDomains: readonly string[]): readonly string[] {
   const { management, nics } = config;
   const ssh = { hostAddress: '127.0.0.1', hostPort: management.sshPort, guestPort: 22 };
@@ -206,7 +224,7 @@ function networkArgv(config: VmConfig, searchDomains: readonly string[]): readon
   return [
     ...jsonOption('-netdev', { type: 'user', id: 'management', hostfwd, ...search }),
     ...nicArgv('management', management.mac),
-    ...nics.flatMap((nic) => [...jsonOption('-netdev', privateNetdev(nic, nic.id)), ...nicArgv(nic.id, nic.mac)]),
+    ...labNicArgv(nics[0]),
   ];
 }
 
@@ -228,9 +246,13 @@ export function privateNetdev(network: PrivateTransport, id = 'private'): object
   }
 }
 
-function nicArgv(netdev: string, mac: string): readonly string[] {
+function labNicArgv(nic: VmNic, slot: object = {}): readonly string[] {
+  return [...jsonOption('-netdev', privateNetdev(nic, nic.id)), ...nicArgv(nic.id, nic.mac, slot)];
+}
+
+function nicArgv(netdev: string, mac: string, slot: object = {}): readonly string[] {
   // Guests never boot from the network, and the option ROM's package may not be installed.
-  return jsonOption('-device', { driver: 'virtio-net-pci', id: `nic-${netdev}`, netdev, mac, romfile: '' });
+  return jsonOption('-device', { driver: 'virtio-net-pci', id: `nic-${netdev}`, netdev, mac, romfile: '', ...slot });
 }
 
 /** A virtiofs server must already be listening, or QEMU fails to start. */

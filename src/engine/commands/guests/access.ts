@@ -7,6 +7,7 @@ import { hasSkippedWork } from '../../../core/guest/wake.ts';
 import { findUnfinishedChange, notRunning } from '../../../core/plan/blockers.ts';
 import { selectNodes, sortedNodeRecords } from '../../../core/plan/desired.ts';
 import { type Evidence, unknownVmFailure, haltFailures } from '../../../core/recovery/evidence.ts';
+import { namesOf } from '../../../core/spec/spec.ts';
 import type { LabRecord, NodeRecord, RegistrationStatus, LabState } from '../../../core/state/model.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { GuestTarget } from '../../../ports/guest.ts';
@@ -251,11 +252,11 @@ export interface LabHost {
   readonly aliases: readonly string[];
 }
 
-/** Lists the existing nodes in manifest order, with their most recently applied aliases. */
+/** Lists the existing nodes in manifest order, with their most recently applied full names and aliases. */
 export function labHosts(state: LabState | null): readonly LabHost[] {
   return existingNodes(state).map((record) => ({
     name: record.name,
     address: record.address,
-    aliases: (state?.lab?.applied[record.name]?.spec ?? record.spec).aliases,
+    aliases: namesOf(state?.lab?.applied[record.name]?.spec ?? record.spec).slice(1),
   }));
 }

@@ -2,6 +2,7 @@
 import type { NodeName } from '../../../core/base/primitives.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import type { ActionKind } from '../../../core/plan/actions.ts';
 import { authorize } from '../../../core/plan/authorize.ts';
 import { replacementLines } from '../../../core/plan/describe.ts';
 import { appliedDiffers, effectiveControlNode, commitApplied } from '../../../core/plan/desired.ts';
@@ -172,6 +173,7 @@ function reviewPlan(ports: EnginePorts, request: PlannedRequest, state: LabState
 }
 
 const driftReasons = new Set<Failure['reason']>([
+  'reload_required',
   'resize_required',
   'recreate_required',
   'nodes_removed',
@@ -368,10 +370,10 @@ function appliedNodeNames(state: LabState, { needs, plan, inputs }: PreparedPlan
     .map(({ name }) => name);
 }
 
-/** True if the step that changes the node's port forwards or shares did not complete. */
+/** True if the step that changes the node's port forwards, shares or NICs did not complete. */
 function hasUnappliedChange({ operation }: LabState, name: NodeName): boolean {
-  const step = operation?.steps.find(
-    ({ action }) => (action.kind === 'forward_ports' || action.kind === 'set_shares') && action.node === name,
+  const kinds: readonly ActionKind[] = ['forward_ports', 'set_shares', 'set_nics'];
+  return (operation?.steps ?? []).some(
+    ({ action, state }) => kinds.includes(action.kind) && action.node === name && state !== 'complete',
   );
-  return step !== undefined && step.state !== 'complete';
 }

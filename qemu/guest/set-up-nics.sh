@@ -1,0 +1,204 @@
+# shellcheck shell=dash
+# Makes the names and addresses of the NICs permanent. Addresses go into the files of the guest's network manager, so
+# that it does not remove them. A NIC without an address is only named. Routes are never written.
+
+NICS_FILE=/etc/paddock/nics
+NICS_SCRIPT=/etc/paddock/nics.sh
+NICS_UNIT=paddock-nics.service
+
+# configure_nics LINES: takes the new contents of NICS_FILE, and removes the configuration if they are empty. Safe to
+# repeat. NICS_FILE.done holds the last contents that were applied completely.
+configure_nics() {
+  local lines="$1" old='' manager
+  [ -n "$lines" ] || [ -e "$NICS_FILE" ] || return 0
+  if [ -f "$NICS_FILE.done" ] && has_text "$NICS_FILE.done" "$lines" && has_all_addresses; then return 0; fi
+  [ ! -f "$NICS_FILE" ] || old=$(cat "$NICS_FILE")$NL
+  find_network_manager
+  manager=$REPLY
+  mkdir -p "${NICS_FILE%/*}" && rm -f "$NICS_FILE.done" || return 1
+  # Without new lines, the NICs get their original names again.
+  write_file "$NICS_FILE" 644 0:0 "${lines:-$(printf '%s' "$old" | awk '{ print $1, $2, "-" }')$NL}" || return 1
+  nics_name && install_boot_script "$manager" "$lines" && "configure_$manager" || return 1
+  if [ -z "$lines" ]; then
+    # cloud-init's configuration keeps the inventory address, which is in the first line.
+    remove_old_addresses "${old#*"$NL"}"
+    rm -f "$NICS_FILE"
+    return
+  fi
+  remove_old_addresses "$old"
+  wait_for_addresses && write_file "$NICS_FILE.done" 644 0:0 "$lines"
+}
+
+# Sets $REPLY to the suffix of a configure_* function.
+find_network_manager() {
+  if command -v netplan >/dev/null && [ -n "$(ls /etc/netplan 2>/dev/null)" ]; then
+    REPLY=netplan
+  elif systemctl -q is-enabled NetworkManager 2>/dev/null; then
+    REPLY=network_manager
+  elif systemctl -q is-enabled systemd-networkd 2>/dev/null; then
+    REPLY=networkd
+  else
+    REPLY=unmanaged
+  fi
+}
+
+# install_boot_script MANAGER LINES: udev's own renaming cannot swap two names, such as eth1 and eth2.
+install_boot_script() {
+  local manager="$1" lines="$2" calls=nics_name entry='' units=/etc/systemd/system
+  [ "$manager" != unmanaged ] || calls="nics_name${NL}nics_add_addresses"
+  if [ -z "$lines" ]; then
+    rm -f "$NICS_SCRIPT" "$units/$NICS_UNIT" "$units/multi-user.target.wants/$NICS_UNIT"
+  else
+    write_file "$NICS_SCRIPT" 644 0:0 "# Written by Paddock from vm_nics and vm_interface.
+PATH=\$PATH:/usr/sbin:/sbin
+$(sed -n '/^nics_[a-z_]*() {$/,/^}$/p' "$0")
+$calls
+" || return 1
+    entry="# paddock nics begin$NL::sysinit:/bin/sh $NICS_SCRIPT$NL# paddock nics end$NL"
+  fi
+  if [ ! -d /run/systemd/system ]; then
+    read_without_block /etc/inittab 'paddock nics' ''
+    write_file /etc/inittab 644 0:0 "$REPLY$entry"
+  elif [ -n "$lines" ]; then
+    write_file "$units/$NICS_UNIT" 644 0:0 "[Unit]
+Description=Name the NICs of the lab
+DefaultDependencies=no
+Wants=network-pre.target
+After=systemd-udev-trigger.service
+Before=network-pre.target cloud-init-local.service
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStartPre=-/bin/udevadm settle
+ExecStart=/bin/sh $NICS_SCRIPT
+
+[Install]
+WantedBy=multi-user.target
+" && ln -sf "../$NICS_UNIT" "$units/multi-user.target.wants/"
+  fi
+}
+
+configure_unmanaged() { nics_add_addresses; }
+
+# `critical` keeps the user's routes and floating addresses when the configuration is reloaded.
+configure_netplan() {
+  local file=/etc/netplan/60-paddock.yaml text='' mac name addresses address
+  while read -r _ mac name addresses; do
+    [ -n "$addresses" ] || continue
+    # With the interface name as its ID, the entry merges with the user's own netplan files.
+    [ "$name" != - ] || name=nic-$(echo "$mac" | tr -d :)
+    text="$text    \"$name\":$NL      match: {macaddress: \"$mac\"}$NL      critical: true$NL      addresses:$NL"
+    for address in $addresses; do text="$text        - \"$address\"$NL"; done
+  done <"$NICS_FILE"
+  if [ -z "$text" ]; then
+    rm -f "$file"
+  else
+    write_file "$file" 600 0:0 "network:$NL  version: 2$NL  ethernets:$NL$text" || return 1
+  fi
+  netplan generate || return 1
+  if systemctl -q is-active NetworkManager; then nmcli connection reload; fi
+  reload_networkd
+}
+
+configure_networkd() {
+  local prefix=/etc/systemd/network/05-paddock- files='' file text mac addresses address
+  while read -r _ mac _ addresses; do
+    [ -n "$addresses" ] || continue
+    file=$prefix$(echo "$mac" | tr -d :).network
+    text="[Match]${NL}MACAddress=$mac${NL}Driver=virtio_net$NL${NL}[Network]${NL}KeepConfiguration=static$NL"
+    for address in $addresses; do text="${text}Address=$address$NL"; done
+    write_file "$file" 644 0:0 "$text" || return 1
+    files="$files $file"
+  done <"$NICS_FILE"
+  remove_other_files "$files" "$prefix"*.network
+  reload_networkd
+}
+
+# networkctl needs D-Bus, which may start after the boot hook. Waiting for a job there could deadlock the boot.
+reload_networkd() {
+  systemctl -q is-active systemd-networkd || return 0
+  if systemctl -q is-active dbus; then networkctl reload; else systemctl --no-block try-restart systemd-networkd; fi
+}
+
+configure_network_manager() {
+  local prefix=/etc/NetworkManager/system-connections/paddock- files='' changed='' macs='' mac addresses id file text
+  while read -r _ mac _ addresses; do
+    macs="${macs:+$macs,}mac:$mac"
+    [ -n "$addresses" ] || continue
+    id=$(echo "$mac" | tr -d :)
+    file=$prefix$id.nmconnection
+    # The priority is above that of cloud-init's profiles.
+    text="[connection]${NL}id=paddock-$id${NL}type=ethernet${NL}autoconnect-priority=200$NL
+[ethernet]${NL}mac-address=$mac$NL$NL$(print_keyfile_addresses "$addresses")$NL"
+    files="$files $file"
+    if [ -f "$file" ] && has_text "$file" "$text"; then continue; fi
+    write_file "$file" 600 0:0 "$text" || return 1
+    changed="$changed paddock-$id"
+  done <"$NICS_FILE"
+  remove_other_files "$files" "$prefix"*.nmconnection
+  # NetworkManager would otherwise run DHCP on every NIC that has no profile.
+  write_file /etc/NetworkManager/conf.d/60-paddock-nics.conf 644 0:0 "[main]${NL}no-auto-default+=$macs$NL" || return 1
+  systemctl -q is-active NetworkManager || return 0
+  rm -f /run/NetworkManager/system-connections/'Wired connection '*.nmconnection
+  nmcli general reload conf && nmcli connection reload || return 1
+  for id in $changed; do nmcli connection up "$id" >/dev/null || return 1; done
+}
+
+print_keyfile_addresses() {
+  local address ipv4='' ipv6='' number=0
+  for address in $1; do
+    number=$((number + 1))
+    case $address in
+      *:*) ipv6="$ipv6${NL}address$number=$address" ;;
+      *) ipv4="$ipv4${NL}address$number=$address" ;;
+    esac
+  done
+  if [ -n "$ipv4" ]; then ipv4=manual$ipv4; else ipv4=disabled; fi
+  if [ -n "$ipv6" ]; then ipv6=manual$ipv6; else ipv6=link-local; fi
+  printf '[ipv4]\nmethod=%s\n\n[ipv6]\nmethod=%s\n' "$ipv4" "$ipv6"
+}
+
+# remove_other_files KEPT FILE...: KEPT is a space-separated list.
+remove_other_files() {
+  local kept="$1" file
+  shift
+  for file; do
+    case "$kept " in *" $file "*) ;; *) rm -f "$file" ;; esac
+  done
+}
+
+# remove_old_addresses LINES: removes the addresses of LINES that their NIC no longer has in NICS_FILE.
+remove_old_addresses() {
+  local mac addresses address kept
+  printf '%s' "$1" | while read -r _ mac _ addresses; do
+    nics_find "$mac" || continue
+    kept=$(grep "^nic $mac " "$NICS_FILE")
+    for address in $addresses; do
+      case "$kept " in *" $address "*) ;; *) ip addr del "$address" dev "$REPLY" 2>/dev/null ;; esac
+    done
+  done
+}
+
+has_all_addresses() {
+  local mac addresses address
+  while read -r _ mac _ addresses; do
+    nics_find "$mac" || return 1
+    for address in $addresses; do nics_has_address "$REPLY" "$address" || return 1; done
+  done <"$NICS_FILE"
+}
+
+# A network manager adds the addresses in the background, unless it has not started yet. Deleting an old IPv4 address
+# also deletes the others of its subnet. In both cases, adding them here is correct.
+wait_for_addresses() {
+  local tries=0
+  until has_all_addresses; do
+    tries=$((tries + 1))
+    [ "$tries" -le 10 ] || {
+      echo 'a NIC or one of its addresses is missing'
+      return 1
+    }
+    [ "$tries" -lt 3 ] || nics_add_addresses
+    sleep 1
+  done
+}
