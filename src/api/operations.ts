@@ -11,6 +11,7 @@ import * as connections from './operations/connections.ts';
 import * as host from './operations/host.ts';
 import * as images from './operations/images.ts';
 import * as inspect from './operations/inspect.ts';
+import * as network from './operations/network.ts';
 import * as nodes from './operations/nodes.ts';
 import * as port from './operations/port.ts';
 import { provision } from './operations/provision.ts';
@@ -53,9 +54,9 @@ const table = {
   'image commit': images.commitImage,
   'image rm': images.removeImages,
   'image prune': images.pruneImages,
-  'network partition': changes.partition,
-  'network delay': changes.delay,
-  'network heal': changes.heal,
+  'network partition': network.partition,
+  'network delay': network.delay,
+  'network heal': network.heal,
   recover: changes.recover,
   adopt: changes.adopt,
   status: inspect.status,

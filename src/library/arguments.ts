@@ -37,6 +37,7 @@ const rules = {
   manifest: ['YAML text or an object', (value) => typeof value === 'string' || isRecord(value)],
   markDone: flag,
   name: text,
+  network: text,
   node: ['a node name', (value) => isText(value) && /^[\w-]+$/u.test(value)],
   nodes: list,
   onEvent: callback,

@@ -36,9 +36,9 @@ const commands = {
   'snapshot delete': { accepts: ['yes', 'approve', 'parallel'] },
   // The lock of the source is held only until its files are linked, so clones start side by side.
   clone: { accepts: ['snapshot', 'diskOnly', 'keepClock', 'writableShares', 'parallel'], concurrent: true },
-  'network partition': { accepts: [] },
-  'network delay': { accepts: ['lossPercent'] },
-  'network heal': { accepts: ['nodes'] },
+  'network partition': { accepts: ['network'] },
+  'network delay': { accepts: ['lossPercent', 'network'] },
+  'network heal': { accepts: ['nodes', 'network'] },
 } satisfies { [Name in WorkerOperation]: ManifestUse<Name> & Pick<Call, 'concurrent'> & { accepts: ArgumentName[] } };
 
 /** The library loads no other layer, so the compiler checks its copy of this trait. */

@@ -151,14 +151,14 @@ export interface Lab extends AsyncDisposable {
   /** Each method returns all active faults. */
   readonly network: {
     /** Cuts the nodes off from the rest of the lab. `exec` still reaches them. */
-    partition(nodes: readonly string[], options?: CallOptions): Promise<readonly NetworkFault[]>;
+    partition(nodes: readonly string[], options?: CallOptions & NetworkOptions): Promise<readonly NetworkFault[]>;
     /** Delays or drops the packets that the node sends. */
     delay(
       node: string,
       delayMs: number,
-      options?: CallOptions & { readonly lossPercent?: number },
+      options?: CallOptions & NetworkOptions & { readonly lossPercent?: number },
     ): Promise<readonly NetworkFault[]>;
-    heal(options?: NodeOptions): Promise<readonly NetworkFault[]>;
+    heal(options?: NodeOptions & NetworkOptions): Promise<readonly NetworkFault[]>;
   };
   /** Interrupts unfinished calls. Purges a temporary lab, and leaves any other lab as it is. */
   dispose(): Promise<void>;
@@ -277,9 +277,21 @@ export interface Snapshot {
   readonly nodes: readonly { readonly name: string; readonly running: boolean; readonly memory: boolean }[];
 }
 
+export interface NetworkOptions {
+  /** `inventory`, or a network of `vm_nics`. The default is all networks. */
+  readonly network?: string | undefined;
+}
+
+/** Without `network`, a fault affects all networks. */
 export type NetworkFault =
-  | { readonly kind: 'partition'; readonly nodes: readonly string[] }
-  | { readonly kind: 'delay'; readonly node: string; readonly delayMs: number; readonly lossPercent: number };
+  | { readonly kind: 'partition'; readonly nodes: readonly string[]; readonly network?: string }
+  | {
+      readonly kind: 'delay';
+      readonly node: string;
+      readonly delayMs: number;
+      readonly lossPercent: number;
+      readonly network?: string;
+    };
 
 /** Later versions may add kinds. */
 export type LabEvent =

@@ -18,7 +18,7 @@ export interface LabSwitch {
   isMulticastInUse(group: MulticastGroup): boolean;
   /** Read-only. Null if no VM needs a switch. */
   inspect(members: readonly SwitchMember[]): Promise<SwitchStatus | null>;
-  /** Connects the VMs and applies their conditions. Starts a switch unless one responds. Idempotent. */
+  /** Connects the VMs and applies their conditions. Starts a switch unless a recent enough one responds. Idempotent. */
   connect(lock: LockCheck, members: readonly SwitchMember[]): Promise<Result<void>>;
   /** Terminates the switch and deletes its files if no VM needs it. */
   stopIfUnused(lock: LockCheck, members: readonly SwitchMember[]): Promise<Result<void>>;
@@ -26,7 +26,7 @@ export interface LabSwitch {
 
 export interface SwitchMember {
   readonly vm: VmTarget;
-  readonly conditions: LinkConditions;
+  readonly conditionsOn: (network: string) => LinkConditions;
   /** The VM has just been launched, so it was not connected to an earlier switch. */
   readonly isStarting: boolean;
 }

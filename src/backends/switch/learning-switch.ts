@@ -1,17 +1,19 @@
-// Forwards Ethernet frames between ports, learning which port each MAC address is on. A port is the connection to one
-// VM. On QEMU's stream transport, each frame follows its length as a 32-bit big-endian number.
-import { connect, type Socket } from 'node:net';
+// Forwards Ethernet frames between the ports of each network, learning which port each MAC address is on.
+import { Port, prefixBytes } from './port.ts';
 import type { PortConfig } from './protocol.ts';
 
 const macBytes = 6;
 const ethernetHeaderBytes = 14;
+const vlanTagBytes = 4;
+/** The EtherTypes of 802.1Q and 802.1ad. */
+const vlanTypes = [0x81_00, 0x88_a8];
 const maxAddresses = 8192;
 
 type Route = Port | 'flood' | 'drop';
 
 export class LearningSwitch {
   ports: readonly Port[] = [];
-  readonly #addresses = new Map<number, Port>();
+  readonly #segments = new Map<string | undefined, Segment>();
   readonly #random: () => number;
 
   /** `random` returns numbers in [0, 1), which select the frames that a lossy link drops. */
@@ -30,6 +32,7 @@ export class LearningSwitch {
       return port;
     });
     for (const port of previous.values()) port.close();
+    for (const [network, segment] of this.#segments) segment.setPorts(this.#portsOn(network));
     this.reconnect();
   }
 
@@ -39,10 +42,11 @@ export class LearningSwitch {
 
   /** Consecutive frames with the same route share one write, because system calls dominate the cost of forwarding. */
   #forward(from: Port, frames: Buffer): void {
+    const segment = this.#segmentOf(from);
     let start = 0;
     let current: Route = 'drop';
     for (let offset = 0; offset < frames.length; offset += prefixBytes + frames.readUInt32BE(offset)) {
-      const route = this.#route(from, frames, offset);
+      const route = this.#route(from, segment, frames, offset);
       if (route === current) continue;
       if (current !== 'drop') this.#deliver(from, current, frames.subarray(start, offset));
       start = offset;
@@ -51,147 +55,86 @@ export class LearningSwitch {
     if (current !== 'drop') this.#deliver(from, current, frames.subarray(start));
   }
 
-  #route(from: Port, frames: Buffer, offset: number): Route {
+  #route(from: Port, segment: Segment, frames: Buffer, offset: number): Route {
     if (frames.readUInt32BE(offset) < ethernetHeaderBytes) return 'drop';
     const { lossPercent, partition } = from.config;
     if (lossPercent > 0 && this.#random() * 100 < lossPercent) return 'drop';
     const header = offset + prefixBytes;
-    this.#learn(frames.readUIntBE(header + macBytes, macBytes), from);
+    const vlan = vlanOf(frames, offset);
+    segment.learn(vlan, frames.readUIntBE(header + macBytes, macBytes), from);
     const isGroupAddress = (frames.readUInt8(header) & 1) === 1;
-    const to = isGroupAddress ? undefined : this.#addresses.get(frames.readUIntBE(header, macBytes));
+    const to = isGroupAddress ? undefined : segment.find(vlan, frames.readUIntBE(header, macBytes));
     // An address in another partition counts as unknown: with VRRP, both sides can use the same virtual MAC.
     if (to?.config.partition !== partition) return 'flood';
     return to === from ? 'drop' : to;
   }
 
   #deliver(from: Port, route: Port | 'flood', frames: Buffer): void {
-    for (const port of route === 'flood' ? this.ports : [route]) {
+    for (const port of route === 'flood' ? this.#segmentOf(from).ports : [route]) {
       if (port !== from && port.config.partition === from.config.partition) port.send(frames);
     }
   }
 
-  #learn(address: number, port: Port): void {
-    if (this.#addresses.get(address) === port) return;
-    // Addresses that are in use are learned again from their next frame.
-    if (this.#addresses.size >= maxAddresses) this.#addresses.clear();
-    this.#addresses.set(address, port);
-  }
-
   #forget(port: Port): void {
-    for (const [address, owner] of this.#addresses) if (owner === port) this.#addresses.delete(address);
+    this.#segmentOf(port).forget((owner) => owner === port);
+  }
+
+  #segmentOf({ config: { network } }: Port): Segment {
+    let segment = this.#segments.get(network);
+    if (segment === undefined) {
+      segment = new Segment(this.#portsOn(network));
+      this.#segments.set(network, segment);
+    }
+    return segment;
+  }
+
+  #portsOn(network: string | undefined): readonly Port[] {
+    return this.ports.filter(({ config }) => config.network === network);
   }
 }
 
-const prefixBytes = 4;
-/** The size of QEMU's receive buffer. QEMU disconnects a peer that sends a longer frame. */
-const maxFrameBytes = 69_632;
-/** Frames beyond these limits are dropped, so that a paused VM neither stalls its peers nor exhausts memory. */
-const maxOutputBytes = 4 * 1024 * 1024;
-const maxDelayedBytes = 16 * 1024 * 1024;
-
-interface PortEvents {
-  /** Receives one or more complete frames, each with its length prefix. */
-  readonly onFrames: (port: Port, frames: Buffer) => void;
-  readonly onDisconnect: (port: Port) => void;
+/** The ID in the outer tag. A frame without a tag, or with only a priority, is in VLAN 0. */
+function vlanOf(frames: Buffer, offset: number): number {
+  const type = offset + prefixBytes + 2 * macBytes;
+  const isTagged =
+    frames.readUInt32BE(offset) >= ethernetHeaderBytes + vlanTagBytes && vlanTypes.includes(frames.readUInt16BE(type));
+  return isTagged ? frames.readUInt16BE(type + 2) & 0xf_ff : 0;
 }
 
-export class Port {
-  config: PortConfig;
-  /** `busy`: the VM exists, but does not accept the connection yet. */
-  state: 'connected' | 'busy' | 'down' = 'down';
-  readonly #events: PortEvents;
-  #socket: Socket | null = null;
-  #partial: Buffer | null = null;
-  #delayed: { readonly receivedMs: number; readonly frames: Buffer }[] = [];
-  #delayedBytes = 0;
-  #timer: NodeJS.Timeout | undefined;
+/** The ports of one network. Each VLAN has its own address table, because a router may use one MAC in all of them. */
+class Segment {
+  ports: readonly Port[];
+  readonly #vlans = new Map<number, Map<number, Port>>();
+  #addressCount = 0;
 
-  constructor(config: PortConfig, events: PortEvents) {
-    this.config = config;
-    this.#events = events;
+  constructor(ports: readonly Port[]) {
+    this.ports = ports;
   }
 
-  /** A new delay also applies to the frames that are waiting, which keeps them in order. */
-  configure(config: PortConfig): void {
-    this.config = config;
-    this.#releaseDelayed();
+  setPorts(ports: readonly Port[]): void {
+    this.ports = ports;
+    this.forget((owner) => !ports.includes(owner));
   }
 
-  /** Does nothing if a connection exists. */
-  connect(): void {
-    if (this.#socket !== null) return;
-    let isBusy = false;
-    const socket = connect({ path: this.config.socket }, () => {
-      this.state = 'connected';
-    });
-    this.#socket = socket;
-    socket.on('data', (chunk) => {
-      if (!socket.writableEnded) this.#receive(chunk);
-    });
-    socket.on('error', (error: NodeJS.ErrnoException) => {
-      isBusy = error.code === 'EAGAIN';
-    });
-    socket.on('close', () => {
-      this.state = isBusy ? 'busy' : 'down';
-      this.#socket = null;
-      this.#partial = null;
-      this.#delayed = [];
-      this.#delayedBytes = 0;
-      this.#events.onDisconnect(this);
-    });
+  find(vlan: number, address: number): Port | undefined {
+    return this.#vlans.get(vlan)?.get(address);
   }
 
-  close(): void {
-    this.#socket?.destroy();
+  learn(vlan: number, address: number, port: Port): void {
+    if (this.find(vlan, address) === port) return;
+    // Addresses that are in use are learned again from their next frame.
+    if (this.#addressCount >= maxAddresses) this.forget(() => true);
+    if (this.find(vlan, address) === undefined) this.#addressCount += 1;
+    this.#vlans.set(vlan, (this.#vlans.get(vlan) ?? new Map<number, Port>()).set(address, port));
   }
 
-  /** Sends all of the frames or none, so that the stream never contains part of a frame. */
-  send(frames: Buffer): void {
-    const socket = this.#socket;
-    if (socket?.writable === true && socket.writableLength < maxOutputBytes) socket.write(frames);
-  }
-
-  #receive(chunk: Buffer): void {
-    const bytes = this.#partial === null ? chunk : Buffer.concat([this.#partial, chunk]);
-    let end = 0;
-    while (end + prefixBytes <= bytes.length) {
-      const length = bytes.readUInt32BE(end);
-      if (length > maxFrameBytes) {
-        // The frame boundaries are lost. Both ends reset their parsers for the next connection.
-        this.#socket?.end();
-        break;
+  forget(isStale: (owner: Port) => boolean): void {
+    for (const addresses of this.#vlans.values()) {
+      for (const [address, owner] of addresses) {
+        if (!isStale(owner)) continue;
+        addresses.delete(address);
+        this.#addressCount -= 1;
       }
-      if (end + prefixBytes + length > bytes.length) break;
-      end += prefixBytes + length;
     }
-    this.#partial = end === bytes.length ? null : bytes.subarray(end);
-    if (end === 0) return;
-    if (this.config.delayMs === 0) this.#events.onFrames(this, bytes.subarray(0, end));
-    else this.#delay(bytes.subarray(0, end));
-  }
-
-  #delay(frames: Buffer): void {
-    if (this.#delayedBytes >= maxDelayedBytes) return;
-    this.#delayedBytes += frames.length;
-    this.#delayed.push({ receivedMs: performance.now(), frames });
-    if (this.#delayed.length === 1) this.#releaseDelayed();
-  }
-
-  #releaseDelayed(): void {
-    clearTimeout(this.#timer);
-    const cutoffMs = performance.now() - this.config.delayMs;
-    const firstWaiting = this.#delayed.findIndex(({ receivedMs }) => receivedMs > cutoffMs);
-    for (const { frames } of this.#delayed.splice(0, firstWaiting === -1 ? Infinity : firstWaiting)) {
-      this.#delayedBytes -= frames.length;
-      this.#events.onFrames(this, frames);
-    }
-    const [next] = this.#delayed;
-    if (next === undefined) return;
-    this.#timer = setTimeout(
-      () => {
-        this.#releaseDelayed();
-      },
-      Math.ceil(next.receivedMs - cutoffMs),
-    );
   }
 }

@@ -4,7 +4,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { encodeMessage, readMessage } from '../control-socket.ts';
 import { LearningSwitch } from './learning-switch.ts';
-import { controlFlag, parseMessage } from './protocol.ts';
+import { controlFlag, featureLevel, parseMessage } from './protocol.ts';
 
 const tickMs = 500;
 /** Counting ticks instead of time keeps a suspended host from looking idle. */
@@ -23,7 +23,7 @@ function serve(path: string): void {
       remainingTicks = maxIdleTicks;
     }
     const ports = network.ports.filter(({ state }) => state !== 'down').map(({ config }) => config);
-    client.end(request === null ? '' : encodeMessage({ ports }));
+    client.end(request === null ? '' : encodeMessage({ ports, level: featureLevel }));
   };
   const listen = (): Server =>
     createServer((client) => void answer(client))

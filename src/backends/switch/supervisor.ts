@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import pLimit from 'p-limit';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { SwitchStatus } from '../../core/report/reports.ts';
+import { inventoryNetwork } from '../../core/spec/nics.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { Processes } from '../../ports/host.ts';
@@ -12,9 +13,9 @@ import type { LabSwitch, SwitchMember } from '../../ports/network.ts';
 import { poll, sendRequest } from '../control-socket.ts';
 import { ensureSocketDirectory } from '../qemu/files.ts';
 import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
-import { findSwitchSocket, flushTransmitQueue, isMulticastInUse } from '../qemu/network/private-network.ts';
+import { findSwitchNics, flushTransmitQueue, isMulticastInUse } from '../qemu/network/private-network.ts';
 import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
-import { controlFlag, type Message, parseMessage, type PortConfig } from './protocol.ts';
+import { controlFlag, type Message, parseMessage, type PortConfig, requiredLevel } from './protocol.ts';
 
 const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 3_000;
@@ -49,10 +50,12 @@ export function createLabSwitch(host: SwitchHost): LabSwitch {
 }
 
 function findLinks(members: readonly SwitchMember[], { processes }: SwitchHost): readonly Link[] {
-  return members.flatMap((member) => {
-    const socket = findSwitchSocket(member.vm, processes);
-    return socket === null ? [] : [{ ...member, port: { socket, ...member.conditions } }];
-  });
+  return members.flatMap((member) =>
+    findSwitchNics(member.vm, processes).map(({ socket, network }) => ({
+      ...member,
+      port: { socket, ...(network !== inventoryNetwork && { network }), ...member.conditionsOn(network) },
+    })),
+  );
 }
 
 async function inspectSwitch(links: readonly Link[], host: SwitchHost): Promise<SwitchStatus | null> {
@@ -69,7 +72,8 @@ async function inspectSwitch(links: readonly Link[], host: SwitchHost): Promise<
 
 function pendingNodes(links: readonly Link[], reply: Message | null): readonly string[] {
   const connected = new Map(reply?.ports?.map((port) => [port.socket, port]));
-  return links.filter(({ port }) => !isDeepStrictEqual(connected.get(port.socket), port)).map(({ vm }) => vm.name);
+  const pending = links.filter(({ port }) => !isDeepStrictEqual(connected.get(port.socket), port));
+  return [...new Set(pending.map(({ vm }) => vm.name))];
 }
 
 /** If the lab directory was moved, running VMs and their switch still use the previous runtime directory. */
@@ -82,17 +86,31 @@ async function connectLinks(links: readonly Link[], lock: LockCheck, host: Switc
   const { directory } = host;
   const created = ensureSocketDirectory(controlSocket(directory));
   if (!created.ok) return created;
-  const configure = (): Promise<Message | null> => request(directory, { ports: links.map(({ port }) => port) });
-  if (!(await poll(configure, replyTimeoutMs, () => findSwitches(directory, host).length > 0))) {
+  const ports = links.map(({ port }) => port);
+  const configure = (): Promise<Message | null> => request(directory, { ports });
+  if (!(await hasUsableSwitch(requiredLevel(ports), host)) || (await configure()) === null) {
     const stopped = await stopSwitches(runtimeDirectories(links, host), lock, host);
     if (!stopped.ok) return stopped;
-    await Promise.all(links.filter(({ isStarting }) => !isStarting).map(({ vm }) => flushTransmitQueue(vm)));
+    const orphaned = new Set(links.filter(({ isStarting }) => !isStarting).map(({ vm }) => vm));
+    await Promise.all(Array.from(orphaned, flushTransmitQueue));
     const launched = await runIfLockHeld(lock, () => launchSwitch(configure, host));
     if (!launched.ok) return launched;
   }
   // The switch keeps retrying a link that takes longer, and `inspect` reports it meanwhile.
   await poll(async () => pendingNodes(links, await configure()).length === 0, linkTimeoutMs);
   return ok(undefined);
+}
+
+/** Only asks, because a switch of a lower level must never receive the configuration. */
+async function hasUsableSwitch(level: number, host: SwitchHost): Promise<boolean> {
+  let actual = 0;
+  const ask = async (): Promise<boolean> => {
+    const reply = await request(host.directory, {});
+    if (reply !== null) actual = reply.level ?? 1;
+    return reply !== null;
+  };
+  await poll(ask, replyTimeoutMs, () => findSwitches(host.directory, host).length > 0);
+  return actual >= level;
 }
 
 async function launchSwitch(configure: () => Promise<Message | null>, host: SwitchHost): Promise<Result<void>> {

@@ -18,26 +18,41 @@ import {
   yesOption,
 } from '../options.ts';
 
+const networkOption: OptionSpec = {
+  flags: '--network <name>',
+  description: 'Only this network: inventory, or a name from vm_nics (default: all networks)',
+};
+
+function selectedNetwork(invocation: Invocation): { readonly network?: string } {
+  const network = textOption(invocation, 'network');
+  return network === null ? {} : { network };
+}
+
 const partitionCommand: Command = {
   name: 'network partition',
   summary: 'Cut nodes off from the rest of the lab',
   details: 'The named nodes still reach each other. SSH from the host keeps working.',
   arguments: [{ ...nodesArgument, required: true, description: 'Node or group names' }],
-  options: [],
-  examples: ['paddock network partition node-1', 'paddock network partition node-1 node-2'],
+  options: [networkOption],
+  examples: ['paddock network partition node-1 node-2', 'paddock network partition node-1 --network dmz'],
   run: async (invocation) =>
-    faultsOutcome(await operations['network partition']({ nodes: invocation.arguments }, invocation)),
+    faultsOutcome(
+      await operations['network partition'](
+        { nodes: invocation.arguments, ...selectedNetwork(invocation) },
+        invocation,
+      ),
+    ),
 };
 
 const delayCommand: Command = {
   name: 'network delay',
   summary: 'Delay or drop the packets that a node sends',
-  details: "Replaces the node's previous delay and loss. Affects only the private network.",
+  details: "Replaces the node's previous delay and loss. SSH from the host is not affected.",
   arguments: [
     { ...nodeArgument, description: 'Node or group name' },
     { name: 'time', required: true, variadic: false, description: 'Delay, such as 100ms or 1.5s' },
   ],
-  options: [{ flags: '--loss <percent>', description: 'Share of packets to drop, such as 5%' }],
+  options: [{ flags: '--loss <percent>', description: 'Share of packets to drop, such as 5%' }, networkOption],
   examples: ['paddock network delay node-1 100ms', 'paddock network delay node-1 0ms --loss 5%'],
   async run(invocation) {
     const [node = '', time = ''] = invocation.arguments;
@@ -47,7 +62,7 @@ const delayCommand: Command = {
     if (!/^(?:0|\d+(?:\.\d+)?%)$/u.test(loss)) return usageError(`--loss ${loss}: expected a percentage, such as 5%`);
     // An exponent converts seconds exactly, which multiplication does not.
     const delayMs = Number(unit === 's' ? `${amount}e3` : amount);
-    const request = { node, delayMs, lossPercent: Number.parseFloat(loss) };
+    const request = { node, delayMs, lossPercent: Number.parseFloat(loss), ...selectedNetwork(invocation) };
     return faultsOutcome(await operations['network delay'](request, invocation));
   },
 };
@@ -56,10 +71,15 @@ const healCommand: Command = {
   name: 'network heal',
   summary: 'Remove partitions, delays and packet loss',
   arguments: [nodesArgument],
-  options: [],
+  options: [networkOption],
   examples: ['paddock network heal', 'paddock network heal node-1'],
   run: async (invocation) =>
-    faultsOutcome(await operations['network heal']({ nodes: selectedNodes(invocation) }, invocation)),
+    faultsOutcome(
+      await operations['network heal'](
+        { nodes: selectedNodes(invocation), ...selectedNetwork(invocation) },
+        invocation,
+      ),
+    ),
 };
 
 export const networkFaultCommands: readonly Command[] = [partitionCommand, delayCommand, healCommand];

@@ -59,6 +59,7 @@ export interface QemuFailures {
   name_server_unusable: { readonly server: string | null; readonly working: string };
   relay_left: { readonly node: string; readonly pid: number };
   faults_need_switch: { readonly transport: 'multicast' | 'bridge' };
+  unknown_network: { readonly name: string; readonly known: readonly string[] };
   console_busy: { readonly node: string };
   image_unreadable: { readonly file: string; readonly problem: string };
   disk_in_the_way: { readonly file: string; readonly problem: string };
@@ -217,10 +218,18 @@ export const qemuTexts = {
     left: 'nothing',
     message: (f) =>
       f.transport === 'bridge'
-        ? "network faults need the lab's switch, but this lab has vm_network: bridge. Use tc on its tap devices, or recreate the lab with vm_network: user"
+        ? "network faults need the lab's switch, but this lab has vm_network: bridge. Use tc on its tap devices, select a network of vm_nics with --network, or recreate the lab with vm_network: user"
         : `network faults need the lab's switch, but the running nodes use ${f.transport}. Stop all nodes, then start them again`,
     next: (f) => [f.transport === 'bridge' ? ['network', 'status'] : ['stop']],
     explanation: "Only the lab's switch can inject network faults, and this lab uses another transport.",
+  },
+  unknown_network: {
+    class: 'usage',
+    left: 'nothing',
+    message: (f) => `unknown network ${JSON.stringify(f.name)}. The lab has: ${f.known.join(', ')}`,
+    next: () => [['network', 'status']],
+    explanation: 'No node has a NIC on the given network. After adding one to vm_nics, run reload.',
+    commands: ['network status'],
   },
   console_busy: {
     class: 'conflict',

@@ -1,24 +1,27 @@
-// Faults that the user has injected into the private network. They are stored by node name, so they outlast a VM.
+// Faults that the user has injected into the lab's networks. They are stored by node name, so they outlast a VM.
 import * as z from 'zod';
 import type { NodeName } from '../base/primitives.ts';
-import { type Infer, nodeName, nonNegativeInt } from '../base/schema.ts';
+import { type Infer, nodeName, nonNegativeInt, text } from '../base/schema.ts';
+import { inventoryNetwork } from '../spec/nics.ts';
 
 export const maxDelayMs = 60_000;
 
+/** Without `network`, a fault affects all networks. At most one fault of each kind affects a node on a network. */
 export type NetworkFault = Infer<typeof networkFaultSchema>;
 export const networkFaultSchema = z.lazy(() =>
   z.discriminatedUnion('kind', [
-    z.strictObject({ kind: z.literal('partition'), nodes: z.array(nodeName) }),
+    z.strictObject({ kind: z.literal('partition'), nodes: z.array(nodeName), network: text.exactOptional() }),
     z.strictObject({
       kind: z.literal('delay'),
       node: nodeName,
       delayMs: nonNegativeInt,
       lossPercent: z.number().min(0).max(100),
+      network: text.exactOptional(),
     }),
   ]),
 );
 
-/** The combined effect of all faults on one node. Delay and loss apply to the frames that the node sends. */
+/** The combined effect of all faults on one NIC. Delay and loss apply to the frames that the node sends. */
 export interface LinkConditions {
   /** Nodes reach each other only if this number is equal. */
   readonly partition: number;
@@ -26,7 +29,11 @@ export interface LinkConditions {
   readonly lossPercent: number;
 }
 
-export function linkConditions(faults: readonly NetworkFault[], node: NodeName): LinkConditions {
+/** The nodes that have a NIC on each network. */
+export type NetworkMembers = ReadonlyMap<string, readonly NodeName[]>;
+
+export function linkConditions(all: readonly NetworkFault[], node: NodeName, network: string): LinkConditions {
+  const faults = all.filter((fault) => (fault.network ?? network) === network);
   const delay = faults.filter((fault) => fault.kind === 'delay').find((fault) => fault.node === node);
   return {
     partition: faults.findIndex((fault) => fault.kind === 'partition' && fault.nodes.includes(node)) + 1,
@@ -35,11 +42,50 @@ export function linkConditions(faults: readonly NetworkFault[], node: NodeName):
   };
 }
 
-/** For the nodes that it names, the new fault replaces earlier faults of the same kind. */
-export function addFault(faults: readonly NetworkFault[], added: NetworkFault): readonly NetworkFault[] {
-  const nodes = added.kind === 'partition' ? added.nodes : [added.node];
-  const kept = faults.flatMap((fault) => (fault.kind === added.kind ? removeFaults([fault], nodes) : [fault]));
+/** The faults that the switch applies. It does not carry the inventory network of a bridged lab. */
+export function activeFaults(
+  lab: { readonly runtime: { readonly network: string }; readonly networkFaults?: readonly NetworkFault[] } | null,
+): readonly NetworkFault[] {
+  const faults = lab?.networkFaults ?? [];
+  if (lab?.runtime.network !== 'bridge') return faults;
+  return faults.filter(({ network = inventoryNetwork }) => network !== inventoryNetwork);
+}
+
+export function faultNodes(fault: NetworkFault): readonly NodeName[] {
+  return fault.kind === 'partition' ? fault.nodes : [fault.node];
+}
+
+/** For the nodes and the network that it names, the new fault replaces earlier faults of the same kind. */
+export function addFault(
+  faults: readonly NetworkFault[],
+  added: NetworkFault,
+  members: NetworkMembers,
+): readonly NetworkFault[] {
+  const scope = { nodes: faultNodes(added), network: added.network };
+  const kept = faults.flatMap((fault) => (fault.kind === added.kind ? healFaults([fault], scope, members) : [fault]));
   return added.kind === 'delay' && added.delayMs === 0 && added.lossPercent === 0 ? kept : [...kept, added];
+}
+
+/** If only one network is healed, a fault of all networks continues as one fault for each of the others. */
+export function healFaults(
+  faults: readonly NetworkFault[],
+  { nodes, network }: { readonly nodes: readonly string[]; readonly network: string | undefined },
+  members: NetworkMembers,
+): readonly NetworkFault[] {
+  if (network === undefined) return removeFaults(faults, nodes);
+  const healed = members.get(network)?.filter((node) => nodes.includes(node)) ?? [];
+  const mustSplit = (fault: NetworkFault): boolean =>
+    fault.network === undefined && faultNodes(fault).some((node) => healed.includes(node));
+  return faults
+    .flatMap((fault) => (mustSplit(fault) ? splitByNetwork(fault, members) : [fault]))
+    .flatMap((fault) => (fault.network === network ? removeFaults([fault], nodes) : [fault]));
+}
+
+function splitByNetwork(fault: NetworkFault, members: NetworkMembers): readonly NetworkFault[] {
+  return [...members].flatMap(([network, attached]) => {
+    const elsewhere = faultNodes(fault).filter((node) => !attached.includes(node));
+    return removeFaults([{ ...fault, network }], elsewhere);
+  });
 }
 
 export function removeFaults(faults: readonly NetworkFault[], healed: readonly string[]): readonly NetworkFault[] {
@@ -60,7 +106,8 @@ export function updateFaults<Lab extends { readonly networkFaults?: readonly Net
 }
 
 export function describeFault(fault: NetworkFault): string {
-  if (fault.kind === 'partition') return `${fault.nodes.join(', ')} partitioned from the other nodes`;
+  const where = fault.network === undefined ? '' : ` on network ${fault.network}`;
+  if (fault.kind === 'partition') return `${fault.nodes.join(', ')} partitioned from the other nodes${where}`;
   const loss = fault.lossPercent === 0 ? '' : ` with ${fault.lossPercent}% loss`;
-  return `${fault.node} delayed by ${fault.delayMs} ms${loss}`;
+  return `${fault.node} delayed by ${fault.delayMs} ms${loss}${where}`;
 }

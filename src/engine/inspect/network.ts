@@ -1,9 +1,9 @@
-// Read-only checks of the private network.
+// Read-only checks of the lab's networks.
 import type { Uuid } from '../../core/base/primitives.ts';
 import type { NetworkReport } from '../../core/report/reports.ts';
 import { multicastGroup } from '../../core/spec/devices.ts';
 import type { LabRecord, LabState } from '../../core/state/model.ts';
-import { linkConditions } from '../../core/state/network-faults.ts';
+import { activeFaults, linkConditions } from '../../core/state/network-faults.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import type { PrivateTransport } from '../../ports/backend.ts';
@@ -16,8 +16,10 @@ export async function inspectNetwork(ports: EnginePorts, state: LabState | null)
   const lab = state?.lab ?? null;
   if (state === null || lab === null) return null;
   const observed = await ports.labSwitch.inspect(switchMembers(ports, state));
-  const transport = observed === null ? labTransport(ports, lab) : 'switch';
-  return { transport, switch: observed, faults: transport === 'bridge' ? [] : (lab.networkFaults ?? []) };
+  // Added NICs use the switch whatever the transport of the inventory network is.
+  const hasAddedNics = allInstances(state).some(({ spec }) => spec.nics !== undefined);
+  const transport = observed === null || hasAddedNics ? labTransport(ports, lab) : 'switch';
+  return { transport, switch: observed, faults: activeFaults(lab) };
 }
 
 export function labTransport(ports: EnginePorts, { id, runtime }: LabRecord): PrivateTransport['transport'] {
@@ -35,7 +37,7 @@ export function selectTransport(
 export function switchMembers({ layout }: Pick<EnginePorts, 'layout'>, state: LabState): readonly SwitchMember[] {
   return allInstances(state).map((record) => ({
     vm: vmTarget(layout, record),
-    conditions: linkConditions(state.lab?.networkFaults ?? [], record.name),
+    conditionsOn: (network) => linkConditions(activeFaults(state.lab), record.name, network),
     isStarting: recordedPower(record) === 'launched',
   }));
 }

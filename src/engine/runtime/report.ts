@@ -9,6 +9,7 @@ import type { Outcome } from '../../core/plan/model.ts';
 import { recreateWarnings } from '../../core/report/history.ts';
 import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
 import type { NodeRecord, Operation, LabState } from '../../core/state/model.ts';
+import { activeFaults, faultNodes } from '../../core/state/network-faults.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { activeForwards } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
@@ -94,9 +95,9 @@ export function nodeReport(
 
 /** Network faults outlast a VM, so a node can be ready and still be cut off from its peers. */
 function faultWarnings(record: NodeRecord, { lab }: Pick<LabState, 'lab'>): readonly Warning[] {
-  if (!isRunning(record) || lab?.runtime.network === 'bridge') return [];
-  return (lab?.networkFaults ?? [])
-    .filter((fault) => (fault.kind === 'delay' ? fault.node === record.name : fault.nodes.includes(record.name)))
+  if (!isRunning(record)) return [];
+  return activeFaults(lab)
+    .filter((fault) => faultNodes(fault).includes(record.name))
     .map((fault) => warning('network_fault', { fault }));
 }
 

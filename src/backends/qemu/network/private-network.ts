@@ -1,6 +1,7 @@
-// The private network of running VMs: the transport that they use, and their recovery from a dead switch.
+// The lab NICs of running VMs: the transport that they use, and their recovery from a dead switch.
 import { ok } from '../../../core/errors/result.ts';
 import type { MulticastGroup } from '../../../core/spec/devices.ts';
+import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
 import { privateNetdev } from '../process/args.ts';
@@ -10,15 +11,23 @@ import { readStatus } from '../monitor/replies.ts';
 
 const qmpTimeoutMs = 5_000;
 /** Matches the whole command line, because macOS does not report the boundaries of arguments. */
-const switchSocketPattern = /-netdev \{"type":"stream","id":"private",.*?"path":("(?:[^"\\]|\\.)*")/u;
+const switchNicPattern = /-netdev \{"type":"stream","id":"(?:private|nic\d+\.([^"]+))",.*?"path":("(?:[^"\\]|\\.)*")/gu;
 
-/** The socket on which a VM listens for the switch. Null unless the VM runs, belongs to this lab and uses a switch. */
-export function findSwitchSocket(target: VmTarget, processes: Processes): string | null {
+interface SwitchNic {
+  readonly network: string;
+  /** The VM listens here for the switch. */
+  readonly socket: string;
+}
+
+/** The NICs of a VM that use the switch. Empty unless the VM runs and belongs to this lab. */
+export function findSwitchNics(target: VmTarget, processes: Processes): readonly SwitchNic[] {
   const recorded = inspectRecordedProcess(target, processes);
   const vm = recorded.kind === 'here' && recorded.seen === 'ours' ? processes.inspect(recorded.pid) : null;
-  if (vm?.kind !== 'present') return null;
-  const quoted = switchSocketPattern.exec(vm.argv.join(' '))?.[1];
-  return quoted === undefined ? null : String(JSON.parse(quoted));
+  if (vm?.kind !== 'present') return [];
+  return Array.from(vm.argv.join(' ').matchAll(switchNicPattern), ([, network = inventoryNetwork, quoted = '']) => ({
+    network,
+    socket: String(JSON.parse(quoted)),
+  }));
 }
 
 export function isMulticastInUse(group: MulticastGroup, processes: Processes): boolean {

@@ -2,14 +2,17 @@
 // interruption it only has to be applied again.
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { networkMembers, selectNetwork } from '../../../core/network/networks.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import type { NodeReport, OperationReport } from '../../../core/report/reports.ts';
+import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import {
   addFault,
+  faultNodes,
+  healFaults,
   maxDelayMs,
   type NetworkFault,
-  removeFaults,
   updateFaults,
 } from '../../../core/state/network-faults.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
@@ -19,7 +22,8 @@ import type { StateSession } from '../../runtime/state-session.ts';
 import { verifyState } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 
-export type FaultChange =
+/** Without `network`, the change affects all networks. */
+export type FaultChange = { readonly network?: string | undefined } & (
   | { readonly kind: 'partition'; readonly nodes: readonly string[] }
   | {
       readonly kind: 'delay';
@@ -28,7 +32,8 @@ export type FaultChange =
       readonly lossPercent: number;
     }
   /** Null heals every node. */
-  | { readonly kind: 'heal'; readonly nodes: readonly string[] | null };
+  | { readonly kind: 'heal'; readonly nodes: readonly string[] | null }
+);
 
 /** Commits the change, waits until the switch has applied it, and returns all active faults. */
 export async function changeFaults(
@@ -57,22 +62,35 @@ function planFaults(ports: EnginePorts, state: LabState | null, change: FaultCha
   const existing = Object.values(state.nodes).filter(({ phase }) => phase !== 'destroyed');
   const selected = selectNodes(change.nodes, { nodes: existing, skipped: [] });
   if (!selected.ok) return selected;
-  const nodes = selected.value;
-  if (nodes === null) return ok([]);
   const faults = lab.networkFaults ?? [];
-  if (change.kind === 'heal') return ok(removeFaults(faults, nodes));
-  const transport = labTransport(ports, lab);
+  const members = networkMembers(state);
+  // A fault outlasts the last NIC on its network, and can still be healed.
+  const former = change.kind === 'heal' ? faults.flatMap(({ network }) => network ?? []) : [];
+  const known = [...new Set([...members.keys(), ...former])];
+  const named = change.network === undefined ? ok(undefined) : selectNetwork(change.network, known);
+  if (!named.ok) return named;
+  const network = named.value;
+  const names = selected.value ?? faults.flatMap(faultNodes);
+  if (change.kind === 'heal') return ok(healFaults(faults, { nodes: names, network }, members));
+  const transport = (network ?? inventoryNetwork) === inventoryNetwork ? labTransport(ports, lab) : 'switch';
   if (transport !== 'switch') return fail(failure('faults_need_switch', { transport }));
+  const attached = members.get(network ?? inventoryNetwork) ?? [];
+  const where = network === undefined ? 'the lab' : `network ${network}`;
+  // A group may have members that are not on the network.
+  const nodes = names.filter((node) => attached.includes(node));
+  if (nodes.length === 0) return invalid(`${names.join(', ')}: no NIC on ${where}, which has ${attached.join(', ')}`);
+  const scope = network === undefined ? {} : { network };
   if (change.kind === 'partition') {
-    return nodes.length === existing.length
-      ? invalid('the partition contains every node of the lab; name only the nodes to cut off')
-      : ok(addFault(faults, { kind: 'partition', nodes }));
+    return nodes.length === attached.length
+      ? invalid(`the partition contains every node of ${where}; name only the nodes to cut off`)
+      : ok(addFault(faults, { kind: 'partition', nodes, ...scope }, members));
   }
   const { delayMs, lossPercent } = change;
   if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > maxDelayMs)
     return invalid(`delay ${delayMs}ms: expected whole milliseconds from 0 to ${maxDelayMs}`);
   if (!(lossPercent >= 0 && lossPercent <= 100)) return invalid(`loss ${lossPercent}%: expected 0% to 100%`);
-  return ok(nodes.reduce((all, node) => addFault(all, { kind: 'delay', node, delayMs, lossPercent }), faults));
+  const delays = nodes.map((node): NetworkFault => ({ kind: 'delay', node, delayMs, lossPercent, ...scope }));
+  return ok(delays.reduce((all, delay) => addFault(all, delay, members), faults));
 }
 
 function invalid(problem: string): Failed {

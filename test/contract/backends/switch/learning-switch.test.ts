@@ -17,6 +17,13 @@ function frame(from, to, length = 60) {
   return bytes;
 }
 
+function tagged(vlan: number, from: number, to: number, type = 0x81_00) {
+  const bytes = frame(from, to);
+  bytes.writeUInt16BE(type, 16);
+  bytes.writeUInt16BE(vlan, 18);
+  return bytes;
+}
+
 const eventually = (check) => vi.waitFor(check, { timeout: 20_000, interval: 5 });
 
 /** Three stand-ins for QEMU, whose addresses the switch has learned. */
@@ -67,6 +74,30 @@ test('sends known unicast to one port, floods the rest, and follows an address t
   await expectFrames(a, frame(macB, macA));
   send(a, toB);
   await expectFrames(c, toB);
+});
+
+test('networks are isolated, and each learns an address on its own port', async () => {
+  const { a, b, c, configure } = await openSwitch();
+  configure({ network: 'dmz' }, { network: 'dmz' });
+  send(c, frame(macB, broadcast), frame(macC, macA));
+  send(a, frame(macA, broadcast), frame(macA, macC), frame(macA, macB));
+  await expectFrames(b, frame(macA, broadcast), frame(macA, macC), frame(macA, macB));
+  send(b, frame(macB, macA));
+  await expectFrames(a, frame(macB, macA));
+  expect(c.chunks).toEqual([]);
+});
+
+test.each([0x81_00, 0x88_a8])('carries tags of type %d, and learns each VLAN separately', async (type) => {
+  const { a, b, c } = await openSwitch();
+  const announcement = tagged(10, macB, broadcast, type);
+  send(c, announcement);
+  await expectFrames(a, announcement);
+  await expectFrames(b, announcement);
+  // The upper bits of a tag hold the priority.
+  const [toC, toB, flooded] = [0xe0_0a, 0xe0_00, 20].map((tag) => tagged(tag, macA, macB, type));
+  send(a, toC, toB, frame(macA, macB), flooded);
+  await expectFrames(b, toB, frame(macA, macB), flooded);
+  await expectFrames(c, toC, flooded);
 });
 
 test('reassembles frames that arrive one byte at a time, and drops runts', async () => {

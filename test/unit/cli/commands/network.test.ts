@@ -68,3 +68,58 @@ test('commands that leave a node running warn about its faults', async () => {
   await faultsAfter('network heal');
   expect(await warnedBy('up')).toEqual([]);
 });
+
+/** `a` is on both added networks, `b` only on `dmz`, `c` only on `back` and `d` on neither. */
+async function labWithNetworks() {
+  const cli = modelCli();
+  const nics = { a: ['dmz', 'dmz', 'back'], b: ['dmz'], c: ['back'], d: [] };
+  const hosts = Object.entries(nics).map(
+    ([name, networks], index) =>
+      `10.10.10.1${index}: { nodename: ${name}, vm_nics: [${networks.map((each) => `{ network: ${each} }`).join(', ')}] }`,
+  );
+  cli.manifests.set(
+    'paddock.yml',
+    `all: { vars: { vm_image: local-mini, vm_disks: [] }, hosts: { ${hosts.join(', ')} } }`,
+  );
+  expect(await cli.run('up')).toMatchObject({ exit: 0 });
+  const change = async (line: string) => {
+    const { answer } = await cli.run(`network ${line}`);
+    return answer.reason ?? answer.faults;
+  };
+  return { cli, change };
+}
+
+const on = (network: string, ...nodes: string[]) => ({ ...partition(...nodes), network });
+
+test('--network limits a fault to one network, whatever its spelling', async () => {
+  const { change } = await labWithNetworks();
+  expect(await change('partition a c --network DMZ')).toEqual([on('dmz', 'a')]);
+  expect(await change('partition a --network private')).toEqual([on('dmz', 'a'), on('inventory', 'a')]);
+  expect(await change('heal --network dmz')).toEqual([on('inventory', 'a')]);
+  expect(await change('partition a')).toEqual([partition('a')]);
+});
+
+test('a change on one network keeps a fault of all networks on the others', async () => {
+  const { change } = await labWithNetworks();
+  await change('partition a b');
+  expect(await change('heal b --network back')).toEqual([partition('a', 'b')]);
+  expect(await change('heal a --network dmz')).toEqual([on('inventory', 'a', 'b'), on('dmz', 'b'), on('back', 'a')]);
+  await change('heal');
+  await change('delay b 5ms');
+  expect(await change('delay b 9ms --network dmz')).toMatchObject([
+    { node: 'b', delayMs: 5, network: 'inventory' },
+    { node: 'b', delayMs: 9, network: 'dmz' },
+  ]);
+});
+
+test.each([
+  ['partition a --network absent', 'unknown_network'],
+  ['heal --network absent', 'unknown_network'],
+  ['partition a b --network dmz', 'usage_error'],
+  ['delay d 5ms --network dmz', 'usage_error'],
+])('network %s fails with %s', async (line, reason) => {
+  const { cli, change } = await labWithNetworks();
+  const before = cli.state();
+  expect(await change(line)).toBe(reason);
+  expect(cli.state()).toBe(before);
+});

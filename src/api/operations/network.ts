@@ -1,0 +1,47 @@
+// Operations on the networks of a lab.
+import type { Result } from '../../core/errors/result.ts';
+import type { NetworkFault } from '../../core/state/network-faults.ts';
+import type { FaultChange } from '../../engine/commands/network/faults.ts';
+import { type OperationContext, withPorts } from '../context.ts';
+import { groupMembers, type NodesRequest, selectNodes } from './nodes.ts';
+
+interface NetworkRequest {
+  /** Absent for all networks. */
+  readonly network?: string | undefined;
+}
+
+interface DelayRequest extends NetworkRequest {
+  readonly node: string;
+  readonly delayMs: number;
+  readonly lossPercent?: number | undefined;
+}
+
+interface Faults {
+  readonly faults: readonly NetworkFault[];
+}
+
+export async function partition(
+  request: NetworkRequest & { readonly nodes: readonly string[] },
+  context: OperationContext,
+): Promise<Result<Faults>> {
+  const scope = await selectNodes(request, context);
+  if (!scope.ok) return scope;
+  return changeFaults({ kind: 'partition', nodes: scope.value ?? request.nodes, network: request.network }, context);
+}
+
+export async function delay(request: DelayRequest, context: OperationContext): Promise<Result<Faults>> {
+  const { node, delayMs, lossPercent = 0, network } = request;
+  const members = await groupMembers({ name: node }, context);
+  if (!members.ok) return members;
+  return changeFaults({ kind: 'delay', nodes: members.value ?? [node], delayMs, lossPercent, network }, context);
+}
+
+export async function heal(request: NetworkRequest & NodesRequest, context: OperationContext): Promise<Result<Faults>> {
+  const scope = await selectNodes(request, context);
+  return scope.ok ? changeFaults({ kind: 'heal', nodes: scope.value, network: request.network }, context) : scope;
+}
+
+async function changeFaults(change: FaultChange, context: OperationContext): Promise<Result<Faults>> {
+  const engine = await import('../../engine/commands/network/faults.ts');
+  return withPorts(context, (ports) => engine.changeFaults(ports, change, context.signal));
+}
