@@ -219,7 +219,7 @@ apply_mtu() {
   for mac in $macs; do
     rules="${rules}ACTION==\"add\", SUBSYSTEM==\"net\", DRIVERS==\"?*\", ATTR{address}==\"$mac\", ATTR{mtu}=\"$MTU\"$NL"
     # vm_interface can change the name of the interface.
-    commands="$commands::sysinit:for f in \$(grep -l $mac /sys/class/net/*/address); do echo $MTU >\${f%/*}/mtu; done$NL"
+    commands="$commands::sysinit:/bin/sh -c 'for f in \$(grep -l $mac /sys/class/net/*/address); do echo $MTU >\${f%/*}/mtu; done'$NL"
   done
   if [ -d /etc/udev ]; then
     set_file /etc/udev/rules.d/90-paddock-mtu.rules "$rules"

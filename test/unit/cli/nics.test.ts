@@ -49,7 +49,7 @@ test('up changes the NICs of a stopped node, but not of a suspended node', async
 
 test('a resize leaves the NICs to reload', async () => {
   const cli = await editedLab(manifest('vm_cpu: 1'));
-  await succeed(cli, 'resize --yes');
+  await succeed(cli, 'resize meta --yes');
   expect(nicIds(cli)).toEqual(['private', 'nic0.dmz']);
   expect(await planned(cli)).toMatchObject({ next: 'paddock reload meta' });
   await succeed(cli, 'reload');
@@ -69,7 +69,7 @@ test('a restore returns to the NICs of the snapshot', async () => {
 test('an unfinished creation is not recorded with NICs that it lacks', async () => {
   const cli = await runningLab(before);
   await succeed(cli, 'destroy --yes');
-  expect(await cli.killedAt('up', 'hypervisor.launch')).not.toBeNull();
+  expect(await cli.killedAt('up', 'before hypervisor.launch')).not.toBeNull();
   cli.manifests.set('paddock.yml', after);
   expect((await cli.run('up')).answer.reason).toBe('creation_unfinished');
 });
