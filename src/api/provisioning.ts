@@ -6,7 +6,7 @@ import type { LoadedManifest } from '../core/manifest/loaded.ts';
 import type { Provisioning } from '../core/provision/model.ts';
 import { prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
-import { directorySource, type FileTree, sentTree } from '../core/provision/trees.ts';
+import { copyOptions, directorySource, type FileTree, sentTree } from '../core/provision/trees.ts';
 import type { StepFiles } from '../engine/commands/copies/cached-up.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import type { AppliedSpecs } from './manifest.ts';
@@ -55,11 +55,11 @@ export async function readProvisioning(
 async function findExcluded({ manifests, layout }: Ports, { desired, inventory }: LoadedManifest): Promise<string[]> {
   if (desired.steps === undefined) return [];
   const excluded = [layout.home, layout.cache];
-  for (const source of desired.steps.flatMap(({ env }) => Object.values(env))) {
+  for (const source of [...desired.steps, ...desired.nodes].flatMap(({ env = {} }) => Object.values(env))) {
     if (typeof source === 'string' || !('fromFile' in source)) continue;
     excluded.push((await manifests.expandPath(source.fromFile, inventory.directory)) ?? source.fromFile);
   }
-  return excluded;
+  return [...new Set(excluded)];
 }
 
 /** Ansible reads these by itself, beside the inventory or the playbook. */
@@ -87,7 +87,7 @@ export async function readPlaybookInputs(
   const playbooks = new Map<string, PlaybookInputs>();
   for (const step of steps) {
     const { name, action, inputs } = step;
-    if (action.kind !== 'playbook' || inputs === undefined) continue;
+    if (action.kind !== 'playbook' || inputs === undefined || step.manual === true) continue;
     const input = { subject: `step ${name}`, source: 'input', excluded: [layout.home, layout.cache] } as const;
     const inspect = async (written: string, filter?: Pick<FileTree, 'only'>): Promise<Result<string>> => {
       const path = (await manifests.expandPath(written, inventory.directory)) ?? written;
@@ -123,7 +123,12 @@ async function readStepFiles(
     const named = { subject: `step ${name}`, path };
     const file =
       action.kind === 'copy'
-        ? await manifests.inspectTree({ ...named, source: directorySource(action.path), excluded })
+        ? await manifests.inspectTree({
+            ...named,
+            source: directorySource(action.path),
+            excluded,
+            ...copyOptions(action),
+          })
         : await manifests.inspectStepFile(named);
     if (file.ok) files.set(name, file.value);
     else failures.push(...file.failures);

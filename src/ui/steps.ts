@@ -34,13 +34,20 @@ const places = { nodes: '', host: ' (runs on this host)', control: ' (runs on th
 export function stepPlanLines(steps: PlannedSteps, options: InvocationOptions): readonly string[] {
   const lines = steps.flatMap((step) => {
     const willRun = step.nodes.some((node) => node.willRun);
-    const rerun = step.rerun === 'never' ? '' : `; rerun: ${step.rerun}`;
+    const details = [
+      describeStatuses(step.nodes, step.manual === true ? 'not run' : 'pending'),
+      ...(step.rerun === 'never' ? [] : [`rerun: ${step.rerun}`]),
+      ...(step.serial === true ? ['serial'] : []),
+      ...(step.manual === true ? ['manual'] : []),
+    ];
     return [
-      `  ${willRun ? '>' : ' '} ${step.name}: ${describeStatuses(step.nodes)}${rerun}`,
+      `  ${willRun ? '>' : ' '} ${step.name}: ${details.join('; ')}`,
       ...`${step.command}${places[step.runsOn]}`.split('\n').map((line) => `      ${oneLine(line)}`),
     ];
   });
-  const skipped = steps.map((step) => ({ ...step, nodes: step.nodes.filter(({ willRun }) => !willRun) }));
+  const skipped = steps
+    .filter(({ manual }) => manual !== true)
+    .map((step) => ({ ...step, nodes: step.nodes.filter(({ willRun }) => !willRun) }));
   return [...lines, ...skippedStepNotes(skipped, ['changed', 'unknown'], options)];
 }
 
@@ -56,9 +63,11 @@ export function countStepsRun(report: StepsReport | undefined): number {
   return report?.steps.filter(({ nodes }) => nodes.some(({ ran }) => ran)).length ?? 0;
 }
 
-function describeStatuses(nodes: StepOnNodes['nodes']): string {
+function describeStatuses(nodes: StepOnNodes['nodes'], pendingLabel = 'pending'): string {
   const statuses = [...new Set(nodes.map(({ status }) => status))];
-  return statuses.map((status) => `${status} on ${namesWith(nodes, status).join(', ')}`).join('; ');
+  return statuses
+    .map((status) => `${status === 'pending' ? pendingLabel : status} on ${namesWith(nodes, status).join(', ')}`)
+    .join('; ');
 }
 
 function namesWith(nodes: StepOnNodes['nodes'], wanted: StepStatus): readonly string[] {

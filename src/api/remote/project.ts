@@ -46,8 +46,8 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
   const ownTree = ({ subject, path, source }: FileTree): FileTree => {
     const own = granted(provisioning, path);
     const trees = own.steps.flatMap((step) => sentTree(own, step) ?? []);
-    const tree = trees.find((each) => each.path === path && each.source === source);
-    return { ...granted(tree, path), subject };
+    const tree = trees.find((each) => each.subject === subject && each.path === path && each.source === source);
+    return granted(tree, path);
   };
 
   const functions: ProjectFunctions = {
@@ -78,8 +78,10 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
     },
     readPlaybookInputs: () => readPlaybookInputs(ports, granted(provisioning, 'the inputs of a playbook')),
     readSecret(source) {
-      const usesSecret = ({ env }: ProvisionStep): boolean =>
-        Object.values(env).some((each) => canonicalJson(each) === canonicalJson(source));
+      const usesSecret = ({ env, nodeEnv }: ProvisionStep): boolean =>
+        [env, ...(nodeEnv?.values() ?? [])]
+          .flatMap((each) => Object.values(each))
+          .some((each) => canonicalJson(each) === canonicalJson(source));
       return ports.stepHost.readSecret(source, findStep('a secret', usesSecret).inventory.directory);
     },
     pack: (tree) => ports.stepHost.pack(ownTree(tree)),

@@ -1,6 +1,6 @@
 // The key of a template: everything that decided the contents of a provisioned lab, and whether its memory can be loaded.
 import * as z from 'zod';
-import type { Sha256 } from '../base/primitives.ts';
+import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { type Infer, nodeName, text } from '../base/schema.ts';
 import { compareText } from '../base/text.ts';
 import { specVariables } from '../manifest/variables.ts';
@@ -45,6 +45,8 @@ export interface KeySource extends SharedPolicy {
   readonly steps: readonly ProvisionStep[];
   /** By step name. */
   readonly secrets: ReadonlyMap<string, Variables>;
+  /** The secrets from `vm_env`, by step name and node. */
+  readonly inheritedSecrets: ReadonlyMap<string, ReadonlyMap<NodeName, Variables>>;
   readonly playbooks: ReadonlyMap<string, PlaybookInputs>;
 }
 
@@ -84,11 +86,11 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
   const salt = sha256(canonicalJson(inputs));
   const steps: KeyStep[] = [];
   for (const step of source.steps) {
-    const { name, reboot } = step;
+    const { name, reboot, serial } = step;
     const nodes = [...step.digests].flatMap(([node, digest]) => (digest === noSettings ? [] : { name: node, digest }));
     if (nodes.length === 0) continue;
     const declared = source.playbooks.get(name)?.declared ?? null;
-    const extras = sha256(canonicalJson({ reboot, declared }));
+    const extras = sha256(canonicalJson({ reboot, declared, ...(serial && { serial }) }));
     const secret = secretText(step, source);
     steps.push({ name, nodes, extras, secrets: secret === null ? null : digestSecret(secret, `${salt} ${name}`) });
   }
@@ -122,11 +124,17 @@ function nodeInputs(nodes: readonly KeyNode[]): readonly KeyInput[] {
   return inputs;
 }
 
-function secretText({ name, action }: ProvisionStep, { secrets, playbooks }: KeySource): string | null {
+function secretText(
+  { name, action }: ProvisionStep,
+  { secrets, inheritedSecrets, playbooks }: KeySource,
+): string | null {
   // The digest of the guest settings omits the password in a proxy URL.
   const settings = action.kind === 'settings' ? [...action.variables.values()] : [];
   const logins = settings.flatMap((variables) => Object.values(variables).filter((value) => value.includes('@')));
-  const values = [secrets.get(name), playbooks.get(name)?.inventory, ...logins].filter((each) => each !== undefined);
+  const inherited = inheritedSecrets.get(name) ?? [];
+  const values = [secrets.get(name), playbooks.get(name)?.inventory, ...logins, ...inherited].filter(
+    (each) => each !== undefined,
+  );
   return values.length === 0 ? null : canonicalJson(values);
 }
 

@@ -41,7 +41,7 @@ function showLog({ nodes }: StepOnNodes): readonly string[] {
 export const provisionTexts = {
   bad_step: {
     ...valueError((f) => f.rule),
-    explanation: 'A step in vm_provision is not valid. The error states the rule.',
+    explanation: 'A step in vm_provision, or a variable in vm_env, is not valid. The error states the rule.',
   },
   bad_setting: {
     ...valueError((f) => f.rule),
@@ -49,7 +49,8 @@ export const provisionTexts = {
   },
   unknown_step_host: {
     ...positionedError((f) => `step ${f.step}: no group or node is named "${f.name}"${didYouMean(f.nearest)}`),
-    explanation: 'The hosts of a step must be names of groups or nodes. Patterns are not supported.',
+    explanation:
+      'The hosts of a step must be names of groups or nodes, each with an optional ! or &. Wildcards are not supported.',
   },
   step_file_unusable: {
     class: 'usage',

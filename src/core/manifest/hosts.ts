@@ -154,6 +154,8 @@ function nameHost(
 /** The effective variables of one host. */
 export interface HostVariables {
   get<V extends VariableName>(name: V): AssignmentOf<V> | undefined;
+  /** The winning assignment for each key of a variable that is inherited key by key. */
+  entriesOf(name: 'vm_env'): readonly AssignmentOf<'vm_env'>[];
   connection(name: ConnectionAssignment['name']): ConnectionAssignment | undefined;
   /** The depth of the winning assignment: 0 for `all`, infinite for the host, -1 when the variable is not set. */
   depthOf(name: VariableName): number;
@@ -180,7 +182,8 @@ interface Winner {
   readonly conflict: Assignment | null;
 }
 
-type Winners = Map<Assignment['name'], Winner>;
+/** By the keys of `splitAssignment`. */
+type Winners = Map<string, Winner>;
 
 /**
  * Applies Ansible's precedence, from lowest to highest: group variables in the inventory, `group_vars/`, host variables
@@ -198,11 +201,13 @@ function createVariableResolver(context: InheritanceContext): (entries: readonly
     return {
       // Each assignment is stored under its own name, which determines its type.
       get: <V extends VariableName>(name: V) => winners.get(name)?.assignment as AssignmentOf<V> | undefined,
+      entriesOf: (name) =>
+        [...winners.values()].flatMap(({ assignment }) => (assignment.name === name ? [assignment] : [])),
       connection: (name) => winners.get(name)?.assignment as ConnectionAssignment | undefined,
       depthOf: (name) => winners.get(name)?.layer.depth ?? -1,
       checkConflict: (name, subject) => {
-        const winner = winners.get(name);
-        if (winner !== undefined) reportConflict(winner, subject, context);
+        for (const winner of winners.values())
+          if (winner.assignment.name === name) reportConflict(winner, subject, context);
       },
     };
   };
@@ -220,16 +225,21 @@ function groupLayers(names: readonly string[], { groups, ancestries }: Inheritan
 function applyLayers(winners: Winners, layers: readonly Layer[]): Winners {
   for (const isVarsFile of [false, true]) {
     for (const layer of layers) {
-      for (const assignment of layer.vars.filter((each) => each.isVarsFile === isVarsFile)) {
-        winners.set(assignment.name, {
-          layer,
-          assignment,
-          conflict: findConflict(assignment, layer, winners.get(assignment.name)),
-        });
-      }
+      const assignments = layer.vars.filter((each) => each.isVarsFile === isVarsFile);
+      for (const [key, assignment] of assignments.flatMap(splitAssignment))
+        winners.set(key, { layer, assignment, conflict: findConflict(assignment, layer, winners.get(key)) });
     }
   }
   return winners;
+}
+
+/** Each key of `vm_env` is inherited like a variable of its own. Its value is not shown, because it may be a password. */
+function splitAssignment(assignment: Assignment): readonly (readonly [string, Assignment])[] {
+  if (assignment.name !== 'vm_env') return [[assignment.name, assignment]];
+  return Object.entries(assignment.value ?? {}).map(([key, value]) => [
+    `vm_env.${key}`,
+    { ...assignment, value: { [key]: value }, shown: `{ ${key}: … }` },
+  ]);
 }
 
 function findConflict(assignment: Assignment, layer: Layer, previous: Winner | undefined): Assignment | null {

@@ -1,7 +1,7 @@
 // The resolved manifest: the desired lab after inheritance, defaults and validation.
 import type { NodeName, Position } from '../base/primitives.ts';
 import type { UserData } from '../guest/cloud-init.ts';
-import type { ResolvedStep, GuestSettings } from '../provision/model.ts';
+import type { GuestSettings, ResolvedStep, StepEnvironment } from '../provision/model.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { GroupMembers } from '../state/groups.ts';
 import type { Notice } from './diagnostics.ts';
@@ -47,6 +47,8 @@ export interface ResolvedNode {
   readonly extraHosts?: readonly ExtraHost[];
   /** Unhashed: applied inside the running guest. */
   readonly settings?: GuestSettings;
+  /** Unhashed: `vm_env`, merged from the node's groups and its own entry. Never empty. */
+  readonly env?: StepEnvironment;
   /** Unhashed: `vm_boot_timeout` does not affect the guest. */
   readonly bootTimeoutSeconds?: number;
   /** `vm_user_data` as written, or its absolute path once the file has been read. The spec has its digest. */

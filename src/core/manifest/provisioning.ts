@@ -2,7 +2,15 @@
 import type { NodeName } from '../base/primitives.ts';
 import { nearestName } from '../base/text.ts';
 import { failure, type Failure } from '../errors/result.ts';
-import type { GuestSettings, ResolvedStep, SecretSource, StepDefinition } from '../provision/model.ts';
+import type {
+  CopyOptions,
+  GuestSettings,
+  HostTerm,
+  ResolvedStep,
+  SecretSource,
+  StepDefinition,
+  StepEnvironment,
+} from '../provision/model.ts';
 import type { HostVariables } from './hosts.ts';
 import type { ResolvedLab } from './model.ts';
 
@@ -28,9 +36,25 @@ export function resolveSteps(
         failure('unknown_step_host', { at, step: step.name, name, nearest: nearestName(name, [...members.keys()]) }),
       );
     }
-    const selected = new Set(hosts.flatMap(({ name }) => members.get(name) ?? []));
-    return { ...step, nodes: nodes.map(({ spec }) => spec.name).filter((name) => selected.has(name)) };
+    const terms = hosts.map(({ name, operator }) => ({ operator, nodes: new Set(members.get(name)) }));
+    return { ...step, nodes: nodes.map(({ spec }) => spec.name).filter((name) => isSelected(name, terms)) };
   });
+}
+
+/** As in Ansible, the order of the terms does not matter, and `&` and `!` alone start from all nodes. */
+function isSelected(
+  node: NodeName,
+  terms: readonly { readonly operator: HostTerm['operator']; readonly nodes: ReadonlySet<NodeName> }[],
+): boolean {
+  const plain = terms.filter(({ operator }) => operator === '');
+  const isNamed = plain.length === 0 ? terms.length > 0 : plain.some(({ nodes }) => nodes.has(node));
+  return isNamed && terms.every(({ operator, nodes }) => operator === '' || nodes.has(node) === (operator === '&'));
+}
+
+/** Returns the `env` field of a resolved node. */
+export function resolveEnvironment(vars: HostVariables): { readonly env?: StepEnvironment } {
+  const entries = vars.entriesOf('vm_env').flatMap(({ value = {} }) => Object.entries(value));
+  return entries.length === 0 ? {} : { env: Object.fromEntries(entries) };
 }
 
 /** Returns null if the node has no settings. */
@@ -61,22 +85,34 @@ type Locate = (path: string) => string;
 
 export function writeSettings({ proxy, caCerts, dns, timezone, mtu }: GuestSettings, locate: Locate): object {
   const vars = { vm_proxy: proxy, vm_ca_certs: caCerts?.map(locate), vm_dns: dns, vm_timezone: timezone, vm_mtu: mtu };
-  return Object.fromEntries(Object.entries(vars).filter(([, value]) => value !== undefined));
+  return withoutUnset(vars);
 }
 
 export function writeStep(step: ResolvedStep, locate: Locate): object {
-  const { name, action, nodes, sudo, timeoutSeconds, retries, reboot, rerun } = step;
-  const env = Object.entries(step.env).map(([key, value]) => [key, writeValue(value, locate)] as const);
+  const { name, action, nodes, sudo, timeoutSeconds, retries, reboot, rerun, args, login, serial, manual } = step;
   return {
     name,
     hosts: nodes,
     [action.kind]: 'command' in action ? action.command : locate(action.path),
-    ...(action.kind === 'copy' && { to: action.to }),
+    ...(action.kind === 'copy' && { to: action.to, ...writeCopyOptions(action) }),
     ...(action.kind === 'playbook' && { run_on: action.runOn }),
     ...(step.inputs !== undefined && { inputs: step.inputs.map(locate) }),
-    env: Object.fromEntries(env),
+    env: writeEnvironment(step.env, locate),
     ...{ sudo, timeout: timeoutSeconds, retries, reboot, rerun },
+    ...withoutUnset({ args, login, serial, manual }),
   };
+}
+
+function writeCopyOptions({ exclude, fileMode, owner }: CopyOptions): object {
+  return withoutUnset({ exclude, mode: fileMode?.toString(8).padStart(4, '0'), owner });
+}
+
+function withoutUnset(fields: object): object {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+}
+
+export function writeEnvironment(env: StepEnvironment, locate: Locate): object {
+  return Object.fromEntries(Object.entries(env).map(([name, value]) => [name, writeValue(value, locate)]));
 }
 
 function writeValue(value: string | SecretSource, locate: Locate): string | object {

@@ -1,12 +1,15 @@
-// Reads `vm_provision`. Each reader returns undefined after reporting an error.
+// Reads `vm_provision` and `vm_env`. Each reader returns undefined after reporting an error.
 import { failure } from '../errors/result.ts';
 import {
+  type CopyOptions,
   parseTimeout,
   type SecretSource,
   settingsStepName,
   type StepAction,
   type StepDefinition,
+  type StepEnvironment,
 } from '../provision/model.ts';
+import { readArguments, readExclusions, readHosts, readLiteral, readMode, readOwner, refuse } from './step-options.ts';
 import {
   childContext,
   locateValue,
@@ -27,13 +30,31 @@ const options = [
   'to',
   'run_on',
   'inputs',
+  'args',
+  'login',
+  'exclude',
+  'mode',
+  'owner',
   'sudo',
+  'become',
   'env',
   'timeout',
   'retries',
   'reboot',
   'rerun',
+  'serial',
+  'manual',
 ] as const;
+/** The options that only some kinds of step have. */
+const restrictedOptions: readonly (readonly [keyof Fields, readonly StepAction['kind'][], string])[] = [
+  ['run_on', ['playbook'], 'only a playbook has run_on; use hosts to select nodes'],
+  ['inputs', ['playbook'], 'only a playbook has inputs'],
+  ['args', ['run', 'script'], 'only run and script have args'],
+  ['login', ['run', 'script', 'wait'], 'only run, script and wait have login'],
+  ['exclude', ['copy'], 'only a copy has exclude'],
+  ['mode', ['copy'], 'only a copy has mode'],
+  ['owner', ['copy'], 'only a copy has owner; use sudo to run a step as root'],
+];
 const stepExample = '{ name: packages, run: apt-get update, sudo: true }';
 const defaultTimeoutSeconds = { wait: 300, other: 3600 } as const;
 export const retryRange = { min: 0, max: 100, example: '3' } as const;
@@ -78,16 +99,26 @@ function readStep(node: YamlNode, outer: ReadContext): StepDefinition | undefine
   const name = read('name', readStepName);
   const action = readAction(node, fields, context);
   const inputs = read('inputs', (value, own) => readList(value, own, { example: '[roles, files]', item: readPath }));
+  const args = read('args', readArguments);
+  const [sudo, become] = [read('sudo', readBoolean), read('become', readBoolean)];
+  if (sudo !== undefined && become !== undefined && sudo !== become)
+    refuse(node, context, 'sudo and become are the same option, but their values differ; remove one');
   const step = {
-    hosts: read('hosts', readHosts) ?? [{ name: 'all', at }],
-    sudo: read('sudo', readBoolean) ?? (action?.kind === 'copy' && isSystemPath(action.to)),
+    hosts: read('hosts', readHosts) ?? [{ name: 'all', operator: '' as const, at }],
+    sudo: sudo ?? become ?? (action?.kind === 'copy' && (isSystemPath(action.to) || action.owner !== undefined)),
     env: read('env', readEnvironment) ?? {},
     timeoutSeconds: read('timeout', readTimeout) ?? defaultTimeoutSeconds[action?.kind === 'wait' ? 'wait' : 'other'],
     retries: read('retries', (value, own) => readInteger(value, own, retryRange)) ?? 0,
     reboot: read('reboot', readBoolean) ?? false,
     rerun: read('rerun', (value, own) => readChoice(value, own, rerunChoices)) ?? 'never',
     ...(inputs !== undefined && { inputs }),
+    ...(args !== undefined && args.length > 0 && { args }),
+    ...(read('login', readBoolean) === true && { login: true as const }),
+    ...(read('serial', readBoolean) === true && { serial: true as const }),
+    ...(read('manual', readBoolean) === true && { manual: true as const }),
   };
+  if (step.manual === true && step.rerun !== 'never')
+    refuse(node, context, 'a manual step runs only with provision --step; remove rerun or manual');
   return errors.count > 0 || name === undefined || action === undefined ? undefined : { name, action, ...step, at };
 }
 
@@ -107,12 +138,9 @@ function readAction(node: YamlNode, fields: Fields, context: ReadContext): StepA
     refuse(node, context, 'copy and to belong together, for example { copy: conf/, to: /etc/app }');
     return undefined;
   }
-  if (kind !== 'playbook' && fields.run_on !== undefined) {
-    refuse(node, context, 'only a playbook has run_on; use hosts to select nodes');
-    return undefined;
-  }
-  if (kind !== 'playbook' && fields.inputs !== undefined) {
-    refuse(node, context, 'only a playbook has inputs');
+  for (const [option, allowedKinds, rule] of restrictedOptions) {
+    if (fields[option] === undefined || allowedKinds.includes(kind)) continue;
+    refuse(node, context, rule);
     return undefined;
   }
   const own = childContext(context, `.${kind}`);
@@ -124,27 +152,22 @@ function readAction(node: YamlNode, fields: Fields, context: ReadContext): StepA
   if (path === undefined) return undefined;
   if (fields.to !== undefined) {
     const to = readPath(fields.to, childContext(context, '.to'));
-    return to === undefined ? undefined : { kind: 'copy', path, to };
+    return to === undefined ? undefined : { kind: 'copy', path, to, ...readCopyOptions(fields, context) };
   }
   if (kind === 'script') return { kind, path };
   const runOn = fields.run_on && readChoice(fields.run_on, childContext(context, '.run_on'), ['host', 'control']);
   return { kind: 'playbook', path, runOn: runOn ?? 'host' };
 }
 
-/** Reads any scalar as it is written, because shell text often resembles a template: `${#list}`, `{{.ID}}`. */
-function readLiteral(node: YamlNode, context: ReadContext): string | undefined {
-  if (node.kind !== 'scalar' || (hasCustomTag(node) && node.tag !== '!unsafe'))
-    return readScalar(node, context, 'text')?.text;
-  if (/[\0\p{Cs}]/u.test(node.text)) {
-    refuse(node, context, 'remove the NUL character or invalid Unicode');
-    return undefined;
-  }
-  if (node.tag === null && /\{\{\s*[A-Za-z_]/u.test(node.text)) {
-    const { at, subject, variable } = locateValue(node, context);
-    const message = `${subject} ${variable}: Paddock does not evaluate Jinja, and passes {{ }} on as text. Tag the value with !unsafe to confirm that`;
-    context.notify({ level: 'warning', reason: 'template_not_evaluated', at, message });
-  }
-  return node.text;
+function readCopyOptions(fields: Fields, context: ReadContext): CopyOptions {
+  const exclude = fields.exclude && readExclusions(fields.exclude, childContext(context, '.exclude'));
+  const fileMode = fields.mode && readMode(fields.mode, childContext(context, '.mode'));
+  const owner = fields.owner && readOwner(fields.owner, childContext(context, '.owner'));
+  return {
+    ...(exclude !== undefined && exclude.length > 0 && { exclude }),
+    ...(fileMode !== undefined && { fileMode }),
+    ...(owner !== undefined && { owner }),
+  };
 }
 
 function readCommand(node: YamlNode, context: ReadContext): string | undefined {
@@ -174,15 +197,6 @@ function readStepName(node: YamlNode, context: ReadContext): string | undefined 
   return undefined;
 }
 
-/** As in a play, one string may list several names. */
-function readHosts(node: YamlNode, context: ReadContext): StepDefinition['hosts'] | undefined {
-  const item: Reader<StepDefinition['hosts']> = (each, own) =>
-    readScalar(each, own, 'a group or a node')
-      ?.text.split(/[,:]/u)
-      .map((name) => ({ name: name.trim(), at: own.locate(each.offset) }));
-  return readList(node, context, { example: '[primary, standby]', item })?.flat();
-}
-
 /** Returns seconds. */
 export function readTimeout(
   node: YamlNode,
@@ -198,7 +212,7 @@ export function readTimeout(
   return undefined;
 }
 
-function readEnvironment(node: YamlNode, context: ReadContext): StepDefinition['env'] | undefined {
+export function readEnvironment(node: YamlNode, context: ReadContext): StepEnvironment | undefined {
   // The value is not shown, because it may be a password.
   if (node.kind !== 'map' || hasCustomTag(node)) {
     const about = { ...locateValue(node, context), shown: '…' };
@@ -227,8 +241,4 @@ function readSecretSource(node: YamlNode, context: ReadContext): SecretSource | 
   if (variableNamePattern.test(name)) return { fromEnv: name };
   refuse(node, context, `expected ${example}`);
   return undefined;
-}
-
-function refuse(node: YamlNode, context: ReadContext, rule: string): void {
-  context.report(failure('bad_step', { ...locateValue(node, context), rule }));
 }

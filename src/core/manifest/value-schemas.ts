@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { sizePattern } from '../spec/units.ts';
 import { forwardPattern, portRangePattern } from './device-readers.ts';
+import { modePattern, ownerPattern } from './step-options.ts';
 import { retryRange, rerunChoices } from './step-readers.ts';
 import { falseWords, trueWords } from './value-readers.ts';
 
@@ -59,9 +60,10 @@ const forward = z.union([
 
 const scalar = z.union([z.string(), z.number(), z.boolean()]);
 const secret = z.union([z.strictObject({ from_env: z.string() }), z.strictObject({ from_file: z.string() })]);
+const environment = z.record(z.string(), z.union([scalar, secret]));
 const step = z.strictObject({
   name: scalar.describe('unique; identifies the step'),
-  hosts: oneOrMany(z.string()).describe('groups or nodes; default all').optional(),
+  hosts: oneOrMany(z.string()).describe('groups or nodes, also with :! and :&; default all').optional(),
   run: scalar.describe('shell commands').optional(),
   script: z.string().describe('script file, relative to the manifest').optional(),
   copy: z.string().describe('file or directory; a trailing slash copies the contents').optional(),
@@ -70,15 +72,37 @@ const step = z.strictObject({
   playbook: z.string().describe('Ansible playbook, relative to the manifest').optional(),
   run_on: choice(['host', 'control']).describe('where the playbook runs; default host').optional(),
   inputs: oneOrMany(z.string()).describe('files and directories that the playbook reads, for up --cache').optional(),
+  args: oneOrMany(scalar).describe('arguments of run or script: a list, or shell words in one string').optional(),
+  login: boolean.describe('run in a Bash login shell; default false').optional(),
+  exclude: oneOrMany(scalar).describe('files that copy leaves out, as in .gitignore').optional(),
+  mode: z
+    .union([z.int().min(0).max(7777), z.string().regex(modePattern)])
+    .describe('octal mode of the copied files')
+    .optional(),
+  owner: z
+    .union([z.int().min(0), z.string().regex(ownerPattern)])
+    .describe('user or user:group of the copied files')
+    .optional(),
   sudo: boolean.optional(),
-  env: z.record(z.string(), z.union([scalar, secret])).optional(),
+  become: boolean.describe('another name for sudo').optional(),
+  env: environment.optional(),
   timeout: z.string().or(z.number()).describe('such as 90s or 10m; default 1h, or 5m for wait').optional(),
   retries: integer(retryRange.min, retryRange.max).optional(),
   reboot: boolean.describe('reboot after success; default false').optional(),
   rerun: choice(rerunChoices).describe('default never').optional(),
+  serial: boolean.describe('run on one node at a time, in manifest order; default false').optional(),
+  manual: boolean.describe('run only with provision --step; default false').optional(),
 });
 
-const primitives = { any: z.unknown(), text: z.string(), number: z.number(), address: z.ipv4(), boolean, size };
+const primitives = {
+  any: z.unknown(),
+  text: z.string(),
+  number: z.number(),
+  address: z.ipv4(),
+  boolean,
+  size,
+  environment,
+};
 
 /** The building blocks for the JSON Schema of a variable. */
 export const valueSchemas = { ...primitives, integer, choice, oneOrMany, disk, share, alias, extraHost, forward, step };

@@ -1,8 +1,10 @@
 // The protocol of run-step.sh, and the shell text that launches each kind of step in a guest.
 import type { NodeName } from '../base/primitives.ts';
 import { findFullMountPoint } from '../guest/commands.ts';
-import { interpreterOf } from '../guest/interpreter.ts';
-import type { LoadedAction, Provisioning, Variables } from './model.ts';
+import { interpreterOf, selectsInterpreter } from '../guest/interpreter.ts';
+import { extractCommand } from './copy-command.ts';
+import type { LoadedAction, Provisioning, ShellOptions, StepArguments, Variables } from './model.ts';
+import { quote } from './quote.ts';
 
 /** How an attempt ended. run-step.sh describes the kinds. */
 export type StepEnd = (
@@ -21,6 +23,8 @@ export interface StepLaunch {
   /** `settings` stands for the bundled script that applies guest settings. */
   readonly payload: Uint8Array | 'settings';
   readonly sudo: boolean;
+  /** Runs `command` in a Bash login shell, in which `$0` is also the payload. */
+  readonly login?: true;
   readonly timeoutSeconds: number;
   /** Identifies the step in the guest. */
   readonly key: string;
@@ -34,7 +38,17 @@ export function renderStepInput(launch: StepLaunch, payloadBytes: number): strin
   const { timeoutSeconds, key, isFirst, hasSecrets } = launch;
   const header = [timeoutSeconds, payloadBytes, key, isFirst ? 'first' : 'again', hasSecrets ? 'secret' : 'public'];
   const exports = Object.entries(launch.variables).map(([name, value]) => `export ${name}=${quote(value)}; `);
-  return `${header.join(' ')}\n${exports.join('')}${launch.command}\n`;
+  const text = `${exports.join('')}${launch.command}`;
+  return `${header.join(' ')}\n${launch.login === true ? inLoginShell(text) : text}\n`;
+}
+
+/**
+ * The profiles run before `text`, so they cannot override its variables. The text holds secrets, so it is not an
+ * argument. The subshell keeps `exit` from running ~/.bash_logout, which can change the status.
+ */
+function inLoginShell(text: string): string {
+  const start = 'set -- "$0" "$PADDOCK_NEWLINE" "$PADDOCK_LAUNCH"; unset PADDOCK_NEWLINE PADDOCK_LAUNCH; (eval "$3")';
+  return `export PADDOCK_NEWLINE="$2" PADDOCK_LAUNCH=${quote(text)}; exec bash -l -c ${quote(start)} "$1"`;
 }
 
 /** Null if the session ended without an outcome. */
@@ -47,14 +61,31 @@ export function parseStepEnd(stderr: string): StepEnd | null {
   return kind === 'late' || kind === 'cancelled' || kind === 'absent' || kind === 'unknown' ? { kind, ...disk } : null;
 }
 
-/** One shell word on one line. run-step.sh passes a newline as `$2`. */
-function quote(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`).replaceAll('\n', `'"$2"'`)}'`;
+/**
+ * The payload is `script`. It is made executable, because a script may run itself again. A login shell reads a script
+ * without `#!` itself, so the functions of the profiles are available.
+ */
+export function executeCommand(script: Uint8Array | string, { args, login }: ShellOptions = {}): string {
+  const start =
+    login === true && !selectsInterpreter(script) ? sourcePayload(args) : runPayload(interpreterOf(script), args);
+  return `chmod 700 "$1" || exit; ${start}`;
 }
 
-/** The payload is `script`. It is made executable, because a script may run itself again. */
-export function executeCommand(script: Uint8Array | string): string {
-  return `chmod 700 "$1" && exec ${interpreterOf(script).map(quote).join(' ')} "$1"`;
+function runPayload(interpreter: readonly string[], args: StepArguments | undefined): string {
+  const program = interpreter.map(quote).join(' ');
+  if (args === undefined) return `exec ${program} "$1"`;
+  return `paddock_file=$1; ${setArguments(args)}; exec ${program} "$paddock_file" "$@"`;
+}
+
+/** Only for a login shell. */
+function sourcePayload(args: StepArguments = []): string {
+  return `${setArguments(args)}; . "$0"`;
+}
+
+function setArguments(args: StepArguments): string {
+  if (typeof args !== 'string') return ['set --', ...args.map(quote)].join(' ');
+  // The words must not see the parameters of the launch, which hold secrets.
+  return `eval ${quote(`set --; set -- ${args}`)} || exit`;
 }
 
 type ShellAction = Extract<LoadedAction, { readonly kind: 'run' | 'wait' }>;
@@ -63,78 +94,44 @@ type ShellAction = Extract<LoadedAction, { readonly kind: 'run' | 'wait' }>;
 const maxInlineCharacters = 1024;
 
 /** A short command travels in the launch text, which saves the guest the programs that receive a payload. */
-export function shellStep(action: ShellAction): { readonly command: string; readonly payload: string } {
+export function shellStep(
+  action: ShellAction,
+  options: ShellOptions = {},
+): { readonly command: string; readonly payload: string } {
   const text = `${action.command}\n`;
-  if (text.length > maxInlineCharacters) return { command: shellStepCommand(action), payload: text };
-  return { command: `printf %s ${quote(text)} >"$1" || exit; ${shellStepCommand(action)}`, payload: '' };
+  const command = shellStepCommand(action, options);
+  if (text.length > maxInlineCharacters) return { command, payload: text };
+  return { command: `printf %s ${quote(text)} >"$1" || exit; ${command}`, payload: '' };
 }
 
-function shellStepCommand({ kind, command }: ShellAction): string {
-  if (kind === 'wait') return repeatUntilSuccess;
-  return command.startsWith('#!') ? executeCommand(command) : 'exec bash -e "$1"';
+function shellStepCommand({ kind, command }: ShellAction, options: ShellOptions): string {
+  const { args, login } = options;
+  if (kind === 'wait') return repeatUntilSuccess(login === true ? `(set -e; ${sourcePayload()})` : 'bash -e "$1"');
+  if (command.startsWith('#!')) return executeCommand(command, options);
+  return login === true ? `set -e; ${sourcePayload(args)}` : runPayload(['bash', '-e'], args);
 }
 
 /**
- * Prints the output of `$1`, then its status. The status marks the end, because a background job can hold the pipe
- * open. The job's further output is discarded. BusyBox sed reads one line ahead.
+ * Prints the output of the command, then its status. The status marks the end, because a background job can hold the
+ * pipe open. The job's further output is discarded. BusyBox sed reads one line ahead.
  */
-const tryOnce =
-  `{ bash -e "$1" 2>&1; echo "paddock-status:$?$2"; } | ` +
-  `{ sed '/paddock-status:[0-9][0-9]*$/q'; exec 3<&0 >/dev/null 2>&1; cat <&3 & }`;
+function tryOnce(command: string): string {
+  return (
+    `{ ${command} 2>&1; echo "paddock-status:$?$2"; } | ` +
+    `{ sed '/paddock-status:[0-9][0-9]*$/q'; exec 3<&0 >/dev/null 2>&1; cat <&3 & }`
+  );
+}
 
 /** Does not print the same failure twice in a row. */
-const repeatUntilSuccess = [
-  'before=',
-  `while :; do now=$(${tryOnce})`,
-  'said=${now%paddock-status:*}',
-  `[ "$now" = "$before" ] || [ -z "$said" ] || printf '%s\\n' "\${said%"$2"}"`,
-  'case $now in *paddock-status:0) exit 0 ;; esac',
-  'before=$now',
-  'sleep 1; done',
-].join('; ');
-
-/** GNU tar would otherwise replace a link to a directory, and change the attributes of existing directories. */
-const extract =
-  'case $(tar --version 2>&1) in *GNU*) keep="--keep-directory-symlink --no-overwrite-dir" ;; *) keep= ;; esac; ' +
-  'mkdir -p -- "$to" && tar $keep --no-same-permissions -x -o -m -C "$to" -f "$1"';
-
-/**
- * Replaces the regular file `$to` by a rename, so that a running program keeps its file and a failed write loses
- * nothing. Continues if that is impossible, as for a mount point, a kernel setting or a file of another user.
- */
-const replaceAndExit = [
-  `if [ -f "$to" ] && new=$(mktemp "\${to%/*}/.paddock.XXXXXX" 2>/dev/null); then trap 'rm -f "$new"' EXIT`,
-  'cat "$1" >"$new"',
-  // Only GNU cp can copy ACLs and the SELinux label.
-  'cp -a --attributes-only --no-preserve=timestamps "$to" "$new" 2>/dev/null || :',
-  '{ chown "${old#* }" "$new" && chmod "$mode" "$new" && mv -f "$new" "$to"; } 2>/dev/null && exit',
-  'fi',
-].join('; ');
-
-/**
- * The payload is the file itself, or an archive of the directory. An existing file keeps its owner. It keeps its mode
- * unless a copy gave it that mode, so a repeated copy matches a fresh build. A list beside `$1` records those modes.
- */
-export function copyCommand({ source, path, mode, to }: Extract<LoadedAction, { readonly kind: 'copy' }>): string {
-  const start = `to=${quote(to.startsWith('/') ? to : `./${to.replace(/^~(?:\/|$)/u, '')}`)}`;
-  if (source !== 'file') return `${start}; ${extract}`;
-  const name = path.slice(path.lastIndexOf('/') + 1);
-  const freshMode = (0o600 | (mode & 0o755)).toString(8);
-  const recordMode = `printf '%s\\n' "${freshMode} $key" >>"$list"`;
+function repeatUntilSuccess(command: string): string {
   return [
-    `set -e; ${start}`,
-    // Root and the login user cannot write to each other's list.
-    `key=${quote(JSON.stringify([to, name]))} list=\${1%/*}/modes\${SUDO_UID:+.root}`,
-    'mkdir -p "${to%/*}/"',
-    `[ ! -d "$to" ] || to=$to/${quote(name)}`,
-    `[ -e "$to" ] || { : >"$to"; chmod ${freshMode} "$to"; ${recordMode}; exec cat "$1" >"$to"; }`,
-    '[ ! -L "$to" ] || to=$(readlink -f "$to")',
-    'old=$(stat -c "%a %u:%g" "$to"); mode=${old% *}',
-    `if [ "$mode" != ${freshMode} ] && grep -qsxF "$mode $key" "$list"; then mode=${freshMode}; ${recordMode}; fi`,
-    ...((mode & 0o100) === 0 ? [] : ['mode=$(printf %o $(($(printf %d "0$mode") | 64)))']),
-    replaceAndExit,
-    'cat "$1" >"$to"',
-    '[ "$mode" = "${old% *}" ] || chmod "$mode" "$to"',
+    'before=',
+    `while :; do now=$(${tryOnce(command)})`,
+    'said=${now%paddock-status:*}',
+    `[ "$now" = "$before" ] || [ -z "$said" ] || printf '%s\\n' "\${said%"$2"}"`,
+    'case $now in *paddock-status:0) exit 0 ;; esac',
+    'before=$now',
+    'sleep 1; done',
   ].join('; ');
 }
 
@@ -145,7 +142,7 @@ const projectDirectory = 'paddock-project';
 export function controlPlaybookCommand(files: Variables, argv: readonly string[]): string {
   const writes = Object.entries(files).map(([name, text]) => `printf %s ${quote(text)} >${quote(name)}`);
   const enter = [
-    `to=${projectDirectory}; ${extract}`,
+    `to=${projectDirectory}; ${extractCommand}`,
     'cd "$to"',
     'export LC_ALL=C.UTF-8 PATH="$PATH:$HOME/.local/bin"',
   ];

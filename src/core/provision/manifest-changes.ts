@@ -68,6 +68,8 @@ function followManifest(provisioning: Provisioning, node: NodeName, recorded: No
 
 /** Once that holds, a rebuilt state has caught up, and a step without a result is new. */
 function coversEveryStep({ steps }: Provisioning, node: NodeName, results: readonly StepResult[]): boolean {
-  const own = steps.filter(({ action, digests }) => action.kind !== 'settings' && digests.has(node));
+  const own = steps.filter(
+    ({ action, digests, manual }) => action.kind !== 'settings' && manual !== true && digests.has(node),
+  );
   return own.length > 0 && own.every(({ name }) => results.some(({ step }) => step === name));
 }

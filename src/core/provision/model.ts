@@ -9,30 +9,63 @@ export type Rerun = 'never' | 'changed' | 'always';
 /** A secret is named by its source. Its value is read only when a step is about to run. */
 export type SecretSource = { readonly fromEnv: string } | { readonly fromFile: string };
 
+/** `env` or `vm_env`. */
+export type StepEnvironment = { readonly [name: string]: string | SecretSource };
+
+/** A list is passed word for word. A string holds shell words, which the guest expands. */
+export type StepArguments = readonly string[] | string;
+
+export interface CopyOptions {
+  /** Patterns in the format of `.gitignore`, relative to the copied directory. */
+  readonly exclude?: readonly string[];
+  /** The mode of every copied file. */
+  readonly fileMode?: number;
+  /** `user` or `user:group`. */
+  readonly owner?: string;
+}
+
 /** Paths are as written: absolute, relative to the manifest or below `~`. */
 export type StepAction =
   | { readonly kind: 'run' | 'wait'; readonly command: string }
   | { readonly kind: 'script'; readonly path: string }
-  | { readonly kind: 'copy'; readonly path: string; readonly to: string }
+  | ({ readonly kind: 'copy'; readonly path: string; readonly to: string } & CopyOptions)
   | { readonly kind: 'playbook'; readonly path: string; readonly runOn: 'host' | 'control' };
 
-interface StepOptions {
+/** The options of the kinds that run a command. */
+export interface ShellOptions {
+  /** Never empty. */
+  readonly args?: StepArguments;
+  readonly login?: true;
+}
+
+interface StepOptions extends ShellOptions {
   /** Identifies the step in the state. */
   readonly name: string;
   readonly sudo: boolean;
-  readonly env: { readonly [name: string]: string | SecretSource };
+  readonly env: StepEnvironment;
   readonly timeoutSeconds: number;
   readonly retries: number;
   readonly reboot: boolean;
   readonly rerun: Rerun;
+  /** Runs on one node at a time, in manifest order. */
+  readonly serial?: true;
+  /** Runs only when the user names it. */
+  readonly manual?: true;
   /** The paths that a playbook reads, as written. Only the key of a template covers them. */
   readonly inputs?: readonly string[];
 }
 
+/** One name in the `hosts` of a step: a group or a node. */
+export interface HostTerm {
+  readonly name: string;
+  /** `&` restricts the selection to these nodes, and `!` removes them. */
+  readonly operator: '' | '&' | '!';
+  readonly at: Position;
+}
+
 export interface StepDefinition extends StepOptions {
   readonly action: StepAction;
-  /** Groups or nodes. */
-  readonly hosts: readonly { readonly name: string; readonly at: Position }[];
+  readonly hosts: readonly HostTerm[];
   readonly at: Position;
 }
 
@@ -57,14 +90,15 @@ export type Variables = { readonly [name: string]: string };
 export type LoadedAction =
   | Extract<StepAction, { readonly kind: 'run' | 'wait' | 'playbook' }>
   | { readonly kind: 'script'; readonly bytes: Uint8Array }
-  | {
+  | (CopyOptions & {
       readonly kind: 'copy';
       readonly path: string;
       /** `contents` is a directory that was written with a trailing slash. */
       readonly source: 'file' | 'directory' | 'contents';
+      /** Of the source. */
       readonly mode: number;
       readonly to: string;
-    }
+    })
   | { readonly kind: 'settings'; readonly variables: ReadonlyMap<NodeName, Variables> };
 
 export interface ProvisionStep extends StepOptions {
@@ -73,6 +107,8 @@ export interface ProvisionStep extends StepOptions {
   readonly summary: string;
   /** The step's nodes in manifest order, each with a digest of what would run there. */
   readonly digests: ReadonlyMap<NodeName, string>;
+  /** The `vm_env` of the step's nodes, without the names in `env`. Absent if the step receives none. */
+  readonly nodeEnv?: ReadonlyMap<NodeName, StepEnvironment>;
   /** The digest that Paddock 0.3 recorded for the same copy. It ignores most mode bits. */
   readonly legacyDigest?: string;
 }
@@ -123,6 +159,7 @@ export interface NodeStepPlan {
   readonly status: StepStatus;
   /** Whether `up` runs the step, or waits for it. */
   readonly willRun: boolean;
+  readonly manual?: true;
 }
 
 export interface StepDescription {
@@ -130,6 +167,8 @@ export interface StepDescription {
   readonly command: string;
   readonly runsOn: 'nodes' | 'host' | 'control';
   readonly rerun: Rerun;
+  readonly serial?: true;
+  readonly manual?: true;
 }
 
 const secondsPerUnit: { readonly [unit: string]: number } = { s: 1, m: 60, h: 3600 };

@@ -1,8 +1,17 @@
 // Combines the steps of a manifest with the contents of their files, and computes their digests.
-import type { Sha256 } from '../base/primitives.ts';
+import type { NodeName, Sha256 } from '../base/primitives.ts';
+import { mapValues } from '../base/schema.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
 import { canonicalJson } from '../spec/spec.ts';
-import type { InventorySource, LoadedAction, Provisioning, ResolvedStep, ProvisionStep, StepAction } from './model.ts';
+import type {
+  InventorySource,
+  LoadedAction,
+  Provisioning,
+  ResolvedStep,
+  ProvisionStep,
+  StepAction,
+  StepEnvironment,
+} from './model.ts';
 import { type HostEnvironment, proxyPasswords, proxyVariables, settingsStep } from './settings.ts';
 import { directorySource } from './trees.ts';
 
@@ -34,7 +43,7 @@ export interface StepInputs {
 export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provisioning {
   const { env, inventory, excluded } = inputs;
   return {
-    steps: [settingsStep(lab, inputs), ...(lab.steps ?? []).map((step) => prepareStep(step, inputs))],
+    steps: [settingsStep(lab, inputs), ...(lab.steps ?? []).map((step) => prepareStep(step, lab, inputs))],
     nodes: lab.nodes.map((node) => ({
       name: node.spec.name,
       hostKey: node.hostKey,
@@ -50,31 +59,57 @@ export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provi
 }
 
 /**
- * The digest covers what the step does. It omits the name, the nodes, the limits and the location of files, so that
- * changing those is no edit. Of a secret it covers only the variable's name.
+ * The digest covers what the step does on a node. It omits the name, the nodes, the limits, the scheduling and the
+ * location of files, so that changing those is no edit. Of a secret it covers only the variable's name, and of `exclude`
+ * only its effect on the files.
  */
-function prepareStep({ nodes, at: _, ...step }: ResolvedStep, { files, sha256 }: StepInputs): ProvisionStep {
+function prepareStep(resolved: ResolvedStep, lab: ResolvedLab, { files, sha256 }: StepInputs): ProvisionStep {
+  const { nodes, at: _, ...step } = resolved;
   const file = files.get(step.name);
   const action = loadAction(step.action, file);
-  const env = Object.entries(step.env).map(
-    ([name, value]) => [name, typeof value === 'string' ? value : null] as const,
-  );
+  const nodeEnv = inheritEnvironment(resolved, lab);
   const covered = {
     // A copy keeps the name of its source.
     name: action.kind === 'copy' && action.source !== 'contents' ? action.path.split('/').at(-1) : null,
     sudo: step.sudo,
-    env: Object.fromEntries(env),
+    ...(step.args !== undefined && { args: step.args }),
+    ...(step.login && { login: step.login }),
   };
-  const digestWith = (path: string | null): string =>
-    sha256(canonicalJson({ ...covered, action: { ...step.action, path } })).slice(0, 32);
-  const digest = digestWith(file?.digest ?? null);
+  const digestWith = (path: string | null, inherited: StepEnvironment = {}): string => {
+    const env = mapValues({ ...inherited, ...step.env }, (value) => (typeof value === 'string' ? value : null));
+    return sha256(canonicalJson({ ...covered, env, action: { ...withoutExclusions(step.action), path } })).slice(0, 32);
+  };
+  const path = file?.digest ?? null;
+  const shared = digestWith(path);
   return {
     ...step,
     action,
-    summary: summarize(step.action),
-    digests: new Map(nodes.map((node) => [node, digest])),
+    summary: summarize(resolved),
+    digests: new Map(nodes.map((node) => [node, nodeEnv.has(node) ? digestWith(path, nodeEnv.get(node)) : shared])),
+    ...(nodeEnv.size > 0 && { nodeEnv }),
     ...(file?.legacyDigest !== undefined && { legacyDigest: digestWith(file.legacyDigest) }),
   };
+}
+
+function withoutExclusions(action: StepAction): StepAction {
+  if (action.kind !== 'copy') return action;
+  const { exclude: _, ...rest } = action;
+  return rest;
+}
+
+/** A copy reads no variables, and a playbook is one process for all of its nodes. */
+function inheritEnvironment(
+  { action, env, nodes }: ResolvedStep,
+  lab: ResolvedLab,
+): ReadonlyMap<NodeName, StepEnvironment> {
+  const inherited = new Map<NodeName, StepEnvironment>();
+  if (action.kind === 'copy' || action.kind === 'playbook') return inherited;
+  for (const node of lab.nodes) {
+    const entries = Object.entries(node.env ?? {}).filter(([name]) => !Object.hasOwn(env, name));
+    if (entries.length > 0 && nodes.includes(node.spec.name))
+      inherited.set(node.spec.name, Object.fromEntries(entries));
+  }
+  return inherited;
 }
 
 function loadAction(action: StepAction, file: StepFile | undefined): LoadedAction {
@@ -90,7 +125,18 @@ function loadAction(action: StepAction, file: StepFile | undefined): LoadedActio
   };
 }
 
-function summarize(action: StepAction): string {
-  if ('command' in action) return `${action.kind}: ${action.command.trim()}`;
-  return `${action.kind}: ${action.path}${action.kind === 'copy' ? ` to ${action.to}` : ''}`;
+function summarize({ action, args, login }: ResolvedStep): string {
+  const subject = 'command' in action ? action.command.trim() : action.path;
+  const copy = action.kind === 'copy' ? action : undefined;
+  const options = Object.entries({
+    args: typeof args === 'object' ? JSON.stringify(args) : args,
+    login,
+    exclude: copy?.exclude && JSON.stringify(copy.exclude),
+    mode: copy?.fileMode?.toString(8).padStart(4, '0'),
+    owner: copy?.owner,
+  });
+  return [
+    `${action.kind}: ${subject}${copy === undefined ? '' : ` to ${copy.to}`}`,
+    ...options.flatMap(([name, value]) => (value === undefined ? [] : `${name}: ${String(value)}`)),
+  ].join('\n');
 }

@@ -77,9 +77,15 @@ export function findNextStep(state: LabState, selection: Selection, tally: Tally
     if (unknown.length > 0) failures.push(failure('step_outcome_unknown', { step: name, nodes: unknown }));
     // The nodes of a playbook share one failure.
     if (failures.length > 0) return stop(...new Set(failures));
-    if (due.length > 0) return findObstacle(name, due) ?? { kind: 'run', step, records: due };
+    if (due.length > 0) return findObstacle(name, due) ?? { kind: 'run', step, records: nextBatch(step, due) };
   }
   return stop();
+}
+
+/** A serial step takes its first node in manifest order, whatever the order of the selection. */
+function nextBatch({ serial, digests }: ProvisionStep, due: readonly NodeRecord[]): readonly NodeRecord[] {
+  if (serial !== true) return due;
+  return [...digests.keys()].flatMap((node) => due.find(({ name }) => name === node) ?? []).slice(0, 1);
 }
 
 function stop(...failures: readonly Failure[]): NextStep {

@@ -26,6 +26,7 @@ export function planStep(
   const result = findResult(provisioning, step, node, record?.provisioning);
   const status = statusOf(step, digest, result, record);
   if (digest === noSettings && (status === 'pending' || status === 'done')) return null;
+  if (step.manual === true) return { name, digest, status, willRun: false, manual: true };
   // Unlike a user's step, the built-in step is safe to repeat.
   if (status === 'unknown') return { name, digest, status, willRun: action.kind === 'settings' };
   const isRepeated = rerun === 'always' || (rerun === 'changed' && status === 'changed');
@@ -46,11 +47,14 @@ function statusOf(
   return result.status === 'done' && isEdited ? 'changed' : result.status;
 }
 
-/** True if the node lacks a step. A step with `rerun: always` that has succeeded is no drift. */
+/** True if the node lacks a step. Neither a manual step nor a step with `rerun: always` that has succeeded is drift. */
 export function hasOpenSteps(steps: readonly NodeStepPlan[]): boolean {
-  return steps.some(({ status, willRun }) => status === 'unknown' || (willRun && status !== 'done'));
+  return steps.some(({ status, willRun, manual }) =>
+    status === 'unknown' ? manual !== true : willRun && status !== 'done',
+  );
 }
 
-export function describeStep({ name, summary, action, rerun }: ProvisionStep): StepDescription {
-  return { name, command: summary, runsOn: action.kind === 'playbook' ? action.runOn : 'nodes', rerun };
+export function describeStep({ name, summary, action, rerun, serial, manual }: ProvisionStep): StepDescription {
+  const runsOn = action.kind === 'playbook' ? action.runOn : 'nodes';
+  return { name, command: summary, runsOn, rerun, ...(serial && { serial }), ...(manual && { manual }) };
 }

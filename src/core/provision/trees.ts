@@ -1,7 +1,7 @@
 // The files and directories that steps send to a guest or read on the host.
-import type { Provisioning, ProvisionStep, StepAction } from './model.ts';
+import type { CopyOptions, Provisioning, ProvisionStep, StepAction } from './model.ts';
 
-export interface FileTree {
+export interface FileTree extends CopyOptions {
   /** Names the step in errors. */
   readonly subject: string;
   readonly path: string;
@@ -20,8 +20,26 @@ export interface FileTree {
 /** The files that a step sends to a guest. Null if it sends none. */
 export function sentTree({ inventory, excluded }: Provisioning, { name, action }: ProvisionStep): FileTree | null {
   const subject = `step ${name}`;
-  if (action.kind === 'copy') return { subject, path: action.path, source: action.source, excluded };
+  if (action.kind === 'copy')
+    return { subject, path: action.path, source: action.source, excluded, ...copyOptions(action) };
   return runsOnControl({ action }) ? { subject, path: inventory.directory, source: 'project', excluded } : null;
+}
+
+export function copyOptions({ exclude, fileMode, owner }: CopyOptions): CopyOptions {
+  return {
+    ...(exclude && { exclude }),
+    ...(fileMode !== undefined && { fileMode }),
+    ...(owner !== undefined && { owner }),
+  };
+}
+
+/**
+ * If true, the guest sets modes or owners after it has unpacked a directory. The payload is then an archive with these
+ * members: `tree` is the archive of the directory, and `directories`, `files` and `links` list its entries, each
+ * followed by NUL.
+ */
+export function setsAttributes({ fileMode, owner }: CopyOptions): boolean {
+  return fileMode !== undefined || owner !== undefined;
 }
 
 export function runsOnControl({ action }: { readonly action: ProvisionStep['action'] | StepAction }): boolean {

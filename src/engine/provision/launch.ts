@@ -1,16 +1,16 @@
 // Assembles what a step needs to start: its variables, its payload and, for a playbook, its inventory.
 import { ok, type Result } from '../../core/errors/result.ts';
 import { type AnsibleHost, renderControlInventory, renderFactsPlaybook } from '../../core/guest/ansible.ts';
+import { copyCommand } from '../../core/provision/copy-command.ts';
 import {
   controlPlaybookCommand,
-  copyCommand,
   executeCommand,
   labVariables,
   shellStep,
   type StepEnd,
   type StepLaunch,
 } from '../../core/provision/launch.ts';
-import type { ProvisionStep, Variables } from '../../core/provision/model.ts';
+import type { ProvisionStep, StepEnvironment, Variables } from '../../core/provision/model.ts';
 import { isRunning, type Job, type Selection } from '../../core/provision/progress.ts';
 import { findResult } from '../../core/provision/results.ts';
 import { sentTree } from '../../core/provision/trees.ts';
@@ -43,23 +43,27 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
   const content = await buildContent(context, job, site);
   if (!content.ok) return content;
   const { sudo = step.sudo, variables, ...rest } = content.value;
+  const nodeSecrets = secrets.inherited.get(step.name)?.get(site.name);
   const hasNoResult = records.every(
     (record) => findResult(provisioning, step, record.name, record.provisioning) === undefined,
   );
   return ok({
     ...rest,
     sudo,
+    ...(step.login && { login: step.login }),
     variables: {
       ...labVariables(provisioning, site.name),
       PADDOCK_STEP: step.name,
       PADDOCK_INTERFACE: (await findPrivateInterface(context, site)) ?? '',
       ...variables,
+      ...literalVariables(step.nodeEnv?.get(site.name) ?? {}),
+      ...nodeSecrets,
       ...stepVariables(context, step),
     },
     timeoutSeconds: step.timeoutSeconds,
     key: evidenceKey({ ...step, sudo }, records, context.ports.identifiers.sha256),
     isFirst: hasNoResult && step.rerun === 'never' && forced !== step.name,
-    hasSecrets: secrets.byStep.has(step.name) || provisioning.proxyPasswords.length > 0,
+    hasSecrets: secrets.byStep.has(step.name) || nodeSecrets !== undefined || provisioning.proxyPasswords.length > 0,
   });
 }
 
@@ -68,11 +72,11 @@ async function buildContent(context: JobContext, job: NewJob, site: NodeRecord):
   switch (action.kind) {
     case 'run':
     case 'wait': {
-      const { command, payload } = shellStep(action);
+      const { command, payload } = shellStep(action, job.step);
       return ok({ command, payload: new TextEncoder().encode(payload) });
     }
     case 'script':
-      return ok({ command: executeCommand(action.bytes), payload: action.bytes });
+      return ok({ command: executeCommand(action.bytes, job.step), payload: action.bytes });
     case 'settings': {
       const macs = {
         PADDOCK_PRIVATE_MAC: macOf(context, site, 'private'),
@@ -189,8 +193,13 @@ function macOf({ ports, state }: JobContext, record: NodeRecord, nic: Nic): stri
 }
 
 function stepVariables({ run }: JobContext, { name, env }: ProvisionStep): Variables {
-  const literal = Object.entries(env).filter((entry): entry is [string, string] => typeof entry[1] === 'string');
-  return { ...Object.fromEntries(literal), ...run.secrets.byStep.get(name) };
+  return { ...literalVariables(env), ...run.secrets.byStep.get(name) };
+}
+
+function literalVariables(env: StepEnvironment): Variables {
+  return Object.fromEntries(
+    Object.entries(env).filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
+  );
 }
 
 function packOnce({ ports, run, payloads }: JobContext, step: ProvisionStep): Promise<Result<Uint8Array>> {

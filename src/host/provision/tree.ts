@@ -1,10 +1,10 @@
 // Lists a file or a directory. The size check, the digest and the archive all use that list, so they cover the same data.
 import { createHash } from 'node:crypto';
-import { type BigIntStats, createReadStream } from 'node:fs';
+import { type BigIntStats, createReadStream, type Dirent } from 'node:fs';
 import { lstat, readdir, readlink, realpath, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { compareText } from '../../core/base/text.ts';
-import type { FileTree } from '../../core/provision/trees.ts';
+import { type FileTree, setsAttributes } from '../../core/provision/trees.ts';
 import { type TarEntry, tarBlocks } from '../archive/tar-stream.ts';
 import { errorCode, realPath } from '../files/fs.ts';
 
@@ -51,6 +51,9 @@ export async function listTree(tree: FileTree): Promise<Listing> {
   const walk: Walk = { tree, names: new Map() };
   const root = await readEntry(walk, '', await realpath(tree.path));
   if (root === null) throw new UnusableFile('is not a regular file or a directory');
+  if (root.kind === 'file' && tree.exclude !== undefined)
+    throw new UnusableFile('is a file, but exclude needs a directory; remove exclude');
+  const isExcludedByPattern = await compilePatterns(tree);
   const excluded = new Set(tree.excluded.map(realPath));
   const excludedInodes = await Promise.all(
     tree.excluded.map((path) => stat(path, { bigint: true }).then(inodeOf, () => null)),
@@ -62,8 +65,9 @@ export async function listTree(tree: FileTree): Promise<Listing> {
   requireSize(tree, entries, totalBytes);
   for (const directory of directories) {
     for (const child of await listChildren(tree, directory)) {
-      const path = join(directory.path, child);
-      const entry = excluded.has(path) ? null : await readEntry(walk, join(directory.name, child), path);
+      const [name, path] = [join(directory.name, child.name), join(directory.path, child.name)];
+      if (isExcludedByPattern(child.isDirectory() ? `${name}/` : name)) continue;
+      const entry = excluded.has(path) ? null : await readEntry(walk, name, path);
       // A hard link is another name for an excluded file.
       const isOmitted = excluded.has(path) || (entry?.target === null && excludedInodes.includes(entry.inode));
       hasOmissions ||= isOmitted;
@@ -77,10 +81,20 @@ export async function listTree(tree: FileTree): Promise<Listing> {
   return { tree, root, entries, hasOmissions };
 }
 
-async function listChildren({ source, only }: FileTree, directory: Entry): Promise<readonly string[]> {
-  const names = (await readdir(directory.path)).sort(compareText);
-  if (only !== undefined && directory.name === '') return names.filter((name) => only.includes(name));
-  return source === 'project' ? names.filter((name) => !projectExclusions.has(name)) : names;
+/** The test takes a name relative to the root. That of a directory ends in a slash. */
+async function compilePatterns({ exclude }: FileTree): Promise<(name: string) => boolean> {
+  if (exclude === undefined) return () => false;
+  const { default: ignore } = await import('ignore');
+  // A list has no comments, and `./build` can only mean the entry in the root.
+  const patterns = exclude.map((pattern) => pattern.replace(/^#/u, '\\#').replace(/^(!?)\.\//u, '$1/'));
+  const matcher = ignore({ ignoreCase: false, allowRelativePaths: true }).add(patterns);
+  return (name) => matcher.ignores(name);
+}
+
+async function listChildren({ source, only }: FileTree, directory: Entry): Promise<readonly Dirent[]> {
+  const children = (await readdir(directory.path, { withFileTypes: true })).sort((a, b) => compareText(a.name, b.name));
+  if (only !== undefined && directory.name === '') return children.filter(({ name }) => only.includes(name));
+  return source === 'project' ? children.filter(({ name }) => !projectExclusions.has(name)) : children;
 }
 
 async function readEntry({ tree, names }: Walk, name: string, location: string): Promise<Entry | null> {
@@ -98,7 +112,7 @@ async function readEntry({ tree, names }: Walk, name: string, location: string):
   const identity = stats.isDirectory() ? path : hardLink;
   const sameAs = identity === null ? null : (names.get(identity) ?? null);
   if (identity !== null && sameAs === null) names.set(identity, name);
-  const mode = isInput ? Number(stats.mode) & 0o7777 : guestMode(stats);
+  const mode = isInput ? Number(stats.mode) & 0o7777 : guestMode(stats, tree);
   const sizeBytes = stats.isFile() ? Number(stats.size) : 0;
   return { name, path, kind: stats.isFile() ? 'file' : 'directory', mode, sizeBytes, target, sameAs, inode };
 }
@@ -117,8 +131,9 @@ async function resolveLink(path: string): Promise<string> {
   }
 }
 
-/** Only the owner may write, whatever the umask of the host. Whoever may read a directory may also enter it. */
-function guestMode(stats: BigIntStats): number {
+/** By default only the owner may write, whatever the umask of the host. Whoever may read a directory may also enter it. */
+function guestMode(stats: BigIntStats, { fileMode }: FileTree): number {
+  if (fileMode !== undefined && stats.isFile()) return fileMode;
   const mode = (Number(stats.mode) | 0o600) & 0o7755;
   return stats.isDirectory() ? mode | ((mode & 0o444) >> 2) : mode;
 }
@@ -128,7 +143,10 @@ function requireSize({ source }: FileTree, entries: readonly Entry[], totalBytes
   if (source === 'input' || totalBytes <= maxArchiveBytes) return;
   const { name, sizeBytes } = entries.reduce((a, b) => (b.sizeBytes > a.sizeBytes ? b : a));
   const largest = name === '' ? '' : `, including ${name} with ${Math.ceil(sizeBytes / 2 ** 20)} MiB`;
-  const remedy = source === 'project' ? 'move large files out of the project' : 'use vm_shares for large data';
+  const remedy =
+    source === 'project'
+      ? 'move large files out of the project'
+      : 'leave files out with exclude, or use vm_shares for large data';
   throw new UnusableFile(`holds more than 256 MiB${largest}; ${remedy}`);
 }
 
@@ -151,9 +169,33 @@ export async function digestTree({ tree, root, entries }: Listing): Promise<{ wh
 export async function packTree(listing: Listing): Promise<Uint8Array> {
   const { tree, root } = listing;
   if ((root.kind === 'file') !== (tree.source === 'file')) throw new UnusableFile(`has become a ${root.kind}`);
+  if (root.kind === 'file') return Buffer.concat(await collect(readData(root)));
+  const archive = await collect(tarBlocks(tarEntries(listing)));
+  return Buffer.concat(setsAttributes(tree) ? await collect(tarBlocks(withEntryLists(listing, archive))) : archive);
+}
+
+async function collect(source: AsyncIterable<Buffer>): Promise<readonly Buffer[]> {
   const chunks: Buffer[] = [];
-  for await (const chunk of root.kind === 'file' ? readData(root) : tarBlocks(tarEntries(listing))) chunks.push(chunk);
-  return Buffer.concat(chunks);
+  for await (const chunk of source) chunks.push(chunk);
+  return chunks;
+}
+
+/** The members that `setsAttributes` describes. The output of `tar -t` is ambiguous for names with line breaks. */
+function withEntryLists(listing: Listing, archive: readonly Buffer[]): readonly TarEntry[] {
+  const entries = [...tarEntries(listing)];
+  const list = (...types: readonly TarEntry['type'][]): readonly Buffer[] =>
+    entries.filter(({ type = 'File' }) => types.includes(type)).map(({ name }) => Buffer.from(`${name}\0`));
+  const members = {
+    directories: list('Directory'),
+    files: list('File', 'Link'),
+    links: list('SymbolicLink'),
+    tree: archive,
+  };
+  return Object.entries(members).map(([name, chunks]) => ({
+    name,
+    chunks,
+    sizeBytes: chunks.reduce((sum, { length }) => sum + length, 0),
+  }));
 }
 
 function* tarEntries({ tree, root, entries }: Listing): Generator<TarEntry> {

@@ -3,13 +3,8 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import {
-  copyCommand,
-  executeCommand,
-  parseStepEnd,
-  renderStepInput,
-  shellStep,
-} from '../../../src/core/provision/launch.ts';
+import { copyCommand } from '../../../src/core/provision/copy-command.ts';
+import { executeCommand, parseStepEnd, renderStepInput, shellStep } from '../../../src/core/provision/launch.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { until } from '../../lab/until.ts';
 import { shippedScripts } from './script-fixture.ts';

@@ -113,7 +113,7 @@ async function computeKey(
   { plan, findings }: NewLab,
   { provisioning, playbooks }: StepFiles,
 ): Promise<Result<TemplateKey>> {
-  const secrets = await checkSteps(ports, provisioning, new Set());
+  const secrets = await checkSteps(ports, provisioning, []);
   if (!secrets.ok) return secrets;
   const { features, accelerator } = findings.host;
   const host = {
@@ -132,9 +132,10 @@ async function computeKey(
   const { envelope, runtime } = plan;
   const steps = allowedProvisionSteps({ ...request, provisioning });
   const { groups } = provisioning;
+  const { byStep, inherited } = secrets.value;
   return ok(
     templateKey(
-      { envelope, runtime, nodes, groups, host, steps, secrets: secrets.value.byStep, playbooks },
+      { envelope, runtime, nodes, groups, host, steps, secrets: byStep, inheritedSecrets: inherited, playbooks },
       { sha256: ports.identifiers.sha256, digestSecret: ports.templates.digestSecret },
     ),
   );

@@ -51,9 +51,13 @@ async function warnAboutPendingSteps({ events, store }: EnginePorts, name: strin
   if (record === undefined || last === undefined) return;
   const { name: node, provisioning } = record;
   const manifest = parseSavedManifest((await store.readSavedManifest(last.operation)) ?? '');
-  const own = manifest?.steps?.filter(({ nodes }) => nodes.includes(node)).map((step) => step.name) ?? [];
-  const ran =
-    provisioning?.results.filter(({ step, status }) => step !== settingsStepName && status !== 'failed') ?? [];
+  const defined = manifest?.steps?.filter(({ nodes }) => nodes.includes(node)) ?? [];
+  const own = defined.filter(({ manual }) => manual !== true).map((step) => step.name);
+  const ignored = new Set([
+    settingsStepName,
+    ...defined.filter(({ manual }) => manual === true).map((step) => step.name),
+  ]);
+  const ran = provisioning?.results.filter(({ step, status }) => !ignored.has(step) && status !== 'failed') ?? [];
   // A rename needs no operation, so equal counts mean that no step is pending.
   if (ran.length >= own.length) return;
   const steps = own.filter((step) => ran.every((result) => result.step !== step));

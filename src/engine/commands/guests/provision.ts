@@ -10,7 +10,7 @@ import { planStep } from '../../../core/provision/status.ts';
 import type { OperationReport, StepsReport, NodeReport } from '../../../core/report/reports.ts';
 import { existingNodeNames } from '../../../core/state/groups.ts';
 import type { LabState } from '../../../core/state/model.ts';
-import { checkSteps } from '../../provision/preflight.ts';
+import { checkSteps, type DueStep } from '../../provision/preflight.ts';
 import type { StepRunResult } from '../../provision/run.ts';
 import { withLock } from '../../runtime/lock.ts';
 import { requireState } from '../../runtime/mutation.ts';
@@ -21,7 +21,11 @@ import type { Review } from '../../assess/needs.ts';
 /** The steps that an applying command may run. `--no-provision` leaves only the built-in step. */
 export function allowedProvisionSteps({ command, wait, provisioning, skipsSteps }: PlannedRequest): Selection['steps'] {
   if (provisioning === undefined || command === 'resize' || wait === 'running') return [];
-  return provisioning.steps.filter(({ action }) => skipsSteps !== true || action.kind === 'settings');
+  return automaticSteps(provisioning).filter(({ action }) => skipsSteps !== true || action.kind === 'settings');
+}
+
+function automaticSteps({ steps }: Provisioning): Selection['steps'] {
+  return steps.filter(({ manual }) => manual !== true);
 }
 
 /** Checks the secrets and tools of the steps that will follow an operation. */
@@ -31,11 +35,13 @@ export async function checkPlannedSteps(
   { plan }: Pick<Review, 'plan'>,
 ): Promise<Result<unknown>> {
   const allowed = new Set(allowedProvisionSteps(request).map(({ name }) => name));
-  const due = (plan?.nodes ?? [])
-    .flatMap(({ steps = [] }) => steps)
-    .filter(({ name, willRun }) => allowed.has(name) && (willRun || request.command === 'recreate'));
+  const due = (plan?.nodes ?? []).flatMap(({ name: node, steps = [] }) =>
+    steps
+      .filter(({ name, willRun }) => allowed.has(name) && (willRun || request.command === 'recreate'))
+      .map(({ name }) => ({ step: name, node })),
+  );
   if (request.provisioning === undefined || due.length === 0) return ok(undefined);
-  return checkSteps(ports, request.provisioning, new Set(due.map(({ name }) => name)));
+  return checkSteps(ports, request.provisioning, due);
 }
 
 /** Runs the pending steps on the nodes of a completed operation. Otherwise only reports them. */
@@ -109,7 +115,7 @@ function selectSteps(
   const selected = selectNodes(scope, { nodes: provisioning.nodes, skipped: [] });
   if (!selected.ok) return selected;
   const nodes = selected.value ?? provisioning.nodes.map(({ name }) => name);
-  if (step === null) return ok({ provisioning, steps: provisioning.steps, nodes, forced: null });
+  if (step === null) return ok({ provisioning, steps: automaticSteps(provisioning), nodes, forced: null });
   const present = provisioning.steps.filter((each) =>
     nodes.some((node) => planStep(provisioning, each, node, state.nodes[node]) !== null),
   );
@@ -122,7 +128,7 @@ function selectSteps(
   return ok({ provisioning, steps, nodes, forced: step });
 }
 
-function findDue(state: LabState, selection: Selection): readonly { step: string; node: NodeName; digest: string }[] {
+function findDue(state: LabState, selection: Selection): readonly (DueStep & { digest: string })[] {
   const { provisioning, steps, nodes, forced } = selection;
   return steps.flatMap((step) =>
     nodes.flatMap((node) => {
@@ -142,8 +148,8 @@ async function runSelected(
   { command, parallel, signal }: RunOptions & { readonly command: string },
 ): Promise<Result<StepRunResult>> {
   const hasRecords = selection.nodes.some((node) => state.nodes[node]?.provisioning !== undefined);
-  const due = new Set(findDue(state, selection).map(({ step }) => step));
-  if (selection.steps.length === 0 || (due.size === 0 && !hasRecords))
+  const due = findDue(state, selection);
+  if (selection.steps.length === 0 || (due.length === 0 && !hasRecords))
     return ok({ state, tally: new Tally(), failures: [] });
   const secrets = await checkSteps(ports, selection.provisioning, due);
   if (!secrets.ok) return secrets;
@@ -175,13 +181,14 @@ function markDone(ports: EnginePorts, selection: Selection, signal: AbortSignal)
 
 function withSteps(
   report: OperationReport,
-  { provisioning, nodes }: Selection,
+  { provisioning, nodes, forced }: Selection,
   { state, tally, failures }: StepRunResult,
   { signal }: RunOptions,
 ): OperationReport {
   const steps: StepsReport['steps'][number][] = [];
   for (const step of provisioning.steps) {
     const { name } = step;
+    if (step.manual === true && name !== forced) continue;
     const statuses = nodes.flatMap((node) => {
       const plan = planStep(provisioning, step, node, state.nodes[node]);
       const ran = tally.of(name, node).some(({ status }) => status !== 'absent');

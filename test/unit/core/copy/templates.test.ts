@@ -3,6 +3,7 @@ import { isDescribedBy, templateId, templateKey } from '../../../../src/core/cop
 import { chooseTemplate, findCacheObstacle } from '../../../../src/core/copy/templates.ts';
 import { desiredFromManifest } from '../../../../src/core/plan/desired.ts';
 import { emptyState } from '../../../../src/core/state/model.ts';
+import { allowedProvisionSteps } from '../../../../src/engine/commands/guests/provision.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';
 import { resolved } from '../../engine/lab.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
@@ -12,11 +13,14 @@ const manifest = withSteps(steps);
 
 function keyOf(text: string, { imageDigest = 'sha256:1', env = {}, ...changes } = {}) {
   const { envelope, runtime, nodes } = desiredFromManifest(resolved(text), { appliedControl: null, sha256 });
+  const provisioning = provisioningOf(text, env);
   const source = {
-    ...{ envelope, runtime, ...provisioningOf(text, env) },
+    ...{ envelope, runtime, groups: provisioning.groups },
+    steps: allowedProvisionSteps({ command: 'up', provisioning }),
     nodes: nodes.map(({ spec }) => ({ spec, imageDigest })),
     host: { 'the QEMU version': '7.2' },
     secrets: new Map(),
+    inheritedSecrets: new Map(),
     playbooks: new Map(),
     ...changes,
   };
@@ -38,6 +42,8 @@ describe('a template matches', () => {
     ],
     ['other limits', manifest.replace('run: one', '$&, timeout: 5s, retries: 3, rerun: always')],
     ['an unrelated variable', withSteps(steps, { vars: 'pg_version: 17' })],
+    ['a manual step', withSteps(['name: m, run: reset, manual: true', ...steps])],
+    ['options with their defaults', manifest.replace('run: one', '$&, args: [], login: no, serial: no, become: no')],
     ['an added last step', withSteps([...steps, 'name: d, run: four'])],
   ])('%s', (_name, text) => {
     expect(choose(keyOf(manifest), keyOf(text))).toMatchObject({ id: 't' });
@@ -58,6 +64,10 @@ describe('a template misses', () => {
     ['a step on more nodes', keyOf(manifest.replace('hosts: meta, ', '')), 'step_changed', 'step c'],
     ['a removed step', keyOf(withSteps([a, b])), 'step_changed', 'step c'],
     ['another order across nodes', keyOf(withSteps([a, c, b])), 'step_changed', 'step b'],
+    ['args', keyOf(manifest.replace('script: b.sh', '$&, args: [x]')), 'step_changed', 'step b'],
+    ['login', keyOf(manifest.replace('script: b.sh', '$&, login: true')), 'step_changed', 'step b'],
+    ['serial', keyOf(manifest.replace('run: one', '$&, serial: true')), 'step_changed', 'step a'],
+    ['vm_env', keyOf(manifest.replace('nodename: db-1', '$&, vm_env: { A: 1 }')), 'step_changed', 'step a'],
     ['a guest setting', keyOf(withSteps(steps, { vars: 'vm_mtu: 9000' })), 'step_changed', 'guest settings'],
     ['other node names', keyOf(manifest.replaceAll(/meta|db-1/gu, '$&x')), 'no_template', ''],
   ])('%s', (_name, wanted, reason, subject) => {
@@ -87,6 +97,10 @@ const withInputs = (declared, inventory) => keyOf(playbook, { playbooks: new Map
 
 test.each([
   ['a secret', (value) => keyOf(manifest, { secrets: new Map([['b', { PASSWORD: value }]]) })],
+  [
+    'a secret of one node',
+    (value) => keyOf(manifest, { inheritedSecrets: new Map([['a', new Map([['db-1', { PASSWORD: value }]])]]) }),
+  ],
   [
     'a proxy password',
     (value) => keyOf(withSteps(steps, { vars: 'vm_proxy: host' }), { env: { http_proxy: `http://u:${value}@p:1` } }),
