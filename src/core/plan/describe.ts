@@ -62,7 +62,7 @@ export function replacementLines(
 function repeatedStepLines({ steps = [] }: PlanNode, disks: readonly DiskDisposition[]): readonly string[] {
   const kept = disks.flatMap(({ end, path }) => (end === 'kept' || end === 'attached' ? (path ?? []) : []));
   return steps
-    .filter(({ name }) => kept.length > 0 && name !== settingsStepName)
+    .filter(({ name, manual }) => kept.length > 0 && name !== settingsStepName && manual !== true)
     .map(({ name }) => `  runs    step ${name} again, over the data in ${kept.join(', ')}`);
 }
 

@@ -141,6 +141,7 @@ describe('vm_env', () => {
   test.each([
     'script: /s, args: [a b, "007"], login: true, serial: true, manual: true, hosts: "!db"',
     String.raw`run: x, args: "'a\nb' $C"`,
+    'run: x, env: { "ON": 1, "null": 2, "Y": 3 }',
     'copy: /d/, to: e, exclude: ["*.log", "!a.log"], mode: 044, owner: 1000',
   ])('survives in the saved manifest, with { %s }', (step) => {
     const essence = ({ steps, nodes }) => [{ ...steps[0], at: null }, nodes.map(({ env }) => env)];

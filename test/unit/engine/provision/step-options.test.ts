@@ -63,6 +63,16 @@ describe('a manual step', () => {
     expect(it.host.steps.runs).toEqual(['meta m', 'db-1 m', 'meta m']);
   });
 
+  test('is neither listed nor run by recreate', async () => {
+    const it = lab();
+    await apply(it.ports, text);
+    const lines = [];
+    const approver = { confirm: async (question) => lines.push(...question.lines) && { kind: 'approved' } };
+    await apply({ ...it.ports, approver }, text, { command: 'recreate', yes: false });
+    expect(lines.flatMap((line) => /step (\w+) again/u.exec(line)?.[1] ?? [])).toEqual(['b']);
+    expect(it.host.steps.runs).toEqual(['meta b', 'db-1 b', 'meta b', 'db-1 b']);
+  });
+
   test.each([failed, { kind: 'unknown' }])('blocks nothing after the end %j', async (end) => {
     const it = lab();
     it.host.steps.secrets.set('TOKEN', 'hunter2');
