@@ -14,10 +14,13 @@ const manifest = `all:
     vm_provision:
       - { name: conf, copy: conf/, to: /etc/app, rerun: changed }
       - { name: host, playbook: site.yml, inputs: [], env: { TOKEN: { from_file: conf/token } } }
+      - { name: part, copy: conf/, to: /etc/part, exclude: [key], mode: 640, owner: dba }
+      - { name: shell, run: 'echo "$1 $ROLE \${#SECRET}" >shell', args: [a b], login: true, serial: true }
+      - { name: later, run: touch later, manual: true }
       - { name: ansible, copy: ansible-playbook, to: /usr/bin/ }
       - { name: control, playbook: site.yml, inputs: [], run_on: control }
   hosts:
-    10.10.10.10: { nodename: meta }
+    10.10.10.10: { nodename: meta, vm_env: { ROLE: primary, SECRET: { from_file: conf/secret } } }
     balancer: { vm_skip: true, ansible_ssh_port: 22 }
 `;
 
@@ -31,6 +34,7 @@ beforeAll(async () => {
   hosts.write('paddock.yml', manifest);
   hosts.write('site.yml', JSON.stringify([{ hosts: 'all', gather_facts: false, tasks }]));
   hosts.write('conf/token', 'token-4711');
+  hosts.write('conf/secret', 'abc');
   hosts.write('ansible-playbook', '#!/bin/sh\n');
   await shell('chmod +x ansible-playbook; echo k >conf/key; ln conf/key conf/link');
 });
@@ -39,6 +43,13 @@ afterAll(() => hosts.close());
 test('steps send no secret file, and block skipped hosts', async () => {
   expect((await json('up --cache --remote server', { timeoutMs: 400_000 })).cache.saved).not.toBeNull();
   expect(await inGuest('ls /etc/app; ls paddock-project/conf; cat port')).toBe('key\nlink\nkey\nlink\n0\n');
+});
+
+test('steps keep their options and the variables of their node', async () => {
+  const script = 'stat -c "%n %a %U" /etc/part/*; cat shell; test ! -e later';
+  expect(await inGuest(script)).toBe('/etc/part/link 640 dba\na b primary 3\n');
+  await check('provision --step later');
+  expect(await inGuest('ls later')).toBe('later\n');
 });
 
 test('a project that is too large stops a recreate, and a chmod is an edit', async () => {
