@@ -206,6 +206,8 @@ export interface Plan {
 
 export interface Step {
   readonly name: string;
+  /** In a plan: present if the step runs only by name. */
+  readonly manual?: true | undefined;
   readonly nodes: readonly {
     readonly name: string;
     readonly status: 'pending' | 'running' | 'done' | 'changed' | 'failed' | 'unknown';

@@ -4,7 +4,7 @@ import { isImplicitGroup } from '../state/groups.ts';
 import { formatForward } from '../state/queries.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
 import { writeNic } from './nic-readers.ts';
-import { writeStep, writeSettings } from './provisioning.ts';
+import { writeEnvironment, writeStep, writeSettings } from './provisioning.ts';
 import { isNodeName } from './value-readers.ts';
 import { type DerivedField, specVariables, type VariableName, writeValue } from './variables.ts';
 
@@ -33,7 +33,8 @@ export function renderSavedManifest(lab: ResolvedLab, directory = '.'): string {
     '  hosts:',
   ];
   for (const node of nodes) {
-    const own = { ...nodeVars(node), ...writeSettings(node.settings ?? {}, locate) };
+    const env = node.env && { vm_env: writeEnvironment(node.env, locate) };
+    const own = { ...nodeVars(node), ...writeSettings(node.settings ?? {}, locate), ...env };
     lines.push(`    ${hostLine(node.hostKey, node.spec.address, own)}`);
   }
   for (const { name, hostKey, address } of skipped)

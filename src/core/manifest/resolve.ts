@@ -10,7 +10,7 @@ import { checkConnection, type Host, type HostVariables, isLocalMachine, resolve
 import type { AssignmentOf, Manifest } from './inventory.ts';
 import { explainWithLookAlikes } from './look-alikes.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
-import { resolveSteps, resolveSettings } from './provisioning.ts';
+import { resolveEnvironment, resolveSteps, resolveSettings } from './provisioning.ts';
 import { checkAddresses, checkMounts, checkRootDiskSize, checkUnique } from './validate.ts';
 import { checkNics } from './validate-nics.ts';
 import {
@@ -110,6 +110,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
     ports: vars.get('vm_ports')?.value ?? variables.vm_ports.default,
     ...(extraHosts === undefined ? {} : { extraHosts }),
     ...(settings && { settings }),
+    ...resolveEnvironment(vars),
     ...(bootTimeoutSeconds !== undefined && { bootTimeoutSeconds }),
     userDataFile: vars.get('vm_user_data')?.value ?? null,
     ownImage: Math.max(vars.depthOf('vm_image'), vars.depthOf('vm_version')) > 0,

@@ -26,7 +26,7 @@ import {
 import { readImage, readVersionPrefix } from './image-readers.ts';
 import { nicSchema, readDomain, readInterfaceName, readNics } from './nic-readers.ts';
 import { readProxy, readTimezone, mtuRange } from './setting-readers.ts';
-import { readPath, readSteps, readTimeout } from './step-readers.ts';
+import { readEnvironment, readPath, readSteps, readTimeout } from './step-readers.ts';
 import {
   readAddress,
   readAliases,
@@ -240,6 +240,16 @@ export const variables = {
       default: [],
       change: 'record',
       changeHelp: 'up runs new steps; an edited step runs again only with rerun or provision --step',
+    },
+  ),
+  vm_env: variable(
+    valueType(readEnvironment, (s) => s.environment),
+    {
+      help: "Environment variables for the node's run, script and wait steps: text, { from_env } or { from_file }. Groups and hosts are merged by name, and a step's env takes precedence.",
+      example: '{ ROLE: primary }',
+      defaultHelp: 'none',
+      change: 'record',
+      changeHelp: "counts as an edit of the node's steps, which run again only with rerun or provision --step",
     },
   ),
   vm_proxy: variable(

@@ -280,6 +280,8 @@ const plannedStep = z.strictObject({
   command: z.string(),
   runsOn: z.enum(['nodes', 'host', 'control']),
   rerun: z.enum(['never', 'changed', 'always']),
+  serial: z.literal(true).optional().describe('Present if the step runs on one node at a time'),
+  manual: z.literal(true).optional().describe('Present if the step runs only with provision --step'),
   nodes: z.array(
     z.strictObject({
       name: z.string(),
