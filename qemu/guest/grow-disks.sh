@@ -1,20 +1,22 @@
 #!/bin/sh
 # shellcheck shell=dash
-# Usage: grow-disks.sh SERIAL=BYTES...
+# Usage: grow-disks.sh SERIAL=[raw=]BYTES...
 # Grows partitions and file systems after the host has enlarged their disks. Never shrinks, and is safe to repeat.
 # Prints one line per disk, with its serial and one of:
 #   grown BYTES     the file system fills the disk
 #   blank           the disk has no signature
 #   unmounted       the file system can be grown once it is mounted
 #   foreign         the disk has partitions, encryption or other content that the user must grow
+#   raw             the raw disk has its new size, and was not read
 #   failed REASON
 set -u
 ERROR_LOG=${0%/*}/log
 
 grow_disk() {
-  local serial="$1" bytes="$2" disk mount device type mount_point
+  local serial="$1" bytes="${2#raw=}" disk mount device type mount_point
   disk=$(disk_of "$serial") || return 1
   wait_for_size "$disk" "$bytes" || return 1
+  case $2 in raw=*) echo raw; return ;; esac
   mount=$(find_mount "$disk")
   # Only root disk partitions are grown. Partitions on a data disk belong to the user.
   case $serial:$mount in
@@ -149,5 +151,5 @@ verify_size() {
 }
 
 for pair in "$@"; do
-  printf '%s %s\n' "${pair%=*}" "$(grow_disk "${pair%=*}" "${pair##*=}" 3>&1)"
+  printf '%s %s\n' "${pair%%=*}" "$(grow_disk "${pair%%=*}" "${pair#*=}" 3>&1)"
 done

@@ -163,7 +163,8 @@ function resized(
     case 'grow-disks':
       return run.words
         .map((word) => word.split('='))
-        .map(([serial = '', bytes = '']) => `${serial} ${host.growthBlocker.get(serial) ?? `grown ${bytes}`}\n`)
+        .map(([serial = '', size = '']) => [serial, size === 'raw' ? size : `grown ${size}`])
+        .map(([serial = '', result]) => `${serial} ${host.growthBlocker.get(serial) ?? result}\n`)
         .join('');
     default:
       return '';

@@ -44,7 +44,7 @@ interface Context {
 
 const lab = labNames;
 const node = Object.keys(nodeDefinitions);
-const disk = ['/data', '/'];
+const disk = ['/data', 'osd', '/'];
 const flag = [false, true];
 const maxSteps = 3;
 const image = (model) => Object.keys(model.images);

@@ -6,10 +6,22 @@ const minSizeMiB = 16;
 export const dataOffsets = [2 ** 21, 2 ** 21 + blockBytes, 2 ** 22];
 export const baseImage: Disk = { sizeMiB: minSizeMiB, blocks: { [dataOffsets[0]]: 255 } };
 
-/** The data disks of each node that a lab can have. */
+/** The data disks of each node that a lab can have, in the order of its VM. A raw disk has its name as `path`. */
 export const nodeDefinitions = {
-  db: { address: '10.10.10.10', disks: [{ path: '/data', persistent: true }] },
-  web: { address: '10.10.10.11', disks: [{ path: '/data', persistent: false }] },
+  db: {
+    address: '10.10.10.10',
+    disks: [
+      { path: 'osd', persistent: false },
+      { path: '/data', persistent: true },
+    ],
+  },
+  web: {
+    address: '10.10.10.11',
+    disks: [
+      { path: 'osd', persistent: true },
+      { path: '/data', persistent: false },
+    ],
+  },
 };
 
 export interface Disk {
@@ -28,7 +40,7 @@ export interface Step {
 export interface Node {
   image: string;
   power: 'running' | 'stopped' | 'suspended';
-  /** By mount path. */
+  /** By mount path or name. */
   disks: Record<string, Disk>;
   /** The finished steps, as the last manifest that the node has seen defined them. */
   steps: Step[];
@@ -39,7 +51,7 @@ export type Nodes = Record<string, Node>;
 
 export interface Lab {
   nodes: Nodes;
-  /** By node and mount path. */
+  /** By node, and by mount path or name. */
   retained: Record<string, Record<string, Disk>>;
   /** A saved node is null once it has been destroyed or recreated. */
   snapshots: Record<string, Record<string, Node | null>>;
@@ -135,7 +147,11 @@ export function renderManifest(model: Model, lab: Lab): string {
     const node = described.nodes[nodename];
     if (node === undefined) continue;
     const size = (path) => `${node.disks[path].sizeMiB}MiB`;
-    const vm_disks = disks.map((disk) => ({ ...disk, size: size(disk.path) }));
+    const vm_disks = disks.map(({ path, persistent }) => ({
+      ...(path.startsWith('/') ? { path } : { name: path, fs: 'none' }),
+      persistent,
+      size: size(path),
+    }));
     hosts[address] = { nodename, vm_image: `local-${node.image}`, vm_disk: size('/'), vm_disks };
   }
   const vm_provision = model.steps.map(({ name, offset, byte }) => ({ name, run: `fill ${offset} ${byte}` }));

@@ -44,7 +44,7 @@ interface SnapshotName {
 
 interface DiskRequest extends ApprovalRequest {
   readonly node: string;
-  /** The mount path of the disk. */
+  /** The mount path of the disk, or the name of a raw disk. */
   readonly path: string;
   /** Ignored by `disk delete`. */
   readonly snapshot: string;

@@ -17,12 +17,22 @@ const formats = ['qcow2', 'raw'] as const;
 
 const diskArguments: readonly ArgumentSpec[] = [
   nodeArgument,
-  { name: 'disk', required: true, variadic: false, description: 'Mount path of the disk, such as /data' },
+  {
+    name: 'disk',
+    required: true,
+    variadic: false,
+    description: 'Mount path of the disk, such as /data, or the name of a raw disk',
+  },
 ];
 
 const anyDiskArguments: readonly ArgumentSpec[] = [
   nodeArgument,
-  { name: 'disk', required: true, variadic: false, description: 'Mount path of a data disk, or / for the root disk' },
+  {
+    name: 'disk',
+    required: true,
+    variadic: false,
+    description: 'Mount path of a data disk, name of a raw disk, or / for the root disk',
+  },
 ];
 
 const snapshotArgument: ArgumentSpec = {

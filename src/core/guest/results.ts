@@ -178,11 +178,11 @@ const proofPattern = /^(?:ext4|xfs)-\d+-[0-9a-f]{16}$/u;
 
 /**
  * The result of grow-disks.sh for one disk. `blank` has no file system, and `foreign` has contents that the user must
- * grow manually.
+ * grow manually. The contents of a `raw` disk were not examined.
  */
 export type DiskGrowth =
   | { readonly kind: 'grown'; readonly fileSystemBytes: number }
-  | { readonly kind: 'blank' | 'unmounted' | 'foreign' }
+  | { readonly kind: 'blank' | 'unmounted' | 'foreign' | 'raw' }
   | { readonly kind: 'failed'; readonly detail: string };
 
 /** Returns the result for each disk serial that the script reported. */
@@ -193,7 +193,8 @@ export function parseDiskGrowth(stdout: string): ReadonlyMap<string, DiskGrowth>
     if (serial === undefined || kind === undefined) continue;
     const detail = fields.join(' ');
     if (kind === 'grown' && /^\d+$/u.test(detail)) growths.set(serial, { kind, fileSystemBytes: Number(detail) });
-    else if (kind === 'blank' || kind === 'unmounted' || kind === 'foreign') growths.set(serial, { kind });
+    else if (kind === 'blank' || kind === 'unmounted' || kind === 'foreign' || kind === 'raw')
+      growths.set(serial, { kind });
     else growths.set(serial, { kind: 'failed', detail: sanitizeGuestMessage(kind === 'failed' ? detail : line) });
   }
   return growths;

@@ -1,6 +1,8 @@
 // Readers for a node's disks, shares and forwarded ports. Each returns undefined after reporting an error.
 import { compareText } from '../base/text.ts';
 import { failure } from '../errors/result.ts';
+import { rootSerial, seedSerial } from '../spec/devices.ts';
+import { isRawDisk } from '../spec/disks.ts';
 import {
   automaticPort,
   type DiskSpec,
@@ -41,8 +43,15 @@ export const diskSizeRule: SizeRule = {
 export const defaultDiskBytes = 128 * bytesPerUnit.GiB;
 
 /** A data disk in manifest form. */
-export function writeDisk(disk: DiskSpec): Record<Exclude<keyof DiskSpec, 'id' | 'sizeBytes'> | 'size', unknown> {
-  return { path: disk.path, size: formatSize(disk.sizeBytes), fs: disk.fs, persistent: disk.persistent };
+export function writeDisk(
+  disk: DiskSpec,
+): Record<Exclude<keyof DiskSpec, 'id' | 'path' | 'sizeBytes'> | 'size', unknown> {
+  return {
+    [isRawDisk(disk) ? 'name' : 'path']: disk.path,
+    size: formatSize(disk.sizeBytes),
+    fs: disk.fs,
+    persistent: disk.persistent,
+  };
 }
 
 /** mkfs.xfs refuses anything smaller. */
@@ -53,7 +62,15 @@ export const disksLimit = 16;
 
 const diskExample = '{path: /data, size: 128}';
 
-/** Data disks of one node, sorted by id. */
+const rawDiskExample = '{name: osd0, size: 20, fs: none}';
+
+/** The name is the disk's serial number, which virtio-blk limits to 20 bytes. */
+export const diskNamePattern = /^[A-Za-z][A-Za-z0-9_-]{0,19}$/;
+
+/** The `disk` commands accept `root` for the root disk. */
+const reservedDiskNames = ['root', rootSerial, seedSerial];
+
+/** Data disks of one node: the raw disks in the order of the manifest, then the others sorted by id. */
 export function readDisks(node: YamlNode, context: ReadContext): readonly DiskSpec[] | undefined {
   if (node.kind === 'list' && node.items.length > disksLimit) {
     const shown = `${node.items.length} disks`;
@@ -80,50 +97,88 @@ export function readDisks(node: YamlNode, context: ReadContext): readonly DiskSp
     },
   });
   if (disks === undefined || disks.length > disksLimit) return undefined;
-  return disks.toSorted((left, right) => (left.id < right.id ? -1 : 1));
+  const mounted = disks.filter((disk) => !isRawDisk(disk)).sort((left, right) => (left.id < right.id ? -1 : 1));
+  return [...disks.filter(isRawDisk), ...mounted];
 }
 
 function readDisk(node: YamlNode, context: ReadContext): DiskSpec | undefined {
   const fields = readFields(node, context, {
-    fields: ['path', 'size', 'fs', 'persistent'],
-    required: ['path'],
+    fields: ['path', 'name', 'size', 'fs', 'persistent'],
+    required: [],
     example: diskExample,
   });
-  if (fields?.path === undefined) return undefined;
-  const mount = readDiskPath(fields.path, childContext(context, '.path'));
+  if (fields === undefined) return undefined;
   const fs =
-    fields.fs === undefined ? 'auto' : readChoice(fields.fs, childContext(context, '.fs'), ['auto', 'xfs', 'ext4']);
+    fields.fs === undefined
+      ? 'auto'
+      : readChoice(fields.fs, childContext(context, '.fs'), ['auto', 'xfs', 'ext4', 'none']);
+  const path = fs === undefined ? undefined : readPathOrName(node, { ...fields, isRaw: isRawDisk({ fs }) }, context);
   const sizeBytes =
     fields.size === undefined ? defaultDiskBytes : readSize(fields.size, childContext(context, '.size'), diskSizeRule);
   const persistent =
     fields.persistent === undefined ? false : readBoolean(fields.persistent, childContext(context, '.persistent'));
-  if (mount === undefined || fs === undefined || sizeBytes === undefined || persistent === undefined) return undefined;
+  if (path === undefined || fs === undefined || sizeBytes === undefined || persistent === undefined) return undefined;
   if (fs === 'xfs' && sizeBytes < minXfsBytes && fields.size !== undefined) {
     const location = locateValue(fields.size, childContext(context, '.size'));
     context.report(failure('disk_too_small', { ...location, fs, suggestion: formatSize(minXfsBytes) }));
     return undefined;
   }
-  return { ...mount, sizeBytes, fs, persistent };
+  return { id: diskId(path), path, sizeBytes, fs, persistent };
 }
 
-function readDiskPath(
-  node: YamlNode,
+/** A raw disk has a name, and every other disk has a path. */
+function readPathOrName(
+  disk: YamlNode,
+  { path, name, isRaw }: { readonly path?: YamlNode; readonly name?: YamlNode; readonly isRaw: boolean },
   context: ReadContext,
-): { readonly id: string; readonly path: string } | undefined {
+): string | undefined {
+  const [pathContext, nameContext] = [childContext(context, '.path'), childContext(context, '.name')];
+  if (isRaw && path !== undefined) {
+    const rule = `a disk with fs: none is not mounted, so it has a name instead of a path, for example ${rawDiskExample}`;
+    context.report(failure('bad_raw_disk', { ...locateValue(path, pathContext), rule }));
+    return undefined;
+  }
+  if (!isRaw && name !== undefined) {
+    const rule = 'only a raw disk has a name. Set fs: none, or identify the disk by its path alone';
+    context.report(failure('bad_raw_disk', { ...locateValue(name, nameContext), rule }));
+    return undefined;
+  }
+  if (name !== undefined) return readDiskName(name, nameContext);
+  if (path !== undefined) return readDiskPath(path, pathContext);
+  const { subject, variable, locate, report } = context;
+  const missing = isRaw ? { field: 'name', example: rawDiskExample } : { field: 'path', example: diskExample };
+  report(failure('missing_field', { at: locate(disk.offset), subject, variable, ...missing }));
+  return undefined;
+}
+
+function readDiskName(node: YamlNode, context: ReadContext): string | undefined {
+  const name = readText(node, context);
+  if (name === undefined) return undefined;
+  const isReserved = reservedDiskNames.includes(name);
+  if (diskNamePattern.test(name) && !isReserved) return name;
+  const rule = isReserved
+    ? 'this name is reserved. Choose another'
+    : 'a disk name starts with a letter and has at most 20 letters, digits, "-" and "_", for example osd0';
+  context.report(failure('bad_raw_disk', { ...locateValue(node, context), rule }));
+  return undefined;
+}
+
+function readDiskPath(node: YamlNode, context: ReadContext): string | undefined {
   const path = readMountPoint(node, context, '/data');
   if (path === undefined) return undefined;
-  const id = diskId(path);
   // The guest reads its setup line by line, which drops a trailing space.
-  if (!path.endsWith(' ')) return { id, path };
-  context.report(failure('bad_disk_id', { ...locateValue(node, context), id }));
+  if (!path.endsWith(' ')) return path;
+  context.report(failure('bad_disk_id', { ...locateValue(node, context), id: diskId(path) }));
   return undefined;
 }
 
 /**
  * The identity of a data disk, safe to use as a device serial: `/pg/wal` is `pg-wal`. A path that gives no such name
- * is abbreviated and ends in its checksum. The state stores these ids, so the mapping must never change.
+ * is abbreviated and ends in its checksum. A raw disk's name is its id. The state stores these ids, so the mapping must
+ * never change.
  */
 export function diskId(path: string): string {
+  if (!path.startsWith('/')) return path;
   const name = path.slice(1).replaceAll('/', '-');
   if (/^[a-z][a-z0-9-]{0,31}$/.test(name)) return name;
   const prefix = name

@@ -1,9 +1,24 @@
-// Rules for reformatting damaged data disks and naming their safety snapshots.
+// Rules for data disks: which are raw, when a damaged disk may be reformatted, and the names of safety snapshots.
 import type { Instant } from '../base/primitives.ts';
 import type { Resource } from '../state/resources.ts';
 import { isSavedVmTag } from '../state/saved-vm.ts';
-import type { NodeSpec } from './spec.ts';
+import type { DiskSpec, NodeSpec } from './spec.ts';
 import { formatSize } from './units.ts';
+
+/** The contents of a raw disk belong to the user. Paddock never formats, mounts or examines them. */
+export function isRawDisk({ fs }: Pick<DiskSpec, 'fs'>): boolean {
+  return fs === 'none';
+}
+
+export function hasRawDisk({ disks }: Pick<NodeSpec, 'disks'>, id: string): boolean {
+  return disks.some((disk) => disk.id === id && isRawDisk(disk));
+}
+
+/** The names of the raw disks in `disks` that `other` also has, in the order in which the guest sees them. */
+export function sharedRawDiskOrder(disks: readonly DiskSpec[], other: readonly DiskSpec[]): readonly string[] {
+  const names = disks.filter(isRawDisk).map(({ path }) => path);
+  return names.filter((name) => other.some(({ path }) => path === name));
+}
 
 /** Explains why a damaged disk must not be reformatted, or returns null if it may be. */
 export function reformatBlocker(
@@ -88,7 +103,7 @@ export function describeShrinkage(observedBytes: number, recorded: unknown): str
   return `has ${formatSize(observedBytes)}, and the disk had ${formatSize(recorded)}`;
 }
 
-/** Returns the mount path, or the id if the disk is no longer in the spec. */
+/** Returns the mount path or the name, or the id if the disk is no longer in the spec. */
 export function diskPath({ disks }: Pick<NodeSpec, 'disks'>, id: string): string {
   return disks.find((disk) => disk.id === id)?.path ?? id;
 }

@@ -3,7 +3,7 @@ import type { Instant } from '../base/primitives.ts';
 import { failure, type FailureOf } from '../errors/result.ts';
 import type { ActionOf } from '../plan/actions.ts';
 import type { RetainedDiskProblem } from '../plan/model.ts';
-import { diskPath } from '../spec/disks.ts';
+import { diskPath, isRawDisk } from '../spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { formatSize } from '../spec/units.ts';
 import {
@@ -107,15 +107,23 @@ function toRetainedDisk(record: NodeRecord, resource: Resource, retainedAt: Inst
 }
 
 /** A remedy that applies to every mismatch between a retained disk and the manifest. */
-export const newPathHint = 'use another path to create a separate disk';
+export function separateDiskHint(wanted: Pick<DiskSpec, 'fs'>): string {
+  return `use another ${isRawDisk(wanted) ? 'name' : 'path'} to create a separate disk`;
+}
 
 /** Explains why an existing disk does not fit the manifest, or returns null. A disk is never altered to fit. */
 export function retainedDiskProblem(
   existing: Pick<RetainedDisk, 'path' | 'fs' | 'virtualSizeBytes'>,
   wanted: Pick<DiskSpec, 'path' | 'fs' | 'sizeBytes' | 'persistent'>,
 ): RetainedDiskProblem | null {
+  const mismatch = (problem: string, setting: string): RetainedDiskProblem => ({
+    problem,
+    remedy: `set ${setting} to keep it, or ${separateDiskHint(wanted)}`,
+  });
   if (existing.path !== wanted.path) {
-    return mismatch(`belongs to ${existing.path}, which has the same disk ID`, `path: ${existing.path}`);
+    // This also keeps the raw disk `osd0` and the mounted disk `/osd0` apart.
+    const setting = isRawDisk(existing) ? `name: ${existing.path} and fs: none` : `path: ${existing.path}`;
+    return mismatch(`belongs to ${existing.path}, which has the same disk ID`, setting);
   }
   if (wanted.sizeBytes < existing.virtualSizeBytes) {
     const size = formatSize(existing.virtualSizeBytes);
@@ -132,10 +140,6 @@ export function retainedDiskProblem(
   if (!wanted.persistent)
     return mismatch('is persistent, but the manifest does not mark it as persistent', 'persistent: true');
   return null;
-}
-
-function mismatch(problem: string, setting: string): RetainedDiskProblem {
-  return { problem, remedy: `set ${setting} to keep it, or ${newPathHint}` };
 }
 
 /** Copies `persistent: true` from the wanted disks to the node's spec. The flag is never cleared. */

@@ -5,7 +5,12 @@ import { matchRetainedDisks, whenDeletable } from '../../core/plan/disks.ts';
 import type { RetainedDiskProblem } from '../../core/plan/model.ts';
 import { describeShrinkage } from '../../core/spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../../core/spec/spec.ts';
-import { newPathHint, retainedDiskProblem, unfinishedRestores, reattachableDisks } from '../../core/state/disks.ts';
+import {
+  separateDiskHint,
+  retainedDiskProblem,
+  unfinishedRestores,
+  reattachableDisks,
+} from '../../core/state/disks.ts';
 import type { NodeRecord, RetainedDisk, LabState } from '../../core/state/model.ts';
 import { requestedSpec, observedSpec } from '../../core/state/resize.ts';
 import { allDisks } from '../../core/state/resources.ts';
@@ -149,11 +154,11 @@ async function findIncompatibility(
   { virtualSizeBytes, corrupt }: ImageInfo,
   recordedBytes: unknown,
 ): Promise<RetainedDiskProblem | null> {
-  if (corrupt) return { problem: 'is marked corrupt', remedy: newPathHint };
+  if (corrupt) return { problem: 'is marked corrupt', remedy: separateDiskHint(wanted) };
   const shrunk = describeShrinkage(virtualSizeBytes, recordedBytes);
   if (shrunk !== null) {
     const problem = `was replaced by a different image: ${ports.layout.absolute(disk.file)} ${shrunk}`;
-    return { problem, remedy: `restore the original file to keep the data, or ${newPathHint}` };
+    return { problem, remedy: `restore the original file to keep the data, or ${separateDiskHint(wanted)}` };
   }
   return retainedDiskProblem({ ...disk, virtualSizeBytes, fs: await detectFileSystem(ports, disk) }, wanted);
 }

@@ -4,7 +4,7 @@ import { fail, type Failed, failure, type Failure, ok, type Reason, type Result 
 import { type DiskGrowth, parseNamedNumber, parseDiskGrowth } from '../../core/guest/results.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { diskSerial, rootSerial } from '../../core/spec/devices.ts';
-import { diskPath } from '../../core/spec/disks.ts';
+import { diskPath, hasRawDisk } from '../../core/spec/disks.ts';
 import { formatSize } from '../../core/spec/units.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { updateNode } from '../../core/state/nodes.ts';
@@ -203,14 +203,14 @@ async function growImage(
 /**
  * Grows the partition and file system of each enlarged disk. A failure fails `resize`, but only warns in other
  * commands. Failed and unmounted disks stay pending, so the next command retries them. A layout that the user created
- * (`foreign`) is left alone and warns once.
+ * (`foreign`) is left alone and warns once. For a raw disk, the step only waits until the guest sees the new size.
  */
 const growGuestDisks: Effect<'grow_guest_disks'> = async (context, _permit, record) => {
   const pending = findPendingDisks(context);
   const [first] = pending;
   if (first === undefined) return ok({});
   const output = await runInGuest(context, 'grow-disks', {
-    arguments: pending.map(({ serial, sizeBytes }) => `${serial}=${sizeBytes}`),
+    arguments: pending.map(({ serial, sizeBytes, isRaw }) => `${serial}=${isRaw === true ? 'raw=' : ''}${sizeBytes}`),
     timeoutMs: growTimeoutMs,
   });
   const isResize = context.session.state.operation?.command === 'resize';
@@ -249,6 +249,7 @@ interface PendingDisk {
   readonly serial: string;
   readonly sizeBytes: number;
   readonly variable: string;
+  readonly isRaw?: boolean;
 }
 
 function findPendingDisks(context: NodeContext): readonly PendingDisk[] {
@@ -259,7 +260,8 @@ function findPendingDisks(context: NodeContext): readonly PendingDisk[] {
     if (resource.outputs.growthDue !== true || sizeBytes === null) return [];
     if (resource.disk === null) return [{ resource, serial: rootSerial, sizeBytes, variable: 'vm_disk' }];
     const serial = diskSerial(resource.disk, context.ports.identifiers.sha256);
-    return [{ resource, serial, sizeBytes, variable: `vm_disks[${diskPath(spec, resource.disk)}].size` }];
+    const variable = `vm_disks[${diskPath(spec, resource.disk)}].size`;
+    return [{ resource, serial, sizeBytes, variable, isRaw: hasRawDisk(spec, resource.disk) }];
   });
 }
 
@@ -284,6 +286,7 @@ function growthOutputs(growth: DiskGrowth): Resource['outputs'] {
     case 'grown':
     case 'blank':
     case 'foreign':
+    case 'raw':
       return { growthDue: false, growthBlocker: null };
     case 'unmounted':
       return { growthBlocker: unmountedWarning };
