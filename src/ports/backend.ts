@@ -190,7 +190,7 @@ export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares' | 'nics'>, H
   readonly features: HostFeatures;
   readonly rootDisk: string;
   /** In device order. */
-  readonly dataDisks: readonly { readonly file: string; readonly serial: string }[];
+  readonly dataDisks: readonly { readonly file: string; readonly serial: string; readonly isRaw?: boolean }[];
   readonly seed: string;
   /** In tag order. All shares of a VM use the same transport. */
   readonly shares: readonly VmShare[];

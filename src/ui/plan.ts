@@ -203,8 +203,8 @@ function describeSpec(spec: Pick<NodeSpec, 'image' | 'cpus' | 'memoryBytes' | 'r
   return `${spec.image}, ${spec.cpus} cpu, ${displaySize(spec.memoryBytes)} memory, ${displaySize(spec.rootDiskBytes)} disk`;
 }
 
-function describeDataDisk({ path, sizeBytes, persistent }: DiskSpec): string {
-  return `data disk ${path}, ${displaySize(sizeBytes)}${persistent ? ', persistent' : ''}`;
+function describeDataDisk({ path, sizeBytes, fs, persistent }: DiskSpec): string {
+  return `${fs === 'none' ? 'raw' : 'data'} disk ${path}, ${displaySize(sizeBytes)}${persistent ? ', persistent' : ''}`;
 }
 
 function blockerLines({ outcome, obstacles }: PlanNode): readonly string[] {

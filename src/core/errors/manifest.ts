@@ -164,6 +164,7 @@ interface ManifestValueFailures {
   bad_path: ValueLocation & { readonly rule: string };
   forbidden_path: ValueLocation & { readonly folder: string };
   bad_disk_id: ValueLocation & { readonly id: string };
+  bad_raw_disk: ValueLocation & { readonly rule: string };
   duplicate_disk: ValueLocation & { readonly id: string; readonly other: string };
   disk_too_small: ValueLocation & Suggestion & { readonly fs: string };
   duplicate_share: ValueLocation & { readonly other: string };
@@ -511,9 +512,14 @@ const manifestValueTexts = {
     ...valueError(() => 'a disk path cannot end in a space; remove it'),
     explanation: 'A disk path ends in a space. Remove it.',
   },
+  bad_raw_disk: {
+    ...valueError((f) => f.rule),
+    explanation:
+      'A raw disk needs fs: none and a valid name, and has no path. Every other disk has a path and no name.',
+  },
   duplicate_disk: {
-    ...valueError((f) => `has the same disk ID (${f.id}) as ${f.other} on this node. Change one of the paths`),
-    explanation: 'Two disk paths on a node produce the same disk ID. Change one path.',
+    ...valueError((f) => `has the same disk ID (${f.id}) as ${f.other} on this node. Change one of the paths or names`),
+    explanation: 'Two disks on a node have the same disk ID. Change the path or name of one.',
   },
   disk_too_small: {
     ...valueError((f) => `too small for ${f.fs}, which needs at least ${f.suggestion}`),

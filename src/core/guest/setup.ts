@@ -6,6 +6,7 @@ import { effectiveControlNode } from '../plan/desired.ts';
 import type { Plan } from '../plan/model.ts';
 import { diskSerial } from '../spec/devices.ts';
 import { withNicLayout } from '../spec/nics.ts';
+import { isRawDisk } from '../spec/disks.ts';
 import { shareTag } from '../spec/shares.ts';
 import {
   type Envelope,
@@ -67,6 +68,7 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
     control: controlLines(record, context),
     // Sorting by path mounts parents before nested mount points.
     disks: record.spec.disks
+      .filter((disk) => !isRawDisk(disk))
       .toSorted((a, b) => compareText(a.path, b.path))
       .map((disk) => `disk ${diskSerial(disk.id, sha256)} ${disk.fs} ${disk.path}`),
     shares: record.spec.shares.map((share, index) => shareLine(share, (record.firstShareTag ?? 0) + index)),

@@ -1,8 +1,8 @@
 // Schemas of variable values, for the editor JSON Schema. They mirror what the value readers accept.
 import * as z from 'zod';
 import { sizePattern } from '../spec/units.ts';
-import { forwardPattern, portRangePattern } from './device-readers.ts';
 import { modePattern, ownerPattern } from './step-options.ts';
+import { diskNamePattern, forwardPattern, portRangePattern } from './device-readers.ts';
 import { retryRange, rerunChoices } from './step-readers.ts';
 import { falseWords, trueWords } from './value-readers.ts';
 
@@ -26,12 +26,18 @@ const boolean = z.union([z.boolean(), choice([...trueWords, ...falseWords])]);
 
 const path = z.string().regex(/^\/+[^/]/);
 
-const disk = z.strictObject({
+const mountedDisk = z.strictObject({
   path: path.describe('mount point, which also identifies the disk'),
   size: size.describe('GiB, or a size with a unit; default 128').optional(),
   fs: choice(['auto', 'xfs', 'ext4']).optional(),
   persistent: boolean.describe('kept by destroy and recreate; default false').optional(),
 });
+
+const rawDisk = mountedDisk.omit({ path: true }).extend({
+  name: z.string().regex(diskNamePattern).describe('identifies the disk, which is /dev/disk/by-id/virtio-NAME'),
+  fs: choice(['none']),
+});
+const disk = z.union([mountedDisk, rawDisk]);
 
 const share = z.strictObject({
   host: z.string().min(1).describe('host directory: absolute, relative to the manifest, or ~/...'),

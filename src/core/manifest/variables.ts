@@ -185,7 +185,7 @@ export const variables = {
     field: 'rootDiskBytes',
   }),
   vm_disks: variable(disks, {
-    help: `Up to ${disksLimit} data disks, each with path, size, fs (auto, xfs or ext4) and persistent.`,
+    help: `Up to ${disksLimit} data disks, each with path, size, fs (auto, xfs or ext4) and persistent. A raw disk has fs: none, and a name instead of a path.`,
     example: '[{ path: /data, size: 128GiB, persistent: true }]',
     default: [{ id: 'data', path: '/data', sizeBytes: defaultDiskBytes, fs: 'auto', persistent: false }],
     defaultHelp: 'one 128 GiB disk at /data',

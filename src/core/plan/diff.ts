@@ -11,6 +11,7 @@ import {
   writeValue,
 } from '../manifest/variables.ts';
 import { describeNic, type NicSpec } from '../spec/nics.ts';
+import { sharedRawDiskOrder } from '../spec/disks.ts';
 import {
   canonicalJson,
   type DiskSpec,
@@ -182,13 +183,16 @@ function formatDigest({ userDataSha256 }: NodeSpec): string | null {
 /** Matches disks by id. Only growth and enabling `persistent` avoid a recreate. */
 function compareDisks(from: readonly DiskSpec[], to: readonly DiskSpec[]): readonly ClassifiedChange[] {
   const ids = [...new Set([...from, ...to].map((disk) => disk.id))].sort();
-  return ids.flatMap((id) => {
+  const changes = ids.flatMap((id) => {
     const a = from.find((disk) => disk.id === id);
     const b = to.find((disk) => disk.id === id);
     if (a !== undefined && b !== undefined) return compareDisk(a, b);
     const [before, after] = [a, b].map((disk) => (disk === undefined ? null : writeDisk(disk)));
     return compareValue('recreate', `vm_disks[${(a ?? b)?.path ?? id}]`, before, after);
   });
+  // The order of raw disks decides their device names.
+  const [before, after] = [sharedRawDiskOrder(from, to), sharedRawDiskOrder(to, from)];
+  return [...changes, ...compareValue('recreate', 'vm_disks[raw].order', before.join(', '), after.join(', '))];
 }
 
 function compareDisk(a: DiskSpec, b: DiskSpec): readonly ClassifiedChange[] {

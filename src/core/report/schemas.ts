@@ -195,7 +195,7 @@ function recoverJsonSchema(): unknown {
 
 const disk = z.strictObject({
   node: z.string(),
-  path: z.string().nullable().describe('Mount path in the guest; null for the root disk'),
+  path: z.string().nullable().describe('Mount path in the guest, or the name of a raw disk; null for the root disk'),
   sizeBytes: z.int(),
   file: z.string().describe('Relative to the lab directory'),
   end: z.enum(['deleted', 'kept']),
@@ -337,7 +337,7 @@ const listedDisk = z.strictObject({
   node: z.string(),
   path: z.string().nullable().describe('Mount path in the guest; null for the root disk'),
   state: z.enum(['attached', 'kept']).describe('kept: the disk is retained and not attached to a node'),
-  fs: z.enum(['auto', 'xfs', 'ext4']).nullable().describe('Requested file system; null for the root disk'),
+  fs: z.enum(['auto', 'xfs', 'ext4', 'none']).nullable().describe('Requested file system; null for the root disk'),
   persistent: z.boolean(),
   sizeBytes: z.int(),
   hostBytes: z.int().nullable().describe('Host space used, including snapshots; null if unreadable'),

@@ -80,7 +80,7 @@ export function addedNics(
 /** virtio-blk truncates longer serials. */
 const serialBytes = 20;
 
-/** Disk ids contain no underscore, so these cannot collide with data disks. */
+/** No data disk can have these serials. */
 export const rootSerial = 'paddock_root';
 export const seedSerial = 'paddock_seed';
 

@@ -9,11 +9,13 @@ import { nicLayoutShape } from './nics.ts';
 /** A data disk. */
 export type DiskSpec = Infer<typeof diskSpecSchema>;
 export const diskSpecSchema = z.strictObject({
-  /** The mount path without outer `/` and with inner `/` as `-`. Unique in the node, and used as the device serial. */
+  /** Derived from `path` by `diskId`. Unique in the node, and used as the device serial. */
   id: text,
+  /** The mount path, or the name of a raw disk, which has no `/`. Commands and messages identify the disk by it. */
   path: text,
   sizeBytes: positiveInt,
-  fs: z.enum(['auto', 'xfs', 'ext4']),
+  /** `none` makes a raw disk. */
+  fs: z.enum(['auto', 'xfs', 'ext4', 'none']),
   /** Kept by `destroy` and `recreate`. */
   persistent: flag,
 });

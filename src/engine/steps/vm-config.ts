@@ -2,6 +2,7 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { tapName } from '../../core/network/bridge.ts';
 import { addedNics, diskSerial, multicastGroup } from '../../core/spec/devices.ts';
+import { hasRawDisk } from '../../core/spec/disks.ts';
 import { shareTag, recordedShareTransport } from '../../core/spec/shares.ts';
 import { type AcceleratorReport, nicSocket } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -135,5 +136,6 @@ function buildDataDisks(context: NodeContext, record: NodeRecord): VmConfig['dat
   return record.disks.map(({ disk, file }) => ({
     file: context.ports.layout.absolute(file),
     serial: diskSerial(disk, context.ports.identifiers.sha256),
+    ...(hasRawDisk(record.spec, disk) && { isRaw: true }),
   }));
 }

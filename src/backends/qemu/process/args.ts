@@ -70,8 +70,10 @@ export function vmArgv(
     ...memoryDeviceArgv(config),
     ...config.shares.flatMap((share, index) => shareArgv(share, `share${index}`)),
     ...diskArgv('root', config.rootDisk, { serial: rootSerial, bootindex: 1 }),
+    // Raw disks precede the seed, so that they are /dev/vdb, /dev/vdc and so on.
+    ...dataDisksArgv(config, { raw: true }),
     ...seedArgv(config.seed),
-    ...config.dataDisks.flatMap(({ file, serial }, index) => diskArgv(`data${index}`, file, { serial })),
+    ...dataDisksArgv(config, { raw: false }),
   ];
 }
 
@@ -275,6 +277,12 @@ function diskArgv(id: string, filename: string, device: { serial: string; bootin
     ...jsonOption('-blockdev', { driver: 'qcow2', 'node-name': id, discard: 'unmap', file }),
     ...jsonOption('-device', { driver: 'virtio-blk-pci', id: `disk-${id}`, drive: id, ...device }),
   ];
+}
+
+function dataDisksArgv({ dataDisks }: VmConfig, { raw }: { readonly raw: boolean }): readonly string[] {
+  return dataDisks.flatMap(({ file, serial, isRaw = false }, index) =>
+    isRaw === raw ? diskArgv(`data${index}`, file, { serial }) : [],
+  );
 }
 
 function seedArgv(filename: string): readonly string[] {
