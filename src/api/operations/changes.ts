@@ -1,13 +1,11 @@
 // Operations that change a lab without reading a manifest.
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { AdoptReport, OperationReport, RecoverReport } from '../../core/report/reports.ts';
-import type { NetworkFault } from '../../core/state/network-faults.ts';
 import type { previewDestruction as previewInEngine } from '../../engine/commands/nodes/destroy.ts';
-import type { FaultChange } from '../../engine/commands/network/faults.ts';
 import type { StateRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
-import { groupMembers, type NodesRequest, selectNode, selectNodes } from './nodes.ts';
+import { type NodesRequest, selectNode, selectNodes } from './nodes.ts';
 
 export interface ChangeRequest extends NodesRequest {
   /** How many nodes may work at the same time. The default depends on the host. */
@@ -55,10 +53,6 @@ export interface Change {
   readonly report: OperationReport;
   /** The requested nodes with groups expanded, or null for all nodes. */
   readonly scope: readonly string[] | null;
-}
-
-interface Faults {
-  readonly faults: readonly NetworkFault[];
 }
 
 type Scope = Change['scope'];
@@ -175,29 +169,6 @@ export async function importDisk(
   return report.ok ? ok({ report: report.value, scope: [node.value] }) : report;
 }
 
-export async function partition(
-  request: { readonly nodes: readonly string[] },
-  context: OperationContext,
-): Promise<Result<Faults>> {
-  const scope = await selectNodes(request, context);
-  return scope.ok ? changeFaults({ kind: 'partition', nodes: scope.value ?? request.nodes }, context) : scope;
-}
-
-export async function delay(
-  request: { readonly node: string; readonly delayMs: number; readonly lossPercent?: number | undefined },
-  context: OperationContext,
-): Promise<Result<Faults>> {
-  const { node, delayMs, lossPercent = 0 } = request;
-  const members = await groupMembers({ name: node }, context);
-  if (!members.ok) return members;
-  return changeFaults({ kind: 'delay', nodes: members.value ?? [node], delayMs, lossPercent }, context);
-}
-
-export async function heal(request: NodesRequest, context: OperationContext): Promise<Result<Faults>> {
-  const scope = await selectNodes(request, context);
-  return scope.ok ? changeFaults({ kind: 'heal', nodes: scope.value }, context) : scope;
-}
-
 export function recover(
   request: NodesRequest & ApprovalRequest & { readonly dryRun: boolean; readonly accept: boolean },
   context: OperationContext,
@@ -221,11 +192,6 @@ export function adopt(
     const verified = dryRun ? ok(undefined) : await adoption.requireAdopted(ports);
     return ok({ report: report.value, failures: verified.ok ? [] : verified.failures });
   });
-}
-
-async function changeFaults(change: FaultChange, context: OperationContext): Promise<Result<Faults>> {
-  const network = await import('../../engine/commands/network/faults.ts');
-  return withPorts(context, (ports) => network.changeFaults(ports, change, context.signal));
 }
 
 async function withScope<T>(
