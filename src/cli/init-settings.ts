@@ -5,7 +5,7 @@ import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
 import { miniImage, settingsFor, type PresetSettings } from '../core/manifest/presets.ts';
 import { checkAddresses } from '../core/manifest/validate.ts';
 import { variables } from '../core/manifest/variables.ts';
-import { parseImageSelector } from '../core/spec/spec.ts';
+import { parseImageSelector } from '../core/image/selector.ts';
 import { ipv4Octets } from '../core/spec/units.ts';
 import { type Invocation, usageError } from './command.ts';
 import { textOption } from './options.ts';
@@ -49,7 +49,7 @@ export async function initSettings(invocation: Invocation): Promise<Result<Prese
 async function imageSize(invocation: Invocation, image: string): Promise<Result<number>> {
   if (image === miniImage) return ok(0);
   const selector = parseImageSelector(image);
-  if (selector?.kind === 'local') {
+  if (selector?.kind === 'local' || selector?.kind === 'checksum') {
     const ports = invocation.readOnlyPorts();
     if (!ports.ok) return ports;
     const { images, resources } = await ports.value.inspection();

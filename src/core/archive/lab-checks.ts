@@ -3,10 +3,11 @@ import type { FrozenLab, FrozenNode } from '../copy/model.ts';
 import { describeFailure } from '../errors/catalog.ts';
 import { parseManifest } from '../manifest/inventory.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
+import { parseImageSelector } from '../image/selector.ts';
 import { renderSavedManifest } from '../manifest/render.ts';
 import { resolveManifest } from '../manifest/resolve.ts';
 import { compareEnvelope } from '../plan/diff.ts';
-import { canonicalJson, parseImageSelector } from '../spec/spec.ts';
+import { canonicalJson } from '../spec/spec.ts';
 import { formatForwards } from '../state/queries.ts';
 
 /** The machine type is followed by QEMU's options, so it must not contain a comma. */

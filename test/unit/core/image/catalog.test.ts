@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { findCatalogImage, matchesVersion, nearestImageName } from '../../../../src/core/image/catalog.ts';
 import { parseChecksums } from '../../../../src/core/image/publishers.ts';
 import { readVersionPrefix } from '../../../../src/core/manifest/image-readers.ts';
-import { normalizeImage, parseImageSelector } from '../../../../src/core/spec/spec.ts';
+import { normalizeImage, parseImageSelector } from '../../../../src/core/image/selector.ts';
 
 const normalize = (text) => normalizeImage(parseImageSelector(text), null);
 

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { bytesPerUnit, formatSize, ipv4Octets, parseSize, subnetOf } from '../../../../src/core/spec/units.ts';
-import { normalizeImage, parseImageSelector } from '../../../../src/core/spec/spec.ts';
+import { normalizeImage, parseImageSelector } from '../../../../src/core/image/selector.ts';
 
 function bytesOf(text) {
   const size = parseSize(text, 'B');
