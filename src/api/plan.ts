@@ -19,6 +19,7 @@ import { selectShareTransport } from '../engine/inspect/shares.ts';
 import { checkPlanImages, type ImageLookup } from '../engine/preflight/images.ts';
 import { checkShareTransport, type TransportPorts } from '../engine/preflight/share-transport.ts';
 import type { ReadOnlyPorts } from './environment.ts';
+import { withImageUrls } from './hosted-images.ts';
 import { loadManifestOrApplied, type ProtectionRequest } from './manifest.ts';
 import { loadProvisioning } from './provisioning.ts';
 
@@ -83,7 +84,8 @@ export async function planLab(
   const shares = await checkPlannedShares(inspection, checked, labState);
   const bridge = await checkPlannedBridge(ports, checked);
   const blocked = [...checked.blocked, ...[...shares.failures, ...bridge].map(blockedBy)];
-  const withImages = await checkPlanImages(await ports.inspection(), { ...checked, blocked }, labState);
+  const lookup = withImageUrls(await ports.inspection(), desired?.imageUrls);
+  const withImages = await checkPlanImages(lookup, { ...checked, blocked }, labState);
   const at = desired?.nodes.find(({ spec }) => spec.shares.some(({ readonly }) => !readonly))?.at;
   const warnings = shares.warnings.flatMap((each): Notice[] =>
     at === undefined

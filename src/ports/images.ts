@@ -21,7 +21,7 @@ export interface ImageStore {
   /** Reports how a selector can be satisfied. Works offline, reads no image data and writes nothing. */
   availability(selector: string, arch: 'amd64' | 'arm64'): Promise<Result<ImageAvailability>>;
   /** Returns the verified image, downloading or building it if it is missing. A cached image needs no network. */
-  ensure(selector: string, arch: 'amd64' | 'arm64', request: FetchRequest): Promise<Result<StoredImage>>;
+  ensure(selector: string, arch: 'amd64' | 'arm64', request: EnsureRequest): Promise<Result<StoredImage>>;
   /** Checks the file's digest, or fails with `image_damaged`. Cached by inode, size, mtime and ctime. */
   verify(image: ImageFileRef): Promise<Result<void>>;
   /**
@@ -58,6 +58,7 @@ export interface ImportRequest {
   readonly file: string;
   /** The expected `sha256:<hex>` of the file. */
   readonly checksum?: string | undefined;
+  /** The name after `local-`, or `sha256:<hex>` to add a self-hosted image, whose file must have that checksum. */
   readonly name: string;
   readonly arch: 'amd64' | 'arm64';
   /** Defaults to `uefi` for a disk with an EFI system partition, and otherwise to `both`. */
@@ -86,7 +87,7 @@ export interface RemoveRequest {
 }
 
 export interface PruneRequest extends Pick<RemoveRequest, 'force'> {
-  /** Also remove pinned catalog images that no lab uses. */
+  /** Also remove downloaded images that no lab uses. */
   readonly all: boolean;
   readonly dryRun: boolean;
 }
@@ -96,6 +97,11 @@ export interface FetchRequest {
   readonly onProgress: (progress: DownloadProgress) => void;
   /** Recipe output and download notices. Each line starts with the image's name. */
   readonly onLine: (line: string) => void;
+}
+
+export interface EnsureRequest extends FetchRequest {
+  /** Where to download the image. Only for a selector that is a checksum. */
+  readonly url?: string | undefined;
 }
 
 export interface BuildRequest {

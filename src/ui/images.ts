@@ -1,6 +1,6 @@
 // Text and JSON output of the `image` commands, and the messages about image downloads.
 import { displaySize } from '../core/base/text.ts';
-import { findCatalogImage, otherNames } from '../core/image/catalog.ts';
+import { catalogFirmware, findCatalogImage, otherNames } from '../core/image/catalog.ts';
 import { imageFamilies } from '../core/image/publishers.ts';
 import type {
   CacheCleanup,
@@ -10,6 +10,7 @@ import type {
   KeptFile,
   StoredImage,
 } from '../core/image/records.ts';
+import { isChecksum, shortImageName } from '../core/image/selector.ts';
 import type { MissingImage } from '../core/report/schemas.ts';
 import { formatTable } from './format.ts';
 
@@ -21,7 +22,7 @@ export function imageListText({ images, damagedRecords, templates }: ImageListin
     (file) => `warning: ${file}: image metadata is damaged or has an unsupported format`,
   );
   const rows = images.map((image) => [
-    image.alias,
+    shortImageName(image.alias),
     image.arch,
     displaySize(image.virtualSizeBytes),
     image.boot === 'both' ? 'bios, uefi' : image.boot,
@@ -90,9 +91,11 @@ export function imageInfoJson(
   arch: StoredImage['arch'],
 ): ImageInfo {
   const { alias } = found.kind === 'cached' ? found.image : found;
-  const common = { alias, arch, title: findCatalogImage(alias)?.family.title ?? null, availability: found.kind };
+  const family = findCatalogImage(alias)?.family;
+  const common = { alias, arch, title: family?.title ?? null, availability: found.kind };
   if (found.kind === 'cached') return { ...common, ...imageJson(found.image), source: found.image.source };
-  return found.kind === 'download' ? { ...common, virtualSizeBytes: found.virtualSizeBytes, boot: 'uefi' } : common;
+  if (family === undefined) return common;
+  return { ...common, virtualSizeBytes: family.virtualSizeBytes, boot: catalogFirmware(family, arch) };
 }
 
 interface CatalogEntry {
@@ -194,7 +197,10 @@ const namedNodeLimit = 4;
 export function missingImageLine({ image, nodes, status, nearest }: MissingImage): string {
   const users = nodes.length > namedNodeLimit ? `${nodes.length} nodes` : nodes.join(', ');
   if (status !== 'unknown')
-    return `note: image ${image} (${users}) is not cached; up or recreate will ${status} it for a new node`;
-  const advice = nearest === null ? 'paddock image list shows the available images' : `did you mean ${nearest}?`;
+    return `note: image ${shortImageName(image)} (${users}) is not cached; up or recreate will ${status} it for a new node`;
+  const fallback = isChecksum(image)
+    ? 'give its url and sha256 in vm_image'
+    : 'paddock image list shows the available images';
+  const advice = nearest === null ? fallback : `did you mean ${nearest}?`;
   return `warning: image ${image} (${users}) is unknown; ${advice}`;
 }

@@ -1,4 +1,5 @@
 // Text and JSON output of `status`, and the results of commands that change nodes.
+import { shortImageName } from '../core/image/selector.ts';
 import { displaySize } from '../core/base/text.ts';
 import { isClockOff } from '../core/guest/results.ts';
 import type {
@@ -50,7 +51,7 @@ function nodeTable(nodes: readonly NodeStatus[]): readonly string[] {
     displaySize(node.memoryBytes),
     node.ssh === null ? '-' : `${node.ssh.host === '127.0.0.1' ? '' : node.ssh.host}:${node.ssh.port}`,
     String(node.pid ?? '-'),
-    node.image,
+    shortImageName(node.image),
   ]);
   return formatTable(['NODE', 'ADDRESS', 'STATE', 'CPU', 'MEMORY', 'SSH', 'PID', 'IMAGE'], rows);
 }

@@ -85,6 +85,11 @@ function layout(family, arch) {
       list: 'CHECKSUM',
       format: (hex, file) => `${hex}  ${file}\n`,
     },
+    cs: {
+      image: `/cloud.centos.org/centos/${n}-stream/${cpu}/images/CentOS-Stream-GenericCloud-${n}-latest.${cpu}.qcow2`,
+      list: 'CHECKSUM',
+      format: (hex, file) => `# ${file}: 1 bytes\nSHA256 (${file}) = ${hex}\n`,
+    },
     fedora: {
       image: fedora,
       list: '/fedoraproject.org/releases.json',

@@ -14,6 +14,7 @@ import type { Prefetch } from '../../engine/commands/nodes/apply.ts';
 import type { PlannedRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
+import { withImageUrls } from '../hosted-images.ts';
 import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type ProtectionRequest } from '../manifest.ts';
 import type { CheckedPlan } from '../plan.ts';
 import type { Change, ChangeRequest, WaitRequest } from './changes.ts';
@@ -74,7 +75,8 @@ export async function validate(
   const { findMissingImages } = await import('../../engine/preflight/images.ts');
   // The check of a remote lab's manifest needs no connection, so its images are left to `plan`.
   const checked = server === undefined ? specs : [];
-  const { missingImages } = await findMissingImages(await ports.value.inspection(), checked, envelope.arch);
+  const lookup = withImageUrls(await ports.value.inspection(), manifest.value.desired.imageUrls);
+  const { missingImages } = await findMissingImages(lookup, checked, envelope.arch);
   return ok({ desired: { envelope, runtime, nodes, skipped, notices }, source: manifest.value.source, missingImages });
 }
 
@@ -107,7 +109,8 @@ export function applyOperation(command: PlannedCommand) {
         const { file = null, ignoresProtection } = request;
         const manifest = await loadManifestOrApplied(ports, { file, cwd: context.cwd, ignoresProtection });
         if (!manifest.ok) return manifest;
-        return await applyManifest(ports, { command, request, manifest: manifest.value, prefetch }, context);
+        const withUrls = withImageUrls(ports, manifest.value.desired?.imageUrls);
+        return await applyManifest(withUrls, { command, request, manifest: manifest.value, prefetch }, context);
       } finally {
         prefetch.cancel();
       }

@@ -1,8 +1,12 @@
 // Operations on the image cache, which all labs of a host share.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { findCatalogImage } from '../../core/image/catalog.ts';
 import type { CacheCleanup, ImageAvailability, ImageListing, StoredImage } from '../../core/image/records.ts';
+import { expandChecksum, isChecksum } from '../../core/image/selector.ts';
 import type { FetchRequest, ImageStore, ImageUpdate, ImportRequest, PruneRequest } from '../../ports/images.ts';
 import { type OperationContext, withPorts } from '../context.ts';
+import { withImageUrls } from '../hosted-images.ts';
+import { loadManifest } from '../manifest.ts';
 import { type EmptyRequest, selectNode } from './nodes.ts';
 
 type Arch = StoredImage['arch'];
@@ -27,6 +31,8 @@ export interface CachedImage {
 
 interface Cache {
   readonly images: ImageStore;
+  /** The selectors of the request, with abbreviated checksums expanded. */
+  readonly selectors: readonly string[];
   readonly arch: Arch;
   readonly hostArch: Arch;
   readonly fetchRequest: FetchRequest;
@@ -40,8 +46,8 @@ export function describeImage(
   request: ArchRequest & { readonly selector: string },
   context: OperationContext,
 ): Promise<Result<{ readonly found: Exclude<ImageAvailability, { kind: 'unknown' }>; readonly arch: Arch }>> {
-  const { selector } = request;
-  return withCache(request, context, async ({ images, arch }) => {
+  return withCache({ ...request, selectors: [request.selector] }, context, async ({ images, selectors, arch }) => {
+    const [selector = ''] = selectors;
     const found = await images.availability(selector, arch);
     if (!found.ok) return found;
     return found.value.kind === 'unknown'
@@ -55,9 +61,9 @@ export function pullImages(
   request: SelectorsRequest,
   context: OperationContext,
 ): Promise<Result<readonly Result<CachedImage>[]>> {
-  return withCache(request, context, async ({ images, arch, hostArch, fetchRequest }) => {
+  return withCache(request, context, async ({ images, selectors, arch, hostArch, fetchRequest }) => {
     const results: Result<CachedImage>[] = [];
-    for (const selector of request.selectors) {
+    for (const selector of selectors) {
       results.push(cached(await images.ensure(selector, arch, fetchRequest), hostArch));
       if (context.signal.aborted) break;
     }
@@ -65,18 +71,18 @@ export function pullImages(
   });
 }
 
-/** Like `pullImages`. Without selectors, updates all downloaded images. */
+/** Like `pullImages`. Without selectors, updates all cached catalog images. */
 export function updateImages(
   request: SelectorsRequest,
   context: OperationContext,
 ): Promise<Result<readonly Result<ImageUpdate>[]>> {
-  return withCache(request, context, async ({ images, arch, fetchRequest }) => {
-    let targets = request.selectors.map((alias) => ({ alias, arch }));
+  return withCache(request, context, async ({ images, selectors, arch, fetchRequest }) => {
+    let targets = selectors.map((alias) => ({ alias, arch }));
     if (targets.length === 0) {
       const listing = await images.list();
       if (!listing.ok) return listing;
       targets = listing.value.images.filter(
-        (image) => !image.alias.startsWith('local-') && (request.arch === null || image.arch === arch),
+        (image) => findCatalogImage(image.alias) !== null && (request.arch === null || image.arch === arch),
       );
     }
     const results: Result<ImageUpdate>[] = [];
@@ -103,7 +109,10 @@ export function buildImage(
 
 export function importImage(request: ImportImageRequest, context: OperationContext): Promise<Result<CachedImage>> {
   return withCache(request, context, async ({ images, arch, hostArch, fetchRequest }) => {
-    const boot = request.boot ?? ('url' in request || arch === 'arm64' ? 'uefi' : undefined);
+    if (isChecksum(request.name) && (request.checksum ?? request.name) !== request.name)
+      return fail(failure('usage_error', { problem: '--name and --sha256 give different checksums' }));
+    const boot =
+      request.boot ?? (('url' in request && !isChecksum(request.name)) || arch === 'arm64' ? 'uefi' : undefined);
     const imported =
       'url' in request
         ? await images.importUrl({ ...fetchRequest, ...request, arch, boot })
@@ -129,7 +138,7 @@ export function removeImages(
   request: SelectorsRequest & { readonly force: boolean },
   context: OperationContext,
 ): Promise<Result<CacheCleanup>> {
-  return withCache(request, context, ({ images, arch }) => images.remove({ ...request, arch }));
+  return withCache(request, context, ({ images, selectors, arch }) => images.remove({ ...request, selectors, arch }));
 }
 
 export function pruneImages(request: PruneRequest, context: OperationContext): Promise<Result<CacheCleanup>> {
@@ -137,11 +146,12 @@ export function pruneImages(request: PruneRequest, context: OperationContext): P
 }
 
 function withCache<T>(
-  { arch }: ArchRequest,
+  { arch, selectors = [] }: ArchRequest & Partial<SelectorsRequest>,
   context: OperationContext,
   run: (cache: Cache) => Promise<Result<T>>,
 ): Promise<Result<T>> {
-  return withPorts(context, ({ images, events, resources }) => {
+  return withPorts(context, async (ports) => {
+    const { images, events, resources } = ports;
     const fetchRequest: FetchRequest = {
       signal: context.signal,
       onLine: (text) => {
@@ -151,7 +161,16 @@ function withCache<T>(
         events.emit({ kind: 'download', progress });
       },
     };
-    return run({ images, arch: arch ?? resources.arch(), hostArch: resources.arch(), fetchRequest });
+    const cache = { images, selectors, arch: arch ?? resources.arch(), hostArch: resources.arch(), fetchRequest };
+    if (!selectors.some((selector) => /^sha256:/i.test(selector))) return run(cache);
+    // Only the project's manifest has the URL of a self-hosted image. A cached image needs no valid manifest.
+    const manifest = await loadManifest(ports, { file: null, cwd: context.cwd });
+    const urls = manifest.ok ? manifest.value.desired.imageUrls : undefined;
+    const listing = await images.list();
+    if (!listing.ok) return listing;
+    const known = [...listing.value.images.map(({ alias }) => alias), ...Object.keys(urls ?? {})];
+    const expanded = selectors.map((selector) => expandChecksum(selector, known));
+    return run({ ...withImageUrls(cache, urls), selectors: expanded });
   });
 }
 

@@ -4,6 +4,7 @@ import { operations } from '../../api/operations.ts';
 import type { CachedImage } from '../../api/operations/images.ts';
 import type { Failure, Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
+import { parseChecksum } from '../../core/image/selector.ts';
 import {
   imageCachedText,
   catalogJson,
@@ -24,7 +25,7 @@ const imageArgument = {
   name: 'image',
   required: true,
   variadic: true,
-  description: 'Image name, such as u24, debian:13 or el9@9.6',
+  description: 'Image name, such as u24, debian:13, el9@9.6 or sha256:DIGEST',
 };
 
 const archOption = { flags: '--arch <arch>', description: 'amd64 or arm64 (default: the architecture of this host)' };
@@ -126,7 +127,10 @@ const importCommand: Command = {
     { name: 'file', required: true, variadic: false, description: 'Path or URL of a disk image with cloud-init' },
   ],
   options: [
-    { flags: '--name <name>', description: 'Name after local- (default: the name of the file)' },
+    {
+      flags: '--name <name>',
+      description: 'Name after local-, or sha256:DIGEST for a self-hosted image (default: the name of the file)',
+    },
     archOption,
     {
       flags: '--boot <firmware>',
@@ -217,9 +221,8 @@ async function importImage(invocation: Invocation, arch: Arch): Promise<Result<C
   const { boot, sha256, name } = options;
   if (boot !== undefined && boot !== 'bios' && boot !== 'uefi' && boot !== 'both')
     return usageError('--boot must be one of bios, uefi, both');
-  const checksum = typeof sha256 === 'string' ? sha256.toLowerCase().replace(/^(sha256:)?/, 'sha256:') : undefined;
-  if (checksum !== undefined && !/^sha256:[0-9a-f]{64}$/.test(checksum))
-    return usageError('--sha256 must be 64 hexadecimal digits');
+  const checksum = typeof sha256 === 'string' ? parseChecksum(sha256) : undefined;
+  if (checksum === null) return usageError('--sha256 must be 64 hexadecimal digits');
   const nameFor = (path: string): string =>
     typeof name === 'string'
       ? name

@@ -58,13 +58,15 @@ export const imageTexts = {
     message: (f) =>
       f.labCopy !== undefined
         ? `${f.selector}: not in the image cache; import the lab's own copy`
-        : `${f.selector.replace(/:stable$/, '').replace(':stable~', '@')}: no such image${didYouMean(f.nearest)}`,
+        : f.selector.startsWith('sha256:')
+          ? `${f.selector}: no single cached image has this checksum, and no manifest gives its URL. Set vm_image: { url: URL, sha256: DIGEST }`
+          : `${f.selector.replace(/:stable$/, '').replace(':stable~', '@')}: no such image${didYouMean(f.nearest)}`,
     next: ({ selector, labCopy }) => {
       if (labCopy === undefined) return [['image', 'list']];
       const { file, arch, boot } = labCopy;
-      return [['image', 'import', file, '--name', selector.slice('local-'.length), '--arch', arch, '--boot', boot]];
+      return [['image', 'import', file, '--name', selector.replace(/^local-/, ''), '--arch', arch, '--boot', boot]];
     },
-    explanation: 'No catalog or local image matches the name.',
+    explanation: 'No catalog, local or self-hosted image matches the name.',
     commands: ['image list'],
   },
   image_absent: {

@@ -44,6 +44,10 @@ export function otherNames({ publisher, release, codename }: ImageFamily): reado
   return codename === null ? numbered : [...numbered, codename];
 }
 
+export function catalogFirmware({ publisher }: ImageFamily, arch: 'amd64' | 'arm64'): 'bios' | 'uefi' {
+  return arch === 'amd64' && publisher.needsBios === true ? 'bios' : 'uefi';
+}
+
 /** Compares whole components, so `9.1` does not match `9.10`. A year or a month matches the dates in it. */
 export function matchesVersion(build: string, prefix: string): boolean {
   const parts = build.split(/[.-]/);
@@ -56,7 +60,12 @@ export function matchesVersion(build: string, prefix: string): boolean {
 function splitSelector(selector: string): { readonly name: string; readonly version: string | null } {
   const [name = '', ...rest] = selector.toLowerCase().split(/[@~]/);
   const version = rest.length === 0 ? 'latest' : rest.join('@');
-  return { name: name.replace(/:(stable|latest)$/, ''), version: version === 'latest' ? null : version };
+  return { name: withoutStream(name.replace(/:(stable|latest)$/, '')), version: version === 'latest' ? null : version };
+}
+
+/** Every current CentOS is CentOS Stream, so `centos-stream-9`, `centos9-stream` and `c9s` all mean `centos9`. */
+function withoutStream(name: string): string {
+  return name.replace(/^(centos(?:[:_-]?\d+)?)[:_-]?stream/, '$1').replace(/^c(\d+)s$/, 'centos$1');
 }
 
 function findByName(name: string): CatalogImage | null {

@@ -27,6 +27,8 @@ interface Publisher {
   readonly versioning: 'date' | 'release';
   /** The share transports that the guest kernel supports. Null if unknown. */
   readonly shareTransports: readonly ShareTransport[] | null;
+  /** The amd64 image has no EFI system partition. */
+  readonly needsBios?: true;
   /** Locations of the current build, in the order to try. */
   readonly latest: readonly ImageLocation[];
   /** Locations of specific builds, in the order to try. */
@@ -123,6 +125,29 @@ const alma: Publisher = {
   })),
 };
 
+const centosDirectory = 'https://cloud.centos.org/centos/{release}-stream/{arch}/images/';
+const centosFile = 'CentOS-Stream-GenericCloud-{release}-{build}.{arch}.qcow2';
+const centos: Publisher = {
+  ...enterpriseLinux,
+  names: ['centos', 'cs', 'stream'],
+  defaultFamily: 'cs9',
+  buildPattern: String.raw`\d{8}\.\d+`,
+  versioning: 'date',
+  needsBios: true,
+  latest: ['CHECKSUM', '{file}.SHA256SUM'].map((checksums) => ({
+    image: centosDirectory + centosFile.replace('{build}', 'latest'),
+    checksums,
+  })),
+  builds: [
+    { image: centosDirectory + centosFile, checksums: 'CHECKSUM' },
+    {
+      image: centosDirectory + centosFile,
+      checksums: '{file}.SHA256SUM',
+      indexes: [{ url: centosDirectory, entry: centosFile }],
+    },
+  ],
+};
+
 const fedoraPath = 'fedora/linux/releases/{point}/Cloud/{arch}/images';
 const fedoraFile = 'Fedora-Cloud-Base-Generic-{build}.{arch}.qcow2';
 const fedoraArchive = `https://archives.fedoraproject.org/pub/archive/${fedoraPath}`;
@@ -163,6 +188,8 @@ export const imageFamilies: readonly ImageFamily[] = (
     ['el10', 'Rocky Linux 10', '10', null, 10 * GiB, rocky],
     ['alma9', 'AlmaLinux 9', '9', null, 10 * GiB, alma],
     ['alma10', 'AlmaLinux 10', '10', null, 10 * GiB, alma],
+    ['cs9', 'CentOS Stream 9', '9', null, 10 * GiB, centos],
+    ['cs10', 'CentOS Stream 10', '10', null, 10 * GiB, centos],
     ['fedora', 'Fedora Cloud', null, null, 5 * GiB, fedora],
   ] as const
 ).map(([name, title, release, codename, virtualSizeBytes, publisher]) => ({

@@ -1,6 +1,7 @@
 // The image cache's file layout, its record format and the types that image commands return.
 import * as z from 'zod';
 import type { ShareTransport } from '../spec/devices.ts';
+import { isChecksum } from './selector.ts';
 
 /** The contents of the cache, including damaged entries. */
 export interface ImageListing {
@@ -58,8 +59,8 @@ export type ImageAvailability =
       readonly kind: 'download';
       readonly alias: string;
       readonly title: string;
-      /** The family's last known size; the downloaded file can differ. */
-      readonly virtualSizeBytes: number;
+      /** The family's last known size; the downloaded file can differ. Absent for a self-hosted image. */
+      readonly virtualSizeBytes?: number;
     }
   | { readonly kind: 'build'; readonly alias: string; readonly recipe: string }
   | { readonly kind: 'unknown'; readonly nearest: string | null };
@@ -98,8 +99,12 @@ export interface StoredImage {
 /** All paths in the image cache, relative to its root. */
 export const cachePaths = {
   images: 'images',
-  /** The record that maps an alias to an image file. */
-  record: (alias: string, arch: string): string => `images/${alias}.${arch}.json`,
+  /**
+   * The record that maps an alias to an image file. That of a checksum has its own suffix, because earlier releases that
+   * share the cache would report it as damaged.
+   */
+  record: (alias: string, arch: string): string =>
+    isChecksum(alias) ? `images/${alias.replace(':', '-')}.${arch}.hosted.json` : `images/${alias}.${arch}.json`,
   /** The image itself, read-only, named by its digest. */
   image: (digest: string): string => `images/${digest.replace(':', '-')}.qcow2`,
   /** The file's inode, size and timestamps at its last successful verification. */
@@ -122,7 +127,7 @@ const recordVersion = 1;
 /** The contents of `<alias>.<arch>.json`. */
 const recordSchema = z.object({
   schema: z.literal(recordVersion),
-  alias: z.string().regex(/^(?:local-[a-z0-9][a-z0-9._-]*|[a-z][a-z0-9]*(?:@[0-9][0-9.-]*)?)$/),
+  alias: z.string().regex(/^(?:local-[a-z0-9][a-z0-9._-]*|sha256:[0-9a-f]{64}|[a-z][a-z0-9]*(?:@[0-9][0-9.-]*)?)$/),
   arch: z.enum(['amd64', 'arm64']),
   /** Also names the image file, so that a new image never overwrites a backing file. */
   digest: z.string().regex(/^sha256:[0-9a-f]{64}$/),

@@ -81,3 +81,11 @@ export function isChecksum(name: string): boolean {
 export function shortImageName(name: string): string {
   return isChecksum(name) ? name.slice(0, 'sha256:'.length + 12) : name;
 }
+
+/** Completes the start of a checksum that matches exactly one of the `known` names. */
+export function expandChecksum(text: string, known: readonly string[]): string {
+  const start = text.toLowerCase();
+  if (!/^sha256:[0-9a-f]{4,}$/.test(start)) return text;
+  const [match = start, ...others] = new Set(known.filter((name) => name.startsWith(start)));
+  return others.length === 0 ? match : start;
+}

@@ -39,7 +39,12 @@ export function readImage(node: YamlNode, context: ReadContext): ImageSelector |
 }
 
 function readHostedImage(node: YamlNode, context: ReadContext): ImageSelector | undefined {
-  const redacting: ReadContext = { ...context, report: (error) => context.report(withoutUrl(error)) };
+  const redacting: ReadContext = {
+    ...context,
+    report: (error) => {
+      context.report(withoutUrl(error));
+    },
+  };
   const fields = ['url', 'sha256'] as const;
   const found = readFields(node, redacting, { fields, required: fields, example: hostedExample });
   if (found?.url === undefined || found.sha256 === undefined) return undefined;
@@ -51,7 +56,7 @@ function readHostedImage(node: YamlNode, context: ReadContext): ImageSelector | 
 /** Any text but a plain word can be part of a URL with credentials. Even a key can: YAML splits `{ url: a,b }` in two. */
 function withoutUrl(error: Failure): Failure {
   if (error.reason === 'unknown_field' && !/^\w{1,12}$/.test(error.field)) return { ...error, field: '…' };
-  return 'shown' in error && /[/@?]/.test(String(error.shown)) ? { ...error, shown: '…' } : error;
+  return 'shown' in error && /[/@?]/.test(error.shown) ? { ...error, shown: '…' } : error;
 }
 
 function readUrl(node: YamlNode, context: ReadContext): string | undefined {

@@ -1,6 +1,6 @@
 // Checks the host before a command stops, deletes or creates anything. Changes nothing.
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { findCatalogImage } from '../../core/image/catalog.ts';
+import { catalogFirmware, findCatalogImage } from '../../core/image/catalog.ts';
 import { checkBridge } from '../../core/network/bridge.ts';
 import { multicastGroup } from '../../core/spec/devices.ts';
 import { type NodeShares, shareOverlaps } from '../../core/spec/shares.ts';
@@ -189,8 +189,9 @@ async function requiredFirmware(ports: EnginePorts, needs: PreflightRequest): Pr
   const withoutMachine = existing.filter(({ machine }) => machine === null).map(({ spec }) => spec);
   for (const selector of new Set([...needs.creates, ...withoutMachine].map((spec) => spec.image))) {
     const image = await ports.images.resolve(selector, needs.arch);
+    const listed = findCatalogImage(selector);
     if (image.ok) required.add(chooseFirmware(image.value.arch, image.value.boot));
-    else if (findCatalogImage(selector) !== null) required.add('uefi');
+    else if (listed !== null) required.add(catalogFirmware(listed.family, needs.arch));
   }
   return required;
 }

@@ -135,7 +135,9 @@ export async function readImageRecords(cacheDirectory: string): Promise<Result<I
     if (errorCode(error) === 'ENOENT') return ok({ records: [], damaged: [] });
     return fail(fileFailure(error, { path: folder, doing: 'read it' }));
   }
-  const files = names.filter((name) => /^(?:local-.*|[a-z].*\.(?:amd64|arm64))\.json$/.test(name)).toSorted();
+  const files = names
+    .filter((name) => /^(?:local-.*|[a-z].*\.(?:amd64|arm64)(?:\.hosted)?)\.json$/.test(name))
+    .toSorted();
   const read = await Promise.all(files.map((name) => readRecordFile(join(folder, name))));
   const problems = read.flatMap((each) => (each.ok ? [] : each.failures));
   const others = problems.filter((each) => each.reason !== 'image_record_damaged');

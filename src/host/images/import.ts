@@ -13,6 +13,7 @@ import {
   type ImageInfo,
 } from '../../core/image/facts.ts';
 import { hasEfiSystemPartition, hasText, partitionTableBytes } from '../../core/image/partitions.ts';
+import { isChecksum } from '../../core/image/selector.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
 import type { ImportRequest, NewLocalImage } from '../../ports/images.ts';
@@ -22,11 +23,12 @@ import { withScratchDirectory } from '../files/scratch-directory.ts';
 import { digestFile, type ImageCache, readImageRecords, readRecordFile } from './cache.ts';
 import { readQcow2Start, readRawStart } from './disk-start.ts';
 
-/** Copies and validates an image, then registers it as `local-<name>`. A raw image is converted to qcow2. */
+/** Copies and validates an image, then registers it under its name. A raw image is converted to qcow2. */
 export async function importImage(cache: ImageCache, request: ImportRequest): Promise<Result<ImageRecord>> {
-  const { file, name, checksum } = request;
-  const valid = checkImageName(name);
-  if (!valid.ok) return valid;
+  const { file, name } = request;
+  const alias = importAlias(name);
+  if (!alias.ok) return alias;
+  const checksum = isChecksum(name) ? name : request.checksum;
   const readable = await checkSource(file);
   if (!readable.ok) return readable;
   return withStagingDirectory(cache, async (folder) => {
@@ -40,7 +42,7 @@ export async function importImage(cache: ImageCache, request: ImportRequest): Pr
     if (!image.ok) return image;
     return registerImage(cache, {
       stagedFile: image.value.file,
-      alias: `local-${name}`,
+      alias: alias.value,
       arch: request.arch,
       boot: request.boot ?? image.value.boot,
       origin: `imported from ${basename(file)}`,
@@ -53,7 +55,7 @@ export async function importImage(cache: ImageCache, request: ImportRequest): Pr
 /** Registers a verified download without copying it. The file must be in the cache directory. */
 export async function importDownload(
   cache: ImageCache,
-  { file, name, arch, boot }: ImportRequest,
+  { file, alias, arch, boot }: Omit<ImportRequest, 'name'> & { readonly alias: string },
   source: ImageSource,
 ): Promise<Result<ImageRecord>> {
   const readable = await checkSource(file);
@@ -62,14 +64,16 @@ export async function importDownload(
     const image = await validateAndConvert(cache, { file, copy: file, folder });
     if (!image.ok) return image;
     const description = {
-      alias: `local-${name}`,
+      alias,
       arch,
-      boot: boot ?? image.value.boot,
-      origin: `imported from ${source.url}`,
+      boot: boot ?? (arch === 'arm64' ? 'uefi' : image.value.boot),
+      origin: `${isChecksum(alias) ? 'downloaded' : 'imported'} from ${source.url}`,
       recipe: null,
       source,
     };
-    return registerImage(cache, { ...description, stagedFile: image.value.file, onConflict: 'refuse' });
+    // Another version of qemu-img can convert the same raw file to different bytes.
+    const onConflict = isChecksum(alias) ? 'replace' : 'refuse';
+    return registerImage(cache, { ...description, stagedFile: image.value.file, onConflict });
   });
 }
 
@@ -111,7 +115,14 @@ export async function inspectFile(cache: ImageCache, file: string): Promise<Resu
   return ok({ format, virtualSizeBytes, hasBootRecord, hasEfiSystemPartition: hasEfiSystemPartition(start) });
 }
 
-export function checkImageName(name: string): Result<void> {
+/** The alias of an import: `local-<name>`, or the name itself if that is the checksum of the file. */
+export function importAlias(name: string): Result<string> {
+  if (isChecksum(name)) return ok(name);
+  const valid = checkImageName(name);
+  return valid.ok ? ok(`local-${name}`) : valid;
+}
+
+function checkImageName(name: string): Result<void> {
   return /^[a-z0-9][a-z0-9._-]{0,63}$/.test(name) ? ok(undefined) : fail(failure('image_name_wrong', { name }));
 }
 

@@ -6,6 +6,7 @@ import transportsJson from '../../../qemu/images/share-ways.json' with { type: '
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../../core/image/catalog.ts';
 import { cachePaths, type ImageAvailability, type ImageRecord, type StoredImage } from '../../core/image/records.ts';
+import { isChecksum } from '../../core/image/selector.ts';
 import {
   checkRecipeArch,
   type ImageCache,
@@ -28,6 +29,7 @@ export async function imageAvailability(
   if (!record.ok) return record;
   const image = record.value === null ? null : toStoredImage(cache, record.value);
   if (image !== null && existsSync(image.file)) return ok({ kind: 'cached', image });
+  if (isChecksum(selector)) return ok({ kind: 'unknown', nearest: null });
   const listed = findCatalogImage(selector);
   if (listed !== null) {
     const { title, virtualSizeBytes } = listed.family;
@@ -44,7 +46,9 @@ export async function imageAvailability(
   if (image !== null) return ok({ kind: 'cached', image });
   const others = await readImageRecords(cache.folder);
   if (!others.ok) return others;
-  const cached = others.value.records.filter((each) => each.arch === arch).map((each) => each.alias);
+  const cached = others.value.records
+    .filter((each) => each.arch === arch && !isChecksum(each.alias))
+    .map((each) => each.alias);
   return ok({
     kind: 'unknown',
     nearest: nearestImageName(selector, [...cached, ...recipes.map((name) => `local-${name}`)]),
@@ -78,8 +82,9 @@ export async function findRecord(
   return ok(record.value?.alias === alias && record.value.arch === arch ? record.value : null);
 }
 
-/** The cache's name for a selector. It is safe to use in a file name. */
+/** The cache's name for a selector. It is safe to pass to `cachePaths.record`. */
 export function aliasOf(selector: string): string | null {
+  if (isChecksum(selector)) return selector;
   return /^local-[a-z0-9][a-z0-9._-]*$/.test(selector) ? selector : (findCatalogImage(selector)?.alias ?? null);
 }
 

@@ -1,18 +1,20 @@
 // Obtains missing images, updates pinned catalog images and imports images from URLs.
 import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
-import { findCatalogImage } from '../../core/image/catalog.ts';
-import type { ImageRecord, ImageSource } from '../../core/image/records.ts';
+import { catalogFirmware, findCatalogImage } from '../../core/image/catalog.ts';
+import { cachePaths, type ImageRecord, type ImageSource } from '../../core/image/records.ts';
 import { checkImport } from '../../core/image/facts.ts';
-import type { FetchRequest, ImageUpdate, UrlImportRequest } from '../../ports/images.ts';
+import { isChecksum, shortImageName } from '../../core/image/selector.ts';
+import type { EnsureRequest, FetchRequest, ImageUpdate, UrlImportRequest } from '../../ports/images.ts';
 import { buildImage } from './build.ts';
 import { type ImageCache, readImageRecords, verifyImage } from './cache.ts';
 import { type Download, downloadFile, withPartialFile } from './download.ts';
 import { findBuild, isAbsent, type WantedImage } from './find-build.ts';
 import { displayUrl, effectiveUrl, type HttpContext } from './http.ts';
 import {
-  checkImageName,
   checkQcow2Tables,
+  importAlias,
   importDownload,
   type NewImage,
   writeImageRecord,
@@ -20,7 +22,7 @@ import {
 } from './import.ts';
 import { findRecord, imageAvailability, resolveImage, toStoredImage } from './lookup.ts';
 
-interface PullRequest extends FetchRequest {
+interface PullRequest extends EnsureRequest {
   readonly selector: string;
   readonly arch: 'amd64' | 'arm64';
 }
@@ -40,7 +42,9 @@ const maxBuildsPerPull = 3;
 
 /** `ImageStore.ensure`. It never changes the pinned build. */
 export async function ensureImage(cache: ImageCache, request: PullRequest): Promise<Result<ImageRecord>> {
-  const { selector, arch } = request;
+  const { selector, arch, url } = request;
+  if (url !== undefined)
+    return importUrl(cache, { ...request, url, checksum: selector, name: selector, boot: undefined });
   const listed = findCatalogImage(selector);
   if (listed === null) return ensureLocalImage(cache, request);
   const pinned = await findRecord(cache, selector, arch);
@@ -61,7 +65,8 @@ export async function updateImage(cache: ImageCache, request: PullRequest): Prom
   const listed = findCatalogImage(selector);
   if (listed === null) {
     const local = await resolveImage(cache, selector, arch);
-    const problem = `${selector} has no publisher to update from; use image build or image import`;
+    const remedy = isChecksum(selector) ? 'change sha256 in vm_image' : 'use image build or image import';
+    const problem = `${selector} has no publisher to update from; ${remedy}`;
     return local.ok ? fail(failure('usage_error', { problem })) : local;
   }
   const before = await findRecord(cache, selector, arch);
@@ -79,21 +84,26 @@ export async function updateImage(cache: ImageCache, request: PullRequest): Prom
 
 /** `ImageStore.importUrl`. */
 export async function importUrl(cache: ImageCache, request: UrlImportRequest): Promise<Result<ImageRecord>> {
-  const { url, checksum, name, arch } = request;
-  const valid = checkImageName(name);
-  if (!valid.ok) return valid;
-  const alias = `local-${name}`;
-  const { http, onProgress } = openTransfer(cache, alias, request);
-  return withPartialFile(cache, { url, checksum, http }, async (file) => {
+  const { url, name, arch } = request;
+  const named = importAlias(name);
+  if (!named.ok) return named;
+  const alias = named.value;
+  const checksum = isChecksum(alias) ? alias : request.checksum;
+  const source = { url: displayUrl(new URL(url)), checksum, build: null };
+  const { http, onProgress } = openTransfer(cache, shortImageName(alias), request);
+  return withPartialFile(cache, { ...source, http }, async (file) => {
     const existing = await findRecord(cache, alias, arch);
     if (!existing.ok) return existing;
     if (existing.value !== null && (await isIntactWithChecksum(cache, existing.value, checksum)))
       return ok(existing.value);
+    const image = { alias, arch, boot: request.boot ?? existing.value?.boot };
+    // The cache can hold the same bytes under another name, or under none after `image rm`.
+    const stored = { alias, digest: checksum, file: join(cache.folder, cachePaths.image(checksum)) };
+    if ((await verifyImage(cache, stored)).ok) return importDownload(cache, { ...image, file: stored.file }, source);
     http.notify(`downloading ${effectiveUrl(http, url)}`);
     const downloaded = await downloadFile(http, { url, checksum, file, onProgress });
     if (!downloaded.ok) return downloaded;
-    const source = { url: displayUrl(new URL(url)), checksum, build: null };
-    const imported = await importDownload(cache, { ...request, file }, source);
+    const imported = await importDownload(cache, { ...image, file }, source);
     return imported.ok ? imported : discardIfRefused(imported, { file, url: source.url });
   });
 }
@@ -152,7 +162,7 @@ function pullBuild(
   const description = {
     alias,
     arch,
-    boot: 'uefi',
+    boot: catalogFirmware(wanted.family, arch),
     origin: `downloaded from ${new URL(url).host}`,
     recipe: null,
     source,
@@ -161,7 +171,8 @@ function pullBuild(
     const cached = await readImageRecords(cache.folder);
     if (!cached.ok) return cached;
     for (const record of cached.value.records) {
-      if (record.alias.startsWith('local-') || !(await isIntactWithChecksum(cache, record, source.checksum))) continue;
+      if (findCatalogImage(record.alias) === null || !(await isIntactWithChecksum(cache, record, source.checksum)))
+        continue;
       return record.alias === alias && record.arch === arch
         ? ok(record)
         : writeImageRecord(cache, { ...record, ...description }, onConflict);
@@ -178,7 +189,7 @@ function pullBuild(
 
 async function isIntactWithChecksum(cache: ImageCache, record: ImageRecord, checksum: string): Promise<boolean> {
   return (
-    [record.digest, record.source?.checksum].includes(checksum) &&
+    [record.alias, record.digest, record.source?.checksum].includes(checksum) &&
     (await verifyImage(cache, toStoredImage(cache, record))).ok
   );
 }

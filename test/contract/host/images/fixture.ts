@@ -86,7 +86,8 @@ export async function openFixture({ stallTimeoutMs = 30_000 } = {}) {
     async expectPulled(expected = bytes, selector = 'u24', arch = 'amd64') {
       const pulled = await pull(selector, { arch });
       expect(pulled.failures).toBeUndefined();
-      expect(pulled.value).toMatchObject({ digest: `sha256:${hex(expected)}`, boot: 'uefi', arch });
+      const boot = selector.startsWith('cs') && arch === 'amd64' ? 'bios' : 'uefi';
+      expect(pulled.value).toMatchObject({ digest: `sha256:${hex(expected)}`, boot, arch });
       expect(hex(readFileSync(pulled.value.file))).toBe(hex(expected));
       expect(partials()).toEqual([]);
       return pulled.value;

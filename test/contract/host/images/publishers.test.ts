@@ -26,6 +26,8 @@ const rocky = 'Rocky-9-GenericCloud-Base-9.6-20250531.0.x86_64.qcow2';
 const rockyLatest = 'Rocky-8-GenericCloud.latest.x86_64.qcow2';
 const fedoraDirectory = '/archives.fedoraproject.org/pub/archive/fedora/linux/releases/41/Cloud/x86_64/images/';
 const fedora = 'Fedora-Cloud-Base-Generic-41-1.4.x86_64.qcow2';
+const stream = '/cloud.centos.org/centos/10-stream/x86_64/images/';
+const streamFile = (build) => `CentOS-Stream-GenericCloud-10-${build}.x86_64.qcow2`;
 const listing = (...names) => names.map((name) => `<a href="${name}">${name}</a>`).join('\n');
 
 it.each([
@@ -63,6 +65,14 @@ it.each([
     '/vault.almalinux.org/10.2/cloud/x86_64/images/AlmaLinux-10-GenericCloud-10.2-20260526.0.x86_64.qcow2',
     'CHECKSUM',
     {},
+  ],
+  ['cs10', stream + streamFile('latest'), `${streamFile('latest')}.SHA256SUM`, {}],
+  ['cs10@20260818.0', stream + streamFile('20260818.0'), 'CHECKSUM', {}],
+  [
+    'cs10@202608',
+    stream + streamFile('20260818.0'),
+    `${streamFile('20260818.0')}.SHA256SUM`,
+    { [stream]: listing(...['20260811.0', '20260818.0', '20260901.0'].map(streamFile)) },
   ],
   ['fedora41', fedoraDirectory + fedora, 'Fedora-Cloud-41-1.4-x86_64-CHECKSUM', { [fedoraDirectory]: listing(fedora) }],
 ])('finds %s', async (selector, path, list, pages) => {

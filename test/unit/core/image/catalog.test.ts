@@ -13,6 +13,9 @@ it.each([
   ['el9', 'rocky9 rocky-9 rockylinux:9 el9@9'],
   ['el8@8.10', 'rocky:8.10 rocky@8.10 el8@8.10'],
   ['alma10', 'almalinux:10 alma10'],
+  ['cs9', 'cs9 c9s centos centos9 centos:9 centos-stream centos-stream9 centos-stream-9 centos:stream9 stream9'],
+  ['cs10', 'c10s centos10 centos@10 centos-stream:10 centos-stream@10 centos-10-stream centos10-stream'],
+  ['cs10@20260818.0', 'cs10@20260818.0 centos-stream:10@20260818.0'],
   ['fedora@43', 'fedora43 fedora:43 f43 fedora@43'],
   ['u24@20260705', 'ubuntu:24.04@20260705 noble@20260705'],
 ])('resolves the spellings of %s', (alias, spellings) => {
