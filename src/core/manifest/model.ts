@@ -2,6 +2,7 @@
 import type { NodeName, Position } from '../base/primitives.ts';
 import type { UserData } from '../guest/cloud-init.ts';
 import type { GuestSettings, ResolvedStep, StepEnvironment } from '../provision/model.ts';
+import type { ImageUrls } from '../image/selector.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { GroupMembers } from '../state/groups.ts';
 import type { Notice } from './diagnostics.ts';
@@ -19,6 +20,8 @@ export interface ResolvedLab {
   readonly groups: GroupMembers;
   /** `vm_provision`, which no spec hash covers. Absent if there are no steps. */
   readonly steps?: readonly ResolvedStep[];
+  /** Never hashed. Absent if no `vm_image` has a URL. */
+  readonly imageUrls?: ImageUrls;
   /** Hosts that get no node. The key stands in for a missing address or an invalid name. */
   readonly skipped: readonly {
     readonly name: NodeName;

@@ -2,6 +2,7 @@
 import { ipv4Octets } from '../spec/units.ts';
 import { isImplicitGroup } from '../state/groups.ts';
 import { formatForward } from '../state/queries.ts';
+import { writeImage } from './image-readers.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
 import { writeNic } from './nic-readers.ts';
 import { writeEnvironment, writeStep, writeSettings } from './provisioning.ts';
@@ -15,7 +16,7 @@ import { type DerivedField, specVariables, type VariableName, writeValue } from 
 export function renderSavedManifest(lab: ResolvedLab, directory = '.'): string {
   const locate = (path: string): string => (/^[/~]/u.test(path) ? path : `${directory}/${path}`);
   const { envelope, runtime, adminAddress, nodes, skipped } = lab;
-  const image = imageVars(envelope.image);
+  const image = writeImage(envelope.image, lab.imageUrls);
   const vars = {
     ...(adminAddress === null ? {} : { admin_ip: adminAddress }),
     node_admin_username: envelope.user,
@@ -34,7 +35,7 @@ export function renderSavedManifest(lab: ResolvedLab, directory = '.'): string {
   ];
   for (const node of nodes) {
     const env = node.env && { vm_env: writeEnvironment(node.env, locate) };
-    const own = { ...nodeVars(node), ...writeSettings(node.settings ?? {}, locate), ...env };
+    const own = { ...nodeVars(node, lab), ...writeSettings(node.settings ?? {}, locate), ...env };
     lines.push(`    ${hostLine(node.hostKey, node.spec.address, own)}`);
   }
   for (const { name, hostKey, address } of skipped)
@@ -61,12 +62,12 @@ function hostLine(key: string, address: string, vars: object): string {
 
 type Vars = Partial<Record<VariableName, unknown>>;
 
-function nodeVars(node: ResolvedNode): Vars {
+function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
   const { spec, ports, extraHosts, protect, removesProtection, userDataFile, ownImage, bootTimeoutSeconds } = node;
   // hostLine writes the address, and admin_ip selects the control node.
   const derived: Record<Exclude<DerivedField, 'address' | 'control'>, Vars> = {
     name: { nodename: spec.name },
-    image: ownImage ? imageVars(spec.image) : {},
+    image: ownImage ? writeImage(spec.image, imageUrls) : {},
     userDataSha256: userDataFile === null ? {} : { vm_user_data: userDataFile },
     nics: spec.nics === undefined ? {} : { vm_nics: spec.nics.map(writeNic) },
     domain: spec.domain === undefined ? {} : { vm_domain: spec.domain },
@@ -82,12 +83,6 @@ function nodeVars(node: ResolvedNode): Vars {
     // An explicit false removes protection, so write it only if the user did.
     ...(protect || removesProtection ? { vm_protect: protect } : {}),
   };
-}
-
-/** Splits a normalized image selector into `vm_image` and `vm_version`. */
-function imageVars(selector: string): { readonly [name: string]: string } {
-  const [image = selector, version] = selector.split('~');
-  return version === undefined ? { vm_image: image } : { vm_image: image, vm_version: version };
 }
 
 // YAML flow style: like JSON, but with unquoted keys, which need a space after the colon.

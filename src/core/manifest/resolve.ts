@@ -1,7 +1,8 @@
 // Turns a parsed inventory into the desired lab: applies defaults, builds node specs and checks lab-wide settings.
 import type { NodeName } from '../base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
-import { canonicalJson, type NodeSpec, normalizeImage } from '../spec/spec.ts';
+import { collectImageUrls, normalizeImage } from '../image/selector.ts';
+import { canonicalJson, type NodeSpec } from '../spec/spec.ts';
 import { formatSize, subnetOf } from '../spec/units.ts';
 import type { Descriptor } from './descriptor.ts';
 import { collectErrors, collectNotices } from './diagnostics.ts';
@@ -80,6 +81,7 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
     adminAddress,
     ...members,
     ...(steps.length > 0 && { steps }),
+    ...collectImageUrls(managed.map(({ vars }) => vars.get('vm_image')?.value)),
     notices: notices(),
   };
 }

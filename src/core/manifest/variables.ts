@@ -23,8 +23,8 @@ import {
   sharesLimit,
   writeDisk,
 } from './device-readers.ts';
-import { readImage, readVersionPrefix } from './image-readers.ts';
 import { nicSchema, readDomain, readInterfaceName, readNics } from './nic-readers.ts';
+import { imageSchema, readImage, readVersionPrefix } from './image-readers.ts';
 import { readProxy, readTimezone, mtuRange } from './setting-readers.ts';
 import { readEnvironment, readPath, readSteps, readTimeout } from './step-readers.ts';
 import {
@@ -58,7 +58,7 @@ const userId = valueType<number | 'host'>(
     node.kind === 'scalar' && node.text.toLowerCase() === 'host' ? 'host' : numericUserId.read(node, context),
   (s) => numericUserId.schema(s).or(s.choice(['host'])),
 );
-const image = valueType(readImage, (s) => s.text);
+const image = valueType(readImage, imageSchema);
 const versionPrefix = valueType(readVersionPrefix, (s) => s.text.or(s.number));
 const disks = valueType(
   readDisks,
@@ -128,7 +128,7 @@ export const variables = {
     changeHelp: 'a skipped node stays until you run destroy NODE',
   }),
   vm_image: variable(image, {
-    help: 'Base image: ALIAS, ALIAS:CHANNEL, ALIAS@VERSION or local-NAME.',
+    help: 'Base image: ALIAS, ALIAS:CHANNEL, ALIAS@VERSION, local-NAME, or { url, sha256 } for an image that you host.',
     example: 'local-mini',
     default: { kind: 'channel', alias: 'u24', channel: 'stable' },
     defaultHelp: 'u24',
