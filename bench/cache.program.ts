@@ -1,4 +1,4 @@
-import { openPostgresLab } from '../test/lab/packages/postgres-lab.ts';
+import { openExampleLab } from '../test/lab/packages/example-lab.ts';
 import { timed } from './baseline.ts';
 import { type Runner, run, warmMemory } from './labs.ts';
 
@@ -9,7 +9,7 @@ import { type Runner, run, warmMemory } from './labs.ts';
 const rounds = Number(process.argv[2]);
 const warmMiB = 2560;
 
-const { lab } = await openPostgresLab();
+const { lab } = await openExampleLab('postgres', ['postgresql']);
 const runner: Runner = { run: (args, options) => lab.run(args, { ...options, env: { DB_PASSWORD: 'bench' } }) };
 
 /** Times `up` of the empty lab, and purges the lab. `result` is the expected use of the cache. */

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: setup.sh [--no-image | --tests | --full-tests]
 # Installs missing system and npm packages, then builds Paddock and the mini image. Needs sh and node. Safe to repeat.
-# --tests adds the tools of the tests, and --full-tests also builds the debian image.
+# --tests adds the tools of the tests, and --full-tests also adds tshark and builds the debian image.
 # Without apt, it only checks the system packages and builds no image.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
@@ -28,6 +28,7 @@ need_packages() {
   missing=''
   need_system_packages
   [ "$wanted" != tests ] || need_test_packages
+  [ "$option" != --full-tests ] || need tshark tshark
 }
 
 need_system_packages() {
@@ -132,7 +133,8 @@ check_host() {
   die 'this host cannot run labs yet; to install missing packages, run: npx paddock setup'
 }
 
-case ${1:-} in
+option=${1:-}
+case $option in
   '') wanted=image ;;
   --no-image) wanted='built command' ;;
   --tests | --full-tests) wanted=tests ;;
@@ -151,5 +153,5 @@ if ! has_apt; then
   check_host
 elif [ "$wanted" != 'built command' ]; then
   build_image mini 'about a minute'
-  [ "${1:-}" != --full-tests ] || build_image debian 'a few minutes'
+  [ "$option" != --full-tests ] || build_image debian 'a few minutes'
 fi

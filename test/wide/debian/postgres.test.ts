@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { debianSkipReason } from '../../lab/debian-image.ts';
 import type { Lab } from '../../lab/open-lab.ts';
-import { openPostgresLab } from '../../lab/packages/postgres-lab.ts';
+import { openExampleLab } from '../../lab/packages/example-lab.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -63,7 +63,7 @@ function filesContaining(text: string) {
 withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('the PostgreSQL example', { timeout: timeoutMs }, () => {
     beforeAll(async () => {
-      ({ lab, served } = await openPostgresLab());
+      ({ lab, served } = await openExampleLab('postgres', ['postgresql']));
     }, timeoutMs);
 
     afterAll(async () => {

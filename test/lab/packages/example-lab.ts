@@ -7,17 +7,20 @@ import { type Lab, openLab } from '../open-lab.ts';
 import { packageSourceUserData, startPackageProxy } from './package-proxy.ts';
 
 /**
- * Opens examples/postgres unchanged. Only the image, the apt source and the proxy are overridden. The lab has its own
+ * Opens an example unchanged. Only the image, the apt source and the proxy are overridden. The lab has its own
  * image cache, so it starts without templates.
  */
-export async function openPostgresLab(): Promise<{ lab: Lab; served: () => string[] }> {
+export async function openExampleLab(
+  example: string,
+  packages: readonly string[],
+): Promise<{ lab: Lab; served: () => string[] }> {
   const source = prepareDebianImage();
   const cache = mkdtempSync('/tmp/paddock-cache-');
   copyImages(source, cache, 'local-debian');
   const lab = openLab({ manifest: '', cache, isolateNetwork: true });
   const closeLab = () => lab.close(() => rmSync(cache, { recursive: true, force: true }));
-  cpSync(join(checkout, 'examples', 'postgres'), lab.folder, { recursive: true });
-  const proxy = await startPackageProxy(lab, ['postgresql']).catch(async (error: unknown) => {
+  cpSync(join(checkout, 'examples', example), lab.folder, { recursive: true });
+  const proxy = await startPackageProxy(lab, packages).catch(async (error: unknown) => {
     await closeLab();
     throw error;
   });
