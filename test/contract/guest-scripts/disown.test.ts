@@ -1,5 +1,14 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -62,7 +71,12 @@ describe.skipIf(process.platform !== 'linux')('a root disk of the instance `old`
     expect(existsSync(join(root, 'var/lib/paddock/steps'))).toBe(false);
   });
 
-  it('reboots only once, and creates a login user whose uid may be taken', () => {
+  it('leaves a free uid to cloud-init', () => {
+    expect(run('share_taken_uid alice 54321; share_taken_uid alice ""')).toBe('');
+  });
+
+  it('reboots only once, and creates a login user whose uid is taken', () => {
+    appendFileSync(join(root, 'etc/passwd'), 'earlier:x:1000:1000::/nonexistent:/bin/sh\n');
     expect(run('disown_at_boot new alice 1000')).toMatch(/^useradd -o -u 1000 .* alice\numount .*\nreboot -f\n$/u);
     expect(read('home/.ssh/authorized_keys')).toBe(userKeys);
     const machineId = read('etc/machine-id');
