@@ -117,6 +117,11 @@ mount_helper() {
     shift
   done
   number=$(cat "/sys/class/block/${device##*/}/dev") || return 32
+  # The fstab of a root disk from another node can name the serial of a raw disk.
+  if is_raw_disk "$device"; then
+    echo "$path: its disk is a raw disk, so it is not mounted" >&2
+    return 32
+  fi
   # A concurrent setup probes and mounts the same disks.
   exec 9>/run/paddock.lock
   if ! acquire_lock; then
@@ -130,6 +135,18 @@ mount_helper() {
   rm -f "$WORK_DIR/output"
   rmdir "$WORK_DIR/probe" "$WORK_DIR" 2>/dev/null
   return "$status"
+}
+
+# Raw disks are the data disks that precede the seed on the PCI bus.
+is_raw_disk() {
+  local device="$1" dir serial is_passed=''
+  for dir in /sys/bus/pci/devices/*/virtio*/block/*; do
+    serial=''
+    read -r serial 2>/dev/null <"$dir/serial"
+    [ "$serial:$is_passed" != paddock_seed:yes ] || return 0
+    [ "${dir##*/}" != "${device##*/}" ] || is_passed=yes
+  done
+  return 1
 }
 
 probe_and_mount() {
