@@ -1,7 +1,7 @@
 // Errors about data disks, snapshots and resizing a node.
 import type { NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
-import type { FailureTexts } from './classes.ts';
+import type { FailureTexts, NextCommand } from './classes.ts';
 
 export interface DiskFailures {
   unknown_disk: { readonly node: NodeName; readonly path: string; readonly known: readonly string[] };
@@ -65,6 +65,11 @@ export interface ResizeFailures {
   };
 }
 
+/** Suggests a `disk export` to a file that is named after the node and the disk. */
+export function exportCommand(node: string, path: string): NextCommand {
+  return ['disk', 'export', node, path, `${node}-${path.replace(/^\//u, '').replaceAll('/', '-')}.qcow2`];
+}
+
 export const diskTexts = {
   unknown_disk: {
     class: 'usage',
@@ -72,7 +77,7 @@ export const diskTexts = {
     message: (f) =>
       `node ${f.node} has no data disk ${f.path}${f.known.length === 0 ? '' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['disk', 'list']],
-    explanation: 'The node has no data disk at that path.',
+    explanation: 'The node has no data disk with that path or name.',
     commands: ['disk list'],
   },
   unknown_snapshot: {

@@ -3,7 +3,8 @@ import type { NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
 import type { UnfinishedChange, Deletable } from '../plan/model.ts';
 import type { RegistrationStatus } from '../state/model.ts';
-import type { FailureTexts, NextCommand, CommandFormatter } from './classes.ts';
+import type { FailureTexts, CommandFormatter } from './classes.ts';
+import { exportCommand } from './disk.ts';
 import { archOption, type ForeignArch } from './image.ts';
 import { applicableSuggestions, unfinishedOperationClause, commandToResume, registrationClause } from './hints.ts';
 
@@ -251,8 +252,4 @@ function deletionAdvice({ node, path, deletable }: EngineFailures['retained_inco
     after_its_node: `destroy the node, then ${command}`,
   };
   return `To discard the disk, ${steps[deletable]}`;
-}
-
-function exportCommand(node: string, path: string): NextCommand {
-  return ['disk', 'export', node, path, `${node}${path.replaceAll('/', '-')}.qcow2`];
 }

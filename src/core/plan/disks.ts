@@ -1,4 +1,5 @@
 // Determines what happens to each disk when a node is created or recreated.
+import { isRawDisk } from '../spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { retainedDiskProblem, retainedDisksOf, reattachableDisks } from '../state/disks.ts';
 import type { NodeRecord, RetainedDisk, LabState } from '../state/model.ts';
@@ -97,7 +98,8 @@ function existingDisposition(
   const oldSpec = current.spec.disks.find(({ id }) => id === resource.disk);
   if (resource.kind !== 'data_disk' || oldSpec === undefined) return [];
   const details = { path: oldSpec.path, file: resource.file, currentBytes: sizeOf(resource, oldSpec.sizeBytes) };
-  const targetBytes = to?.disks.find(({ id }) => id === oldSpec.id)?.sizeBytes ?? null;
+  const successor = to?.disks.find((disk) => disk.id === oldSpec.id && isRawDisk(disk) === isRawDisk(oldSpec));
+  const targetBytes = successor?.sizeBytes ?? null;
   const match = reattached.find(({ disk }) => disk === oldSpec.id);
   if (targetBytes !== null && match?.diskUuid === resource.diskUuid) return [{ ...details, end: 'kept', targetBytes }];
   if (retains(current, resource)) return [{ ...details, end: 'set_aside', targetBytes: null }];
