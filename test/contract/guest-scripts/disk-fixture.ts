@@ -51,7 +51,7 @@ export interface DiskFixture {
   /** Runs the reformat script. The proof identifies the damage that was found earlier. */
   readonly reset: (proof: string, fs?: string) => string;
   /** Resizes the disk and runs the grow script. */
-  readonly grow: (toMib: number) => string;
+  readonly grow: (toMib: number, options?: { readonly isRaw: boolean }) => string;
   /** Runs the boot mount helper as mount(8) would, and returns its output and exit status. */
   readonly boot: () => string;
   /** Shadows a program on PATH. */
@@ -135,11 +135,11 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
       writeFileSync(join(root, 'work', 'script'), script(root, 'reset-disk'));
       return run(['serial', fs, proof, path], '');
     },
-    grow: (toMib) => {
+    grow: (toMib, options) => {
       truncateSync(file, toMib * mib);
       execFileSync('losetup', ['-c', device]);
       writeFileSync(join(root, 'work', 'script'), script(root, 'grow-disks'));
-      return run([`serial=${toMib * mib}`], '');
+      return run([`serial=${options?.isRaw === true ? 'raw=' : ''}${toMib * mib}`], '');
     },
     boot: () => {
       const line = [join(root, 'mount.paddock'), device, path, '-o', 'discard'];

@@ -36,6 +36,12 @@ describe.skipIf(!present)('an enlarged data disk', () => {
     expect(disk.grow(96)).toBe('serial failed resize2fs: no room');
   });
 
+  it('leaves a mounted file system on a raw disk alone', () => {
+    disk.setUp({ fs: 'ext4' });
+    disk.wrap('resize2fs', 'exit 1');
+    expect(disk.grow(96, { isRaw: true })).toBe('serial raw');
+  });
+
   it('reports the remedy if its mounted file system has recorded errors', () => {
     disk.setUp({ fs: 'ext4' });
     disk.unmount();

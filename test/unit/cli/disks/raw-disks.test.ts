@@ -82,6 +82,15 @@ describe('device order', () => {
   });
 });
 
+test('a mounted disk that is not persistent gives way to an empty raw disk with its ID', async () => {
+  const cli = await labWith('{ path: /osd0, size: 1GiB }');
+  const files = diskFiles(cli);
+  describeDisks(cli, [raw('osd0')]);
+  await runSuccessfully(cli, 'recreate store --yes');
+  expect(serials(cli)).toEqual(['paddock_root', 'osd0', 'paddock_seed']);
+  expect(diskFiles(cli)).not.toEqual(files);
+});
+
 describe('a retained raw disk', () => {
   test('is listed, reattached and deleted by its name', async () => {
     const cli = await labWith(raw('osd0'));

@@ -1,0 +1,46 @@
+/** @module-tag root */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { remoteCli } from '../../lab/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+
+const manifest = (size: string) => `all:
+  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
+  hosts:
+    10.10.10.10:
+      nodename: store
+      vm_disks:
+        - { name: wal, size: ${size}, fs: none, persistent: true }
+        - { name: data, size: 16MiB, fs: none }
+`;
+
+let hosts: RemoteHosts;
+const { check, json, guest, shell } = remoteCli(() => hosts);
+const inGuest = (script: string) => guest('store', script, { sudo: true, errexit: true });
+
+beforeAll(async () => {
+  hosts = await openRemoteHosts();
+  hosts.write('paddock.yml', manifest('16MiB'));
+});
+afterAll(() => hosts.close());
+
+test('raw disks keep their order and their data on a server', async () => {
+  await check('up --remote server', { timeoutMs: 400_000 });
+  expect(await inGuest('readlink /dev/disk/by-id/virtio-wal; readlink /dev/disk/by-id/virtio-data')).toBe(
+    '../../vdb\n../../vdc\n',
+  );
+  await inGuest('echo written | dd of=/dev/vdb conv=fsync');
+  hosts.write('paddock.yml', manifest('32MiB'));
+  await check('resize store');
+  expect(await inGuest('blockdev --getsize64 /dev/vdb')).toBe(`${32 * 2 ** 20}\n`);
+  await check('recreate store --yes', { timeoutMs: 400_000 });
+  expect(await inGuest('head -c 8 /dev/vdb')).toBe('written\n');
+});
+
+test('a retained raw disk is exported to the client and deleted by its name', async () => {
+  await check('destroy --yes');
+  expect((await json('disk list')).disks).toMatchObject([{ path: 'wal', fs: 'none', state: 'kept' }]);
+  await check('disk export store wal wal.img --format raw');
+  expect((await shell('head -c 8 wal.img')).stdout).toBe('written\n');
+  await check('disk delete store wal --yes');
+  expect((await json('disk list')).disks).toEqual([]);
+});
