@@ -72,7 +72,13 @@ export function chooseTemplate(templates: readonly Template[], wanted: TemplateK
   const readable = templates.filter((template): template is UsableTemplate => template.record !== null);
   const compared = readable
     .map((template) => ({ template, ...compareKeys(template.record.key, wanted) }))
-    .sort((a, b) => a.changed.length - b.changed.length || b.commonSteps - a.commonSteps || newestFirst(a, b));
+    .sort(
+      (a, b) =>
+        a.changed.length - b.changed.length ||
+        b.commonSteps - a.commonSteps ||
+        b.similarSteps - a.similarSteps ||
+        newestFirst(a, b),
+    );
   const fitting = compared.filter(({ changed, otherStep }) => changed.length === 0 && otherStep === undefined);
   const chosen = fitting.find(({ template }) => template.problem === null) ?? fitting[0];
   if (chosen !== undefined) {
@@ -101,6 +107,8 @@ interface Comparison {
   readonly commonSteps: number;
   /** The template's step that follows those. */
   readonly otherStep: KeyStep | undefined;
+  /** Like `commonSteps`, but ignores secrets. A secret in `vm_env` makes all templates differ at the same step. */
+  readonly similarSteps: number;
   /** The two labs have a node name in common. */
   readonly isRelated: boolean;
 }
@@ -112,11 +120,20 @@ function compareKeys(stored: TemplateKey, wanted: TemplateKey): Comparison {
     ...stored.inputs.filter(({ name }) => !after.has(name)),
   ];
   // Secrets are salted with the inputs, so steps are comparable only if those are equal.
-  const index = stored.steps.findIndex((step, at) => !isSame(step, wanted.steps[at] ?? null));
-  const commonSteps = index === -1 ? stored.steps.length : index;
+  const commonSteps = countCommon(stored.steps, wanted.steps);
+  const similarSteps = countCommon(stored.steps.map(withoutSecrets), wanted.steps.map(withoutSecrets));
   const names = new Set(after.get(nodeListInput)?.split(' '));
   const isRelated = (before.get(nodeListInput) ?? '').split(' ').some((name) => names.has(name));
-  return { changed, commonSteps, otherStep: stored.steps[commonSteps], isRelated };
+  return { changed, commonSteps, otherStep: stored.steps[commonSteps], similarSteps, isRelated };
+}
+
+function countCommon(stored: readonly KeyStep[], wanted: readonly KeyStep[]): number {
+  const index = stored.findIndex((step, at) => !isSame(step, wanted[at] ?? null));
+  return index === -1 ? stored.length : index;
+}
+
+function withoutSecrets(step: KeyStep): KeyStep {
+  return { ...step, secrets: null };
 }
 
 function valuesOf({ inputs }: TemplateKey): ReadonlyMap<string, string> {
@@ -142,7 +159,7 @@ function describeStepChange(stored: KeyStep, wanted: KeyStep | undefined): Miss 
   if (wanted === undefined) return { reason: 'step_changed', message: `step ${name} was removed or skipped` };
   if (wanted.name !== name)
     return { reason: 'step_changed', message: `step ${wanted.name} took the place of step ${name}` };
-  if (isSame({ ...stored, secrets: null }, { ...wanted, secrets: null }))
+  if (isSame(withoutSecrets(stored), withoutSecrets(wanted)))
     return {
       reason: 'secret_changed',
       message: `a secret, inventory variable or project file of step ${name} changed`,

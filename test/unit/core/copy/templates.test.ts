@@ -92,6 +92,14 @@ test('the longest intact prefix is chosen', () => {
   expect(chooseTemplate([{ ...damaged, record: null }], prefix(3))).toMatchObject({ reason: 'no_template' });
 });
 
+test('a changed secret is explained by the template that differs in nothing else', () => {
+  const keyWith = (text: string, value: string) =>
+    keyOf(text, { inheritedSecrets: new Map([['a', new Map([['db-1', { PASSWORD: value }]])]]) });
+  const edited = template('edited', keyWith(manifest.replace('run: one', 'run: other'), 'old'));
+  const templates = [edited, template('same', keyWith(manifest, 'old'))];
+  expect(chooseTemplate(templates, keyWith(manifest, 'new'))).toMatchObject({ reason: 'secret_changed' });
+});
+
 const playbook = withSteps(['name: p, playbook: site.yml, inputs: [roles]']);
 const withInputs = (declared, inventory) => keyOf(playbook, { playbooks: new Map([['p', { declared, inventory }]]) });
 
