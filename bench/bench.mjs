@@ -210,19 +210,26 @@ async function simulationRows() {
   return rows;
 }
 
-/** Compares the throughput of the switch with that of a kernel bridge at MTU 1500. */
+/** Compares the throughput of the switch with that of a kernel bridge at MTU 1500, and two paths through it with others. */
 async function networkRows() {
   if (process.platform !== 'linux' || process.getuid() !== 0) {
     print('skipped node-to-node TCP: its kernel bridge baseline needs root on Linux');
     return [];
   }
   const count = Math.max(2, guests);
-  const { user, jumbo, bridge } = await runProgram('network', count, guestRounds);
+  const { user, jumbo, bridge, inventory, added, forward, hostLink } = await runProgram('network', count, guestRounds);
   const name = `node-to-node TCP, ${count} nodes`;
   const common = { baseline: bridge, unit: 'MiB/s' };
   return [
     ratioRow(name, { ...common, samples: user, target: targets.network }),
     ratioRow(`${name}, vm_mtu: 9000`, { ...common, samples: jumbo, target: targets.jumboNetwork }),
+    ratioRow(`${name}, added network`, {
+      ...common,
+      baseline: inventory,
+      samples: added,
+      target: targets.addedNetwork,
+    }),
+    ratioRow('TCP over the host link', { ...common, baseline: forward, samples: hostLink, target: targets.hostLink }),
   ];
 }
 

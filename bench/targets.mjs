@@ -24,6 +24,8 @@ export const targets = {
   spread: { goal: 100, limit: 200, unit: 'ms' },
   network: { goal: 0.65, limit: 0.35, higherIsBetter: true },
   jumboNetwork: { goal: 0.9, limit: 0.45, higherIsBetter: true },
+  addedNetwork: { goal: 1, limit: 0.8, higherIsBetter: true },
+  hostLink: { goal: 1, limit: 0.5, higherIsBetter: true },
 };
 
 /** Returns `ok`, `missed` (the goal), `broken` (the limit), or `info` for a row without a target. */

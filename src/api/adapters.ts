@@ -31,6 +31,7 @@ import { type Environment, type LabPorts, packageRoot } from './environment.ts';
 export { readHostsFile, rewriteScript } from '../host/network/hosts-file.ts';
 export { dropPrivileges, type RootShell, rootShell } from '../host/system/privileges.ts';
 
+export { openCaptureFile } from '../host/network/capture-file.ts';
 export { isLeftover, newScratchPath, type ScratchLocation } from '../host/files/scratch-directory.ts';
 
 export interface HostInfo {
@@ -52,11 +53,13 @@ export function createAdapters(
   const clock = createClock();
   const assets = join(packageRoot(), 'qemu');
   const hypervisor = qemuHypervisor({ ...host, programs, processes, cache: layout.cache });
+  const hostNetwork = createHostNetwork({ programs, platform: host.platform, home: layout.home });
   return {
     clock,
     hypervisor,
     labSwitch: createLabSwitch({
       processes,
+      hostNetwork,
       directory: socketDirectory(layout),
       script: join(packageRoot(), 'dist', 'switch.cjs'),
     }),
@@ -92,7 +95,7 @@ export function createAdapters(
     }),
     nodeFiles: createNodeFiles({ layout, programs }),
     resources: createHostResources(),
-    hostNetwork: createHostNetwork({ programs, platform: host.platform, home: layout.home }),
+    hostNetwork,
     lockQueue: createWaitQueue(layout),
     home: createLabDirectory(layout),
     frozen: createFrozenFiles(layout, processes),

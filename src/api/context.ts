@@ -22,6 +22,8 @@ export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'sig
   readonly onOutput?: OutputSink;
   /** Receives the additions to a log that an operation follows. */
   readonly onLog?: (addition: LogAddition) => Promise<void>;
+  /** Receives the next part of a packet capture. Returns false if it was not written, which ends the capture. */
+  readonly onCapture?: (bytes: Uint8Array) => Promise<boolean>;
   /** Called when the proxy accepts connections. */
   readonly onListening?: (proxy: { readonly node: string; readonly port: number }) => Promise<void>;
   /** Called when the tunnel accepts connections for a forward. */

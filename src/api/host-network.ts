@@ -1,9 +1,10 @@
-// Plans changes to the host's bridge and hosts file for a lab, and reports the network's status. Changes nothing.
+// Plans changes to the host's devices and hosts file for a lab, and reports the network's status. Planning changes nothing.
 import { shellQuote } from '../core/base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { ManifestLocation } from '../core/manifest/loaded.ts';
 import {
   checkBridge,
+  type HostNetworkState,
   type NetworkStatus,
   type NodeLink,
   ownedLinks,
@@ -12,12 +13,16 @@ import {
   tapName,
   tapState,
 } from '../core/network/bridge.ts';
+import { ownedHostDevices, planHostDevice, planHostDeviceRemoval } from '../core/network/host-link.ts';
 import { editHostsBlock, type HostsEntry, hostsFile } from '../core/network/hosts-block.ts';
+import { networkMembers } from '../core/network/networks.ts';
 import { allInstances } from '../core/state/queries.ts';
 import { type Warning, warning } from '../core/warnings/catalog.ts';
 import { labHosts } from '../engine/commands/guests/access.ts';
+import { setHostLink } from '../engine/commands/network/host-link.ts';
 import { status } from '../engine/commands/state/status.ts';
-import { failWithoutLab } from '../engine/runtime/mutation.ts';
+import { inspectNetwork, labTransport } from '../engine/inspect/network.ts';
+import { failWithoutLab, verifyState } from '../engine/runtime/mutation.ts';
 import { requireConfirmation } from '../engine/runtime/confirmation.ts';
 import type { Confirmation } from '../ports/host.ts';
 import { readHostsFile, rewriteScript } from './adapters.ts';
@@ -28,8 +33,10 @@ import { loadManifestOrApplied, readExtraHosts } from './manifest.ts';
 interface HostChange {
   /** The commands or changed lines to show to the user. */
   readonly plan: readonly string[];
-  /** The script to run as root. Null if there is nothing to do. */
+  /** The script to run as root. Null if nothing needs root. */
   readonly script: string | null;
+  /** The change to the lab that follows the script. */
+  readonly finish?: (signal: AbortSignal) => Promise<Result<void>>;
   readonly warnings: readonly Warning[];
 }
 
@@ -55,30 +62,79 @@ export async function planBridgeUninstall(ports: LabPorts): Promise<Result<HostC
   return commands.ok ? ok(toChange(commands.value)) : commands;
 }
 
+export async function planConnect(ports: LabPorts): Promise<Result<HostChange>> {
+  const command = 'network connect';
+  const host = await inspectDevices(ports);
+  if (!host.ok) return host;
+  const state = await verifyState(ports, await ports.store.read());
+  if (!state.ok) return state;
+  const lab = state.value?.lab ?? null;
+  if (lab === null) return failWithoutLab(ports, command);
+  const transport = labTransport(ports, lab);
+  if (transport !== 'switch') return fail(failure('switch_required', { command, transport }));
+  if (!host.value.canOpenTun) return fail(failure('tun_unusable', {}));
+  const commands = planHostDevice(host.value, lab.envelope.subnet);
+  if (!commands.ok) return commands;
+  const change = toChange(commands.value);
+  const link = (await inspectNetwork(ports, state.value))?.host?.link;
+  if (link === 'connected' || link === 'ready') return ok(change);
+  return ok({ ...change, finish: (signal) => setHostLink(ports, true, signal) });
+}
+
+/** Also works without a lab. */
+export async function planDisconnect(ports: LabPorts): Promise<Result<HostChange>> {
+  const host = await inspectDevices(ports);
+  if (!host.ok) return host;
+  const state = await ports.store.read();
+  if (!state.ok) return state;
+  const change = toChange(planHostDeviceRemoval(host.value));
+  if (state.value?.lab?.hostLink !== true) return ok(change);
+  return ok({ ...change, finish: (signal) => setHostLink(ports, false, signal) });
+}
+
+async function inspectDevices({ hostNetwork }: LabPorts): Promise<Result<HostNetworkState>> {
+  const host = await hostNetwork.inspect();
+  const isUnsupported = !host.ok && host.failures.some(({ reason }) => reason === 'bridge_unsupported');
+  return isUnsupported ? fail(failure('host_link_unsupported', {})) : host;
+}
+
 export async function networkStatus(ports: LabPorts, location: ManifestLocation): Promise<Result<NetworkStatus>> {
-  const [lab, bridge] = await Promise.all([status(ports, { scope: null }), bridgeStatus(ports, location)]);
+  const [lab, state, host] = await Promise.all([
+    status(ports, { scope: null }),
+    ports.store.read(),
+    ports.hostNetwork.inspect(),
+  ]);
   if (!lab.ok) return lab;
+  const bridge = await bridgeStatus(ports, location, host);
+  const members = state.ok && state.value !== null ? [...networkMembers(state.value)] : [];
+  const details = {
+    ...bridge,
+    networks: members.filter(([, nodes]) => nodes.length > 0).map(([name, nodes]) => ({ name, nodes })),
+    unusedDevices: (host.ok ? ownedHostDevices(host.value) : [])
+      .map(({ name }) => name)
+      .filter((name) => name !== lab.value.network?.host?.device),
+  };
   const network = lab.value.network ?? {
     transport: bridge.nodes.length > 0 ? 'bridge' : 'switch',
     switch: null,
     faults: [],
   };
-  if (network.transport === 'bridge') return ok({ ...network, ...bridge });
+  if (network.transport === 'bridge') return ok({ ...network, ...details });
   const nodes = lab.value.nodes.map(({ name, address, observed }): NodeLink => {
     if (observed === 'unknown') return { name, address, device: null, link: 'unknown' };
     const isConnected =
       observed !== 'stopped' && observed !== 'suspended' && network.switch?.pending.includes(name) !== true;
     return { name, address, device: null, link: isConnected ? 'connected' : 'disconnected' };
   });
-  return ok({ ...network, ...bridge, nodes: [...nodes, ...bridge.nodes] });
+  return ok({ ...network, ...details, nodes: [...nodes, ...bridge.nodes] });
 }
 
 async function bridgeStatus(
   ports: LabPorts,
   location: ManifestLocation,
+  host: Result<HostNetworkState>,
 ): Promise<Pick<NetworkStatus, 'bridges' | 'nodes' | 'plan' | 'problems'>> {
   const { nodes, problems } = await bridgedNodes(ports, location);
-  const host = await ports.hostNetwork.inspect();
   if (!host.ok) return { bridges: [], nodes: [], plan: [], problems: nodes.length === 0 ? problems : host.failures };
   const addresses = nodes.map(({ address }) => address);
   const commands = planInstall(host.value, addresses);
@@ -104,7 +160,7 @@ export async function planHostsInstall(ports: LabPorts, location: ManifestLocati
     ports,
     hosts.map(({ name, address, aliases }) => ({ address, names: [name, ...aliases] })),
   );
-  if (!change.ok || lab.runtime.network === 'bridge') return change;
+  if (!change.ok || lab.runtime.network === 'bridge' || lab.hostLink === true) return change;
   return ok({ ...change.value, warnings: [...change.value.warnings, warning('addresses_not_bridged', {})] });
 }
 

@@ -57,6 +57,7 @@ const table = {
   'network partition': network.partition,
   'network delay': network.delay,
   'network heal': network.heal,
+  'network capture': network.capture,
   recover: changes.recover,
   adopt: changes.adopt,
   status: inspect.status,

@@ -12,6 +12,7 @@ import {
   validateCommand,
 } from './commands/apply.ts';
 import { archiveCommands } from './commands/archive.ts';
+import { captureCommand } from './commands/capture.ts';
 import { cloneCommand } from './commands/clone.ts';
 import { hostsCommand, inventoryCommand, proxyCommand, sshConfigCommand } from './commands/connections.ts';
 import { diskCommands } from './commands/disk.ts';
@@ -77,7 +78,7 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
     historyShowCommand,
     recoverCommand,
   ],
-  'Manage the network': [...hostNetworkCommands, ...networkFaultCommands],
+  'Manage the network': [...hostNetworkCommands, ...networkFaultCommands, captureCommand],
   'Manage labs': labCommands,
   'Manage disks and images': [...diskCommands, ...imageCommands],
   'Set up the host': [doctorCommand, setupCommand, completionCommand(() => commands)],

@@ -118,7 +118,7 @@ export async function* untilReaderCloses<T>(source: AsyncIterable<T>, stream: St
  * Calls `onClose` when the read end of the pipe is closed, and returns a function that stops watching. Node cannot
  * detect this without writing, but GNU tail can, and exits with SIGPIPE. Without GNU tail, the next write detects it.
  */
-function watchReader(stream: Streams['stdout'], onClose: () => void): () => void {
+export function watchReader(stream: Streams['stdout'], onClose: () => void): () => void {
   const fd = pipeDescriptor(stream);
   if (fd === null) return () => undefined;
   // tail keeps the pipe open, so it must not outlive this process.

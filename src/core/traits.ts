@@ -107,6 +107,7 @@ export const traits = {
   'network partition': { ...labChange, lab: 'optional' },
   'network delay': { ...labChange, lab: 'optional' },
   'network heal': { ...labChange, lab: 'optional' },
+  'network capture': query,
 
   recover: labChange,
   adopt: { ...labChange, reportedAs: 'recover' },
@@ -156,6 +157,8 @@ export const traits = {
   ssh: session,
   logs: query,
   update: hostChange,
+  'network connect': clientChange,
+  'network disconnect': { ...clientChange, lab: 'optional' },
   'network install': { ...clientChange, lab: 'optional', manifest: 'definitions' },
   'network uninstall': { ...clientChange, lab: 'optional' },
   'hosts install': { ...clientChange, manifest: 'definitions' },

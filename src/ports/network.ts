@@ -12,16 +12,44 @@ export interface HostNetwork {
   inspect(): Promise<Result<HostNetworkState>>;
 }
 
-/** Methods take every instance of the lab, and ignore those that are not running or use another transport. */
 export interface LabSwitch {
   /** True if a running VM is on this multicast group instead of a switch. */
   isMulticastInUse(group: MulticastGroup): boolean;
   /** Read-only. Null if no VM needs a switch. */
-  inspect(members: readonly SwitchMember[]): Promise<SwitchStatus | null>;
-  /** Connects the VMs and applies their conditions. Starts a switch unless a recent enough one responds. Idempotent. */
-  connect(lock: LockCheck, members: readonly SwitchMember[]): Promise<Result<void>>;
-  /** Terminates the switch and deletes its files if no VM needs it. */
-  stopIfUnused(lock: LockCheck, members: readonly SwitchMember[]): Promise<Result<void>>;
+  inspect(config: SwitchConfig): Promise<SwitchStatus | null>;
+  /**
+   * Connects the VMs and the host, and applies their conditions. Starts a switch unless a recent enough one responds.
+   * Idempotent. The lab works without the host link, so a link that cannot start fails only if it is the `purpose`.
+   */
+  connect(lock: LockCheck, config: SwitchConfig, purpose?: 'capture' | 'host link'): Promise<Result<void>>;
+  /** Terminates the switch and the host link, and deletes their files, if no VM needs them. */
+  stopIfUnused(lock: LockCheck, config: SwitchConfig): Promise<Result<void>>;
+  /**
+   * Passes on frames until the signal aborts or the switch exits, beginning with an empty batch. Returns false at once if
+   * no switch that can capture responds.
+   */
+  capture(filter: CaptureFilter, signal: AbortSignal, onBatch: (batch: CaptureBatch) => void): Promise<boolean>;
+}
+
+export interface SwitchConfig {
+  /** Every instance of the lab. Those that are not running or use another transport are ignored. */
+  readonly members: readonly SwitchMember[];
+  /** The lab's subnet if the host is to be connected to it, or else null. */
+  readonly hostSubnet: string | null;
+}
+
+/** Null matches all. With a node, a capture has the frames that the node sends and receives. */
+export interface CaptureFilter {
+  readonly node: string | null;
+  readonly network: string | null;
+}
+
+export interface CaptureBatch {
+  /** Whole pcap records. */
+  readonly records: Uint8Array;
+  readonly frames: number;
+  /** The frames that the switch has left out since the last batch. */
+  readonly dropped: number;
 }
 
 export interface SwitchMember {

@@ -1,4 +1,4 @@
-// Text output about the private network, for `status` and the `network` commands.
+// Text output about the lab's networks, for `status` and the `network` commands.
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NetworkStatus } from '../core/network/bridge.ts';
 import type { NetworkReport, SwitchStatus } from '../core/report/reports.ts';
@@ -16,6 +16,14 @@ export function networkLines(network: NetworkReport, options: InvocationOptions)
       `warning: ${switchProblem(network.switch)}`,
       `  next: ${formatCommand(['start', ...network.switch.pending], options)}`,
     );
+  const { host } = network;
+  if (host?.link === 'missing' || host?.link === 'disconnected') {
+    const cause = host.link === 'missing' ? 'is missing' : 'has no link to the switch';
+    lines.push(
+      `warning: the host is not on the lab's network, because its tap device ${host.device} ${cause}`,
+      `  next: ${formatCommand(['network', 'connect'], options)}`,
+    );
+  }
   return lines;
 }
 
@@ -39,18 +47,27 @@ export function networkStatusOutput(
     .map((each) => describeFailure(each))
     .map(({ reason, message, next }) => ({ reason, message, next: next.map((each) => formatCommand(each, options)) }));
   const rows = status.nodes.map(({ name, address, link, device }) => [name, address, link, device ?? '-']);
+  const networks = status.networks.map(({ name, nodes }) => [name, nodes.join(', ')]);
   const isUnused = status.bridges.length > 0 && status.nodes.every(({ device }) => device === null);
   const lines = [
     `transport: ${status.transport}`,
-    ...(status.transport === 'switch' ? [`switch:    ${switchState(status.switch)}`] : []),
+    ...(status.transport === 'switch' || status.switch !== null ? [`switch:    ${switchState(status.switch)}`] : []),
+    ...(status.host === undefined
+      ? []
+      : [`host:      ${status.host.address} on ${status.host.device}, ${status.host.link}`]),
     ...status.bridges.map(({ device, addresses }) => `bridge:    ${[device, ...addresses].join(' ')}`),
     ...(rows.length === 0 ? [] : formatTable(['NODE', 'ADDRESS', 'LINK', 'DEVICE'], rows)),
+    ...(networks.length < 2 ? [] : ['', ...formatTable(['NETWORK', 'NODES'], networks)]),
     ...networkLines(status, options),
     ...(status.plan.length === 0 ? [] : ['network install would run:', ...status.plan.map((line) => `  ${line}`)]),
     ...problems.flatMap(({ message, next }) => [`warning: ${message}`, ...next.map((line) => `  next: ${line}`)]),
     ...(isUnused
       ? ['note: no node uses the bridge', `  next: ${formatCommand(['network', 'uninstall'], options)}`]
       : []),
+    ...status.unusedDevices.flatMap((device) => [
+      `note: the lab does not use its tap device ${device}`,
+      `  next: ${formatCommand(['network', 'disconnect'], options)}`,
+    ]),
   ];
   return { json: { ...status, problems }, text: lines.join('\n') };
 }

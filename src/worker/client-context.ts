@@ -68,6 +68,7 @@ export function openClientContext(call: ServerCall, home: string, session: Clien
     onLog: async (addition) => {
       await client.call('log', addition);
     },
+    onCapture: async (bytes) => (await client.call('capture', bytes))?.answer ?? false,
     ...(call.streamsOutput && { onOutput }),
   };
 }

@@ -79,7 +79,7 @@ const changes = {
   },
   frozen: { link: true, write: true, withDirectory: false, read: false, list: false, remove: true },
   templates: { list: false, stage: true, publish: true, remove: true, digestSecret: false },
-  labSwitch: { isMulticastInUse: false, inspect: false, connect: true, stopIfUnused: true },
+  labSwitch: { isMulticastInUse: false, inspect: false, connect: true, stopIfUnused: true, capture: false },
   home: {
     listNodeDirectories: false,
     listNodeFiles: false,

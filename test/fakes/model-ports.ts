@@ -79,6 +79,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
       inspect: async () => null,
       connect: async () => ok(undefined),
       stopIfUnused: async () => ok(undefined),
+      capture: async () => false,
     },
     hostNetwork: {
       inspect: async () =>

@@ -1,9 +1,11 @@
 // Operations on the networks of a lab.
 import type { Result } from '../../core/errors/result.ts';
 import type { NetworkFault } from '../../core/state/network-faults.ts';
+import type { CaptureReport } from '../../engine/commands/network/capture.ts';
 import type { FaultChange } from '../../engine/commands/network/faults.ts';
+import type { CaptureFilter } from '../../ports/network.ts';
 import { type OperationContext, withPorts } from '../context.ts';
-import { groupMembers, type NodesRequest, selectNodes } from './nodes.ts';
+import { groupMembers, type NodesRequest, selectNodes, selectOptionalNode } from './nodes.ts';
 
 interface NetworkRequest {
   /** Absent for all networks. */
@@ -39,6 +41,17 @@ export async function delay(request: DelayRequest, context: OperationContext): P
 export async function heal(request: NetworkRequest & NodesRequest, context: OperationContext): Promise<Result<Faults>> {
   const scope = await selectNodes(request, context);
   return scope.ok ? changeFaults({ kind: 'heal', nodes: scope.value, network: request.network }, context) : scope;
+}
+
+/** Writes the pcap stream to `context.onCapture`. */
+export async function capture(request: CaptureFilter, context: OperationContext): Promise<Result<CaptureReport>> {
+  const node = await selectOptionalNode(request.node, 'network capture', context);
+  if (!node.ok) return node;
+  const { signal, onCapture: write = () => Promise.resolve(false) } = context;
+  const engine = await import('../../engine/commands/network/capture.ts');
+  return withPorts(context, (ports) =>
+    engine.capture(ports, { node: node.value, network: request.network, signal, write }),
+  );
 }
 
 async function changeFaults(change: FaultChange, context: OperationContext): Promise<Result<Faults>> {

@@ -88,6 +88,7 @@ async function send<Name extends OperationName>(
     ),
     output: async (output) => context.onOutput?.(output),
     log: async (addition) => context.onLog?.(addition),
+    capture: async (bytes) => (await context.onCapture?.(bytes)) ?? false,
   };
   const project = serveProject({ lab, worker, operation, request, ports: { ...files.value, ...ports, layout } });
   const terminal = operation === 'console' ? consoleFunctions(environment.streams, worker) : null;

@@ -100,6 +100,7 @@ export interface UserFunctions {
   guardDiscard(state: LabState | null, discarded: readonly Uuid[]): Promise<Result<void>>;
   output(output: NodeOutput): Promise<void>;
   log(addition: LogAddition): Promise<void>;
+  capture(bytes: Uint8Array): Promise<boolean>;
 }
 
 export interface ConsoleFunctions {

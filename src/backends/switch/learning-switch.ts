@@ -1,4 +1,5 @@
 // Forwards Ethernet frames between the ports of each network, learning which port each MAC address is on.
+import type { Capture } from './capture.ts';
 import { Port, prefixBytes } from './port.ts';
 import type { PortConfig } from './protocol.ts';
 
@@ -13,6 +14,7 @@ type Route = Port | 'flood' | 'drop';
 
 export class LearningSwitch {
   ports: readonly Port[] = [];
+  readonly captures = new Set<Capture>();
   readonly #segments = new Map<string | undefined, Segment>();
   readonly #random: () => number;
 
@@ -24,7 +26,11 @@ export class LearningSwitch {
   /** Replaces the set of ports. A port that stays keeps its connection. */
   configure(configs: readonly PortConfig[]): void {
     const previous = new Map(this.ports.map((port) => [port.config.socket, port]));
-    const events = { onFrames: this.#forward.bind(this), onDisconnect: this.#forget.bind(this) };
+    const events = {
+      onSent: this.#captureSent.bind(this),
+      onFrames: this.#forward.bind(this),
+      onDisconnect: this.#forget.bind(this),
+    };
     this.ports = configs.map((config) => {
       const port = previous.get(config.socket) ?? new Port(config, events);
       previous.delete(config.socket);
@@ -71,8 +77,13 @@ export class LearningSwitch {
 
   #deliver(from: Port, route: Port | 'flood', frames: Buffer): void {
     for (const port of route === 'flood' ? this.#segmentOf(from).ports : [route]) {
-      if (port !== from && port.config.partition === from.config.partition) port.send(frames);
+      if (port === from || port.config.partition !== from.config.partition || !port.send(frames)) continue;
+      for (const capture of this.captures) capture.copy(port.config, 'received', frames);
     }
+  }
+
+  #captureSent(from: Port, frames: Buffer): void {
+    for (const capture of this.captures) capture.copy(from.config, 'sent', frames);
   }
 
   #forget(port: Port): void {

@@ -1,8 +1,9 @@
 // The entry point of dist/switch.cjs. The switch gets its ports over the control socket, and exits when it has no VMs.
 import { existsSync, lstatSync } from 'node:fs';
-import { createServer, type Server, type Socket } from 'node:net';
+import { connect, createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { encodeMessage, readMessage } from '../control-socket.ts';
+import { Capture } from './capture.ts';
 import { LearningSwitch } from './learning-switch.ts';
 import { controlFlag, featureLevel, parseMessage } from './protocol.ts';
 
@@ -18,6 +19,12 @@ function serve(path: string): void {
   let remainingTicks = maxStartupTicks;
   const answer = async (client: Socket): Promise<void> => {
     const request = parseMessage(await readMessage(client, requestTimeoutMs));
+    if (request?.capture !== undefined) {
+      const capture = new Capture(client, request.capture);
+      network.captures.add(capture);
+      client.on('close', () => network.captures.delete(capture));
+      return;
+    }
     if (request?.ports !== undefined) {
       network.configure(request.ports);
       remainingTicks = maxIdleTicks;
@@ -31,7 +38,10 @@ function serve(path: string): void {
       .listen(path);
   let server = listen();
   setInterval(() => {
-    remainingTicks = network.ports.some(({ state }) => state !== 'down') ? maxIdleTicks : remainingTicks - 1;
+    const hasVms = network.ports.some(({ state, config }) => state !== 'down' && config.hostMonitor === undefined);
+    remainingTicks = hasVms ? maxIdleTicks : remainingTicks - 1;
+    // The link ends one tick before the switch, because the request takes a moment.
+    if (remainingTicks === 1) endHostLink(network);
     if (remainingTicks === 0) {
       server.close();
       process.exit(0);
@@ -44,6 +54,16 @@ function serve(path: string): void {
     }
     network.reconnect();
   }, tickMs);
+}
+
+/** If the VMs have ended without a command, nothing else would end the link. */
+function endHostLink({ ports }: LearningSwitch): void {
+  for (const { state, config } of ports) {
+    if (state !== 'connected' || config.hostMonitor === undefined) continue;
+    connect({ path: config.hostMonitor })
+      .on('error', () => undefined)
+      .write('quit\n');
+  }
 }
 
 /** Another user could recreate a deleted runtime directory. */

@@ -1,4 +1,5 @@
-// The switch's connection to one NIC. On QEMU's stream transport, each frame follows its length as a 32-bit big-endian number.
+// The switch's connection to one NIC. On QEMU's stream transport, each frame follows its length as a 32-bit big-endian
+// number.
 import { connect, type Socket } from 'node:net';
 import type { PortConfig } from './protocol.ts';
 
@@ -10,7 +11,9 @@ const maxOutputBytes = 4 * 1024 * 1024;
 const maxDelayedBytes = 16 * 1024 * 1024;
 
 interface PortEvents {
-  /** Receives one or more complete frames, each with its length prefix. */
+  /** Receives one or more complete frames, each with its length prefix, as the NIC sends them. */
+  readonly onSent: (port: Port, frames: Buffer) => void;
+  /** Receives the same frames after the delay. */
   readonly onFrames: (port: Port, frames: Buffer) => void;
   readonly onDisconnect: (port: Port) => void;
 }
@@ -65,10 +68,12 @@ export class Port {
     this.#socket?.destroy();
   }
 
-  /** Sends all of the frames or none, so that the stream never contains part of a frame. */
-  send(frames: Buffer): void {
+  /** Sends all of the frames, or none and returns false, so that the stream never contains part of a frame. */
+  send(frames: Buffer): boolean {
     const socket = this.#socket;
-    if (socket?.writable === true && socket.writableLength < maxOutputBytes) socket.write(frames);
+    if (socket?.writable !== true || socket.writableLength >= maxOutputBytes) return false;
+    socket.write(frames);
+    return true;
   }
 
   #receive(chunk: Buffer): void {
@@ -86,8 +91,10 @@ export class Port {
     }
     this.#partial = end === bytes.length ? null : bytes.subarray(end);
     if (end === 0) return;
-    if (this.config.delayMs === 0) this.#events.onFrames(this, bytes.subarray(0, end));
-    else this.#delay(bytes.subarray(0, end));
+    const frames = bytes.subarray(0, end);
+    this.#events.onSent(this, frames);
+    if (this.config.delayMs === 0) this.#events.onFrames(this, frames);
+    else this.#delay(frames);
   }
 
   #delay(frames: Buffer): void {

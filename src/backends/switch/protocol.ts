@@ -5,7 +5,10 @@ import type { LinkConditions } from '../../core/state/network-faults.ts';
 /** Precedes the control socket on the switch's command line. The pair identifies the process. */
 export const controlFlag = '--paddock-switch';
 
-/** Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks. */
+/**
+ * Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks, the
+ * host's port and captures.
+ */
 export const featureLevel = 2;
 
 export interface PortConfig extends LinkConditions {
@@ -13,33 +16,58 @@ export interface PortConfig extends LinkConditions {
   readonly socket: string;
   /** Absent for the inventory network. */
   readonly network?: string;
+  /** Only selects the port for a capture. A released command does not send it. */
+  readonly node?: string;
+  /** Marks the host's port, which does not keep the switch alive. The switch ends the link through this monitor. */
+  readonly hostMonitor?: string;
+}
+
+/** Null matches every port. The inventory network is the empty string. */
+export interface PortFilter {
+  readonly node: string | null;
+  readonly network: string | null;
 }
 
 /** A request with `ports` replaces the configuration. Every reply lists the connected ports. */
 export interface Message {
   readonly ports?: readonly PortConfig[];
   readonly level?: number;
+  /** Turns the connection into a capture, instead of a reply. */
+  readonly capture?: PortFilter;
 }
 
 /** A switch ignores the fields of a higher level, and would join all networks. */
 export function requiredLevel(ports: readonly PortConfig[]): number {
-  return ports.some(({ network }) => network !== undefined) ? 2 : 1;
+  return ports.some(({ network, hostMonitor }) => network !== undefined || hostMonitor !== undefined) ? 2 : 1;
 }
 
 export function parseMessage(value: unknown): Message | null {
   if (typeof value !== 'object' || value === null) return null;
-  const { ports, level } = value as Record<string, unknown>;
+  const { ports, level, capture } = value as Record<string, unknown>;
+  if (capture !== undefined) return isPortFilter(capture) ? { capture } : null;
   const message = typeof level === 'number' ? { level } : {};
   if (ports === undefined) return message;
   return Array.isArray(ports) && ports.every(isPortConfig) ? { ...message, ports } : null;
 }
 
+function isPortFilter(value: unknown): value is PortFilter {
+  const { node, network } = (value ?? {}) as Record<string, unknown>;
+  return [node, network].every((each) => each === null || typeof each === 'string');
+}
+
 function isPortConfig(value: unknown): value is PortConfig {
-  const { socket, network = '', partition, delayMs, lossPercent } = (value ?? {}) as Record<string, unknown>;
+  const {
+    socket,
+    network = '',
+    hostMonitor = '',
+    partition,
+    delayMs,
+    lossPercent,
+  } = (value ?? {}) as Record<string, unknown>;
   return (
     typeof socket === 'string' &&
     socket.startsWith('/') &&
-    typeof network === 'string' &&
+    [network, hostMonitor].every((each) => typeof each === 'string') &&
     [partition, delayMs, lossPercent].every(Number.isFinite)
   );
 }

@@ -1,21 +1,34 @@
-// Starts, inspects and stops the switch process of a lab. The contract is documented in ports/network.ts.
+// Starts, inspects and stops the switch and the host link of a lab. The contract is documented in ports/network.ts.
+import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { connect } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pLimit from 'p-limit';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { TapState } from '../../core/network/bridge.ts';
+import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
 import type { SwitchStatus } from '../../core/report/reports.ts';
 import { inventoryNetwork } from '../../core/spec/nics.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { Processes } from '../../ports/host.ts';
-import type { LabSwitch, SwitchMember } from '../../ports/network.ts';
-import { poll, sendRequest } from '../control-socket.ts';
+import type {
+  CaptureBatch,
+  CaptureFilter,
+  HostNetwork,
+  LabSwitch,
+  SwitchConfig,
+  SwitchMember,
+} from '../../ports/network.ts';
+import { encodeMessage, poll, sendRequest } from '../control-socket.ts';
 import { ensureSocketDirectory } from '../qemu/files.ts';
 import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
 import { findSwitchNics, flushTransmitQueue, isMulticastInUse } from '../qemu/network/private-network.ts';
 import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
-import { controlFlag, type Message, parseMessage, type PortConfig, requiredLevel } from './protocol.ts';
+import { readBatches } from './capture.ts';
+import { findHostLinks, hostLinkFiles, hostPort, launchHostLink } from './host-link.ts';
+import { controlFlag, featureLevel, type Message, parseMessage, type PortConfig, requiredLevel } from './protocol.ts';
 
 const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 3_000;
@@ -24,6 +37,7 @@ const exitTimeoutMs = 5_000;
 
 export interface SwitchHost {
   readonly processes: Processes;
+  readonly hostNetwork: HostNetwork;
   /** The lab's runtime directory. */
   readonly directory: string;
   /** The path of the switch's bundle. */
@@ -32,6 +46,17 @@ export interface SwitchHost {
 
 interface Link extends SwitchMember {
   readonly port: PortConfig;
+  readonly emulator: string;
+}
+
+interface ConnectRequest extends SwitchConfig {
+  readonly purpose: Parameters<LabSwitch['connect']>[2];
+}
+
+interface CaptureRequest {
+  readonly filter: CaptureFilter;
+  readonly signal: AbortSignal;
+  readonly onBatch: (batch: CaptureBatch) => void;
 }
 
 export function createLabSwitch(host: SwitchHost): LabSwitch {
@@ -39,41 +64,57 @@ export function createLabSwitch(host: SwitchHost): LabSwitch {
   const serialize = pLimit(1);
   return {
     isMulticastInUse: (group) => isMulticastInUse(group, host.processes),
-    inspect: (members) => inspectSwitch(findLinks(members, host), host),
-    connect: (lock, members) =>
-      serialize(() => runIfLockHeld(lock, () => connectLinks(findLinks(members, host), lock, host))),
-    stopIfUnused: (lock, members) =>
+    inspect: (config) => inspectSwitch(config, host),
+    connect: (lock, config, purpose) =>
+      serialize(() => runIfLockHeld(lock, () => connectLinks({ ...config, purpose }, lock, host))),
+    stopIfUnused: (lock, config) =>
       serialize(() =>
-        findLinks(members, host).length > 0 ? ok(undefined) : stopSwitches([host.directory], lock, host),
+        findLinks(config, host).length > 0 ? ok(undefined) : stopSwitches([host.directory], lock, host),
       ),
+    capture: (filter, signal, onBatch) => capture({ filter, signal, onBatch }, host),
   };
 }
 
-function findLinks(members: readonly SwitchMember[], { processes }: SwitchHost): readonly Link[] {
+function findLinks({ members }: SwitchConfig, { processes }: SwitchHost): readonly Link[] {
   return members.flatMap((member) =>
-    findSwitchNics(member.vm, processes).map(({ socket, network }) => ({
+    findSwitchNics(member.vm, processes).map(({ socket, network, emulator }) => ({
       ...member,
+      emulator,
       port: { socket, ...(network !== inventoryNetwork && { network }), ...member.conditionsOn(network) },
     })),
   );
 }
 
-async function inspectSwitch(links: readonly Link[], host: SwitchHost): Promise<SwitchStatus | null> {
+async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<SwitchStatus | null> {
+  const links = findLinks(config, host);
   if (links.length === 0) return null;
+  const linksIn = async (reply: Message | null): Promise<Pick<SwitchStatus, 'pending' | 'hostConnected'>> => {
+    const pending = pendingNodes(links, reply);
+    if (config.hostSubnet === null) return { pending };
+    return { pending, hostConnected: hasHostPort(reply) && (await tapState(config.hostSubnet, host)) === 'connected' };
+  };
   for (const directory of runtimeDirectories(links, host)) {
     const [identity] = findSwitches(directory, host);
     if (identity === undefined) continue;
     const reply = await request(directory, {});
-    const state = reply === null ? 'unresponsive' : 'running';
-    return { state, pid: identity.pid, pending: pendingNodes(links, reply) };
+    return { state: reply === null ? 'unresponsive' : 'running', pid: identity.pid, ...(await linksIn(reply)) };
   }
-  return { state: 'not_running', pid: null, pending: pendingNodes(links, null) };
+  return { state: 'not_running', pid: null, ...(await linksIn(null)) };
 }
 
 function pendingNodes(links: readonly Link[], reply: Message | null): readonly string[] {
-  const connected = new Map(reply?.ports?.map((port) => [port.socket, port]));
+  const connected = new Map(reply?.ports?.map(({ node: _, ...port }) => [port.socket, port]));
   const pending = links.filter(({ port }) => !isDeepStrictEqual(connected.get(port.socket), port));
   return [...new Set(pending.map(({ vm }) => vm.name))];
+}
+
+function hasHostPort(reply: Message | null): boolean {
+  return reply?.ports?.some(({ hostMonitor }) => hostMonitor !== undefined) === true;
+}
+
+async function tapState(subnet: string, { hostNetwork }: SwitchHost): Promise<TapState> {
+  const devices = await hostNetwork.inspect();
+  return devices.ok ? hostDeviceState(devices.value, subnet) : 'missing';
 }
 
 /** If the lab directory was moved, running VMs and their switch still use the previous runtime directory. */
@@ -81,14 +122,20 @@ function runtimeDirectories(links: readonly Link[], { directory }: SwitchHost): 
   return [...new Set([directory, ...links.map(({ port }) => dirname(port.socket))])];
 }
 
-async function connectLinks(links: readonly Link[], lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
-  if (links.length === 0) return ok(undefined);
+async function connectLinks(config: ConnectRequest, lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
+  const links = findLinks(config, host);
+  const [first] = links;
+  if (first === undefined) return ok(undefined);
   const { directory } = host;
   const created = ensureSocketDirectory(controlSocket(directory));
   if (!created.ok) return created;
-  const ports = links.map(({ port }) => port);
+  const { hostSubnet, purpose } = config;
+  const subnet = hostSubnet !== null && (await tapState(hostSubnet, host)) !== 'missing' ? hostSubnet : null;
+  const ports = links.map(({ port, vm }): PortConfig => ({ ...port, node: vm.name }));
+  if (subnet !== null) ports.push(hostPort(directory));
   const configure = (): Promise<Message | null> => request(directory, { ports });
-  if (!(await hasUsableSwitch(requiredLevel(ports), host)) || (await configure()) === null) {
+  const level = purpose === 'capture' ? featureLevel : requiredLevel(ports);
+  if (!(await hasUsableSwitch(level, host)) || (await configure()) === null) {
     const stopped = await stopSwitches(runtimeDirectories(links, host), lock, host);
     if (!stopped.ok) return stopped;
     const orphaned = new Set(links.filter(({ isStarting }) => !isStarting).map(({ vm }) => vm));
@@ -96,9 +143,49 @@ async function connectLinks(links: readonly Link[], lock: LockCheck, host: Switc
     const launched = await runIfLockHeld(lock, () => launchSwitch(configure, host));
     if (!launched.ok) return launched;
   }
+  const linked = await applyHostLink({ subnet, emulator: first.emulator }, lock, host);
+  const isComplete = (reply: Message | null): boolean =>
+    pendingNodes(links, reply).length === 0 && (subnet === null || !linked.ok || hasHostPort(reply));
   // The switch keeps retrying a link that takes longer, and `inspect` reports it meanwhile.
-  await poll(async () => pendingNodes(links, await configure()).length === 0, linkTimeoutMs);
-  return ok(undefined);
+  await poll(async () => isComplete(await configure()), linkTimeoutMs);
+  return purpose === 'host link' ? linked : ok(undefined);
+}
+
+/** Leaves one working link for a subnet, and none for null. */
+async function applyHostLink(
+  { subnet, emulator }: { readonly subnet: string | null; readonly emulator: string },
+  lock: LockCheck,
+  host: SwitchHost,
+): Promise<Result<void>> {
+  const { directory, processes } = host;
+  const files = hostLinkFiles(directory);
+  // Most labs never have a link, and need not search the process table for one.
+  if (subnet === null && !existsSync(files.log)) return ok(undefined);
+  const running = findHostLinks(directory, processes);
+  // A link cannot use a device that was deleted and created again.
+  const isWorking = subnet !== null && running.length > 0 && (await tapState(subnet, host)) === 'connected';
+  if (isWorking && existsSync(files.socket)) return ok(undefined);
+  const stopped = await terminate({ processes: running, files: Object.values(files) }, lock, host);
+  if (!stopped.ok || subnet === null) return stopped;
+  return launchHostLink(directory, hostDevice(subnet).device, emulator);
+}
+
+async function capture({ filter, signal, onBatch }: CaptureRequest, { directory }: SwitchHost): Promise<boolean> {
+  if (((await request(directory, {}))?.level ?? 1) < featureLevel) return false;
+  const socket = connect({ path: controlSocket(directory) }).on('error', () => undefined);
+  socket.write(
+    encodeMessage({ capture: { ...filter, network: filter.network === inventoryNetwork ? '' : filter.network } }),
+  );
+  readBatches(socket, onBatch);
+  // The switch answers with the rest of its backlog and the last count of dropped frames.
+  const stop = (): void => {
+    socket.end().setTimeout(replyTimeoutMs, () => socket.destroy());
+  };
+  if (signal.aborted) stop();
+  signal.addEventListener('abort', stop);
+  await new Promise((resolve) => socket.on('close', resolve));
+  signal.removeEventListener('abort', stop);
+  return true;
 }
 
 /** Only asks, because a switch of a lower level must never receive the configuration. */
@@ -128,18 +215,34 @@ async function launchSwitch(configure: () => Promise<Message | null>, host: Swit
   }
 }
 
-async function stopSwitches(directories: readonly string[], lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
-  const found = directories.flatMap((directory) => findSwitches(directory, host));
+/** A host link ends with its switch, so that the next switch finds it without waiting frames. */
+function stopSwitches(directories: readonly string[], lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
+  const processes = directories.flatMap((each) => [
+    ...findSwitches(each, host),
+    ...findHostLinks(each, host.processes),
+  ]);
+  const files = directories.flatMap((each) => [
+    controlSocket(each),
+    logFile(each),
+    ...Object.values(hostLinkFiles(each)),
+  ]);
+  return terminate({ processes, files }, lock, host);
+}
+
+async function terminate(
+  { processes, files }: { readonly processes: readonly ProcessIdentity[]; readonly files: readonly string[] },
+  lock: LockCheck,
+  host: SwitchHost,
+): Promise<Result<void>> {
   // Holding the lock after the search proves that a later lock owner did not start these processes.
   const owned = await lock.stillOwned();
   if (!owned.ok) return owned;
-  for (const identity of found) {
-    // The switch has nothing to save, and a suspended process would not act on SIGTERM.
+  for (const identity of processes) {
+    // They have nothing to save, and a suspended process would not act on SIGTERM.
     if (host.processes.checkLiveness(identity) === 'alive') sendSignal(identity.pid, 'SIGKILL');
     if (!(await waitForProcessExit(identity, host.processes, exitTimeoutMs)))
       return fail(failure('switch_left', { pid: identity.pid }));
   }
-  const files = directories.flatMap((directory) => [controlSocket(directory), logFile(directory)]);
   // A file that cannot be deleted matters only to the next launch, which reports it.
   await Promise.allSettled(files.map((file) => rm(file)));
   return ok(undefined);

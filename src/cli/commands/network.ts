@@ -18,7 +18,7 @@ import {
   yesOption,
 } from '../options.ts';
 
-const networkOption: OptionSpec = {
+export const networkOption: OptionSpec = {
   flags: '--network <name>',
   description: 'Only this network: inventory, or a name from vm_nics (default: all networks)',
 };
@@ -93,7 +93,13 @@ function faultsOutcome(changed: Result<ResultOf<'network heal'>>): CommandResult
 
 interface HostChangeCommand extends Pick<Command, 'name' | 'summary' | 'options'> {
   readonly details: string;
-  readonly planner: 'planBridgeInstall' | 'planBridgeUninstall' | 'planHostsInstall' | 'planHostsUninstall';
+  readonly planner:
+    | 'planConnect'
+    | 'planDisconnect'
+    | 'planBridgeInstall'
+    | 'planBridgeUninstall'
+    | 'planHostsInstall'
+    | 'planHostsUninstall';
   /** Introduces the plan. */
   readonly heading: string;
 }
@@ -105,7 +111,7 @@ const userOption: OptionSpec = {
 
 const networkStatusCommand: Command = {
   name: 'network status',
-  summary: "Show the lab's switch or bridge, and active faults",
+  summary: "Show the lab's networks, its switch or bridge, and active faults",
   arguments: [],
   options: [fileOption, userOption],
   examples: ['paddock network status', 'paddock network status --json'],
@@ -126,6 +132,22 @@ async function readNetworkStatus(invocation: Invocation): Promise<Result<ResultO
 
 export const hostNetworkCommands: readonly Command[] = [
   networkStatusCommand,
+  hostChangeCommand({
+    name: 'network connect',
+    summary: "Put the host on the lab's network, at address .1",
+    details: 'Needs Linux. The nodes keep running. Run it again after rebooting the host.',
+    options: [],
+    planner: 'planConnect',
+    heading: 'commands to run as root:',
+  }),
+  hostChangeCommand({
+    name: 'network disconnect',
+    summary: "Take the host off the lab's network",
+    details: 'Also works after purge.',
+    options: [],
+    planner: 'planDisconnect',
+    heading: 'commands to run as root:',
+  }),
   hostChangeCommand({
     name: 'network install',
     summary: 'Create the bridge and tap devices for vm_network: bridge',
@@ -191,7 +213,11 @@ async function changeHost(
   const planners = await import('../../api/host-network.ts');
   const change = await planners[planner](ports, manifestLocation(invocation));
   if (!change.ok) return change;
-  const { plan, script } = change.value;
+  const { plan, script, finish: changeLab } = change.value;
+  const apply = async (): Promise<Result<void>> => {
+    const applied = script === null ? ok(undefined) : await shell(script);
+    return applied.ok && changeLab !== undefined ? changeLab(invocation.signal) : applied;
+  };
   const warnings = warningMessages(change.value.warnings, invocation.commandOptions);
   const lines = [
     ...(script === null ? [] : [heading, ...plan.map((line) => `  ${line}`)]),
@@ -202,10 +228,11 @@ async function changeHost(
       json: { status, home: lab.home, uid: ports.resources.uid(), plan, warnings },
       text: [...shown, `${name}: ${summary}`].join('\n'),
     });
-  if (script === null) return finish('unchanged', 'nothing to do');
+  if (script === null && changeLab === undefined) return finish('unchanged', 'nothing to do');
   if (invocation.options['dryRun'] === true) return finish('planned', 'dry run, nothing was changed');
-  if (invocation.options['yes'] === true) {
-    const applied = await shell(script);
+  // Only the commands that run as root need consent.
+  if (script === null || invocation.options['yes'] === true) {
+    const applied = await apply();
     return applied.ok ? finish('changed', 'done') : applied;
   }
 
@@ -219,7 +246,7 @@ async function changeHost(
   if (!approved.ok) return approved;
   // A node may have started during the prompt. The other commands' scripts fail by themselves if the host has changed.
   const current = planner === 'planBridgeUninstall' ? await planners.planBridgeUninstall(ports) : change;
-  const applied = current.ok ? await shell(script) : current;
+  const applied = current.ok ? await apply() : current;
   return applied.ok ? finish('changed', 'done', []) : applied;
 }
 

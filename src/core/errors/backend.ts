@@ -59,6 +59,8 @@ export interface QemuFailures {
   name_server_unusable: { readonly server: string | null; readonly working: string };
   relay_left: { readonly node: string; readonly pid: number };
   faults_need_switch: { readonly transport: 'multicast' | 'bridge' };
+  switch_required: { readonly command: string; readonly transport: 'multicast' | 'bridge' };
+  nothing_to_capture: object;
   unknown_network: { readonly name: string; readonly known: readonly string[] };
   console_busy: { readonly node: string };
   image_unreadable: { readonly file: string; readonly problem: string };
@@ -222,6 +224,29 @@ export const qemuTexts = {
         : `network faults need the lab's switch, but the running nodes use ${f.transport}. Stop all nodes, then start them again`,
     next: (f) => [f.transport === 'bridge' ? ['network', 'status'] : ['stop']],
     explanation: "Only the lab's switch can inject network faults, and this lab uses another transport.",
+  },
+  switch_required: {
+    class: 'conflict',
+    left: 'nothing',
+    message(f) {
+      if (f.transport === 'multicast')
+        return `${f.command} needs the lab's switch, but the running nodes use multicast. Stop all nodes, then start them again`;
+      const remedy =
+        f.command === 'network connect'
+          ? 'The bridge already puts the host on that network'
+          : 'Run tcpdump on the bridge, or select a network of vm_nics with --network';
+      return `${f.command} needs the lab's switch, but the inventory network has vm_network: bridge. ${remedy}`;
+    },
+    next: (f) => [f.transport === 'bridge' ? ['network', 'status'] : ['stop']],
+    explanation: "The command needs the lab's switch, and the inventory network uses another transport.",
+  },
+  nothing_to_capture: {
+    class: 'conflict',
+    left: 'nothing',
+    message: () => 'no running node uses the network switch, so there is nothing to capture',
+    next: () => [['start']],
+    explanation: 'A capture needs at least one running node.',
+    commands: ['start'],
   },
   unknown_network: {
     class: 'usage',

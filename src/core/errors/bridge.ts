@@ -1,4 +1,4 @@
-// Errors in setting up the host for a lab: its bridge and its entries in /etc/hosts.
+// Errors in setting up the host for a lab: its bridge or host link, and its entries in /etc/hosts.
 import type { FailureTexts } from './classes.ts';
 
 export interface BridgeFailures {
@@ -9,6 +9,8 @@ export interface BridgeFailures {
   /** The tap devices that running nodes have open, and the bridge ports that Paddock did not create. */
   bridge_in_use: { readonly open: readonly string[]; readonly foreign: readonly string[] };
   subnet_collides: { readonly subnet: string; readonly route: string; readonly device: string | null };
+  subnet_connected: { readonly subnet: string; readonly device: string; readonly lab: string | null };
+  host_link_unsupported: object;
   tun_unusable: object;
   root_required: { readonly problem: string; readonly uid: number };
   host_change_failed: { readonly problem: string };
@@ -26,7 +28,8 @@ export const bridgeTexts = {
     class: 'usage',
     left: 'nothing',
     message: () =>
-      "this lab uses vm_network: user, which needs no setup. To put the host on the lab's network, set vm_network: bridge",
+      "this lab uses vm_network: user, which needs no setup. To put the host on the lab's network, run network connect",
+    next: () => [['network', 'connect']],
     explanation: 'Only a lab with vm_network: bridge needs network devices on the host.',
   },
   bridge_not_installed: {
@@ -63,8 +66,26 @@ export const bridgeTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `subnet ${f.subnet} collides with the host route ${f.route}${f.device === null ? '' : ` on ${f.device}`}. Choose another subnet, or use vm_network: user`,
+      `subnet ${f.subnet} collides with the host route ${f.route}${f.device === null ? '' : ` on ${f.device}`}. Choose another subnet, or reach the nodes through port forwards or the proxy, with vm_network: user`,
     explanation: "The host already routes part of the lab's subnet. Give the nodes addresses in another subnet.",
+  },
+  subnet_connected: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f) =>
+      f.lab === null
+        ? `subnet ${f.subnet} needs the device name ${f.device}, which Paddock did not create. Choose another subnet`
+        : `the host is connected to subnet ${f.subnet} of the lab in ${f.lab}. Run network disconnect with --home set to that directory, or choose another subnet`,
+    explanation:
+      'The host can be connected to only one lab per subnet. Disconnect the other lab, even if it is purged.',
+  },
+  host_link_unsupported: {
+    class: 'capability',
+    left: 'nothing',
+    message: () => 'network connect needs a Linux host. Reach the nodes through port forwards or the proxy',
+    next: () => [['proxy']],
+    explanation: "Only a Linux host can join a lab's network. Use port forwards or the proxy.",
+    commands: ['proxy'],
   },
   tun_unusable: {
     class: 'capability',

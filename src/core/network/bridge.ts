@@ -37,7 +37,7 @@ interface Route {
   readonly device: string | null;
 }
 
-type TapState = 'missing' | 'ready' | 'connected';
+export type TapState = 'missing' | 'ready' | 'connected';
 
 type Argv = readonly string[];
 
@@ -98,13 +98,22 @@ interface Subnet {
   readonly hostAddress: string;
   /** Named after the subnet, so the kernel refuses a second lab even if two installations race. */
   readonly bridge: string;
+  /** The device of `network connect`, which excludes the bridge. */
+  readonly hostTap: string;
   readonly addresses: readonly string[];
 }
 
-function subnetOf(address: string): Subnet {
+/** Accepts any address of the subnet, with or without a prefix length. */
+export function subnetOf(address: string): Subnet {
   const prefix = address.slice(0, address.lastIndexOf('.'));
-  const bridge = `pdk${(toNumber(address) >>> 8).toString(16).padStart(6, '0')}`;
-  return { cidr: `${prefix}.0/24`, hostAddress: `${prefix}.1/24`, bridge, addresses: [address] };
+  const id = (toNumber(address) >>> 8).toString(16).padStart(6, '0');
+  return {
+    cidr: `${prefix}.0/24`,
+    hostAddress: `${prefix}.1/24`,
+    bridge: `pdk${id}`,
+    hostTap: `pdh${id}`,
+    addresses: [address],
+  };
 }
 
 /** A lab has two subnets between an edit of its addresses and the recreate. */
@@ -138,13 +147,21 @@ function tapCommands(host: HostNetworkState, tap: string, bridge: string): reado
   return existing.up && existing.master === bridge ? [] : [attach];
 }
 
-function findConflicts(host: HostNetworkState, { cidr: subnet, bridge }: Subnet): readonly Failure[] {
-  const taken = host.links.find((link) => link.name.split('-')[0] === bridge && !isOwned(host, link));
-  if (taken !== undefined) {
-    const lab = taken.alias?.startsWith(`${aliasPrefix}/`) === true ? taken.alias.slice(aliasPrefix.length) : null;
-    return [failure('bridge_taken', { subnet, device: taken.name, lab })];
-  }
-  const route = host.routes.find(({ destination, device }) => device !== bridge && overlaps(destination, subnet));
+/** Lists the reasons why the host cannot join the subnet through the device `wanted`. */
+export function findConflicts(
+  host: HostNetworkState,
+  { cidr: subnet, bridge, hostTap }: Subnet,
+  wanted = bridge,
+): readonly Failure[] {
+  const labOf = ({ alias }: Link): string | null =>
+    alias?.startsWith(`${aliasPrefix}/`) === true ? alias.slice(aliasPrefix.length) : null;
+  const connected = host.links.find(({ name }) => name === hostTap);
+  if (connected !== undefined) return [failure('subnet_connected', { subnet, device: hostTap, lab: labOf(connected) })];
+  const taken = host.links.find(
+    (link) => link.name.split('-')[0] === bridge && (wanted !== bridge || !isOwned(host, link)),
+  );
+  if (taken !== undefined) return [failure('bridge_taken', { subnet, device: taken.name, lab: labOf(taken) })];
+  const route = host.routes.find(({ destination, device }) => device !== wanted && overlaps(destination, subnet));
   return route === undefined
     ? []
     : [failure('subnet_collides', { subnet, route: route.destination, device: route.device })];
@@ -165,7 +182,7 @@ function isOwned(host: HostNetworkState, link: Link): boolean {
 }
 
 /** For people only. Non-ASCII characters are escaped, because the kernel's limit is in bytes. */
-function ownerAlias({ home }: BridgeOwner): string {
+export function ownerAlias({ home }: BridgeOwner): string {
   return `${aliasPrefix}${home.replace(/[^ -~]/gu, encodeURIComponent)}`.slice(0, maxAliasLength);
 }
 
@@ -188,6 +205,10 @@ export interface NetworkStatus extends NetworkReport {
   /** The lab's bridges with the host's IPv4 addresses. A lab that no longer uses a bridge may still own one. */
   readonly bridges: readonly { readonly device: string; readonly addresses: readonly string[] }[];
   readonly nodes: readonly NodeLink[];
+  /** The networks of the existing nodes, beginning with the inventory network. */
+  readonly networks: readonly { readonly name: string; readonly nodes: readonly string[] }[];
+  /** Tap devices of `network connect` that the lab no longer uses, as after `purge`. */
+  readonly unusedDevices: readonly string[];
   /** The commands that `network install` would run. */
   readonly plan: readonly string[];
   readonly problems: readonly Failure[];

@@ -49,6 +49,17 @@ export interface NetworkReport {
   /** Null if no running VM needs a switch. */
   readonly switch: SwitchStatus | null;
   readonly faults: readonly NetworkFault[];
+  /** Present after `network connect`. */
+  readonly host?: HostLinkStatus;
+}
+
+export interface HostLinkStatus {
+  /** The tap device. */
+  readonly device: string;
+  /** The host's address, in CIDR notation. */
+  readonly address: string;
+  /** `ready`: no node is running. `missing`: the device is not set up, as after a reboot of the host. */
+  readonly link: 'connected' | 'disconnected' | 'ready' | 'missing';
 }
 
 export interface SwitchStatus {
@@ -56,6 +67,8 @@ export interface SwitchStatus {
   readonly pid: number | null;
   /** Running nodes that are not known to be connected with their current faults. */
   readonly pending: readonly string[];
+  /** Present after `network connect`. */
+  readonly hostConnected?: boolean;
 }
 
 export interface NodeStatus {

@@ -247,6 +247,8 @@ export const labRecordSchema = z.strictObject({
   /** The inventory groups of the last applied manifest. Absent if it declares none. */
   groups: z.lazy(() => z.array(z.strictObject({ name: text, nodes: z.array(nodeName) }))).exactOptional(),
   networkFaults: z.array(networkFaultSchema).exactOptional(),
+  /** Set by `network connect`. The host's devices show whether the link can exist. */
+  hostLink: z.literal(true).exactOptional(),
   snapshots: z.array(memoized(labSnapshotSchema)).exactOptional(),
 });
 

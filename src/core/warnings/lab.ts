@@ -51,8 +51,14 @@ export const labWarningTexts = {
     `network fault: ${describeFault(f.fault)}; to remove it, run ${run(['network', 'heal'])}`,
   switch_not_connected: (f: OnNode, run: CommandFormatter) =>
     `the network switch cannot connect to its VM. To reconnect it, run ${run(['restart', f.node])}`,
+  host_not_connected: (_: object, run: CommandFormatter) =>
+    `the host is no longer on the lab's network. Run ${run(['network', 'connect'])} or ${run(['network', 'disconnect'])}`,
+  host_device_left: (f: { device: string }, run: CommandFormatter) =>
+    `the tap device ${f.device} still reserves the subnet. To delete it, run ${run(['network', 'disconnect'])}`,
+  capture_interrupted: () => 'the network switch has stopped; the capture continues when it runs again',
   tun_unusable: describeCauses,
-  addresses_not_bridged: () => 'the host can reach these addresses directly only with vm_network: bridge',
+  addresses_not_bridged: () =>
+    'the host can reach these addresses directly only after network connect, or with vm_network: bridge',
   host_name_taken: (f: { name: string; address: string; file: string }) =>
     `skipping ${f.name}, because ${f.file} already maps it to ${f.address}`,
 };

@@ -1,13 +1,14 @@
 // Read-only checks of the lab's networks.
 import type { Uuid } from '../../core/base/primitives.ts';
-import type { NetworkReport } from '../../core/report/reports.ts';
+import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
+import type { HostLinkStatus, NetworkReport, SwitchStatus } from '../../core/report/reports.ts';
 import { multicastGroup } from '../../core/spec/devices.ts';
 import type { LabRecord, LabState } from '../../core/state/model.ts';
 import { activeFaults, linkConditions } from '../../core/state/network-faults.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import type { PrivateTransport } from '../../ports/backend.ts';
-import type { SwitchMember } from '../../ports/network.ts';
+import type { SwitchConfig, SwitchMember } from '../../ports/network.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -15,11 +16,26 @@ import type { EnginePorts } from '../runtime/ports.ts';
 export async function inspectNetwork(ports: EnginePorts, state: LabState | null): Promise<NetworkReport | null> {
   const lab = state?.lab ?? null;
   if (state === null || lab === null) return null;
-  const observed = await ports.labSwitch.inspect(switchMembers(ports, state));
+  const config = switchConfig(ports, state);
+  const observed = await ports.labSwitch.inspect(config);
   // Added NICs use the switch whatever the transport of the inventory network is.
   const hasAddedNics = allInstances(state).some(({ spec }) => spec.nics !== undefined);
   const transport = observed === null || hasAddedNics ? labTransport(ports, lab) : 'switch';
-  return { transport, switch: observed, faults: activeFaults(lab) };
+  const report = { transport, switch: observed, faults: activeFaults(lab) };
+  const { hostSubnet } = config;
+  return hostSubnet === null ? report : { ...report, host: await inspectHostLink(ports, hostSubnet, observed) };
+}
+
+async function inspectHostLink(
+  ports: EnginePorts,
+  subnet: string,
+  observed: SwitchStatus | null,
+): Promise<HostLinkStatus> {
+  const device = hostDevice(subnet);
+  if (observed?.hostConnected === true) return { ...device, link: 'connected' };
+  const host = await ports.hostNetwork.inspect();
+  if (!host.ok || hostDeviceState(host.value, subnet) === 'missing') return { ...device, link: 'missing' };
+  return { ...device, link: observed === null ? 'ready' : 'disconnected' };
 }
 
 export function labTransport(ports: EnginePorts, { id, runtime }: LabRecord): PrivateTransport['transport'] {
@@ -34,10 +50,17 @@ export function selectTransport(
   return lab !== null && labSwitch.isMulticastInUse(multicastGroup(lab, identifiers.sha256)) ? 'multicast' : 'switch';
 }
 
-export function switchMembers({ layout }: Pick<EnginePorts, 'layout'>, state: LabState): readonly SwitchMember[] {
-  return allInstances(state).map((record) => ({
-    vm: vmTarget(layout, record),
-    conditionsOn: (network) => linkConditions(activeFaults(state.lab), record.name, network),
-    isStarting: recordedPower(record) === 'launched',
-  }));
+export function switchConfig({ layout }: Pick<EnginePorts, 'layout'>, state: LabState): SwitchConfig {
+  const { lab } = state;
+  const members = allInstances(state).map(
+    (record): SwitchMember => ({
+      vm: vmTarget(layout, record),
+      conditionsOn: (network) => linkConditions(activeFaults(lab), record.name, network),
+      isStarting: recordedPower(record) === 'launched',
+    }),
+  );
+  return {
+    members,
+    hostSubnet: lab?.hostLink === true && lab.runtime.network !== 'bridge' ? lab.envelope.subnet : null,
+  };
 }

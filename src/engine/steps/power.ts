@@ -17,7 +17,7 @@ import type { VmConfig, VmTarget } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
-import { switchMembers } from '../inspect/network.ts';
+import { switchConfig } from '../inspect/network.ts';
 import { shareServerWarnings } from '../inspect/shares.ts';
 import { isRecordedProcess } from '../inspect/vms.ts';
 import {
@@ -78,7 +78,7 @@ const startVm: Effect<'start_vm'> = async (context, permit, record) => {
   const loaded = await endSuspension(context, permit, record, from);
   if (!loaded.ok) return loaded;
   // A failure must not fail this step and cause a rollback. `withSwitchRepair` retries and reports it.
-  const connect = () => context.ports.labSwitch.connect(permit, switchMembers(context.ports, context.session.state));
+  const connect = () => context.ports.labSwitch.connect(permit, switchConfig(context.ports, context.session.state));
   // A guest that continues from memory needs its peers at once. Otherwise the switch starts while the guest boots.
   if (hasMemory) await connect();
   await awaitOtherNodes(context);
@@ -268,7 +268,7 @@ export async function releaseHostResources(
   // Servers normally exit with their VM. A leftover server would keep its directory busy.
   const serversStopped = await hypervisor.stopShares(permit, shareSockets(layout, getNodeRecord(context)));
   if (!serversStopped.ok) return serversStopped;
-  return labSwitch.stopIfUnused(permit, switchMembers(context.ports, context.session.state));
+  return labSwitch.stopIfUnused(permit, switchConfig(context.ports, context.session.state));
 }
 
 interface ShutdownRequest {

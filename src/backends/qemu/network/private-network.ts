@@ -17,6 +17,8 @@ interface SwitchNic {
   readonly network: string;
   /** The VM listens here for the switch. */
   readonly socket: string;
+  /** The QEMU program that runs the VM. */
+  readonly emulator: string;
 }
 
 /** The NICs of a VM that use the switch. Empty unless the VM runs and belongs to this lab. */
@@ -27,6 +29,7 @@ export function findSwitchNics(target: VmTarget, processes: Processes): readonly
   return Array.from(vm.argv.join(' ').matchAll(switchNicPattern), ([, network = inventoryNetwork, quoted = '']) => ({
     network,
     socket: String(JSON.parse(quoted)),
+    emulator: vm.argv[0] ?? '',
   }));
 }
 

@@ -4,7 +4,7 @@ import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { networkMembers, selectNetwork } from '../../../core/network/networks.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
-import type { NodeReport, OperationReport } from '../../../core/report/reports.ts';
+import type { NodeReport, OperationReport, SwitchStatus } from '../../../core/report/reports.ts';
 import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import {
@@ -16,7 +16,7 @@ import {
   updateFaults,
 } from '../../../core/state/network-faults.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
-import { labTransport, switchMembers } from '../../inspect/network.ts';
+import { labTransport, switchConfig } from '../../inspect/network.ts';
 import { type LockRequest, withLock } from '../../runtime/lock.ts';
 import type { StateSession } from '../../runtime/state-session.ts';
 import { verifyState } from '../../runtime/mutation.ts';
@@ -117,6 +117,8 @@ export async function withSwitchRepair(
     const status = report.status === 'complete' ? 'partial' : report.status;
     return ok({ ...report, status, failures: [...report.failures, ...failures] });
   }
+  if (after.value.lacksHost)
+    ports.events.emit({ kind: 'warning', node: null, warning: warning('host_not_connected', {}) });
   const broken = new Set([...before.value.broken, ...after.value.broken]);
   const nodes = report.nodes.map((node): NodeReport => {
     if (!broken.has(node.name)) return node;
@@ -131,23 +133,28 @@ export async function withSwitchRepair(
 interface Repair {
   readonly broken: readonly string[];
   readonly remaining: readonly string[];
+  /** The host should be connected, and still is not. */
+  readonly lacksHost: boolean;
 }
 
 async function repairSwitch(ports: EnginePorts, request: LockRequest): Promise<Result<Repair>> {
-  const broken = await findPendingNodes(ports);
-  if (broken.length === 0) return ok({ broken, remaining: [] });
+  const before = await inspectSwitch(ports);
+  const broken = before?.pending ?? [];
+  if (broken.length === 0 && before?.hostConnected !== false) return ok({ broken, remaining: [], lacksHost: false });
   const connected = await withLock(ports, request, (session) => connectSwitch(ports, session));
-  return connected.ok ? ok({ broken, remaining: await findPendingNodes(ports) }) : connected;
+  if (!connected.ok) return connected;
+  const after = await inspectSwitch(ports);
+  return ok({ broken, remaining: after?.pending ?? [], lacksHost: after?.hostConnected === false });
 }
 
-async function findPendingNodes(ports: EnginePorts): Promise<readonly string[]> {
+async function inspectSwitch(ports: EnginePorts): Promise<SwitchStatus | null> {
   const state = await ports.store.read();
-  if (!state.ok || state.value === null) return [];
+  if (!state.ok || state.value === null) return null;
+  const config = switchConfig(ports, state.value);
   // A command that holds the lock may be about to connect its own nodes.
-  const members = switchMembers(ports, state.value).filter(({ isStarting }) => !isStarting);
-  return (await ports.labSwitch.inspect(members))?.pending ?? [];
+  return ports.labSwitch.inspect({ ...config, members: config.members.filter(({ isStarting }) => !isStarting) });
 }
 
 function connectSwitch(ports: EnginePorts, session: StateSession): Promise<Result<void>> {
-  return ports.labSwitch.connect(session, switchMembers(ports, session.state));
+  return ports.labSwitch.connect(session, switchConfig(ports, session.state));
 }

@@ -12,6 +12,7 @@ import { preferOrphanFailure, requireCurrentState } from '../../inspect/orphans.
 import { expectedAnswer } from '../../runtime/confirmation.ts';
 import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
 
+import { warnOfHostDevices } from '../network/host-link.ts';
 import { runLifecycleCommand, type ReviewedLifecycleChange, reviewLifecycleCommand } from './lifecycle.ts';
 
 type DestroyCommand = 'destroy' | 'purge';
@@ -22,8 +23,13 @@ export function destroy(ports: EnginePorts, request: StateRequest): Promise<Resu
 }
 
 /** Prompts, then deletes all nodes, retained disks, keys, history and state. The image cache is not affected. */
-export function purge(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
-  return runLifecycleCommand(ports, { command: 'purge', request, confirm: promptBuilder(ports, 'purge', request) });
+export async function purge(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
+  const before = await ports.store.read();
+  const confirm = promptBuilder(ports, 'purge', request);
+  const purged = await runLifecycleCommand(ports, { command: 'purge', request, confirm });
+  const wasConnected = before.ok && before.value?.lab?.hostLink === true;
+  if (wasConnected && purged.ok && purged.value.status === 'complete') await warnOfHostDevices(ports);
+  return purged;
 }
 
 export interface DestructionPreview {
