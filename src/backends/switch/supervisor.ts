@@ -27,7 +27,7 @@ import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
 import { findSwitchNics, flushTransmitQueue, isMulticastInUse } from '../qemu/network/private-network.ts';
 import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
 import { readBatches } from './capture.ts';
-import { findHostLinks, hostLinkFiles, hostPort, launchHostLink } from './host-link.ts';
+import { findHostLinks, type HostLinkLaunch, hostLinkFiles, hostPort, launchHostLink } from './host-link.ts';
 import { controlFlag, featureLevel, type Message, parseMessage, type PortConfig, requiredLevel } from './protocol.ts';
 
 const launchTimeoutMs = 30_000;
@@ -143,7 +143,7 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
     const launched = await runIfLockHeld(lock, () => launchSwitch(configure, host));
     if (!launched.ok) return launched;
   }
-  const linked = await applyHostLink({ subnet, emulator: first.emulator }, lock, host);
+  const linked = await applyHostLink({ subnet, emulator: first.emulator, reconnect: configure }, lock, host);
   const isComplete = (reply: Message | null): boolean =>
     pendingNodes(links, reply).length === 0 && (subnet === null || !linked.ok || hasHostPort(reply));
   // The switch keeps retrying a link that takes longer, and `inspect` reports it meanwhile.
@@ -153,7 +153,7 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
 
 /** Leaves one working link for a subnet, and none for null. */
 async function applyHostLink(
-  { subnet, emulator }: { readonly subnet: string | null; readonly emulator: string },
+  { subnet, ...launch }: Pick<HostLinkLaunch, 'emulator' | 'reconnect'> & { readonly subnet: string | null },
   lock: LockCheck,
   host: SwitchHost,
 ): Promise<Result<void>> {
@@ -167,7 +167,7 @@ async function applyHostLink(
   if (isWorking && existsSync(files.socket)) return ok(undefined);
   const stopped = await terminate({ processes: running, files: Object.values(files) }, lock, host);
   if (!stopped.ok || subnet === null) return stopped;
-  return launchHostLink(directory, hostDevice(subnet).device, emulator);
+  return launchHostLink({ ...launch, directory, device: hostDevice(subnet).device });
 }
 
 async function capture({ filter, signal, onBatch }: CaptureRequest, { directory }: SwitchHost): Promise<boolean> {
