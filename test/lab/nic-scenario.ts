@@ -37,7 +37,11 @@ async function addressesOf(lab: Lab): Promise<string[]> {
 }
 
 /** `lab` has `nicManifest(vars)`, and is not up yet. */
-export async function runNicScenario(lab: Lab, vars: string): Promise<void> {
+export async function runNicScenario(
+  lab: Lab,
+  vars: string,
+  reboot: () => Promise<unknown> = () => rebootGuest(lab, 'router'),
+): Promise<void> {
   const shell = (script: string) => lab.guest('router', script, { trim: true, errexit: true });
   const apply = async (command: string, nics: string) => {
     writeFileSync(lab.manifest, nicManifest(vars, nics));
@@ -50,7 +54,7 @@ export async function runNicScenario(lab: Lab, vars: string): Promise<void> {
       expect((await shell(facts)).split('\n')).toEqual(['router', 'router.lab.test', '1000', macs.trunk, '1600']);
     };
     await check();
-    await rebootGuest(lab, 'router');
+    await reboot();
     await check();
   };
 

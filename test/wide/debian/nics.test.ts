@@ -32,7 +32,9 @@ withRealQemu(() => {
       const lab = openLab({ manifest: nicManifest(vars), cache, isolateNetwork: true }).with({ timeoutMs });
       onTestFinished(() => lab.close(() => rmSync(cache, { recursive: true, force: true })));
       await lab.check(['image', 'import', stockImage(variant), '--name', 'stock', '--boot', 'uefi']);
-      await runNicScenario(lab, vars);
+      // Under TCG, a reboot inside a stock image can spend an hour invalidating translated code. A restart boots in a
+      // new QEMU process, and does not repeat the completed setup of the NICs.
+      await runNicScenario(lab, vars, () => lab.check('restart'));
       expect(await lab.guest('router', `command -v ${program}`, { sudo: true })).toContain(program);
     });
   });
