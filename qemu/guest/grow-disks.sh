@@ -16,7 +16,7 @@ grow_disk() {
   local serial="$1" bytes="${2#raw=}" disk mount device type mount_point
   disk=$(disk_of "$serial") || return 1
   wait_for_size "$disk" "$bytes" || return 1
-  case $2 in raw=*) echo raw; return ;; esac
+  case $2 in 'raw='*) echo raw; return ;; esac
   mount=$(find_mount "$disk")
   # Only root disk partitions are grown. Partitions on a data disk belong to the user.
   case $serial:$mount in

@@ -103,7 +103,7 @@ function retentionHint({ end, path }: DiskDisposition, disks: readonly DiskDispo
   if (end !== 'set_aside') return '';
   return disks.some((other) => other.end === 'attached' && other.path === path)
     ? ': it does not match the manifest, so another retained disk is reattached'
-    : ': to reattach it, add its path to the manifest and recreate again';
+    : ': to reattach it, add its path or name to the manifest and recreate again';
 }
 
 function newSizeSuffix({ currentBytes, targetBytes }: DiskDisposition): string {

@@ -215,7 +215,7 @@ describe('without confirmation', () => {
       '  deletes root disk, 1GiB, last written 2026-01-01 00:00 UTC, and makes a new one of 768MiB',
       '  deletes disk /log, 1GiB, last written 2026-01-01 00:00 UTC, and makes an empty one',
       '  keeps   disk /data, 1GiB, last written 2026-01-01 00:00 UTC',
-      '  keeps   disk /old, 1GiB, last written 2026-01-01 00:00 UTC, set aside: to reattach it, add its path to the manifest and recreate again',
+      '  keeps   disk /old, 1GiB, last written 2026-01-01 00:00 UTC, set aside: to reattach it, add its path or name to the manifest and recreate again',
       'node-1',
     ]);
   });
