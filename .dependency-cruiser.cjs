@@ -47,9 +47,9 @@ module.exports = {
     {
       name: 'core-packages',
       severity: 'error',
-      comment: 'core may import only these three packages, and no Node.js modules',
+      comment: 'core may import only these packages, and no Node.js modules',
       from: { path: '^src/core/' },
-      to: { pathNot: '^(src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|fast-json-stable-stringify)/)' },
+      to: { pathNot: '^(src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|fast-json-stable-stringify|ipaddr\\.js)/)' },
     },
     {
       name: 'main-imports-cli',

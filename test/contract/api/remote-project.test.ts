@@ -53,7 +53,7 @@ test('the answers for up hold the named files and secrets, but no foreign variab
   expect(answers[0].value.userData.size).toBe(1);
   expect(inspect(answers, { depth: null, maxStringLength: null })).not.toContain('foreign-4711');
   expect(await client.readSecret({ fromEnv: 'TOKEN' })).toMatchObject({ value: 'token' });
-  const packed = await client.pack({ subject: '', path: join(cwd, 'app.conf'), source: 'file', excluded: [] });
+  const packed = await client.pack({ subject: 'step copy', path: join(cwd, 'app.conf'), source: 'file', excluded: [] });
   expect(String(packed.value)).toBe('conf');
 });
 
@@ -62,9 +62,15 @@ const playbook = { hosts: [], peers: [], arguments: [join(cwd, 'site.yml')], var
 test.each([
   ['another variable', (client) => client.readSecret({ fromEnv: 'OTHER' })],
   ['another file as a secret', (client) => client.readSecret({ fromFile: 'private' })],
-  ['another file', (client) => client.pack({ path: join(cwd, 'private'), source: 'file', excluded: [] })],
-  ['the project', (client) => client.pack({ path: cwd, source: 'project', excluded: [] })],
-  ['the size of the project', (client) => client.checkSize({ path: cwd, source: 'project', excluded: [] })],
+  [
+    'another file',
+    (client) => client.pack({ subject: 'step copy', path: join(cwd, 'private'), source: 'file', excluded: [] }),
+  ],
+  ['the project', (client) => client.pack({ subject: 'step copy', path: cwd, source: 'project', excluded: [] })],
+  [
+    'the size of the project',
+    (client) => client.checkSize({ subject: 'step copy', path: cwd, source: 'project', excluded: [] }),
+  ],
   ['facts of another host', (client) => client.runPlaybook(0, { ...playbook, peers: ['localhost'] })],
   ['another playbook', (client) => client.runPlaybook(0, { ...playbook, arguments: [join(cwd, 'other.yml')] })],
   ['another option', (client) => client.runPlaybook(0, { ...playbook, arguments: ['-vvv', ...playbook.arguments] })],
