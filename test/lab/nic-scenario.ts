@@ -17,9 +17,11 @@ const second = `vm_interface: eth1
         - { network: trunk, name: swp1, mac: ${macs.trunk}, address: "fd00:2::1/64" }
         - { network: dmz, name: eth2, mac: ${macs.dmz}, address: 192.168.1.2/28 }`;
 
+const step = `{ name: interface, rerun: always, run: 'echo $PADDOCK_INTERFACE >/var/tmp/interface' }`;
+
 export function nicManifest(vars: string, nics = first): string {
   return `all:
-  vars: { vm_cpu: 1, vm_disks: [], vm_domain: lab.test, node_admin_username: vagrant, node_admin_uid: 1000, vm_mtu: 1600, ${vars} }
+  vars: { vm_cpu: 1, vm_disks: [], vm_domain: lab.test, node_admin_username: vagrant, node_admin_uid: 1000, vm_mtu: 1600, ${vars}, vm_provision: [${step}] }
   hosts:
     10.10.10.10:
       nodename: router
@@ -46,6 +48,9 @@ export async function runNicScenario(
   const apply = async (command: string, nics: string) => {
     writeFileSync(lab.manifest, nicManifest(vars, nics));
     expect((await lab.json(command)).nodes.flatMap(({ warnings }) => warnings)).toEqual([]);
+    const holder = await shell(`sudo ip -o addr | awk '$4 == "10.10.10.10/24" { print $2 }'`);
+    await lab.check('provision');
+    expect(await shell('cat /var/tmp/interface')).toBe(holder);
   };
   const expectAcrossReboot = async (addresses: unknown[], inventoryName: string) => {
     const facts = `hostname; hostname -f; id -u; cd /sys/class/net; cat swp1/address ${inventoryName}/mtu`;

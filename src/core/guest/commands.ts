@@ -1,6 +1,6 @@
 // Builds the commands that Paddock runs in a guest over SSH, for status checks, scripts and file copies.
 import { fail, failure, ok, type Result } from '../errors/result.ts';
-import { instanceIdFile, parseMarker, type ObservedGuest } from './results.ts';
+import { instanceIdFile, parseInterfaces, parseMarker, type ObservedGuest } from './results.ts';
 import { guestPath, remoteCommand } from './ssh.ts';
 
 /** The marker file, in which the guest records its completed setup stages. */
@@ -102,7 +102,6 @@ export function parseGuestCheck(stdout: string): GuestCheck {
   const lastCpu = /^paddock-cpus (?:0-)?(\d+)$/mu.exec(stdout)?.[1];
   const memoryDriver = /^paddock-memory (yes|no)$/mu.exec(stdout)?.[1];
   const bootId = /^paddock-boot ([0-9a-f-]{36})$/mu.exec(stdout)?.[1];
-  const interfaces = parseInterfaces(stdout);
   return {
     instanceId: instanceId.trim(),
     files: files?.slice(checksumPrefix.length) ?? null,
@@ -115,14 +114,8 @@ export function parseGuestCheck(stdout: string): GuestCheck {
     ...(memoryDriver === undefined ? {} : { hasMemoryDriver: memoryDriver === 'yes' }),
     ...(bootId === undefined ? {} : { bootId }),
     ...(infoLines.includes('paddock-cloud-init') && { isCloudInitRunning: true }),
-    ...(interfaces.size > 0 && { interfaces: Object.fromEntries(interfaces) }),
+    ...parseInterfaces(stdout),
   };
-}
-
-/** Accepts only plain names, because they become variables of scripts and playbooks. */
-function parseInterfaces(stdout: string): ReadonlyMap<string, string> {
-  const lines = stdout.matchAll(/^paddock-interface ([0-9a-f:]{17}) ([\w.-]{1,15})$/gmu);
-  return new Map(Array.from(lines, ([, mac = '', name = '']) => [mac, name]));
 }
 
 function parseMounts(lines: readonly (readonly string[])[]): GuestCheck['mounts'] {

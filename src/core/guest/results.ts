@@ -50,6 +50,13 @@ export interface ObservedGuest {
   readonly interfaces?: { readonly [mac: string]: string };
 }
 
+/** Accepts only plain names, because they become variables of scripts and playbooks. */
+export function parseInterfaces(stdout: string): Pick<ObservedGuest, 'interfaces'> {
+  const lines = stdout.matchAll(/^paddock-interface ([0-9a-f:]{17}) ([\w.-]{1,15})$/gmu);
+  const entries = Array.from(lines, ([, mac = '', name = '']) => [mac, name] as const);
+  return entries.length === 0 ? {} : { interfaces: Object.fromEntries(entries) };
+}
+
 /** The file in which cloud-init, and the mini test guest, store the instance id. */
 export const instanceIdFile = '/var/lib/cloud/data/instance-id';
 
@@ -121,7 +128,7 @@ export function isClockOff({ clockAheadSeconds }: { readonly clockAheadSeconds: 
 }
 
 /** The report of set-up.sh. A stage that is absent did not finish, and the next `up` retries a `limited` stage. */
-export interface SetupResult {
+export interface SetupResult extends Pick<ObservedGuest, 'interfaces'> {
   readonly stages: { readonly [S in GuestStage]?: 'ok' | 'limited' };
   readonly warnings: readonly StageNote[];
   readonly repairs: readonly StageNote[];
@@ -168,6 +175,7 @@ export function parseSetupResult(stdout: string): SetupResult {
     damaged,
     mounted,
     usable,
+    ...parseInterfaces(stdout),
     ...(lines.some(([keyword]) => keyword === 'unseeded') && { unseeded: true }),
     ...(lines.some(([keyword]) => keyword === 'rekeyed') && { rekeyed: true }),
   };

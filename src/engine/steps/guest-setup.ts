@@ -65,6 +65,8 @@ interface SetupOutcome {
   /** False if the guest's marker file could not be updated. */
   readonly markerWritten: boolean;
   readonly rekeyed?: boolean;
+  /** Present if the address stage ran, which may rename NICs. */
+  readonly interfaces?: GuestInfo['interfaces'];
   readonly warnings: readonly string[];
   /** The mount points that were mounted despite a warning. */
   readonly usable?: readonly string[];
@@ -110,7 +112,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
       ...(kernel === undefined ? {} : { kernel }),
       ...(possibleCpus === undefined ? {} : { possibleCpus }),
       ...(hasMemoryDriver === undefined ? {} : { hasMemoryDriver }),
-      ...interfaceOutputs(context, ready.value.info),
+      ...interfaceOutputs(context, outcome.interfaces ?? ready.value.info.interfaces),
       ...setupOutputs(desired, outcome.stages),
       ...keptClockOutputs(record, ready.value.info),
       ...(isSeedDelivered && { reseedDue: null }),
@@ -122,7 +124,10 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   });
 };
 
-function interfaceOutputs(context: NodeContext, { interfaces }: GuestInfo): { readonly privateInterface?: string } {
+function interfaceOutputs(
+  context: NodeContext,
+  interfaces: GuestInfo['interfaces'],
+): { readonly privateInterface?: string } {
   const privateInterface = interfaces?.[macOf(context, getNodeRecord(context), 'private')];
   return privateInterface === undefined ? {} : { privateInterface };
 }
@@ -316,6 +321,7 @@ async function parseOutcome(
       ...(output.unseeded ? [unseededWarning] : []),
     ],
     usable: output.usable,
+    interfaces: output.interfaces,
     rekeyed: output.rekeyed === true,
     repairs: [...(filesRewritten ? expectedRepairs : []), ...repairs.map(({ stage, text }) => `${stage}: ${text}`)],
     disks: stages.disks === undefined ? null : await evaluateGuestDisks(context, output),
