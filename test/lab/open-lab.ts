@@ -9,7 +9,7 @@ import { prepareMiniImage } from './mini-image.ts';
 import { openNetworkNamespace } from './network-namespace.ts';
 import { type RunningCommand, spawnCommand } from './run-command.ts';
 import { asUser, type HostOptions, prepareTestHost, withPrivateHostFiles } from './test-host.ts';
-import { type VmProcess, vmProcesses } from './vm-processes.ts';
+import { qemuProcesses, type VmProcess, vmProcesses } from './vm-processes.ts';
 import { parseState } from './parse-state.ts';
 
 export interface LabOptions extends HostOptions {
@@ -151,8 +151,8 @@ interface Closing {
 async function close(folder: string, { children, undo }: Closing): Promise<void> {
   // Kill the group. Otherwise a command outlives strace and writes to the directory during its deletion.
   for (const command of children) await killCommand(command);
-  for (let round = 0; round < 100 && vmProcesses(folder).length > 0; round += 1) {
-    for (const { pid } of vmProcesses(folder)) killProcess(pid);
+  for (let round = 0; round < 100 && qemuProcesses(folder).length > 0; round += 1) {
+    for (const { pid } of qemuProcesses(folder)) killProcess(pid);
     await sleep(50);
   }
   undo?.();
