@@ -103,6 +103,8 @@ test('a template of 0.3 is used or cleanly missed, and a lab that was made from 
 function openProvisionedLab() {
   const opened = openUpgradeLab('0.3.0', readFileSync(manifestPath('steps'), 'utf8'), { isolateNetwork: true });
   writeStepFiles(opened.lab.folder);
+  // 0.3 fails at random when it packs two names of one file. test/compat covers the digest of such a tree.
+  rmSync(join(opened.lab.folder, 'hard-links', 'second'));
   return opened;
 }
 
