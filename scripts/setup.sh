@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: setup.sh [--no-image | --tests | --full-tests]
 # Installs missing system and npm packages, then builds Paddock and the mini image. Needs sh and node. Safe to repeat.
-# --tests adds the tools of the tests, and --full-tests also adds tshark and builds the debian image.
+# --tests adds the tools of the tests, and --full-tests also adds tshark and Vagrant, and builds the debian image.
 # Without apt, it only checks the system packages and builds no image.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
@@ -28,7 +28,7 @@ need_packages() {
   missing=''
   need_system_packages
   [ "$wanted" != tests ] || need_test_packages
-  [ "$option" != --full-tests ] || need tshark tshark
+  [ "$option" != --full-tests ] || need_full_test_packages
 }
 
 need_system_packages() {
@@ -65,6 +65,7 @@ need_test_packages() {
   need ansible-core ansible-inventory
   need iproute2 ip
   need python3 python3
+  need ruby ruby
   need openssl openssl
   need fdisk sfdisk
   need uidmap newuidmap
@@ -73,6 +74,12 @@ need_test_packages() {
   # Some tests build the debian image.
   need mmdebstrap mmdebstrap
   need debian-archive-keyring /usr/share/keyrings/debian-archive-keyring.gpg
+}
+
+need_full_test_packages() {
+  need tshark tshark
+  # The tests load Vagrant as a library of Debian's Ruby.
+  need vagrant /usr/bin/vagrant
 }
 
 as_root() {
