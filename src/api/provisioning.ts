@@ -1,9 +1,10 @@
 // Reads the files that the steps and guest settings of a manifest name. Executes nothing.
-import { dirname, isAbsolute, relative } from 'node:path';
+import { basename, dirname, isAbsolute, relative } from 'node:path';
 import type { PlaybookInputs } from '../core/copy/template-key.ts';
 import { all, fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { LoadedManifest } from '../core/manifest/loaded.ts';
 import type { Provisioning } from '../core/provision/model.ts';
+import { pathsInArguments, playbookSettings } from '../core/provision/playbook-arguments.ts';
 import { prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { copyOptions, directorySource, type FileTree, sentTree } from '../core/provision/trees.ts';
@@ -87,7 +88,7 @@ export async function readPlaybookInputs(
   const playbooks = new Map<string, PlaybookInputs>();
   for (const step of steps) {
     const { name, action, inputs } = step;
-    if (action.kind !== 'playbook' || inputs === undefined || step.manual === true) continue;
+    if (action.kind !== 'playbook' || inputs === undefined || step.manual === true || step.digests.size === 0) continue;
     const input = { subject: `step ${name}`, source: 'input', excluded: [layout.home, layout.cache] } as const;
     const inspect = async (written: string, filter?: Pick<FileTree, 'only'>): Promise<Result<string>> => {
       const path = (await manifests.expandPath(written, inventory.directory)) ?? written;
@@ -97,7 +98,18 @@ export async function readPlaybookInputs(
     const declared = all(await Promise.all(inputs.map((path) => inspect(path))));
     if (!declared.ok) return declared;
     const directories = [...new Set([inventory.directory, dirname(action.path)])];
-    const implicit = all(await Promise.all(directories.map((path) => inspect(path, { only: ansibleFiles }))));
+    const inspectNamed = async (written: string): Promise<Result<string>> => {
+      const path = (await manifests.expandPath(written, inventory.directory)) ?? written;
+      return inspect(dirname(path), { only: [basename(path), ...ansibleFiles] });
+    };
+    // On the control node, the paths are in the guest or in the project.
+    const named = action.runOn === 'host' ? pathsInArguments(playbookSettings(step).stepArguments ?? []) : [];
+    const implicit = all(
+      await Promise.all([
+        ...directories.map((path) => inspect(path, { only: ansibleFiles })),
+        ...named.map(inspectNamed),
+      ]),
+    );
     if (!implicit.ok) return implicit;
     const project = sentTree(provisioning, step);
     const sent = project === null ? null : await manifests.inspectTree(project);
@@ -116,10 +128,15 @@ async function readStepFiles(
 ): Promise<Result<ReadonlyMap<string, StepFile>>> {
   const files = new Map<string, StepFile>();
   const failures: Failure[] = [];
-  for (const { name, action } of desired.steps ?? []) {
+  for (const { name, action, nodes } of desired.steps ?? []) {
     if (!('path' in action)) continue;
 
     const path = (await manifests.expandPath(action.path, inventory.directory)) ?? action.path;
+    if (nodes.length === 0) {
+      // The step cannot run, so its files need not exist.
+      files.set(name, { path, digest: '', isDirectory: false, mode: 0, bytes: new Uint8Array() });
+      continue;
+    }
     const named = { subject: `step ${name}`, path };
     const file =
       action.kind === 'copy'

@@ -30,6 +30,10 @@ export interface PlaybookRequest {
   readonly blockedHosts: readonly string[];
   /** The inventory names of the nodes outside the limit whose facts the playbook gets. */
   readonly peers: readonly string[];
+  /** The step's `args`. They precede Paddock's connections and options, which therefore win. */
+  readonly stepArguments?: readonly string[];
+  /** The step's `extra_vars`, as a YAML document. */
+  readonly extraVars?: string;
   /** The arguments that follow the inventories. The last is the playbook. */
   readonly arguments: readonly string[];
   readonly variables: Variables;

@@ -4,6 +4,7 @@ import { Readable } from 'node:stream';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { InventorySource, Provisioning, ProvisionStep } from '../../core/provision/model.ts';
+import { playbookSettings } from '../../core/provision/playbook-arguments.ts';
 import { type FileTree, runsOnControl, sentTree } from '../../core/provision/trees.ts';
 import { canonicalJson } from '../../core/spec/spec.ts';
 import { traits } from '../../core/traits.ts';
@@ -86,15 +87,17 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
     },
     pack: (tree) => ports.stepHost.pack(ownTree(tree)),
     checkSize: (tree) => ports.stepHost.checkSize(ownTree(tree)),
-    runPlaybook(id, { hosts, peers, arguments: args, variables, timeoutSeconds }) {
+    runPlaybook(id, { hosts, peers, arguments: args, variables, timeoutSeconds, stepArguments, extraVars }) {
       const options = args.slice(0, -1);
+      const settings = { ...(stepArguments && { stepArguments }), ...(extraVars !== undefined && { extraVars }) };
       const { inventory } = findStep(
         `ansible-playbook ${args.join(' ')}`,
-        ({ action, env }) =>
-          action.kind === 'playbook' &&
-          action.path === args.at(-1) &&
+        (step) =>
+          step.action.kind === 'playbook' &&
+          step.action.path === args.at(-1) &&
+          canonicalJson(playbookSettings(step)) === canonicalJson(settings) &&
           options.every((option) => option === '--become' || option.startsWith('--limit=')) &&
-          Object.keys(variables).every((name) => Object.hasOwn(env, name)),
+          Object.keys(variables).every((name) => Object.hasOwn(step.env, name)),
       );
       const { nodes, blockedHosts } = granted(provisioning, 'a playbook');
       if (!peers.every((peer) => nodes.some(({ hostKey }) => hostKey === peer))) refuse('the facts of another host');
@@ -104,6 +107,7 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
         if (!keys.ok) return keys;
         return ports.stepHost.runPlaybook({
           ...{ inventory, blockedHosts, peers, arguments: args, variables, timeoutSeconds },
+          ...settings,
           hosts: routeHosts(lab, hosts),
           signal: AbortSignal.any([cancel.signal, worker.closed]),
           onOutput: (text) => {

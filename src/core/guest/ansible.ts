@@ -42,12 +42,44 @@ export function renderStepInventory({ hosts, blockedHosts }: StepHosts, files: S
   });
 }
 
-/** For a step on the control node. `all` stays open, because tasks there reach a node by any of its names. */
-export function renderControlInventory({ hosts, blockedHosts }: StepHosts): string {
-  const nodes = hosts.map(
-    ({ hostKey, privateInterface }) => [hostKey, { paddock_private_interface: privateInterface }] as const,
-  );
+/**
+ * For a step on the control node. `all` stays open, because tasks there reach a node by any of its names. With `routesFrom`,
+ * the address of the control node, it also replaces the connection variables of an inventory that the step adds.
+ */
+export function renderControlInventory({ hosts, blockedHosts }: StepHosts, routesFrom: string | null = null): string {
+  const nodes = hosts.map((host) => {
+    const route = routesFrom === null ? {} : controlRoute(host, routesFrom);
+    return [host.hostKey, { ...route, paddock_private_interface: host.privateInterface }] as const;
+  });
   return renderYaml({ all: { hosts: { ...block(blockedHosts), ...Object.fromEntries(nodes) } } });
+}
+
+function controlRoute({ address, connection }: AnsibleHost, controlAddress: string): Variables {
+  const { ansible_connection, ...route } = loopbackRoute;
+  return {
+    ...route,
+    // A local connection is right only for the control node.
+    ...(address !== controlAddress && { ansible_connection }),
+    ...{ ansible_host: address, ansible_ssh_host: address, ansible_port: 22, ansible_ssh_port: 22 },
+    ...(connection && { ansible_user: connection.user, ansible_ssh_user: connection.user }),
+    ansible_ssh_private_key_file: '~/.ssh/paddock_control',
+  };
+}
+
+/**
+ * Blocks the hosts of the inventories that a step adds, whose names only Ansible knows. The `constructed` plugin sets
+ * host variables on every earlier host, and skips a variable whose expression is undefined.
+ */
+export function renderBlockingInventory(hosts: readonly AnsibleHost[]): string {
+  const isOther = `inventory_hostname not in ${JSON.stringify(hosts.map(({ hostKey }) => hostKey))}`;
+  const isRemote =
+    'inventory_hostname not in ["localhost", "127.0.0.1", "::1"] and ' +
+    'ansible_connection | default("") not in ["local", "ansible.builtin.local"]';
+  const compose = Object.entries(blockedByDefault).map(([name, value]) => {
+    const condition = name === 'ansible_connection' ? `${isOther} and ${isRemote}` : isOther;
+    return [name, `${JSON.stringify(value)} if ${condition} else paddock_undefined`] as const;
+  });
+  return renderYaml({ plugin: 'ansible.builtin.constructed', strict: false, compose: Object.fromEntries(compose) });
 }
 
 /** The hosts share one object, which YAML writes once. */

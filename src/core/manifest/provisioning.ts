@@ -13,6 +13,7 @@ import type {
 } from '../provision/model.ts';
 import type { HostVariables } from './hosts.ts';
 import type { ResolvedLab } from './model.ts';
+import { unsavedExtraVars } from './playbook-readers.ts';
 
 type Report = (failure: Failure) => void;
 
@@ -25,7 +26,7 @@ export function resolveSteps(
   report: Report,
 ): readonly ResolvedStep[] {
   const members = new Map<string, readonly NodeName[]>();
-  for (const { name, hostKey } of skipped) members.set(name, []).set(hostKey, []);
+  for (const { name, hostKey, address } of skipped) members.set(name, []).set(hostKey, []).set(address, []);
   for (const [name, group] of groups) members.set(name, group);
   for (const { spec, hostKey } of nodes) for (const key of [spec.address, hostKey]) members.set(key, [spec.name]);
   for (const { spec } of nodes) members.set(spec.name, [spec.name]);
@@ -95,7 +96,10 @@ export function writeStep(step: ResolvedStep, locate: Locate): object {
     hosts: nodes,
     [action.kind]: 'command' in action ? action.command : locate(action.path),
     ...(action.kind === 'copy' && { to: action.to, ...writeCopyOptions(action) }),
-    ...(action.kind === 'playbook' && { run_on: action.runOn }),
+    ...(action.kind === 'playbook' && {
+      run_on: action.runOn,
+      ...(action.extraVars && { extra_vars: unsavedExtraVars }),
+    }),
     ...(step.inputs !== undefined && { inputs: step.inputs.map(locate) }),
     env: writeEnvironment(step.env, locate),
     ...{ sudo, timeout: timeoutSeconds, retries, reboot, rerun },

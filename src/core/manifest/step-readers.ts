@@ -9,6 +9,7 @@ import {
   type StepDefinition,
   type StepEnvironment,
 } from '../provision/model.ts';
+import { readExtraVars, readPlaybookArguments } from './playbook-readers.ts';
 import { readArguments, readExclusions, readHosts, readLiteral, readMode, readOwner, refuse } from './step-options.ts';
 import {
   childContext,
@@ -31,6 +32,7 @@ const options = [
   'run_on',
   'inputs',
   'args',
+  'extra_vars',
   'login',
   'exclude',
   'mode',
@@ -49,7 +51,8 @@ const options = [
 const restrictedOptions: readonly (readonly [keyof Fields, readonly StepAction['kind'][], string])[] = [
   ['run_on', ['playbook'], 'only a playbook has run_on; use hosts to select nodes'],
   ['inputs', ['playbook'], 'only a playbook has inputs'],
-  ['args', ['run', 'script'], 'only run and script have args'],
+  ['extra_vars', ['playbook'], 'only a playbook has extra_vars; use env to set variables'],
+  ['args', ['run', 'script', 'playbook'], 'only run, script and playbook have args'],
   ['login', ['run', 'script', 'wait'], 'only run, script and wait have login'],
   ['exclude', ['copy'], 'only a copy has exclude'],
   ['mode', ['copy'], 'only a copy has mode'],
@@ -99,7 +102,7 @@ function readStep(node: YamlNode, outer: ReadContext): StepDefinition | undefine
   const name = read('name', readStepName);
   const action = readAction(node, fields, context);
   const inputs = read('inputs', (value, own) => readList(value, own, { example: '[roles, files]', item: readPath }));
-  const args = read('args', readArguments);
+  const args = read('args', fields.playbook === undefined ? readArguments : readPlaybookArguments);
   const [sudo, become] = [read('sudo', readBoolean), read('become', readBoolean)];
   if (sudo !== undefined && become !== undefined && sudo !== become)
     refuse(node, context, 'sudo and become are the same option, but their values differ; remove one');
@@ -155,8 +158,14 @@ function readAction(node: YamlNode, fields: Fields, context: ReadContext): StepA
     return to === undefined ? undefined : { kind: 'copy', path, to, ...readCopyOptions(fields, context) };
   }
   if (kind === 'script') return { kind, path };
-  const runOn = fields.run_on && readChoice(fields.run_on, childContext(context, '.run_on'), ['host', 'control']);
-  return { kind: 'playbook', path, runOn: runOn ?? 'host' };
+  return readPlaybook(path, fields, context);
+}
+
+function readPlaybook(path: string, fields: Fields, context: ReadContext): StepAction {
+  const chosen = fields.run_on && readChoice(fields.run_on, childContext(context, '.run_on'), ['host', 'control']);
+  const runOn = chosen ?? 'host';
+  const extraVars = fields.extra_vars && readExtraVars(fields.extra_vars, childContext(context, '.extra_vars'), runOn);
+  return { kind: 'playbook', path, runOn, ...(extraVars && { extraVars }) };
 }
 
 function readCopyOptions(fields: Fields, context: ReadContext): CopyOptions {

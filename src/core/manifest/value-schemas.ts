@@ -78,7 +78,13 @@ const step = z.strictObject({
   playbook: z.string().describe('Ansible playbook, relative to the manifest').optional(),
   run_on: choice(['host', 'control']).describe('where the playbook runs; default host').optional(),
   inputs: oneOrMany(z.string()).describe('files and directories that the playbook reads, for up --cache').optional(),
-  args: oneOrMany(scalar).describe('arguments of run or script: a list, or shell words in one string').optional(),
+  args: oneOrMany(scalar)
+    .describe('arguments of run, script or ansible-playbook: a list, or shell words in one string')
+    .optional(),
+  extra_vars: z
+    .record(z.string(), z.unknown())
+    .describe('variables for the playbook, passed as --extra-vars')
+    .optional(),
   login: boolean.describe('run in a Bash login shell; default false').optional(),
   exclude: oneOrMany(scalar).describe('files that copy leaves out, as in .gitignore').optional(),
   mode: z

@@ -138,15 +138,29 @@ function repeatUntilSuccess(command: string): string {
 /** Where a playbook with `run_on: control` finds the manifest's directory, relative to the login user's home. */
 const projectDirectory = 'paddock-project';
 
-/** The payload is an archive of the project. `files` are written into it, and `argv` is run there. */
-export function controlPlaybookCommand(files: Variables, argv: readonly string[]): string {
+/**
+ * The payload is an archive of the project. `files` are written into it, and ansible-playbook is run there. `extraVars`
+ * may hold passwords, so their file is private and is deleted afterwards.
+ */
+export function controlPlaybookCommand(files: Variables, args: readonly string[], extraVars: string | null): string {
   const writes = Object.entries(files).map(([name, text]) => `printf %s ${quote(text)} >${quote(name)}`);
   const enter = [
     `to=${projectDirectory}; ${extractCommand}`,
     'cd "$to"',
     'export LC_ALL=C.UTF-8 PATH="$PATH:$HOME/.local/bin"',
   ];
-  return [...enter, ...writes, `exec ${argv.map(quote).join(' ')}`].join(' && ');
+  const words = args.map(quote).join(' ');
+  const start =
+    extraVars === null
+      ? [`exec ansible-playbook ${words}`]
+      : [
+          'paddock_vars=$(mktemp)',
+          `trap 'rm -f "$paddock_vars"' EXIT`,
+          "trap 'exit 143' TERM",
+          `printf %s ${quote(extraVars)} >"$paddock_vars"`,
+          `ansible-playbook --extra-vars="@$paddock_vars" ${words}`,
+        ];
+  return [...enter, ...writes, ...start].join(' && ');
 }
 
 /** The variables that describe the node and the lab to a step. */

@@ -12,8 +12,15 @@ export type SecretSource = { readonly fromEnv: string } | { readonly fromFile: s
 /** `env` or `vm_env`. */
 export type StepEnvironment = { readonly [name: string]: string | SecretSource };
 
-/** A list is passed word for word. A string holds shell words, which the guest expands. */
+/** A list is passed word for word. A string holds shell words, which the guest expands. A playbook always has a list. */
 export type StepArguments = readonly string[] | string;
+
+/** The `extra_vars` of a playbook. Their values may be passwords, so they are neither shown nor stored. */
+export interface ExtraVars {
+  readonly names: readonly string[];
+  /** A YAML document for Ansible. Null in a saved manifest. */
+  readonly yaml: string | null;
+}
 
 export interface CopyOptions {
   /** Patterns in the format of `.gitignore`, relative to the copied directory. */
@@ -29,7 +36,12 @@ export type StepAction =
   | { readonly kind: 'run' | 'wait'; readonly command: string }
   | { readonly kind: 'script'; readonly path: string }
   | ({ readonly kind: 'copy'; readonly path: string; readonly to: string } & CopyOptions)
-  | { readonly kind: 'playbook'; readonly path: string; readonly runOn: 'host' | 'control' };
+  | {
+      readonly kind: 'playbook';
+      readonly path: string;
+      readonly runOn: 'host' | 'control';
+      readonly extraVars?: ExtraVars;
+    };
 
 /** The options of the kinds that run a command. */
 export interface ShellOptions {

@@ -130,6 +130,7 @@ function summarize({ action, args, login }: ResolvedStep): string {
   const copy = action.kind === 'copy' ? action : undefined;
   const options = Object.entries({
     args: typeof args === 'object' ? JSON.stringify(args) : args,
+    extra_vars: action.kind === 'playbook' ? action.extraVars?.names.join(', ') : undefined,
     login,
     exclude: copy?.exclude && JSON.stringify(copy.exclude),
     mode: copy?.fileMode?.toString(8).padStart(4, '0'),

@@ -1,6 +1,11 @@
 // Assembles what a step needs to start: its variables, its payload and, for a playbook, its inventory.
 import { ok, type Result } from '../../core/errors/result.ts';
-import { type AnsibleHost, renderControlInventory, renderFactsPlaybook } from '../../core/guest/ansible.ts';
+import {
+  type AnsibleHost,
+  renderBlockingInventory,
+  renderControlInventory,
+  renderFactsPlaybook,
+} from '../../core/guest/ansible.ts';
 import { copyCommand } from '../../core/provision/copy-command.ts';
 import {
   controlPlaybookCommand,
@@ -11,6 +16,7 @@ import {
   type StepLaunch,
 } from '../../core/provision/launch.ts';
 import type { ProvisionStep, StepEnvironment, Variables } from '../../core/provision/model.ts';
+import { addsInventory, playbookSettings } from '../../core/provision/playbook-arguments.ts';
 import { isRunning, type Job, type Selection } from '../../core/provision/progress.ts';
 import { findResult } from '../../core/provision/results.ts';
 import { sentTree } from '../../core/provision/trees.ts';
@@ -93,36 +99,53 @@ async function buildContent(context: JobContext, job: NewJob, site: NodeRecord):
       return payload.ok ? ok({ command: copyCommand(action), payload: payload.value }) : payload;
     }
     case 'playbook':
-      return controlPlaybook(context, job, action.path);
+      return controlPlaybook(context, job, { playbook: action.path, site });
   }
 }
 
-async function controlPlaybook(context: JobContext, job: NewJob, playbook: string): Promise<Result<Content>> {
-  const { inventory, blockedHosts } = context.run.provisioning;
+async function controlPlaybook(
+  context: JobContext,
+  job: NewJob,
+  { playbook, site }: { readonly playbook: string; readonly site: NodeRecord },
+): Promise<Result<Content>> {
+  const { inventory, blockedHosts, nodes } = context.run.provisioning;
   const { directory, path, text } = inventory;
   const payload = await packOnce(context, job.step);
   if (!payload.ok) return payload;
   const manifest = path?.slice(path.lastIndexOf('/') + 1) ?? '.paddock-manifest.yml';
-  const overrides = '.paddock-interfaces.yml';
   const peers = findPeers(context, job);
   const facts = peers.length === 0 ? {} : { '.paddock-facts.yml': renderFactsPlaybook(peers) };
+  const { stepArguments = [], extraVars = null } = playbookSettings(job.step);
+  const hosts = await ansibleHosts(context);
+  const hasInventory = addsInventory(stepArguments);
+  const routesFrom = hasInventory ? (nodes.find(({ name }) => name === site.name)?.address ?? '') : null;
+  const inventories = {
+    ...(hasInventory && { '.paddock-other-hosts.yml': renderBlockingInventory(hosts) }),
+    '.paddock-interfaces.yml': renderControlInventory({ hosts, blockedHosts }, routesFrom),
+  };
   const files = {
-    [overrides]: renderControlInventory({ hosts: await ansibleHosts(context), blockedHosts }),
+    ...inventories,
     ...facts,
     ...(path === null && { [manifest]: text }),
   };
   const playbooks = [...Object.keys(facts), playbook.slice(directory.length + 1)].map((name) => `./${name}`);
-  const argv = [
-    'ansible-playbook',
+  const args = [
     '-i',
     `./${manifest}`,
-    '-i',
-    overrides,
+    ...stepArguments,
+    ...Object.keys(inventories).flatMap((name) => ['-i', name]),
     ...playbookOptions(context, job),
     ...playbooks,
   ];
+  // Ansible would only warn about an inventory that it cannot read.
+  const variables = hasInventory ? { ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED: 'true' } : {};
   // Only the login user has the key to the other nodes.
-  return ok({ command: controlPlaybookCommand(files, argv), payload: payload.value, sudo: false });
+  return ok({
+    command: controlPlaybookCommand(files, args, extraVars),
+    variables,
+    payload: payload.value,
+    sudo: false,
+  });
 }
 
 /** Fails only if Ansible was not started. */
@@ -140,6 +163,7 @@ export async function runPlaybookOnHost(
     hosts: await ansibleHosts(context),
     blockedHosts: run.provisioning.blockedHosts,
     peers: findPeers(context, job),
+    ...playbookSettings(step),
     arguments: [...playbookOptions(context, job), step.action.path],
     variables: stepVariables(context, step),
     timeoutSeconds: step.timeoutSeconds,

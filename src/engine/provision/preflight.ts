@@ -30,6 +30,11 @@ export async function checkSteps(
   const { steps } = provisioning;
   const isDue = (name: string): boolean => due.some(({ step }) => step === name);
   const { secrets, failures } = await readSecrets(stepHost, provisioning, due);
+  for (const { name, action } of steps) {
+    if (!isDue(name) || action.kind !== 'playbook' || action.extraVars?.yaml !== null) continue;
+    const problem = 'a saved manifest does not hold their values; use the original manifest';
+    failures.push(failure('secret_missing', { step: name, variable: 'extra_vars', problem }));
+  }
   if (steps.some(({ name, action }) => isDue(name) && action.kind === 'playbook' && action.runOn === 'host')) {
     const tool = stepHost.requireAnsible();
     if (!tool.ok) failures.push(...tool.failures);

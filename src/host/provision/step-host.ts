@@ -4,10 +4,11 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { renderFactsPlaybook, renderStepInventory } from '../../core/guest/ansible.ts';
+import { renderBlockingInventory, renderFactsPlaybook, renderStepInventory } from '../../core/guest/ansible.ts';
 import { absoluteSshFiles, checkSshPath } from '../../core/guest/ssh.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
 import type { SecretSource } from '../../core/provision/model.ts';
+import { addsInventory } from '../../core/provision/playbook-arguments.ts';
 import type { HostEnvironment } from '../../core/provision/settings.ts';
 import type { Programs } from '../../ports/host.ts';
 import type { PlaybookRequest, Secret, StepHost } from '../../ports/provision.ts';
@@ -70,9 +71,10 @@ async function runPlaybook(
     const facts = join(directory, 'facts.yml');
     if (peers.length > 0) await writeFile(facts, renderFactsPlaybook(peers));
     const args = peers.length > 0 ? request.arguments.toSpliced(-1, 0, facts) : request.arguments;
+    const own = await writeStepOptions(request, directory);
     const exit = await programs.relay({
       ...ansible,
-      arguments: ['-i', manifest, '-i', connections, ...args],
+      arguments: ['-i', manifest, ...own, '-i', connections, ...args],
       cwd: inventory.directory,
       env: { ...ansibleEnvironment(env), ...request.variables },
       accept: anyExitStatus,
@@ -94,6 +96,25 @@ async function runPlaybook(
   } finally {
     if (directory !== null) await rm(directory, { recursive: true, force: true });
   }
+}
+
+/** Returns the arguments for the step's `extra_vars` and `args`. A file keeps the variables out of the process list. */
+async function writeStepOptions(
+  { hosts, extraVars, stepArguments = [] }: PlaybookRequest,
+  directory: string,
+): Promise<readonly string[]> {
+  const args = [...stepArguments];
+  if (extraVars !== undefined) {
+    const file = join(directory, 'extra-vars.yml');
+    await writeFile(file, extraVars, { mode: 0o600 });
+    args.unshift(`--extra-vars=@${file}`);
+  }
+  if (addsInventory(stepArguments)) {
+    const file = join(directory, 'other-hosts.yml');
+    await writeFile(file, renderBlockingInventory(hosts));
+    args.push('-i', file);
+  }
+  return args;
 }
 
 function ansibleEnvironment(env: HostEnvironment): { readonly [name: string]: string } {

@@ -74,6 +74,8 @@ test.each([
   ['facts of another host', (client) => client.runPlaybook(0, { ...playbook, peers: ['localhost'] })],
   ['another playbook', (client) => client.runPlaybook(0, { ...playbook, arguments: [join(cwd, 'other.yml')] })],
   ['another option', (client) => client.runPlaybook(0, { ...playbook, arguments: ['-vvv', ...playbook.arguments] })],
+  ['other arguments', (client) => client.runPlaybook(0, { ...playbook, stepArguments: ['-vvv'] })],
+  ['other variables', (client) => client.runPlaybook(0, { ...playbook, extraVars: 'a: 1' })],
   ['another environment', (client) => client.runPlaybook(0, { ...playbook, variables: { PATH: '/tmp' } })],
   ['a script', (client) => client.readScript()],
   ['the standard input', (client) => client.load('-')],

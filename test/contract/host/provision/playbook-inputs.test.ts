@@ -22,6 +22,8 @@ function write(name: string, text: string): void {
 
 const read = async () => readSteps(ports, valueOf(await loadManifest(ports, { file: null, cwd })), {});
 
+const digests = async () => JSON.stringify([...valueOf(await read()).playbooks]);
+
 beforeEach(() => {
   cwd = temporaryDirectory('paddock-inputs-');
   write('paddock.yml', withSteps(steps));
@@ -44,12 +46,43 @@ test.each([
   expect(JSON.stringify([...after]) !== JSON.stringify([...before])).toBe(areChanged);
 });
 
+test.each([
+  ['-i env/hosts.ini', 'env/hosts.ini', true],
+  ['--inventory=env/hosts.ini', 'env/group_vars/web.yml', true],
+  ['-vienv', 'env/more.ini', true],
+  ['--extra-vars @env/vars.yml', 'env/vars.yml', true],
+  ['-M roles:env', 'env/module', true],
+  ['-i env/hosts.ini -e a=env/notes', 'env/notes', false],
+])('with args: %s, the inputs after an edit of %s', async (args, file, areChanged) => {
+  write('paddock.yml', withSteps([`name: a, playbook: plays/site.yml, inputs: [], args: "${args}"`]));
+  write(file, 'a: 1');
+  const before = await digests();
+  write(file, 'a: 2');
+  expect((await digests()) !== before).toBe(areChanged);
+});
+
+test.each(['later', 'spare', '10.10.10.20', 'node-21'])(
+  'the files of steps for the skipped %s need not exist',
+  async (hosts) => {
+    const actions = ['script: gone.sh', 'copy: gone/, to: /srv', 'playbook: gone.yml, inputs: [gone]'];
+    const text = withSteps(actions.map((action, index) => `name: s${index}, hosts: ${hosts}, ${action}`));
+    const spare = (vars: string) =>
+      `${text}    spare: { vars: { ${vars} }, hosts: { later: { ansible_host: 10.10.10.20 }, 10.10.10.21: {} } }\n`;
+    write('paddock.yml', spare('vm_skip: true'));
+    expect(
+      valueOf(await read())
+        .provisioning.steps.slice(1)
+        .map((step) => step.digests.size),
+    ).toEqual([0, 0, 0]);
+    write('paddock.yml', spare(''));
+    expect(reasonsOf(await read())).toEqual(actions.map(() => 'step_file_unusable'));
+  },
+);
+
 test('a missing input is an error', async () => {
   rmSync(join(cwd, 'roles'), { recursive: true });
   expect(reasonsOf(await read())).toEqual(['step_file_unusable']);
 });
-
-const digests = async () => JSON.stringify([...valueOf(await read()).playbooks]);
 
 test.each([
   ['roles/app', '../shared'],

@@ -1,0 +1,55 @@
+// Finds the options that concern Paddock among the `args` of a playbook step, in every spelling that Ansible accepts.
+import type { ProvisionStep } from './model.ts';
+
+interface AnsibleOption {
+  readonly letter: string;
+  readonly name: string;
+  /** The shortest abbreviation that no other option shares. */
+  readonly shortest: string;
+}
+
+const options = {
+  inventory: { letter: 'i', name: '--inventory-file', shortest: '--i' },
+  limit: { letter: 'l', name: '--limit', shortest: '--lim' },
+  extraVars: { letter: 'e', name: '--extra-vars', shortest: '--e' },
+  modulePath: { letter: 'M', name: '--module-path', shortest: '--m' },
+} as const satisfies { readonly [key: string]: AnsibleOption };
+
+/** What a playbook step passes to Ansible. */
+export function playbookSettings({ name, action, args }: ProvisionStep): {
+  readonly stepArguments?: readonly string[];
+  readonly extraVars?: string;
+} {
+  if (action.kind !== 'playbook' || typeof args === 'string') throw new Error(`step ${name} is not a playbook`);
+  const extraVars = action.extraVars?.yaml;
+  return { ...(args && { stepArguments: args }), ...(typeof extraVars === 'string' && { extraVars }) };
+}
+
+export function addsInventory(args: readonly string[]): boolean {
+  return valuesOf(args, options.inventory).length > 0;
+}
+
+export function setsLimit(args: readonly string[]): boolean {
+  return valuesOf(args, options.limit).length > 0;
+}
+
+/** The paths that the arguments make Ansible read, as written. An inventory may instead be a list of hosts. */
+export function pathsInArguments(args: readonly string[]): readonly string[] {
+  return [
+    ...valuesOf(args, options.inventory),
+    ...valuesOf(args, options.extraVars).flatMap((value) => (value.startsWith('@') ? value.slice(1) : [])),
+    ...valuesOf(args, options.modulePath).flatMap((value) => value.split(':')),
+  ];
+}
+
+/** A short option can follow flags in one word, as in `-vvi`. A value is attached, follows `=` or is the next word. */
+function valuesOf(args: readonly string[], { letter, name, shortest }: AnsibleOption): readonly string[] {
+  const values: string[] = [];
+  for (const [index, word] of args.entries()) {
+    const [, flag = '', attached] =
+      /^(--[^=]+)(?:=(.*))?$/su.exec(word) ?? /^-[bCDJkKv]*([^bCDJkKv])=?(.+)?$/su.exec(word) ?? [];
+    if (flag === letter || (flag.startsWith(shortest) && name.startsWith(flag)))
+      values.push(attached ?? args[index + 1] ?? '');
+  }
+  return values;
+}

@@ -1,0 +1,145 @@
+// The `args` and `extra_vars` of a step, from the manifest to real Ansible. A stand-in for ssh runs each command here
+// unless OpenSSH would refuse its route, and a local shell stands in for the control node.
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, test } from 'vitest';
+import { loadManifest } from '../../../../src/api/manifest.ts';
+import { readProvisioning } from '../../../../src/api/provisioning.ts';
+import { buildLaunch, runPlaybookOnHost } from '../../../../src/engine/provision/launch.ts';
+import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
+import { createStepHost } from '../../../../src/host/provision/step-host.ts';
+import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
+import { createPrograms } from '../../../../src/host/system/exec.ts';
+import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { fullTest } from '../../../setup/tiers.ts';
+import { valueOf } from '../../../unit/engine/lab.ts';
+
+// With -G, OpenSSH prints its effective configuration and does not connect.
+const ssh = `#!/bin/sh
+config=$(ssh -G -F /dev/null "$@") || exit 255
+case $config in *'proxycommand false'*) exit 255 ;; esac
+for command; do :; done
+ROUTE=$(echo "$config" | sed -nE 's/^(user|hostname|port) //p; s,^identityfile .*/,,p' | xargs) exec sh -c "$command"
+`;
+const inventory = `
+[web]
+a ansible_host=old.invalid ansible_port=2222 ansible_user=old ansible_private_key_file=old color=red
+b ansible_ssh_host=old.invalid ansible_ssh_port=2222 ansible_ssh_user=old ansible_ssh_private_key_file=old ansible_connection=local
+short ansible_host=short.invalid ansible_port=22
+long ansible_ssh_host=long.invalid ansible_ssh_port=22 ansible_ssh_args=-C
+[tools]
+builder ansible_connection=local
+`;
+const values = String.raw`
+          <<: { merged: 1, flag: overridden }
+          flag: no
+          nested: { list: [0644, "0644", 1_000, 1.50, 1e3, 1:20, ~, y, [], {}], 80: !!str 5, empty: }
+          text: "it's \"é😀\" $HOME \\ \x85 #: \n"
+          block: |
+            one
+              two
+          jinja: "{{ inventory_hostname }}-{{ merged + 1 }}"
+          literal: !unsafe "{{ kept }}"
+          shared: from-step`;
+let root = '';
+
+const write = (name, text) => writeFileSync(join(root, 'project', name), text);
+const result = () => readFileSync(join(root, 'result'), 'utf8');
+
+/** Runs the step on the node `a`, which is also the control node. Returns the exit status and the output. */
+async function runStep(runOn: string, options: string, play: object) {
+  write('site.yml', JSON.stringify([{ gather_facts: false, ...play }]));
+  write(
+    'paddock.yml',
+    `all:
+  hosts: { a: { ansible_host: 10.10.10.10 }, b: { ansible_host: 10.10.10.11 } }
+  vars:
+    vm_provision:
+      - name: site
+        playbook: site.yml
+        hosts: a
+        run_on: ${runOn}
+        ${options}
+`,
+  );
+  const env = {
+    PATH: process.env.PATH,
+    HOME: root,
+    TMPDIR: join(root, 'tmp'),
+    ANSIBLE_SSH_EXECUTABLE: join(root, 'ssh'),
+  };
+  const layout = { home: join(root, 'lab'), cache: join(root, 'cache'), absolute: (path) => join(root, 'lab', path) };
+  const stepHost = createStepHost(createPrograms(), env, layout);
+  const ports = { layout, stepHost, manifests: createManifestFiles(process.stdin), identifiers: createIdentifiers() };
+  const manifest = valueOf(await loadManifest(ports, { file: null, cwd: join(root, 'project') }));
+  const provisioning = valueOf(await readProvisioning(ports, manifest, {}));
+  const [a, b] = ['a', 'b'].map((name, index) => ({
+    ...{ name, uuid: name, phase: 'ready', sshPort: 2200 + index, labSettings: { envelope: { user: 'dba' } } },
+    guestSetup: { outputs: { privateInterface: 'eth1' } },
+  }));
+  const secrets = { byStep: new Map(), inherited: new Map() };
+  const run = { provisioning, secrets, signal: new AbortController().signal };
+  const context = { ports, run, state: { nodes: { a, b } }, payloads: new Map() };
+  const job = { step: provisioning.steps[1], records: [a] };
+  if (runOn === 'host') {
+    let output = '';
+    const end = await runPlaybookOnHost(context, job, { add: (text) => (output += text) });
+    return { status: valueOf(end).status, output };
+  }
+  const { command, payload, variables } = valueOf(await buildLaunch(context, job, a));
+  writeFileSync(join(root, 'payload'), payload);
+  const shell = spawnSync('sh', ['-c', command, 'paddock', join(root, 'payload'), '\n'], {
+    cwd: root,
+    env: { ...env, ...variables },
+    encoding: 'utf8',
+  });
+  return { status: shell.status, output: shell.stdout + shell.stderr };
+}
+
+beforeEach(() => {
+  root = temporaryDirectory('paddock-playbook-');
+  for (const name of ['project', 'tmp']) mkdirSync(join(root, name));
+  writeFileSync(join(root, 'ssh'), ssh, { mode: 0o755 });
+});
+
+describe.each([
+  ['host', /^a red dba 127.0.0.1 2200 (?!old)\S+\nb red dba 127.0.0.1 2201 (?!old)\S+\nbuilder red\nlocalhost red\n$/u],
+  [
+    'control',
+    /^a red dba 10.10.10.10 22 paddock_control\nb red dba 10.10.10.11 22 paddock_control\nbuilder red\nlocalhost red\n$/u,
+  ],
+])('with run_on: %s', (runOn, reached) => {
+  test('an inventory adds groups and variables, but neither routes nor hosts', async () => {
+    write('my hosts.ini', inventory);
+    const tasks = ['a', 'b', 'short', 'long', 'builder', 'localhost'].map((name) => ({
+      raw: `echo ${name} {{ color }} $ROUTE >>${root}/result`,
+      delegate_to: name,
+      ignore_unreachable: true,
+      tags: ['chosen'],
+    }));
+    const play = { hosts: 'web', tasks: [...tasks, { fail: {} }] };
+    const { status, output } = await runStep(runOn, `args: -i 'my hosts.ini' --tags chosen`, play);
+    expect(status, output).toBe(0);
+    expect(result()).toMatch(reached);
+  });
+
+  test('extra_vars have the types that Ansible gives them, and leave no file', async () => {
+    write('vars.yml', 'shared: from-file');
+    const content = '{{ [merged, flag, nested, text, block, jinja, literal, shared] | to_json }}';
+    const tasks = [{ copy: { content, dest: join(root, 'result') }, delegate_to: 'localhost' }];
+    const options = `args: [--extra-vars, "@vars.yml"]\n        extra_vars:${values}`;
+    const { status, output } = await runStep(runOn, options, { hosts: 'a', vars: { flag: 'play' }, tasks });
+    expect(status, output).toBe(0);
+    expect(JSON.parse(result())).toEqual([
+      ...[1, false, { list: [420, '0644', 1000, 1.5, '1e3', 80, null, 'y', [], {}], 80: '5', empty: null }],
+      ...['it\'s "é😀" $HOME \\ \u0085 #: \n', 'one\n  two\n', 'a-2', '{{ kept }}', 'from-file'],
+    ]);
+    expect(readdirSync(join(root, 'tmp'))).toEqual([]);
+  });
+
+  fullTest('a missing inventory fails the step', async () => {
+    const { status, output } = await runStep(runOn, 'args: [-i, gone.ini]', { hosts: 'a', tasks: [] });
+    expect([status, output]).toEqual([1, expect.stringContaining('gone.ini')]);
+  });
+});
