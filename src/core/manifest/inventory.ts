@@ -419,7 +419,7 @@ const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
  * The host names that an inventory key stands for. Ranges such as `[01:10:2]` and `[a:c]` are expanded, and a final
  * `:port` is dropped. Returns null for a range that is malformed, empty or too large.
  */
-function expandHostPattern(pattern: string): readonly string[] | null {
+export function expandHostPattern(pattern: string): readonly string[] | null {
   const ipv6WithPort = /^\[([\da-f:.]+)\]:\d+$/i.exec(pattern)?.[1];
   if (ipv6WithPort !== undefined) return [ipv6WithPort];
   const withoutPort = /^((?:[^:[\]]|\[[^[\]]*\])+):\d+$/.exec(pattern)?.[1] ?? pattern;

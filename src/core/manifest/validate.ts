@@ -88,7 +88,7 @@ function* duplicatePorts(hosts: readonly ResolvedHost[]): Generator<Failure> {
 }
 
 /** All nodes must fit in one /24. */
-const maxManagedHosts = 200;
+export const maxManagedHosts = 200;
 
 /** Checks the number of hosts, and that all have usable addresses in the subnet of the first valid host. */
 export function checkAddresses(hosts: readonly Pick<Host, 'address' | 'at'>[]): readonly Failure[] {

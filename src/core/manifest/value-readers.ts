@@ -441,7 +441,7 @@ const systemDirectories: readonly string[] = [
 
 const loginDirectories = /^(?:\/home|(?:\/home\/[^/]+|\/root)(?:\/\.ssh(?:\/.*)?)?)$/u;
 
-function findReservedDirectory(path: string): string | undefined {
+export function findReservedDirectory(path: string): string | undefined {
   if (path === '/' || loginDirectories.test(path)) return path;
   if (path.startsWith('/usr/local/')) return undefined;
   return systemDirectories.find((folder) => `${path}/`.startsWith(`${folder}/`) || folder.startsWith(`${path}/`));
