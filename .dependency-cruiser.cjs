@@ -5,9 +5,10 @@ const allowedImports = {
   engine: ['ports', 'core'],
   backends: ['ports', 'core'],
   host: ['ports', 'core'],
+  vagrant: ['core'],
   ui: ['api', 'core'],
-  api: ['engine', 'backends', 'host', 'ports', 'core'],
-  cli: ['api', 'ui', 'ports', 'core'],
+  api: ['engine', 'backends', 'host', 'vagrant', 'ports', 'core'],
+  cli: ['api', 'ui', 'vagrant', 'ports', 'core'],
   worker: ['api', 'ui', 'ports', 'core'],
   library: ['api', 'ui', 'core'],
 };
@@ -50,6 +51,13 @@ module.exports = {
       comment: 'core may import only these packages, and no Node.js modules',
       from: { path: '^src/core/' },
       to: { pathNot: '^(src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|fast-json-stable-stringify|ipaddr\\.js)/)' },
+    },
+    {
+      name: 'vagrant-is-pure',
+      severity: 'error',
+      comment: 'the translation of a Vagrantfile performs no I/O',
+      from: { path: '^src/vagrant/' },
+      to: { dependencyTypes: ['core'], pathNot: '^(node:)?path$' },
     },
     {
       name: 'main-imports-cli',

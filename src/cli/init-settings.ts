@@ -1,26 +1,63 @@
-// Converts the options of `init` to settings for the manifest preset.
+// Reads the options of `init`, and builds the manifest of a preset.
 import { defaultImage } from '../api/default-image.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
-import { miniImage, settingsFor, type PresetSettings } from '../core/manifest/presets.ts';
+import { miniImage, presetManifest, presetNames, settingsFor } from '../core/manifest/presets.ts';
 import { checkAddresses } from '../core/manifest/validate.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { parseImageSelector } from '../core/image/selector.ts';
 import { ipv4Octets } from '../core/spec/units.ts';
 import { type Invocation, usageError } from './command.ts';
-import { textOption } from './options.ts';
+import { listOption, textOption } from './options.ts';
 
 const noPosition = { file: '', line: 1, column: 1 };
 
-/** The preset settings for the options of `init`, with defaults that fit the image. */
-export async function initSettings(invocation: Invocation): Promise<Result<PresetSettings>> {
-  const requested = textOption(invocation, 'image');
+const miniImageNote = `note: the image ${miniImage} has no package manager or Python. For Ubuntu, set vm_image: u24, vm_mem: 2GiB and vm_disk: 64`;
+
+/** A manifest that `init` is about to write, with its part of the result. */
+export interface NewManifest {
+  readonly text: string;
+  readonly origin: string;
+  readonly exit: number;
+  readonly json: object;
+  readonly lines: readonly string[];
+}
+
+/** The manifest of a preset, with defaults that fit the image. */
+export async function manifestOfPreset(invocation: Invocation, schema: string): Promise<Result<NewManifest>> {
+  const [preset = 'single'] = invocation.arguments;
+  const name = presetNames.find((each) => each === preset);
+  if (name === undefined)
+    return usageError(`unknown preset ${JSON.stringify(preset)}; expected one of ${presetNames.join(', ')}`);
+  const misplaced = ['provider', 'env'].find((option) => invocation.options[option] !== undefined);
+  if (misplaced !== undefined) return usageError(`--${misplaced} needs --from`);
+  const requested = listOption(invocation, 'image').at(-1) ?? null;
   const selected = requested === null ? await defaultImage(invocation.env, invocation.readOnlyPorts) : ok(requested);
   if (!selected.ok) return selected;
   const image = selected.value.toLowerCase();
-  const imageBytes = await imageSize(invocation, image);
+  const imageBytes = await checkImage(invocation, image);
   if (!imageBytes.ok) return imageBytes;
+  const sizes = sizeOptions(invocation);
+  if (!sizes.ok) return sizes;
   const defaults = settingsFor(image, imageBytes.value);
+  const text = presetManifest(name, schema, {
+    ...defaults,
+    cpus: sizes.value.cpus ?? defaults.cpus,
+    memoryBytes: sizes.value.memoryBytes ?? defaults.memoryBytes,
+    network: sizes.value.network ?? defaults.network,
+  });
+  return ok({
+    text,
+    origin: name,
+    exit: 0,
+    json: { template: name },
+    lines: image === miniImage ? [miniImageNote] : [],
+  });
+}
+
+export function sizeOptions(
+  invocation: Invocation,
+): Result<{ cpus: number | null; memoryBytes: number | null; network: string | null }> {
   const option = <T>(name: string, parse: (text: string) => T | undefined, expected: string): Result<T | null> => {
     const text = textOption(invocation, name);
     const value = text === null ? null : parse(text);
@@ -37,16 +74,11 @@ export async function initSettings(invocation: Invocation): Promise<Result<Prese
   if (!memory.ok) return memory;
   const network = option('cidr', parseNetwork, 'a private /24 network other than 10.0.2.0/24, such as 10.20.30.0/24');
   if (!network.ok) return network;
-  return ok({
-    ...defaults,
-    cpus: cpus.value ?? defaults.cpus,
-    memoryBytes: memory.value ?? defaults.memoryBytes,
-    network: network.value ?? defaults.network,
-  });
+  return ok({ cpus: cpus.value, memoryBytes: memory.value, network: network.value });
 }
 
-/** The virtual size of an image. It is 0 for a local image that has yet to be built or imported. */
-async function imageSize(invocation: Invocation, image: string): Promise<Result<number>> {
+/** Returns the virtual size of a known image. It is 0 for a local image that has yet to be built or imported. */
+export async function checkImage(invocation: Invocation, image: string): Promise<Result<number>> {
   if (image === miniImage) return ok(0);
   const selector = parseImageSelector(image);
   if (selector?.kind === 'local' || selector?.kind === 'checksum') {

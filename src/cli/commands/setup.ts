@@ -4,7 +4,7 @@ import { packageRoot } from '../../api/environment.ts';
 import { initProject, rememberServerOf } from '../../api/lab-choice.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
-import { miniImage, presetManifest, presetNames } from '../../core/manifest/presets.ts';
+import { presetNames } from '../../core/manifest/presets.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
@@ -14,14 +14,13 @@ import { flag, requestedArch, resolvePath, textOption, yesOption, timeoutOption 
 
 const defaultFile = 'paddock.yml';
 
-const miniImageNote = `note: the image ${miniImage} has no package manager or Python. For Ubuntu, set vm_image: u24, vm_mem: 2GiB and vm_disk: 64`;
-
 const shells = ['bash', 'zsh', 'fish'] as const;
 
 export const initCommand: Command = {
   name: 'init',
-  summary: 'Create a manifest from a preset',
-  details: 'Never overwrites an existing file. Creates a separate lab if the default lab belongs to another project.',
+  summary: 'Create a manifest from a preset or a Vagrantfile',
+  details:
+    'Never overwrites an existing file. Creates a separate lab if the default lab belongs to another project. --from runs the Vagrantfile as a Ruby program with your rights, and exits with 5 if the manifest behaves differently.',
   arguments: [
     {
       name: 'preset',
@@ -35,35 +34,47 @@ export const initCommand: Command = {
     { flags: '-f, --file <path>', description: `File to create (default: ./${defaultFile})` },
     {
       flags: '--image <name>',
-      description: 'Base image, such as d13 (default: local-mini, or u24 on a host without apt)',
+      description:
+        'Base image, such as d13 (default: local-mini, or u24 on a host without apt). With --from, it replaces every box, and BOX=IMAGE replaces one',
+      repeatable: true,
     },
     { flags: '--cpu <count>', description: 'CPUs per node (default: 2, or 1 for local-mini)' },
     { flags: '--mem <size>', description: 'Memory per node (default: 2GiB, or 256MiB for local-mini)' },
     { flags: '--cidr <network>', description: 'Private /24 network of the lab (default: 10.10.10.0/24)' },
+    { flags: '--from <path>', description: 'Convert this Vagrantfile' },
+    { flags: '--provider <name>', description: 'Provider whose settings are converted: virtualbox or libvirt' },
+    {
+      flags: '--env <variable>',
+      description: 'Pass a variable to the Vagrantfile: NAME or NAME=VALUE',
+      repeatable: true,
+    },
   ],
-  examples: ['paddock init', 'paddock init --image u24 --cpu 4 --mem 8G', 'paddock init trio -f lab.yml'],
+  examples: [
+    'paddock init',
+    'paddock init --image u24 --cpu 4 --mem 8G',
+    'paddock init trio -f lab.yml',
+    'paddock init --from Vagrantfile',
+  ],
   async run(invocation) {
-    const [requested = 'single'] = invocation.arguments;
-    const name = presetNames.find((preset) => preset === requested);
-    if (name === undefined)
-      return usageError(`unknown preset ${JSON.stringify(requested)}; expected one of ${presetNames.join(', ')}`);
     const file = textOption(invocation, 'file') ?? defaultFile;
     if (file === '-') return usageError('init cannot write to stdout; specify a file, for example -f lab.yml');
     const path = resolvePath(invocation, file);
     if (!path.ok) return path;
-    const { initSettings } = await import('../init-settings.ts');
-    const settings = await initSettings(invocation);
-    if (!settings.ok) return settings;
     const schema = join(packageRoot(), 'schemas', 'manifest.schema.json');
+    const from = textOption(invocation, 'from');
+    const manifest =
+      from === null
+        ? await (await import('../init-settings.ts')).manifestOfPreset(invocation, schema)
+        : await (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path.value, schema });
+    if (!manifest.ok) return manifest;
+    const { text, origin, exit, json, lines } = manifest.value;
     const location = {
       env: invocation.env,
       cwd: invocation.cwd,
       home: invocation.global.home,
       lab: invocation.global.lab ?? null,
     };
-    const written = await initProject(location, path.value, () =>
-      invocation.newFiles().create(path.value, presetManifest(name, schema, settings.value)),
-    );
+    const written = await initProject(location, path.value, () => invocation.newFiles().create(path.value, text));
     if (!written.ok) return written;
     const lab = written.value;
     const server = invocation.global.remote === undefined ? undefined : invocation.selected?.remote?.server;
@@ -71,15 +82,17 @@ export const initCommand: Command = {
     const remote = isRemembered ? null : (invocation.global.remote ?? null);
     const commandOptions = { ...invocation.commandOptions, lab: location.lab, remote };
     const next = ['plan', 'up'].map((command) => formatCommand([command], commandOptions));
-    return success({
-      json: { file: path.value, template: name, next, ...(lab !== null && { lab }) },
+    return {
+      kind: 'result',
+      exit,
+      json: { file: path.value, ...json, next, ...(lab !== null && { lab }) },
       text: [
-        `wrote ${file} (${name})`,
+        `wrote ${file} (${origin})`,
         ...(lab === null ? [] : [`created lab ${lab} for this project`]),
-        ...(settings.value.image === miniImage ? [miniImageNote] : []),
+        ...lines,
         ...next.map((line) => `next: ${line}`),
       ].join('\n'),
-    });
+    };
   },
 };
 

@@ -27,6 +27,7 @@ import type { Failure, FailureFields, Result } from './result.ts';
 import { shareTexts } from './share.ts';
 import { savedVmTexts, snapshotTexts } from './snapshot.ts';
 import { stateTexts } from './state.ts';
+import { vagrantTexts } from './vagrant.ts';
 
 export const failureTexts = {
   ...manifestTexts,
@@ -48,6 +49,7 @@ export const failureTexts = {
   ...remoteTexts,
   ...bridgeTexts,
   ...archiveTexts,
+  ...vagrantTexts,
   ...cliTexts,
 } satisfies FailureTexts<FailureFields>;
 

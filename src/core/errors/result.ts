@@ -17,6 +17,7 @@ import type { RemoteFailures } from './remote.ts';
 import type { ShareFailures } from './share.ts';
 import type { SavedVmFailures, SnapshotFailures } from './snapshot.ts';
 import type { StateFailures } from './state.ts';
+import type { VagrantFailures } from './vagrant.ts';
 
 /** A value, or a list of failures so that the user sees all problems at once. */
 export type Result<T> = Ok<T> | Failed;
@@ -71,6 +72,7 @@ export interface FailureFields
     RemoteFailures,
     BridgeFailures,
     ArchiveFailures,
+    VagrantFailures,
     CliFailures {}
 
 export type Reason = keyof FailureFields;

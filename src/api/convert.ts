@@ -1,0 +1,106 @@
+// Evaluates a Vagrantfile and translates it. Nothing is written.
+import { join } from 'node:path';
+import { lastLine } from '../core/base/text.ts';
+import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { maxManagedHosts } from '../core/manifest/validate.ts';
+import type { Overrides } from '../vagrant/project.ts';
+import { answerSchema, type Provider, type RecorderRequest, type Recording } from '../vagrant/recording.ts';
+import { withoutPrivateKeys } from '../vagrant/secrets.ts';
+import { translate, type Translation } from '../vagrant/translate.ts';
+import { inspectPath, runRuby, withEmptyDirectory } from './adapters.ts';
+import { userHome } from './compose.ts';
+import { type Environment, packageRoot } from './environment.ts';
+
+const timeoutSeconds = 10;
+/** The recorder ends itself and names the line. The kill is for a file that blocks it. */
+const killAfterMs = (timeoutSeconds + 10) * 1000;
+
+export interface ConversionRequest {
+  /** These paths are absolute. */
+  readonly vagrantfile: string;
+  readonly manifest: string;
+  readonly schema: string;
+  readonly provider: Provider | null;
+  /** The variables that the file receives. */
+  readonly env: Readonly<Record<string, string>>;
+  readonly overrides: Overrides;
+}
+
+export interface Conversion extends Translation {
+  readonly provider: Provider;
+  /** The environment variables that the file read. */
+  readonly variables: readonly { readonly name: string; readonly line: number; readonly passed: boolean }[];
+}
+
+type Caller = Pick<Environment, 'env' | 'signal'>;
+
+/** As in Vagrant, a directory stands for the file in it. Null if there is no readable file. */
+export function findVagrantfile(path: string): string | null {
+  const candidates = [path, join(path, 'Vagrantfile'), join(path, 'vagrantfile')];
+  return candidates.find((candidate) => inspectPath(candidate)?.kind === 'file') ?? null;
+}
+
+export function pathExists(path: string): boolean {
+  return inspectPath(path) !== null;
+}
+
+export function convertVagrantfile(caller: Caller, request: ConversionRequest): Promise<Result<Conversion>> {
+  const { vagrantfile, manifest, provider, env } = request;
+  return withEmptyDirectory(async (home) => {
+    const recording = await record(caller, {
+      file: vagrantfile,
+      provider,
+      env: { ...env, HOME: home },
+      timeoutSeconds,
+      maxMachines: maxManagedHosts,
+    });
+    if (!recording.ok) return recording;
+    const project = { vagrantfile, manifest, recordedHome: home, userHome: userHome(caller.env), inspect: inspectPath };
+    const translation = translate(recording.value, project, request.overrides, request.schema);
+    if (!translation.ok) return translation;
+    const variables = recording.value.variables.map(({ name, at }) => ({
+      name,
+      line: at.line,
+      passed: Object.hasOwn(env, name),
+    }));
+    return ok({ ...translation.value, provider: recording.value.provider, variables });
+  });
+}
+
+async function record({ env, signal }: Caller, request: RecorderRequest): Promise<Result<Recording>> {
+  const script = join(packageRoot(), 'vagrant', 'record.rb');
+  const run = await runRuby(env, { script, stdin: JSON.stringify(request), timeoutMs: killAfterMs, signal });
+  const failed = (problem: string): Result<never> =>
+    fail(failure('vagrantfile_failed', { file: request.file, line: 0, problem, variables: [], skipped: [] }));
+  if (!run.ok) {
+    const [first] = run.failures;
+    if (first?.reason !== 'command_failed') return run;
+    return failed(
+      first.command.timedOut ? 'the file did not finish in time' : `Ruby failed: ${lastLine(first.command.stderr)}`,
+    );
+  }
+  const answer = answerSchema.safeParse(parseJson(run.value.stdout));
+  if (!answer.success)
+    return failed(`Ruby ended without a result: ${lastLine(run.value.stderr) || `status ${run.value.exitStatus}`}`);
+  if (!('error' in answer.data)) return ok(answer.data);
+  const { error, variables, effects } = withoutPrivateKeys(answer.data);
+  const home = request.env['HOME'] ?? '';
+  return fail(
+    failure('vagrantfile_failed', {
+      ...error.at,
+      problem: error.message.includes(home)
+        ? `${error.message.replaceAll(home, '~')}. The file sees an empty home directory`
+        : error.message,
+      variables: variables.map(({ name }) => name).filter((name) => !Object.hasOwn(request.env, name)),
+      skipped: effects.filter(({ kind }) => /^(?:command|query|write)$/u.test(kind)).map(({ subject }) => subject),
+    }),
+  );
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,104 @@
+// `init --from`: reads the options, converts the Vagrantfile and describes the result.
+import { type Conversion, convertVagrantfile, findVagrantfile, pathExists } from '../api/convert.ts';
+import { oneLine } from '../core/base/text.ts';
+import { exitCodes } from '../core/errors/classes.ts';
+import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { boxFileRefusal, isBoxFile } from '../core/image/boxes.ts';
+import { describeFindings, type Level } from '../vagrant/findings.ts';
+import { providers } from '../vagrant/recording.ts';
+import { type Invocation, usageError } from './command.ts';
+import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
+import { listOption, resolvePath, textOption } from './options.ts';
+
+/** `manifest` and `schema` are absolute paths. */
+export async function convertedManifest(
+  invocation: Invocation,
+  { from, manifest, schema }: Readonly<Record<'from' | 'manifest' | 'schema', string>>,
+): Promise<Result<NewManifest>> {
+  if (isBoxFile(from)) return usageError(`--from ${from}: ${boxFileRefusal}. To convert a lab, name its Vagrantfile`);
+  if (invocation.arguments.length > 0) return usageError('--from cannot be combined with a preset');
+  const path = resolvePath(invocation, from);
+  if (!path.ok) return path;
+  const vagrantfile = findVagrantfile(path.value);
+  if (vagrantfile === null)
+    return usageError(`--from ${from}: expected a readable Vagrantfile, or a directory with one`);
+  // The file must not run if its result cannot be written.
+  if (pathExists(manifest)) return fail(failure('manifest_exists', { path: manifest }));
+  const requested = textOption(invocation, 'provider')?.toLowerCase() ?? null;
+  const provider = requested === null ? null : providers.find((name) => name === requested);
+  if (provider === undefined) return usageError(`--provider ${requested ?? ''}: expected ${providers.join(' or ')}`);
+  const [env, sizes, images] = [readVariables(invocation), sizeOptions(invocation), await readImages(invocation)];
+  if (!env.ok) return env;
+  if (!sizes.ok) return sizes;
+  if (!images.ok) return images;
+  if (invocation.global.format === 'text')
+    invocation.environment.streams.stderr.write(`running ${oneLine(from)} as a Ruby program, with your rights\n`);
+  const overrides = { ...sizes.value, images: images.value };
+  const converted = await convertVagrantfile(invocation.environment, {
+    vagrantfile,
+    manifest,
+    schema,
+    provider,
+    env: env.value,
+    overrides,
+  });
+  return converted.ok ? ok(describe(converted.value, vagrantfile)) : converted;
+}
+
+function readVariables(invocation: Invocation): Result<Record<string, string>> {
+  const env: Record<string, string> = {};
+  for (const text of listOption(invocation, 'env')) {
+    const [, name, given] = /^([A-Za-z_]\w*)(?:=(.*))?$/su.exec(text) ?? [];
+    if (name === undefined) return usageError('--env: expected NAME or NAME=VALUE');
+    if (name === 'HOME') return usageError('--env HOME: the Vagrantfile always gets an empty home directory');
+    const value = given ?? invocation.env[name];
+    if (value === undefined) return usageError(`--env ${name}: the variable is not set. Write --env ${name}=VALUE`);
+    env[name] = value;
+  }
+  return ok(env);
+}
+
+async function readImages(invocation: Invocation): Promise<Result<Map<string | null, string>>> {
+  const images = new Map<string | null, string>();
+  for (const text of listOption(invocation, 'image')) {
+    const separator = text.lastIndexOf('=');
+    const image = text.slice(separator + 1).toLowerCase();
+    const checked = await checkImage(invocation, image);
+    if (!checked.ok) return checked;
+    images.set(separator < 0 ? null : text.slice(0, separator), image);
+  }
+  return ok(images);
+}
+
+function describe({ text, provider, machines, findings, variables }: Conversion, vagrantfile: string): NewManifest {
+  const linesOf = (level: Level, prefix: string): readonly string[] =>
+    describeFindings(findings.filter((finding) => finding.level === level)).map(
+      (line) => `${prefix}: ${oneLine(line)}`,
+    );
+  const differences = linesOf('behavior', 'differs');
+  const names = (passed: boolean): string =>
+    oneLine(variables.flatMap((variable) => (variable.passed === passed ? variable.name : [])).join(', '));
+  const nodes = machines.filter(({ skipped }) => !skipped).length;
+  return {
+    text,
+    origin: `${nodes} ${nodes === 1 ? 'node' : 'nodes'}, from the ${provider} settings`,
+    exit: differences.length === 0 ? 0 : exitCodes.partial,
+    json: {
+      from: vagrantfile,
+      provider,
+      complete: differences.length === 0,
+      machines,
+      variables,
+      findings: findings.map(({ at, ...finding }) => ({ ...finding, file: at.file, line: at.line || null })),
+    },
+    lines: [
+      ...linesOf('note', 'note'),
+      ...(names(true) === '' ? [] : [`note: the file read ${names(true)}; the values may now be in the manifest`]),
+      ...(names(false) === '' ? [] : [`note: the file read ${names(false)}, and got no value. To pass one, use --env`]),
+      ...differences,
+      ...(differences.length === 0
+        ? []
+        : ['The lab differs from the Vagrantfile. Review the lines that start with "differs".']),
+    ],
+  };
+}

@@ -1,0 +1,59 @@
+// Errors of `init --from`, which converts a Vagrantfile.
+import type { FailureTexts } from './classes.ts';
+
+/** Line 0 stands for the whole file. */
+interface SourceLine {
+  readonly file: string;
+  readonly line: number;
+}
+
+export interface VagrantFailures {
+  /** `install` is a command line. */
+  ruby_missing: { readonly install: string };
+  vagrantfile_failed: SourceLine & {
+    readonly problem: string;
+    /** The variables that the file read and did not get. */
+    readonly variables: readonly string[];
+    /** The host commands and writes that it attempted. */
+    readonly skipped: readonly string[];
+  };
+  box_unknown: SourceLine & { readonly box: string | null; readonly machine: string };
+}
+
+function locate({ file, line }: SourceLine): string {
+  return line === 0 ? file : `${file}:${line}`;
+}
+
+function listIfAny(introduction: string, items: readonly string[]): string {
+  const shown = items.length > 8 ? [...items.slice(0, 8), '…'] : items;
+  return items.length === 0 ? '' : `. ${introduction}: ${shown.join(', ')}`;
+}
+
+export const vagrantTexts = {
+  ruby_missing: {
+    class: 'capability',
+    left: 'nothing',
+    message: (f) => `a Vagrantfile is a Ruby program, but neither Ruby nor Vagrant is installed. Run: ${f.install}`,
+    explanation:
+      'Converting a Vagrantfile needs Ruby on PATH, or the Ruby that Vagrant bundles. No other command does.',
+  },
+  vagrantfile_failed: {
+    class: 'usage',
+    left: 'nothing',
+    message: (f) =>
+      `${locate(f)}: ${f.problem}${listIfAny('It read these variables, which only --env passes', f.variables)}${listIfAny('These commands and writes were not performed', f.skipped)}`,
+    explanation:
+      'The Vagrantfile could not be read, failed or exceeded a limit, and nothing was written. It runs with an empty home directory, only the variables in --env, and no host commands.',
+  },
+  box_unknown: {
+    class: 'usage',
+    left: 'nothing',
+    message: (f) =>
+      f.box === null
+        ? `${locate(f)}: machine ${f.machine} has no box. Choose an image with --image`
+        : `${locate(f)}: no image matches the box ${f.box}. Choose one with --image ${f.box}=IMAGE, or for all machines with --image IMAGE`,
+    next: () => [['image', 'list']],
+    explanation: 'The name of the box is not a distribution and release of the catalog. Choose an image with --image.',
+    commands: ['image list'],
+  },
+} satisfies FailureTexts<VagrantFailures>;

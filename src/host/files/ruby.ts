@@ -1,0 +1,66 @@
+// Runs the recorder of a Vagrantfile under Ruby, and reads the files that the recording names.
+import { mkdtempSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fail, failure, type Result } from '../../core/errors/result.ts';
+import { detectPackageManager } from '../../core/spec/host-tools.ts';
+import type { ProgramOutput } from '../../ports/host.ts';
+import { anyExitStatus, createPrograms, isInstalled, searchPath } from '../system/exec.ts';
+
+type Environment = { readonly [name: string]: string | undefined };
+
+const rubies = ['ruby', '/opt/vagrant/embedded/bin/ruby'];
+const maxInspectedBytes = 4 << 20;
+const installCommands = {
+  apt: 'sudo apt-get install ruby',
+  dnf: 'sudo dnf install ruby',
+  pacman: 'sudo pacman -S ruby',
+  brew: 'brew install ruby',
+};
+
+interface RubyRun {
+  readonly script: string;
+  readonly stdin: string;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** Ruby starts with the user's home directory, which version managers need. The recorder then clears its environment. */
+export async function runRuby(env: Environment, { script, ...request }: RubyRun): Promise<Result<ProgramOutput>> {
+  const executable = rubies.find((ruby) => isInstalled(env, ruby));
+  if (executable === undefined) {
+    const platform = process.platform === 'darwin' ? 'darwin' : 'linux';
+    const manager = detectPackageManager(platform, (name) => isInstalled(env, name));
+    return fail(
+      failure('ruby_missing', { install: installCommands[manager ?? (platform === 'darwin' ? 'brew' : 'apt')] }),
+    );
+  }
+  return createPrograms().run({
+    ...request,
+    executable,
+    arguments: ['-W0', '-E', 'UTF-8', script],
+    env: { PATH: searchPath(env['PATH']), LC_ALL: process.platform === 'darwin' ? 'en_US.UTF-8' : 'C.UTF-8' },
+    accept: anyExitStatus,
+    killOnParentExit: true,
+  });
+}
+
+export async function withEmptyDirectory<T>(use: (path: string) => Promise<T>): Promise<T> {
+  const path = realpathSync(mkdtempSync(join(tmpdir(), 'paddock-home-')));
+  try {
+    return await use(path);
+  } finally {
+    rmSync(path, { recursive: true, force: true });
+  }
+}
+
+/** Null if the path cannot be read. The text of a large or special file is left out. */
+export function inspectPath(path: string): { kind: 'directory' } | { kind: 'file'; text: string } | null {
+  try {
+    const facts = statSync(path);
+    if (facts.isDirectory()) return { kind: 'directory' };
+    return { kind: 'file', text: facts.isFile() && facts.size <= maxInspectedBytes ? readFileSync(path, 'utf8') : '' };
+  } catch {
+    return null;
+  }
+}

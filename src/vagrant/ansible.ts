@@ -1,0 +1,248 @@
+// Translates the ansible and ansible_local provisioners.
+import { posix } from 'node:path';
+import { stringify } from 'yaml';
+import { shellQuote } from '../core/base/text.ts';
+import { addGeneratedInventory, Inventory, parseInventory } from './ansible-inventory.ts';
+import type { Provisioner } from './machine.ts';
+import { type MachineContext, resolveHostPath } from './project.ts';
+import { isMapping, listOf, type Options, textOf } from './recording.ts';
+import type { Settings } from './settings.ts';
+import { missingFile, type StepContent } from './shell.ts';
+
+/** What the playbooks of a lab have in common. The provisioners add to it. */
+export interface AnsibleLab {
+  /** The groups and host variables of the manifest, by machine name. */
+  readonly inventory: Inventory;
+  /** The other names under which an inventory can list each machine. */
+  readonly aliases: ReadonlyMap<string, readonly string[]>;
+  /** The `inventory_hostname` of the machines that the project's own inventory lists. */
+  readonly hostKeys: Map<string, string>;
+  /** The machines whose ansible_local playbook manages other machines. */
+  readonly controllers: Set<string>;
+}
+
+/** Paddock sets these for each node. */
+const connectionVariable = /^ansible_(?:ssh_)?(?:host|port|user|private_key_file)$/u;
+
+export function translateAnsible(
+  context: MachineContext,
+  { options }: Provisioner,
+  lab: AnsibleLab,
+): StepContent | null {
+  const { machine, project, report } = context;
+  const playbook = resolveHostPath(project, options.text('playbook') ?? '');
+  if (playbook.file?.kind !== 'file') {
+    report.behavior('provisioner', `ansible ${playbook.written}`, options.at, missingFile);
+    return null;
+  }
+  const toManifestPath = (path: string): string => resolveHostPath(project, path).written;
+  const inventoryPath = options.text('inventory_path');
+  if (inventoryPath === null) addInventory(context, options, lab);
+  const machines = selectMachines(context, options, lab);
+  const extraVars = options.take('extra_vars');
+  const variables = isMapping(extraVars) ? withoutConnection(context, options, extraVars) : {};
+  const args = [
+    ...(inventoryPath === null ? [] : ['--inventory', toManifestPath(inventoryPath)]),
+    ...playbookArguments(options, toManifestPath),
+    ...listOf(options.take('raw_arguments')).map(textOf),
+  ];
+  const env = hostEnvironment(context, options);
+  return {
+    label: posix.parse(playbook.written).name,
+    ...(machines.join() === machine.name ? { scope: 'ordered' } : { scope: 'shared', machines }),
+    fields: {
+      playbook: playbook.written,
+      ...(args.length > 0 && { args }),
+      ...(Object.keys(variables).length > 0 && { extra_vars: variables }),
+      ...(Object.keys(env).length > 0 && { env }),
+      ...(options.flag('become', 'sudo') && { become: true }),
+    },
+  };
+}
+
+function addInventory(context: MachineContext, options: Settings, { inventory }: AnsibleLab): void {
+  const before = new Map([...inventory.groups].map(([name, group]) => [name, JSON.stringify(group)]));
+  addGeneratedInventory(inventory, options.take('groups'), options.take('host_vars'));
+  for (const [name, vars] of inventory.hosts) inventory.hosts.set(name, withoutConnection(context, options, vars));
+  const message = 'the provisioners define this group differently, and the manifest has their union. Check it';
+  for (const [name, text] of before)
+    if (JSON.stringify(inventory.groups.get(name)) !== text)
+      context.report.behavior('provisioner', `ansible groups ${name}`, options.locate('groups'), message);
+}
+
+function withoutConnection({ report }: MachineContext, options: Settings, vars: Options): Record<string, unknown> {
+  const entries = Object.entries(vars);
+  for (const [name] of entries.filter(([each]) => connectionVariable.test(each)))
+    report.note('provisioner', name, options.at, 'was left out, because Paddock sets the connection of each node');
+  return Object.fromEntries(entries.filter(([name]) => !connectionVariable.test(name)));
+}
+
+/** The machines within `limit`, in the order of their definitions. */
+function selectMachines(context: MachineContext, options: Settings, lab: AnsibleLab): readonly string[] {
+  const { machine, report } = context;
+  const limit = listOf(options.take('limit')).map(textOf).join(',');
+  const inventoryPath = options.text('inventory_path');
+  const inventory = inventoryPath === null ? lab.inventory : readOwnInventory(context, options, lab);
+  if (limit === '') return [machine.name];
+  const selected = inventory?.select(limit) ?? [];
+  const isSelected = (name: string): boolean =>
+    selected.includes(inventoryPath === null ? name : (lab.hostKeys.get(name) ?? name));
+  const machines = [...lab.aliases.keys()].filter(isSelected);
+  if (machines.length > 0) return machines;
+  report.behavior('provisioner', 'ansible limit', options.locate('limit'), 'selects no machine. Set hosts in the step');
+  return [machine.name];
+}
+
+/** The file stays in use. The manifest must list each node under the name that it has there. */
+function readOwnInventory({ project, report }: MachineContext, options: Settings, lab: AnsibleLab): Inventory | null {
+  const { file } = resolveHostPath(project, options.text('inventory_path') ?? '');
+  const tell = (message: string): void => {
+    report.behavior('provisioner', 'ansible inventory_path', options.locate('inventory_path'), message);
+  };
+  options.take('groups', 'host_vars');
+  if (file?.kind !== 'file' || file.text.startsWith('#!')) {
+    tell('is not a static inventory file. Give the hosts of the manifest the names that this inventory uses');
+    return null;
+  }
+  const inventory = parseInventory(file.text);
+  const others: string[] = [];
+  for (const [host, vars] of inventory.hosts) {
+    const names = [host, textOf(vars['ansible_host'] ?? vars['ansible_ssh_host'])];
+    const matches = [...lab.aliases].filter(([name, aliases]) =>
+      [name, ...aliases].some((each) => names.includes(each)),
+    );
+    const [name] = matches.find(([each]) => each === host) ?? matches[0] ?? [];
+    if (name !== undefined && (lab.hostKeys.get(name) ?? host) === host) lab.hostKeys.set(name, host);
+    else if (host !== 'localhost' && vars['ansible_connection'] !== 'local') others.push(host);
+  }
+  if (others.length > 0) tell(`playbooks reach each node under one name, and cannot reach ${others.join(', ')}`);
+  return inventory;
+}
+
+/** The options that both provisioners pass to ansible-playbook in the same way. */
+function playbookArguments(options: Settings, toPath: (path: string) => string): readonly string[] {
+  const extraVars = options.take('extra_vars');
+  const list = (name: string): string => listOf(options.take(name)).map(textOf).join(',');
+  const vaultFile = options.text('vault_password_file');
+  const values = {
+    '--extra-vars': typeof extraVars === 'string' ? `@${toPath(extraVars.replace(/^@/u, ''))}` : null,
+    '--become-user': options.text('become_user', 'sudo_user'),
+    '--vault-password-file': vaultFile === null ? null : toPath(vaultFile),
+    '--tags': list('tags'),
+    '--skip-tags': list('skip_tags'),
+    '--start-at-task': options.text('start_at_task'),
+  };
+  const verbose = options.text('verbose');
+  return [
+    ...Object.entries(values).flatMap(([flag, value]) => (value === null || value === '' ? [] : `${flag}=${value}`)),
+    ...(verbose === null ? [] : [`-${/v+/u.exec(verbose)?.[0] ?? 'v'}`]),
+  ];
+}
+
+function hostEnvironment({ project, report }: MachineContext, options: Settings): Record<string, string> {
+  const isElsewhere = posix.dirname(project.manifest) !== posix.dirname(project.vagrantfile);
+  const hasDefault = isElsewhere && resolveHostPath(project, 'ansible.cfg').file !== null;
+  const config = options.text('config_file') ?? (hasDefault ? 'ansible.cfg' : null);
+  const [roleFile, rolesPath] = [options.text('galaxy_role_file'), options.text('galaxy_roles_path')];
+  const written = (path: string): string => resolveHostPath(project, path).written;
+  if (roleFile !== null) {
+    const command = galaxyCommand(options, written).join(' ');
+    report.behavior(
+      'provisioner',
+      'ansible galaxy_role_file',
+      options.locate('galaxy_role_file'),
+      `up installs no roles. First run: ${command}`,
+    );
+  }
+  return {
+    ...(config !== null && { ANSIBLE_CONFIG: written(config) }),
+    ...(rolesPath !== null && { ANSIBLE_ROLES_PATH: written(rolesPath) }),
+  };
+}
+
+/** Empty without a role file. */
+function galaxyCommand(options: Settings, toPath: (path: string) => string): readonly string[] {
+  const roleFile = options.text('galaxy_role_file');
+  const template =
+    options.text('galaxy_command') ??
+    'ansible-galaxy install --role-file=%{role_file} --roles-path=%{roles_path} --force';
+  const rolesPath =
+    options.text('galaxy_roles_path') ?? posix.join(posix.dirname(options.text('playbook') ?? ''), 'roles');
+  if (roleFile === null) return [];
+  const paths = (name: string): string => shellQuote([toPath(name === 'role_file' ? roleFile : rolesPath)]);
+  return [template.replace(/%\{(role_file|roles_path)\}/gu, (_, name: string) => paths(name))];
+}
+
+const installAnsible = `if ! command -v ansible-playbook >/dev/null; then
+  if command -v apt-get >/dev/null; then
+    sudo -E apt-get update -q && sudo -E DEBIAN_FRONTEND=noninteractive apt-get install -qy ansible
+  else
+    sudo -E dnf install -qy epel-release || true
+    sudo -E dnf install -qy ansible || sudo -E dnf install -qy ansible-core
+  fi
+fi`;
+
+/** The playbook runs in the guest, from a synced folder. */
+export function translateAnsibleLocal(context: MachineContext, { options }: Provisioner, lab: AnsibleLab): StepContent {
+  const { machine, report } = context;
+  const playbook = options.text('playbook') ?? '';
+  const inventoryPath = options.text('inventory_path');
+  const limit = listOf(options.take('limit')).map(textOf).join(',') || machine.name;
+  if (inventoryPath === null) addInventory(context, options, lab);
+  options.take('groups', 'host_vars');
+  if (limit !== machine.name && lab.aliases.size > 1) lab.controllers.add(machine.name);
+  if (lab.controllers.size > 1 && lab.controllers.has(machine.name)) {
+    const message = 'only the control node can log in to the other nodes. Choose it with admin_ip';
+    report.behavior('provisioner', 'ansible_local limit', options.locate('limit'), message);
+  }
+  const extraVars = options.take('extra_vars');
+  const argv = [
+    `--limit=${limit}`,
+    `--inventory=${inventoryPath ?? '/tmp/vagrant-inventory.yml'}`,
+    ...(isMapping(extraVars) ? [`--extra-vars=${JSON.stringify(extraVars)}`] : []),
+    ...(options.flag('become', 'sudo') ? ['--become'] : []),
+    ...playbookArguments(options, (path) => path),
+  ];
+  const exports = Object.entries({
+    ANSIBLE_CONFIG: options.text('config_file'),
+    ANSIBLE_ROLES_PATH: options.text('galaxy_roles_path'),
+  });
+  const rawArguments = listOf(options.take('raw_arguments')).map(textOf);
+  const lines = [
+    ...(options.take('install') === false ? [] : [installAnsible]),
+    shellQuote(['cd', options.text('provisioning_path') ?? '/vagrant']),
+    ...exports.flatMap(([name, value]) => (value === null ? [] : `export ${name}=${shellQuote([value])}`)),
+    ...galaxyCommand(options, (path) => path),
+    ...(inventoryPath === null
+      ? [`cat >/tmp/vagrant-inventory.yml <<'END'\n${localInventory(lab, machine.name)}END`]
+      : []),
+    [
+      options.text('playbook_command') ?? 'ansible-playbook',
+      shellQuote(argv),
+      ...rawArguments,
+      shellQuote([playbook]),
+    ].join(' '),
+  ];
+  return { label: posix.parse(playbook).name, scope: 'ordered', fields: { run: `${lines.join('\n')}\n`, login: true } };
+}
+
+function localInventory({ inventory }: AnsibleLab, self: string): string {
+  const hosts = [...inventory.hosts].map(
+    ([name, vars]) => [name, name === self ? { ansible_connection: 'local', ...vars } : vars] as const,
+  );
+  const keys = (names: readonly string[]): object => Object.fromEntries(names.map((name) => [name, {}]));
+  const groups = [...inventory.groups].map(
+    ([name, group]) => [name, { hosts: keys(group.hosts), children: keys(group.children), vars: group.vars }] as const,
+  );
+  const all = { ...Object.fromEntries(groups)['all'], hosts: Object.fromEntries(hosts) };
+  return stringify(
+    { ...Object.fromEntries(groups), all },
+    { version: '1.1', collectionStyle: 'flow', lineWidth: 100, aliasDuplicateObjects: false },
+  );
+}
+
+export function newAnsibleLab(aliases: AnsibleLab['aliases']): AnsibleLab {
+  const inventory = new Inventory();
+  for (const name of aliases.keys()) inventory.hosts.set(name, {});
+  return { inventory, aliases, hostKeys: new Map(), controllers: new Set() };
+}

@@ -1,0 +1,101 @@
+// Collects what the conversion could not keep, and what the user should know about the result.
+import { compareText } from '../core/base/text.ts';
+import type { Location } from './recording.ts';
+import type { Settings } from './settings.ts';
+
+/** With a `behavior` finding, the lab differs from the one that Vagrant builds. */
+export type Level = 'behavior' | 'note';
+
+export type FindingKind =
+  | 'box'
+  | 'disk'
+  | 'folder'
+  | 'forward'
+  | 'host_command'
+  | 'host_file'
+  | 'manifest'
+  | 'machine'
+  | 'network'
+  | 'provisioner'
+  | 'script'
+  | 'secret'
+  | 'setting';
+
+export interface Finding {
+  readonly level: Level;
+  readonly kind: FindingKind;
+  /** As the Vagrantfile writes it. */
+  readonly setting: string;
+  readonly at: Location;
+  /** Empty if the finding concerns the whole file. */
+  readonly machines: readonly string[];
+  /** The difference, then what to do. */
+  readonly message: string;
+}
+
+type Report = (kind: FindingKind, setting: string, at: Location, message: string) => void;
+export type Reporter = Readonly<Record<Level, Report>>;
+
+export class Findings {
+  readonly #found = new Map<string, Finding>();
+
+  /** A machine that does not start changes no behavior, so its findings are notes. */
+  about(machine: { readonly name: string; readonly autostart: boolean } | null): Reporter {
+    const report =
+      (level: Level): Report =>
+      (kind, setting, at, message) => {
+        const key = JSON.stringify([setting, at, message]);
+        const earlier = this.#found.get(key);
+        const machines = [...new Set([...(earlier?.machines ?? []), ...(machine === null ? [] : [machine.name])])];
+        const changesBehavior = earlier?.level === 'behavior' || (level === 'behavior' && machine?.autostart !== false);
+        this.#found.set(key, { level: changesBehavior ? 'behavior' : 'note', kind, setting, at, machines, message });
+      };
+    return { behavior: report('behavior'), note: report('note') };
+  }
+
+  /** Changes of behavior come first. */
+  list(): readonly Finding[] {
+    return [...this.#found.values()].sort(
+      (a, b) => compareText(a.level, b.level) || compareText(a.at.file, b.at.file) || a.at.line - b.at.line,
+    );
+  }
+}
+
+/** The first rule whose pattern matches the name of a setting applies. */
+export type Rule = readonly [pattern: RegExp, level: Level, message: string];
+
+export const notNeeded = 'has no effect on the lab, so it was left out';
+const noEquivalent = 'has no equivalent in Paddock. Check whether the lab depends on it';
+
+/** A setting without a rule counts as a change of behavior. */
+export function ruleFor(name: string, rules: readonly Rule[]): readonly [Level, string] {
+  const [, level, message] = rules.find(([pattern]) => pattern.test(name)) ?? [null, 'behavior', noEquivalent];
+  return [level, message];
+}
+
+/** Reports every option that the translation has not taken. A feature that is switched off needs no translation. */
+export function reportUntranslated(
+  report: Reporter,
+  settings: Settings,
+  { kind, prefix, rules }: { readonly kind: FindingKind; readonly prefix: string; readonly rules: readonly Rule[] },
+): void {
+  for (const { name, value, at } of settings.untranslated()) {
+    const [level, message] = value === false || value === '' ? (['note', notNeeded] as const) : ruleFor(name, rules);
+    report[level](kind, `${prefix}${name}`, at, message);
+  }
+}
+
+/** Lines of the form `FILE:LINE: SETTING: MESSAGE`. Findings that differ only in their place share a line. */
+export function describeFindings(findings: readonly Finding[]): readonly string[] {
+  const groups = new Map<string, Finding[]>();
+  for (const finding of findings) {
+    const key = JSON.stringify([finding.at.file, finding.setting, finding.message]);
+    groups.set(key, [...(groups.get(key) ?? []), finding]);
+  }
+  return [...groups.values()].flatMap((group) => {
+    const lines = group.flatMap(({ at }) => at.line || []).join(',');
+    return group
+      .slice(0, 1)
+      .map(({ at, setting, message }) => `${at.file}${lines === '' ? '' : `:${lines}`}: ${setting}: ${message}`);
+  });
+}

@@ -1,0 +1,149 @@
+// Translates synced folders into shares, bind mounts and copies.
+import { posix } from 'node:path';
+import { shellQuote } from '../core/base/text.ts';
+import { findReservedDirectory } from '../core/manifest/value-readers.ts';
+import { notNeeded, reportUntranslated, type Rule } from './findings.ts';
+import { below, type HostPath, type MachineContext, resolveHostPath } from './project.ts';
+import { listOf, type Location, textOf } from './recording.ts';
+import type { Settings } from './settings.ts';
+import type { Step } from './steps.ts';
+
+export interface Folder {
+  readonly host: HostPath;
+  readonly guest: string;
+  readonly isCopy: boolean;
+  readonly isReadonly: boolean;
+  readonly exclude: readonly string[];
+  readonly owner: string;
+  readonly at: Location;
+}
+
+const optionRules: readonly Rule[] = [
+  [
+    /^(?:id|name|automount|SharedFoldersEnableSymlinksCreate|accessmode|mount|nfs_\w+|map_[ug]id|(?:bsd|linux)__\w+|smb_\w+|rsync__(?:auto|verbose|rsync_\w+))$/u,
+    'note',
+    notNeeded,
+  ],
+];
+
+const shareCost =
+  'became a share, so its nodes cannot use up --cache, and on most hosts neither suspend nor memory snapshots. A lab on a server needs a directory there. If the guest only reads these files, replace the share with a copy step';
+
+export function readFolders(context: MachineContext, user: string): readonly Folder[] {
+  const { machine, project, report } = context;
+  return machine.folders.flatMap((options) => {
+    if (options.flag('disabled')) return [];
+    const host = resolveHostPath(project, textOf(options.take('hostpath')));
+    const guest = options.text('guestpath');
+    const setting = `synced_folder ${guest ?? host.written}`;
+    const problem = findProblem(context, host, guest);
+    if (guest === null || problem !== null) {
+      report.behavior('folder', setting, options.at, problem ?? '');
+      return [];
+    }
+    const type = options.text('type') ?? (options.flag('nfs') ? 'nfs' : defaultType(context, guest));
+    const folder = { host, guest, at: options.at, isCopy: type === 'rsync', ...readOptions(options, user) };
+    if (folder.isCopy) {
+      const message = 'became a copy step, which sends up to 256 MiB and never deletes files in the guest';
+      report.note('folder', setting, options.at, message);
+    } else {
+      report.note('folder', setting, options.at, shareCost);
+      const message = 'a share belongs to the login user and has the modes of the host. Use a copy step with owner';
+      if (folder.owner !== user) report.behavior('folder', `${setting} owner`, options.at, message);
+    }
+    reportUntranslated(report, options, { kind: 'folder', prefix: 'synced_folder ', rules: optionRules });
+    return folder;
+  });
+}
+
+function findProblem({ project }: MachineContext, host: HostPath, guest: string | null): string | null {
+  if (guest?.startsWith('/') !== true) return 'has no absolute path in the guest. Add it to vm_shares with one';
+  if (host.file?.kind !== 'directory') return `${host.written} is not a directory. Create it, and add it to vm_shares`;
+  const holdsLabs = below(host.absolute, project.userHome) !== null && host.written !== '.';
+  return holdsLabs ? 'contains your home directory, where labs keep their keys. Share a directory below it' : null;
+}
+
+/** These publishers' boxes have no guest additions, and set this type themselves. */
+function defaultType({ machine }: MachineContext, guest: string): string | null {
+  return guest === '/vagrant' && /^(?:centos|fedora)\//u.test(machine.settings.text('vm.box') ?? '') ? 'rsync' : null;
+}
+
+function readOptions(options: Settings, user: string): Pick<Folder, 'isReadonly' | 'exclude' | 'owner'> {
+  options.take('create', 'nfs');
+  const mountOptions = listOf(options.take('mount_options')).flatMap((each) => textOf(each).split(','));
+  const rsyncArgs = listOf(options.take('rsync__args')).map(textOf);
+  const otherMountOptions = mountOptions.filter(
+    (each) => !/^(?:r[ow]|(?:vers|actimeo)=.*|tcp|udp|noatime)$/u.test(each),
+  );
+  const otherRsyncArgs = rsyncArgs.filter(
+    (each) => !/^(?:--(?:verbose|archive|delete|compress|exclude=.*)|-[avz]+)$/u.test(each),
+  );
+  for (const option of otherMountOptions) options.addOptions({ [`mount_options ${option}`]: true }, options.at);
+  for (const argument of otherRsyncArgs) options.addOptions({ [`rsync__args ${argument}`]: true }, options.at);
+  const [owner, group] = [options.text('owner') ?? user, options.text('group')];
+  return {
+    isReadonly: mountOptions.includes('ro') || options.flag('readonly'),
+    exclude: [
+      ...listOf(options.take('rsync__exclude')).map(textOf),
+      ...rsyncArgs.flatMap((each) => /^--exclude=(.+)/u.exec(each)?.[1] ?? []),
+    ].map((pattern) => pattern.replace(/^\.\//u, '/')),
+    owner:
+      options.take('rsync__chown') === false ? 'root' : group === null || group === owner ? owner : `${owner}:${group}`,
+  };
+}
+
+/**
+ * Writable shares must not overlap on the host, so each outermost directory of the lab is shared once, and other folders
+ * are bind mounts of it. That also serves the mount points that a share cannot have.
+ */
+export function translateFolders(
+  context: MachineContext,
+  own: readonly Folder[],
+  all: readonly Folder[],
+): { readonly shares: readonly object[]; readonly steps: readonly Step[] } {
+  const live = own.filter(({ isCopy }) => !isCopy);
+  const hosts = [...all, ...own].filter(({ isCopy }) => !isCopy).map(({ host }) => host);
+  const outermost = hosts.toSorted((a, b) => a.absolute.length - b.absolute.length);
+  const rootOf = ({ host }: Folder): HostPath =>
+    outermost.find(({ absolute }) => below(absolute, host.absolute) !== null) ?? host;
+  const shares: object[] = [];
+  const steps = own.filter(({ isCopy }) => isCopy).map((folder) => copyStep(context, folder));
+  for (const root of new Set(live.map(rootOf))) {
+    const folders = live.filter((folder) => rootOf(folder) === root);
+    const readonly = folders.every(({ isReadonly }) => isReadonly);
+    const direct = folders.find(
+      ({ host, guest, isReadonly }) =>
+        host.absolute === root.absolute && isReadonly === readonly && findReservedDirectory(guest) === undefined,
+    );
+    const guest = direct?.guest ?? `/mnt/share${shares.length + 1}`;
+    shares.push({ host: root.written, guest, readonly });
+    for (const folder of folders.filter((each) => each !== direct))
+      steps.push(bindStep(context, folder, `${guest}${below(root.absolute, folder.host.absolute) ?? ''}`));
+  }
+  return { shares, steps };
+}
+
+/** The manifest is left out, so that an edit of it does not repeat the copy. */
+function copyStep({ machine, project }: MachineContext, { host, guest, exclude, owner, at }: Folder): Step {
+  const manifest = below(host.absolute, project.manifest);
+  const fields = {
+    copy: `${host.written}/`,
+    to: guest,
+    exclude: [...new Set([...exclude, '.vagrant/', ...(manifest === null ? [] : [manifest])])],
+    owner,
+    rerun: 'changed',
+  };
+  return { label: `sync ${posix.basename(guest)}`, fields, machines: [machine.name], scope: 'local', at };
+}
+
+function bindStep({ machine }: MachineContext, { guest, isReadonly, at }: Folder, source: string): Step {
+  const escape = (path: string): string => path.replaceAll('\\', '\\134').replaceAll(' ', '\\040');
+  const entry = `${escape(source)} ${escape(guest)} none bind,nofail${isReadonly ? ',ro' : ''} 0 0`;
+  const run = [
+    shellQuote(['mkdir', '-p', guest]),
+    `${shellQuote(['printf', '%s\\n', entry])} >>/etc/fstab`,
+    shellQuote(['mount', guest]),
+  ];
+  const fields = { run: `${run.join('\n')}\n`, sudo: true };
+  return { label: `mount ${posix.basename(guest)}`, fields, machines: [machine.name], scope: 'local', at };
+}

@@ -1,0 +1,76 @@
+// Translates the box, the host name and the login user of machines.
+import { imageForBox } from '../core/image/boxes.ts';
+import { isNodeName } from '../core/manifest/value-readers.ts';
+import type { MachineContext, Overrides } from './project.ts';
+
+/** Null if the box is unknown and the user has named no image for it. */
+export function chooseImage({ machine, report }: MachineContext, { images }: Overrides): string | null {
+  const box = machine.settings.text('vm.box') ?? '';
+  const [setting, at] = [`vm.box ${box}`.trim(), machine.settings.locate('vm.box')];
+  const requested = images.get(box) ?? images.get(null);
+  if (requested !== undefined) {
+    report.note(
+      'box',
+      setting,
+      at,
+      `was replaced by ${requested}, as requested. Software of the box must be in that image`,
+    );
+    return requested;
+  }
+  const found = imageForBox(box);
+  if (found === null) {
+    report.behavior('box', setting, at, 'has no matching image. Set vm_image');
+  } else if (found.match !== 'same') {
+    const difference = found.match === 'other_release' ? 'the nearest supported release' : 'a compatible distribution';
+    report.behavior('box', setting, at, `became ${found.image}, ${difference}. Check package names and repositories`);
+  }
+  return found?.image ?? null;
+}
+
+export interface NodeNames {
+  readonly node: string;
+  readonly domain: string | null;
+}
+
+/** A node's name is its host name. The machines that start choose first. */
+export function nameNodes(contexts: readonly MachineContext[]): ReadonlyMap<MachineContext, NodeNames> {
+  const names = new Map<MachineContext, NodeNames>();
+  const isFree = (name: string): boolean => isNodeName(name) && [...names.values()].every(({ node }) => node !== name);
+  for (const context of contexts.toSorted((a, b) => Number(b.machine.autostart) - Number(a.machine.autostart))) {
+    const { machine, report } = context;
+    const hostname = machine.settings.text('vm.hostname');
+    const [label = '', ...domain] = (hostname ?? '').split('.');
+    const own = toLabel(machine.name.replace(/(?<=.)\..*/su, '')) || 'node';
+    const numbered = contexts.map((_, index) => `${own.slice(0, 58)}-${index + 1}`);
+    const node = [toLabel(label), own, toLabel(machine.name), ...numbered].find(isFree) ?? own;
+    if (hostname !== null && node !== label) {
+      const message = `the host name is ${node}, because node names are unique and in lower case`;
+      report.behavior('machine', `vm.hostname ${hostname}`, machine.settings.locate('vm.hostname'), message);
+    }
+    names.set(context, { node, domain: domain.join('.').toLowerCase().replace(/\.$/u, '') || null });
+  }
+  return names;
+}
+
+function toLabel(text: string): string {
+  const ascii = text.normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase();
+  return ascii
+    .replace(/[^a-z0-9]+/gu, '-')
+    .slice(0, 63)
+    .replace(/^-|-$/gu, '');
+}
+
+/** A lab has one login user, which cannot be root. */
+export function chooseUser(contexts: readonly MachineContext[]): string {
+  const wanted = ({ machine }: MachineContext): string => machine.settings.text('ssh.username') ?? 'vagrant';
+  const user =
+    contexts
+      .filter(({ machine }) => machine.autostart)
+      .map(wanted)
+      .find((name) => name !== 'root') ?? 'vagrant';
+  for (const { machine, report } of contexts.filter((context) => wanted(context) !== user)) {
+    const message = `all nodes have the login user ${user}, who can use sudo`;
+    report.behavior('machine', 'ssh.username', machine.settings.locate('ssh.username'), message);
+  }
+  return user;
+}

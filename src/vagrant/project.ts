@@ -1,0 +1,60 @@
+// The options of a conversion, and the project's files as the translation sees them.
+import { posix } from 'node:path';
+import type { Reporter } from './findings.ts';
+import type { Machine } from './machine.ts';
+import type { Provider } from './recording.ts';
+
+/** `text` is empty for a binary or very large file. */
+export type ProjectFile = { readonly kind: 'directory' } | { readonly kind: 'file'; readonly text: string };
+
+export interface Project {
+  /** These paths are absolute. */
+  readonly vagrantfile: string;
+  readonly manifest: string;
+  /** The empty home directory that the file saw. */
+  readonly recordedHome: string;
+  readonly userHome: string;
+  /** Null if nothing is at that absolute path. */
+  readonly inspect: (path: string) => ProjectFile | null;
+}
+
+/** The command-line options that replace the values of the Vagrantfile. */
+export interface Overrides {
+  /** By box name. The key null stands for all other boxes. */
+  readonly images: ReadonlyMap<string | null, string>;
+  readonly cpus: number | null;
+  readonly memoryBytes: number | null;
+  /** The first three octets of the network for addresses that Paddock chooses. */
+  readonly network: string | null;
+}
+
+/** What every part of the translation of one machine needs. */
+export interface MachineContext {
+  readonly machine: Machine;
+  readonly provider: Provider;
+  readonly project: Project;
+  readonly report: Reporter;
+}
+
+export interface HostPath {
+  readonly absolute: string;
+  /** Relative to the manifest, or below `~`. */
+  readonly written: string;
+  readonly file: ProjectFile | null;
+}
+
+/** Resolves a path as Vagrant does, from the directory of the Vagrantfile. */
+export function resolveHostPath(project: Project, path: string): HostPath {
+  const inHome = /^~(?:\/|$)/u.test(path) ? path.slice(1) : below(project.recordedHome, path);
+  const root = posix.dirname(project.vagrantfile);
+  const absolute = inHome === null ? posix.resolve(root, path) : posix.resolve(project.userHome, `.${inHome}`);
+  const isPortable = !posix.isAbsolute(path) || below(root, absolute) !== null;
+  const relative = isPortable ? posix.relative(posix.dirname(project.manifest), absolute) || '.' : absolute;
+  const written = inHome === null ? relative.replace(/^~/u, './~') : `~${inHome.replace(/\/$/u, '')}`;
+  return { absolute, written, file: project.inspect(absolute) };
+}
+
+/** The rest of the path with its leading slash, or null if the path is outside the directory. */
+export function below(directory: string, path: string): string | null {
+  return `${path}/`.startsWith(`${directory}/`) ? path.slice(directory.length) : null;
+}

@@ -1,0 +1,67 @@
+// Writes the converted inventory as YAML that Ansible reads the same way, with the findings as comments.
+import { Document, isCollection, isMap, isPair, isScalar, isSeq, type Node, Scalar, visit } from 'yaml';
+import { oneLine } from '../core/base/text.ts';
+import { describeFindings, type Finding } from './findings.ts';
+
+const maxInlineLength = 90;
+const commentWidth = 116;
+
+export function renderInventory(inventory: object): string {
+  const document = new Document(inventory, { compat: 'yaml-1.1', aliasDuplicateObjects: false });
+  const scripts = new Map<string, Scalar>();
+  visit(document, {
+    Scalar(key, scalar, path) {
+      if (key === 'key' || typeof scalar.value !== 'string') return undefined;
+      const keys = path.flatMap((each) => (isPair(each) && isScalar(each.key) ? each.key.value : []));
+      // Ansible evaluates the other values, as it did under Vagrant.
+      const isText = keys.includes('vm_provision') && !keys.includes('extra_vars');
+      if (isText && /\{[{%#]/u.test(scalar.value)) scalar.tag = '!unsafe';
+      if (keys.at(-1) === 'vm_ports') scalar.type = Scalar.QUOTE_DOUBLE;
+      if (keys.at(-1) !== 'run' || scalar.value.split('\n').length <= 3) return undefined;
+      const first = scripts.get(scalar.value);
+      if (first !== undefined) return document.createAlias(first, first.anchor ?? anchorName(scripts));
+      scripts.set(scalar.value, scalar);
+      return undefined;
+    },
+    Collection(_, collection, path) {
+      const parent = path.at(-1);
+      const name = isPair(parent) && isScalar(parent.key) ? parent.key.value : null;
+      const isSection = isMap(collection) && (name === 'vars' || name === 'hosts' || name === 'children');
+      const isStep = isSeq(parent) && isMap(collection) && collection.has('login');
+      if (!isSection && !isStep && fitsOnOneLine(collection)) collection.flow = true;
+    },
+  });
+  return document.toString({ lineWidth: 0, nullStr: '', blockQuote: 'literal', flowCollectionPadding: true });
+}
+
+function anchorName(scripts: ReadonlyMap<string, Scalar>): string {
+  return `script${[...scripts.values()].filter(({ anchor }) => anchor !== undefined).length + 1}`;
+}
+
+/** Older Ansible versions misread a colon or a question mark in a plain scalar of a flow collection. */
+function fitsOnOneLine(collection: Node): boolean {
+  if (!isCollection(collection)) return false;
+  const values = collection.items.map((item) => (isPair(item) ? item.value : item));
+  const isSimple = (value: unknown): boolean =>
+    isScalar(value) && value.value !== null && !(typeof value.value === 'string' && /[\n?]/u.test(value.value));
+  return values.every(isSimple) && JSON.stringify(collection).length <= maxInlineLength;
+}
+
+export function renderHeader(source: string, schema: string, findings: readonly Finding[]): string {
+  const section = (title: string, level: Finding['level']): readonly string[] => {
+    const lines = describeFindings(findings.filter((finding) => finding.level === level));
+    return lines.length === 0 ? [] : ['', title, ...lines.flatMap((line) => wrap(`- ${oneLine(line)}`))];
+  };
+  const lines = [
+    `yaml-language-server: $schema=${schema}`,
+    `Converted from ${oneLine(source)}. After a change, run: paddock plan`,
+    ...section('These differences change the behavior of the lab:', 'behavior'),
+    ...section('Notes:', 'note'),
+  ];
+  return `${lines.map((line) => `# ${line}`.trimEnd()).join('\n')}\n`;
+}
+
+function wrap(text: string): readonly string[] {
+  const lines = text.match(new RegExp(`\\S.{0,${commentWidth - 1}}(?= |$)|\\S+`, 'gu')) ?? [];
+  return lines.map((line, index) => (index === 0 ? line : `  ${line}`));
+}

@@ -1,0 +1,60 @@
+// A set of Vagrant options that remembers which of them the translation has used, so that none is dropped silently.
+import { type Call, isTruthy, type Location, type Options, textOf } from './recording.ts';
+
+export interface Setting {
+  readonly name: string;
+  readonly value: unknown;
+  readonly at: Location;
+}
+
+export class Settings {
+  readonly #entries = new Map<string, Setting>();
+  readonly #used = new Set<string>();
+
+  /** The call that the options belong to. */
+  readonly at: Location;
+
+  constructor(at: Location) {
+    this.at = at;
+  }
+
+  /** Later values replace earlier ones. */
+  addOptions(options: Options, at: Location): this {
+    for (const [name, value] of Object.entries(options)) this.#entries.set(name, { name, value, at });
+    return this;
+  }
+
+  addCalls(calls: readonly Call[]): this {
+    for (const { name, args, at } of calls) this.#entries.set(name, { name, value: args.length === 0 || args[0], at });
+    return this;
+  }
+
+  addSettings(other: Settings): this {
+    for (const [name, setting] of other.#entries) this.#entries.set(name, setting);
+    return this;
+  }
+
+  /** Returns the value of the first of these names that has one, and marks all of them as translated. */
+  take(...names: readonly string[]): unknown {
+    for (const name of names) this.#used.add(name);
+    return names.map((name) => this.#entries.get(name)?.value).find((value) => value !== undefined && value !== null);
+  }
+
+  /** Null for a missing, false or empty value. */
+  text(...names: readonly string[]): string | null {
+    const value = this.take(...names);
+    return isTruthy(value) && value !== '' ? textOf(value) : null;
+  }
+
+  flag(...names: readonly string[]): boolean {
+    return isTruthy(this.take(...names));
+  }
+
+  locate(name: string): Location {
+    return this.#entries.get(name)?.at ?? this.at;
+  }
+
+  untranslated(): readonly Setting[] {
+    return [...this.#entries.values()].filter(({ name, value }) => !this.#used.has(name) && value !== null);
+  }
+}

@@ -1,0 +1,90 @@
+// Orders, merges and names the steps of all machines.
+import type { Location } from './recording.ts';
+
+export interface Step {
+  /** The basis of the step's name. */
+  readonly label: string;
+  /** The fields of the step in the manifest, without `name`, `hosts` and `serial`. */
+  readonly fields: Readonly<Record<string, unknown>>;
+  /** Machine names. */
+  readonly machines: readonly string[];
+  /**
+   * A `local` step cannot affect another machine. A `shared` step is one run for all of its machines. An `ordered` step
+   * may depend on anything that ran before it.
+   */
+  readonly scope: 'local' | 'ordered' | 'shared';
+  readonly at: Location;
+}
+
+export interface NamedStep extends Step {
+  readonly name: string;
+  readonly isSerial: boolean;
+}
+
+/**
+ * Vagrant finishes one machine before it starts the next. A step therefore joins an equal step of another machine only if
+ * nothing runs between them, or if its position cannot matter.
+ */
+export function mergeSteps(sequence: readonly Step[]): readonly Step[] {
+  const automatic = sequence.filter(({ fields }) => fields['manual'] !== true);
+  const manual = sequence.filter(({ fields }) => fields['manual'] === true);
+  return [...merge(withoutRepeatedSharedSteps(automatic), false), ...merge(manual, true)];
+}
+
+function merge(sequence: readonly Step[], ignoresOrder: boolean): readonly Step[] {
+  const merged: { step: Step; readonly key: string }[] = [];
+  for (const step of sequence) {
+    const key = keyOf(step);
+    const overlaps = (other: Step): boolean => other.machines.some((name) => step.machines.includes(name));
+    const previous = ignoresOrder ? -1 : merged.findLastIndex((entry) => overlaps(entry.step));
+    const barrier = merged.findLastIndex((entry) => entry.step.scope !== 'local');
+    const start = Math.max(previous + 1, ignoresOrder || step.scope === 'local' ? 0 : barrier);
+    const equal = merged.slice(start).find((entry) => entry.key === key && !overlaps(entry.step));
+    if (equal === undefined || step.scope === 'shared') merged.push({ step, key });
+    else equal.step = { ...equal.step, machines: [...equal.step.machines, ...step.machines] };
+  }
+  return merged.map(({ step }) => step);
+}
+
+/** Several machines may ask for the same run on all machines. Only the last one saw them all. */
+function withoutRepeatedSharedSteps(sequence: readonly Step[]): readonly Step[] {
+  const keys = sequence.map((step) => (step.scope === 'shared' ? `${keyOf(step)}${step.machines.join()}` : null));
+  return sequence.filter((step, index) => {
+    const later = sequence.findIndex(
+      (_, other) => other > index && keys[other] !== null && keys[other] === keys[index],
+    );
+    return later < 0 || JSON.stringify(sequence[later]?.at) !== JSON.stringify(step.at);
+  });
+}
+
+function keyOf({ label, fields, scope }: Step): string {
+  return JSON.stringify([label, fields, scope]);
+}
+
+/** A label that several steps have gets the name of their hosts, and then a number. */
+export function nameSteps(
+  steps: readonly Step[],
+  describeHosts: (machines: readonly string[]) => string,
+): readonly NamedStep[] {
+  const taken = new Set<string>();
+  return steps.map((step) => {
+    const label = slug(step.label);
+    const hosts = describeHosts(step.machines);
+    const isAmbiguous = steps.some((other) => slug(other.label) === label && describeHosts(other.machines) !== hosts);
+    const base = isAmbiguous ? `${label}-${slug(hosts)}` : label;
+    let name = base;
+    for (let count = 2; taken.has(name); count += 1) name = `${base}-${count}`;
+    taken.add(name);
+    return { ...step, name, isSerial: step.scope === 'ordered' && step.machines.length > 1 };
+  });
+}
+
+function slug(text: string): string {
+  const words = text.replace(/[^\p{L}\p{N}_.]+/gu, '-').replace(/^[-.]+/u, '');
+  return (
+    Array.from(words)
+      .slice(0, 36)
+      .join('')
+      .replace(/[-.]+$/u, '') || 'step'
+  );
+}

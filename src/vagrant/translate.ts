@@ -1,0 +1,203 @@
+// Translates the recording of a Vagrantfile into a manifest. It performs no I/O of its own.
+import { posix } from 'node:path';
+import { describeFailure } from '../core/errors/catalog.ts';
+import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { parseManifest } from '../core/manifest/inventory.ts';
+import { resolveManifest } from '../core/manifest/resolve.ts';
+import { ipv4Octets } from '../core/spec/units.ts';
+import { type AnsibleLab, newAnsibleLab } from './ansible.ts';
+import { type Finding, Findings } from './findings.ts';
+import { readFolders, translateFolders } from './folders.ts';
+import { translateForwards } from './forwards.ts';
+import { translateHardware } from './hardware.ts';
+import { chooseImage, chooseUser, nameNodes, type NodeNames } from './identity.ts';
+import { type Host, type Lab, layOut } from './layout.ts';
+import { reportEffects, reportLeftovers } from './leftovers.ts';
+import { mergeMachine } from './machine.ts';
+import { type Addressing, translateNetworks } from './networks.ts';
+import { below, type MachineContext, type Overrides, type Project } from './project.ts';
+import { translateProvisioners } from './provisioners.ts';
+import type { Recording } from './recording.ts';
+import { renderHeader, renderInventory } from './render.ts';
+import { checkScripts, passwordLoginStep } from './script-checks.ts';
+import { withKeyVariables, withoutPrivateKeys } from './secrets.ts';
+import { mergeSteps, type Step } from './steps.ts';
+
+export interface Translation {
+  readonly text: string;
+  readonly machines: readonly { readonly name: string; readonly node: string; readonly skipped: boolean }[];
+  /** Their paths are relative to the manifest. */
+  readonly findings: readonly Finding[];
+}
+
+/** `schema` is the path of the JSON Schema, for editors. */
+export function translate(
+  recorded: Recording,
+  project: Project,
+  overrides: Overrides,
+  schema: string,
+): Result<Translation> {
+  const recording = withoutPrivateKeys(recorded);
+  const findings = new Findings();
+  const merged = recording.machines.map(mergeMachine);
+  // A manifest needs a node.
+  const machines = merged.some(({ autostart }) => autostart)
+    ? merged
+    : merged.map((each) => ({ ...each, autostart: true }));
+  const contexts = machines.map((machine) => ({
+    machine,
+    provider: recording.provider,
+    project,
+    report: findings.about(machine),
+  }));
+  const images = new Map(contexts.map((context) => [context, chooseImage(context, overrides)]));
+  const unknown = contexts.filter((context) => context.machine.autostart && images.get(context) === null);
+  if (unknown.length > 0) return unknownBoxes(unknown);
+
+  const lab = translateMachines(contexts, images, overrides);
+  contexts.forEach(reportLeftovers);
+  reportEffects(findings.about(null), project, recording.effects);
+  const body = finishText(project, renderInventory(layOut(withInertKeys(project, lab, findings))));
+  reportManifestErrors(project, body, findings);
+  const directory = posix.dirname(project.manifest);
+  const listed = withKeyVariables(project, findings.list(), (name) => name).data.map((finding) => ({
+    ...finding,
+    setting: finishText(project, finding.setting),
+    at: { ...finding.at, file: posix.relative(directory, finding.at.file) },
+  }));
+  return ok({
+    text: renderHeader(posix.relative(directory, project.vagrantfile), schema, listed) + body,
+    machines: lab.hosts.map(({ machine, node, variables }) => ({
+      name: machine,
+      node,
+      skipped: 'vm_skip' in variables,
+    })),
+    findings: listed,
+  });
+}
+
+function unknownBoxes(contexts: readonly MachineContext[]): Result<never> {
+  const byBox = new Map(contexts.toReversed().map(({ machine }) => [machine.settings.text('vm.box'), machine]));
+  const failures = [...byBox].map(([box, { name, settings }]) =>
+    failure('box_unknown', { ...settings.locate('vm.box'), box, machine: name }),
+  );
+  return fail(...failures.reverse());
+}
+
+function translateMachines(
+  contexts: readonly MachineContext[],
+  images: ReadonlyMap<MachineContext, string | null>,
+  overrides: Overrides,
+): Lab {
+  const user = chooseUser(contexts);
+  const [names, addressing] = [nameNodes(contexts), translateNetworks(contexts, overrides.network)];
+  const parts = contexts.flatMap((context) => {
+    const [own, network] = [names.get(context), addressing.get(context)];
+    return own === undefined || network === undefined
+      ? []
+      : { context, names: own, network, folders: readFolders(context, user) };
+  });
+  const aliases = parts.map(({ context: { machine }, names: { node }, network }) => {
+    return [machine.name, [node, machine.settings.text('vm.hostname') ?? node, ...network.addresses]] as const;
+  });
+  const ansible = newAnsibleLab(new Map(aliases));
+  const allFolders = parts.flatMap(({ context, folders }) => (context.machine.autostart ? folders : []));
+  const hostPorts = new Set<string>();
+  const translated = parts.map((part) => {
+    const { context, network } = part;
+    const { shares, steps: folderSteps } = translateFolders(context, part.folders, allFolders);
+    const steps = translateProvisioners(context, ansible);
+    const ports = translateForwards(context, hostPorts);
+    const image = images.get(context) ?? null;
+    checkScripts(context, steps, network.interfaces);
+    const variables = {
+      ...(!context.machine.autostart && { vm_skip: true }),
+      ...(image !== null && { vm_image: image }),
+      ...translateHardware(context, overrides),
+      ...(part.names.domain !== null && { vm_domain: part.names.domain }),
+      ...network.variables,
+      ...(ports.length > 0 && { vm_ports: ports }),
+      ...(shares.length > 0 && { vm_shares: shares }),
+    };
+    return { ...part, variables, folderSteps, steps };
+  });
+  const started = translated.filter(({ context }) => context.machine.autostart);
+  const passwords = started.flatMap(({ context, steps }) => passwordLoginStep(context, steps) ?? []).slice(0, 1);
+  const control = started.find(({ context }) => ansible.controllers.has(context.machine.name));
+  const sequence: readonly Step[] = [
+    ...passwords.map((step) => ({ ...step, machines: contexts.map(({ machine }) => machine.name) })),
+    ...translated.flatMap(({ folderSteps }) => folderSteps),
+    ...translated.flatMap(({ steps }) => steps),
+  ];
+  return {
+    hosts: translated.map((part) => ({ ...identifyHost(part, ansible), variables: part.variables })),
+    variables: {
+      node_admin_username: user,
+      node_admin_uid: 1000,
+      ...(control !== undefined && { admin_ip: control.network.address }),
+    },
+    inventory: ansible.inventory,
+    steps: mergeSteps(sequence),
+  };
+}
+
+function identifyHost(
+  {
+    context,
+    names: { node },
+    network: { address },
+  }: { context: MachineContext; names: NodeNames; network: Addressing },
+  ansible: AnsibleLab,
+): Omit<Host, 'variables'> {
+  const { machine, report } = context;
+  const wanted = ansible.hostKeys.get(machine.name) ?? machine.name;
+  const isUsable =
+    ipv4Octets(wanted) === null
+      ? /^[\p{L}\p{N}_.-]+$/u.test(wanted) && !/^(?:[\d.]+|localhost|all)$/u.test(wanted)
+      : wanted === address;
+  const key = isUsable ? wanted : node;
+  if (!isUsable && (ansible.hostKeys.has(machine.name) || machine.provisioners.some(({ type }) => type === 'ansible')))
+    report.behavior(
+      'machine',
+      wanted,
+      machine.at,
+      `cannot be the name of a host in the manifest. Playbooks see ${node}`,
+    );
+  const own = {
+    ...(key !== address && { ansible_host: address }),
+    ...(key !== node && { nodename: node }),
+    ...ansible.inventory.hosts.get(machine.name),
+  };
+  return { machine: machine.name, key, node, own };
+}
+
+/** The steps have turned their keys into secrets. Inventory variables cannot hold secrets. */
+function withInertKeys(project: Project, lab: Lab, findings: Findings): Lab {
+  const inert = <T>(data: T): T => {
+    const { data: replaced, env } = withKeyVariables(project, data, (name) => `{{ lookup('env', '${name}') }}`);
+    const at = { file: project.vagrantfile, line: 0 };
+    for (const name of Object.keys(env))
+      findings
+        .about(null)
+        .behavior('secret', name, at, 'an inventory variable reads its key from this environment variable. Set it');
+    return replaced;
+  };
+  for (const group of lab.inventory.groups.values()) Object.assign(group.vars, inert(group.vars));
+  return { ...lab, hosts: lab.hosts.map((host) => ({ ...host, own: inert(host.own) })) };
+}
+
+/** A path that the file built from its empty home directory means the user's own. */
+function finishText({ recordedHome }: Project, text: string): string {
+  return text.replaceAll(recordedHome, '~');
+}
+
+/** The manifest's own rules find whatever the translation passed through unchecked. */
+function reportManifestErrors({ manifest, vagrantfile }: Project, body: string, findings: Findings): void {
+  const parsed = parseManifest(body, manifest);
+  const resolved = parsed.ok ? resolveManifest(parsed.value) : parsed;
+  for (const error of resolved.ok ? [] : resolved.failures) {
+    const message = describeFailure(error).message.replace(/^.*?:\d+:\d+: /u, '');
+    const setting = below(posix.dirname(manifest), manifest)?.slice(1) ?? manifest;
+    findings.about(null).behavior('manifest', setting, { file: vagrantfile, line: 0 }, `needs an edit: ${message}`);
+  }
+}

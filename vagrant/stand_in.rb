@@ -1,0 +1,101 @@
+# The parts of the Vagrant module that Vagrantfiles use.
+module Vagrant
+  VERSION = '2.4.9'.freeze
+  DEFAULT_SERVER_URL = 'https://vagrantcloud.com'.freeze
+
+  class << self
+    def blocks
+      @blocks ||= []
+    end
+
+    def configure(version, &block)
+      raise Recorder::Refusal, "configuration version #{version} cannot be converted; only version 2 can" unless version.to_s == '2'
+
+      blocks << block if block
+    end
+
+    def require_version(*) end
+
+    def require_plugin(*) end
+
+    def version?(*requirements)
+      Gem::Requirement.new(*requirements).satisfied_by?(Gem::Version.new(VERSION))
+    end
+
+    # The file then takes the path that it takes for its owner, and the settings of the plugin are reported.
+    def has_plugin?(*)
+      true
+    end
+
+    def user_data_path
+      Pathname.new(Dir.home).join('.vagrant.d')
+    end
+
+    # The base class of a plugin that the file defines.
+    def plugin(*)
+      Recorder::Host.report('plugin', 'Vagrant.plugin')
+      Class.new do
+        define_singleton_method(:name) { |*| 'plugin' }
+        define_singleton_method(:method_missing) { |*| nil }
+      end
+    end
+  end
+
+  module Config
+    def self.run(version = '1', &block)
+      Vagrant.configure(version, &block)
+    end
+  end
+
+  module Errors
+    class VagrantError < StandardError; end
+
+    def self.const_missing(_name)
+      VagrantError
+    end
+  end
+
+  module UI
+    class Basic
+      %i[detail error info output say success warn].each { |level| define_method(level) { |text, *| puts text } }
+    end
+    Colored = Basic
+  end
+
+  module Util
+    module Platform
+      class << self
+        def platform
+          RbConfig::CONFIG['host_os'].downcase
+        end
+
+        def architecture
+          RbConfig::CONFIG['host_cpu'] =~ /arm64|aarch64/ ? 'arm64' : 'amd64'
+        end
+
+        # Such as `linux?` and `windows?`.
+        def method_missing(name, *)
+          name.to_s.end_with?('?') ? platform.start_with?(name.to_s.chomp('?')) : super
+        end
+      end
+    end
+  end
+end
+
+module Kernel
+  alias require_without_vagrant require
+
+  # Vagrant and its plugins need not be installed.
+  def require(name)
+    require_without_vagrant(name)
+  rescue LoadError
+    raise unless name.to_s.start_with?('vagrant')
+
+    true
+  end
+  private :require
+end
+$LOADED_FEATURES << 'vagrant.rb'
+
+# Ruby 3.2 removed these, and Vagrant keeps them.
+[File, Dir].each { |type| type.define_singleton_method(:exists?) { |path| exist?(path) } }
