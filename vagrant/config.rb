@@ -37,10 +37,10 @@ module Recorder
 
     private
 
-    # A provider's method can have an effect without arguments, so that call is recorded.
+    # A method of a provider or a plugin can have an effect without arguments, so that call is recorded.
     def read(name)
       @values.fetch(name) do
-        record(name, [], nil) if !@has_namespaces && @prefix.empty?
+        record("#{@prefix}#{name}", [], nil) unless @has_namespaces || @prefix.start_with?('vm.', 'ssh.')
         @values[name] = Config.new(@calls, prefix: "#{@prefix}#{name}.")
       end
     end

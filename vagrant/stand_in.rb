@@ -85,17 +85,15 @@ end
 module Kernel
   alias require_without_vagrant require
 
-  # Vagrant and its plugins need not be installed.
+  # Vagrant and its plugins need not be installed, and must not replace the stand-in.
   def require(name)
-    require_without_vagrant(name)
-  rescue LoadError
-    raise unless name.to_s.start_with?('vagrant')
+    return require_without_vagrant(name) unless name.to_s.match?(%r{\Avagrant(\z|[/-])})
 
-    true
+    own = $LOAD_PATH.map { |directory| File.join(directory, "#{name}.rb") }.find { |path| File.file?(path) }
+    Recorder.user_file?(own) ? require_without_vagrant(name) : true
   end
   private :require
 end
-$LOADED_FEATURES << 'vagrant.rb'
 
 # Ruby 3.2 removed these, and Vagrant keeps them.
 [File, Dir].each { |type| type.define_singleton_method(:exists?) { |path| exist?(path) } }

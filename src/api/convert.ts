@@ -11,9 +11,9 @@ import { inspectPath, runRuby, withEmptyDirectory } from './adapters.ts';
 import { userHome } from './compose.ts';
 import { type Environment, packageRoot } from './environment.ts';
 
-const timeoutSeconds = 10;
+const defaultTimeoutSeconds = 10;
 /** The recorder ends itself and names the line. The kill is for a file that blocks it. */
-const killAfterMs = (timeoutSeconds + 10) * 1000;
+const killDelaySeconds = 10;
 
 export interface ConversionRequest {
   /** These paths are absolute. */
@@ -24,6 +24,7 @@ export interface ConversionRequest {
   /** The variables that the file receives. */
   readonly env: Readonly<Record<string, string>>;
   readonly overrides: Overrides;
+  readonly timeoutSeconds?: number;
 }
 
 export interface Conversion extends Translation {
@@ -45,7 +46,7 @@ export function pathExists(path: string): boolean {
 }
 
 export function convertVagrantfile(caller: Caller, request: ConversionRequest): Promise<Result<Conversion>> {
-  const { vagrantfile, manifest, provider, env } = request;
+  const { vagrantfile, manifest, provider, env, timeoutSeconds = defaultTimeoutSeconds } = request;
   return withEmptyDirectory(async (home) => {
     const recording = await record(caller, {
       file: vagrantfile,
@@ -55,7 +56,14 @@ export function convertVagrantfile(caller: Caller, request: ConversionRequest): 
       maxMachines: maxManagedHosts,
     });
     if (!recording.ok) return recording;
-    const project = { vagrantfile, manifest, recordedHome: home, userHome: userHome(caller.env), inspect: inspectPath };
+    const project = {
+      vagrantfile,
+      manifest,
+      recordedHome: home,
+      userHome: userHome(caller.env),
+      mapsShareOwners: process.platform !== 'darwin',
+      inspect: inspectPath,
+    };
     const translation = translate(recording.value, project, request.overrides, request.schema);
     if (!translation.ok) return translation;
     const variables = recording.value.variables.map(({ name, at }) => ({
@@ -69,7 +77,12 @@ export function convertVagrantfile(caller: Caller, request: ConversionRequest): 
 
 async function record({ env, signal }: Caller, request: RecorderRequest): Promise<Result<Recording>> {
   const script = join(packageRoot(), 'vagrant', 'record.rb');
-  const run = await runRuby(env, { script, stdin: JSON.stringify(request), timeoutMs: killAfterMs, signal });
+  const run = await runRuby(env, {
+    script,
+    stdin: JSON.stringify(request),
+    timeoutMs: (request.timeoutSeconds + killDelaySeconds) * 1000,
+    signal,
+  });
   const failed = (problem: string): Result<never> =>
     fail(failure('vagrantfile_failed', { file: request.file, line: 0, problem, variables: [], skipped: [] }));
   if (!run.ok) {

@@ -198,7 +198,7 @@ export function translateAnsibleLocal(context: MachineContext, { options }: Prov
   const extraVars = options.take('extra_vars');
   const argv = [
     `--limit=${limit}`,
-    `--inventory=${inventoryPath ?? '/tmp/vagrant-inventory.yml'}`,
+    ...(inventoryPath === null ? [] : [`--inventory=${inventoryPath}`]),
     ...(isMapping(extraVars) ? [`--extra-vars=${JSON.stringify(extraVars)}`] : []),
     ...(options.flag('become', 'sudo') ? ['--become'] : []),
     ...playbookArguments(options, (path) => path),
@@ -214,7 +214,9 @@ export function translateAnsibleLocal(context: MachineContext, { options }: Prov
     ...exports.flatMap(([name, value]) => (value === null ? [] : `export ${name}=${shellQuote([value])}`)),
     ...galaxyCommand(options, (path) => path),
     ...(inventoryPath === null
-      ? [`cat >/tmp/vagrant-inventory.yml <<'END'\n${localInventory(lab, machine.name)}END`]
+      ? [
+          `export ANSIBLE_INVENTORY=$(mktemp --suffix=.yml)\ncat >"$ANSIBLE_INVENTORY" <<'END'\n${localInventory(lab, machine.name)}END`,
+        ]
       : []),
     [
       options.text('playbook_command') ?? 'ansible-playbook',

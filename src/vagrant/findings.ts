@@ -64,7 +64,7 @@ export class Findings {
 /** The first rule whose pattern matches the name of a setting applies. */
 export type Rule = readonly [pattern: RegExp, level: Level, message: string];
 
-export const notNeeded = 'has no effect on the lab, so it was left out';
+export const notNeeded = 'left out, with no effect on the lab';
 const noEquivalent = 'has no equivalent in Paddock. Check whether the lab depends on it';
 
 /** A setting without a rule counts as a change of behavior. */
@@ -85,17 +85,20 @@ export function reportUntranslated(
   }
 }
 
-/** Lines of the form `FILE:LINE: SETTING: MESSAGE`. Findings that differ only in their place share a line. */
+/** One line for each message in a file: `FILE:LINES: SETTING: MESSAGE`, or `FILE: SETTING (LINES), …: MESSAGE`. */
 export function describeFindings(findings: readonly Finding[]): readonly string[] {
-  const groups = new Map<string, Finding[]>();
-  for (const finding of findings) {
-    const key = JSON.stringify([finding.at.file, finding.setting, finding.message]);
-    groups.set(key, [...(groups.get(key) ?? []), finding]);
+  const groups = new Map<string, { file: string; message: string; lines: Map<string, number[]> }>();
+  for (const { at, setting, message } of findings) {
+    const key = JSON.stringify([at.file, message]);
+    const group = groups.get(key) ?? { file: at.file, message, lines: new Map<string, number[]>() };
+    groups.set(key, group);
+    group.lines.set(setting, [...(group.lines.get(setting) ?? []), ...(at.line === 0 ? [] : [at.line])]);
   }
-  return [...groups.values()].flatMap((group) => {
-    const lines = group.flatMap(({ at }) => at.line || []).join(',');
-    return group
-      .slice(0, 1)
-      .map(({ at, setting, message }) => `${at.file}${lines === '' ? '' : `:${lines}`}: ${setting}: ${message}`);
+  return [...groups.values()].map(({ file, message, lines }) => {
+    const settings = [...lines].map(([setting, numbers]) => {
+      if (numbers.length === 0) return ` ${setting}`;
+      return lines.size === 1 ? `${numbers.join(',')}: ${setting}` : ` ${setting} (line ${numbers.join(',')})`;
+    });
+    return `${file}:${settings.join(',')}: ${message}`;
   });
 }

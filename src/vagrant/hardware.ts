@@ -65,7 +65,6 @@ export function translateHardware(context: MachineContext, overrides: Overrides)
   };
 }
 
-/** `customize` commands run after the plain settings, so their values win. */
 function readVirtualBox({ machine, report }: MachineContext, settings: Settings): readonly Disk[] {
   const sizes = new Map<string, number | null>();
   const attached = new Map<string, Location>();

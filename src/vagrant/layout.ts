@@ -33,7 +33,7 @@ export function layOut({ hosts, variables, inventory, steps }: Lab): object {
     for (const host of members) inherited.set(host, { ...common, ...shared });
   }
   const select = (machines: readonly string[]): readonly string[] => selectHosts(machines, hosts, inventory);
-  const provision = nameSteps(steps, (machines) => select(machines).join('-')).map(
+  const provision = nameSteps(steps, (machines) => select(machines)[0] ?? '').map(
     ({ name, machines, fields, isSerial }) => {
       const names = select(machines);
       return {
@@ -113,15 +113,17 @@ function selectHosts(machines: readonly string[], hosts: readonly Host[], invent
     : [group];
 }
 
-/** Only a variable that every host has can be inherited. */
+/** Only a variable that every host has can be inherited. A skipped host with an unknown box has no image. */
 function commonValues(hosts: readonly Host[], quorum: 'all' | 'most'): Options {
-  const names = Object.keys(hosts[0]?.variables ?? {}).filter((name) =>
-    hosts.every(({ variables }) => name in variables),
+  const names = Object.keys(hosts[0]?.variables ?? {}).filter(
+    (name) => name === 'vm_image' || hosts.every(({ variables }) => name in variables),
   );
   const entries = names.flatMap((name) => {
     const values = hosts.map(({ variables }) => variables[name]);
     const texts = values.map((value) => JSON.stringify(value));
-    const counts = texts.map((text) => texts.filter((other) => other === text).length);
+    const counts = texts.map((text, index) =>
+      values[index] === undefined ? 0 : texts.filter((other) => other === text).length,
+    );
     const highest = Math.max(...counts);
     const isCommon = highest === hosts.length || (quorum === 'most' && (highest > 1 || name === 'vm_image'));
     return isCommon ? [[name, values[counts.indexOf(highest)]] as const] : [];

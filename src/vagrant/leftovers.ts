@@ -25,6 +25,7 @@ const settingRules: readonly Rule[] = [
     'steps run in Bash, with only the variables in env',
   ],
   [/^vm\.cloud_init$/u, 'behavior', 'was left out. Put the user data in a file, and name it in vm_user_data'],
+  [/^env\.(?:enable|load)$/u, 'behavior', 'the variables of .env were not loaded. Pass them with --env'],
   [/^timezone\./u, 'behavior', 'was left out. Set vm_timezone'],
   [/^winrm\.|^vm\.communicator$/u, 'behavior', 'Paddock runs Linux guests and reaches them with SSH'],
   [

@@ -14,6 +14,8 @@ export interface Project {
   /** The empty home directory that the file saw. */
   readonly recordedHome: string;
   readonly userHome: string;
+  /** False if the host has only 9p, which shows the host's uids in the guest. */
+  readonly mapsShareOwners: boolean;
   /** Null if nothing is at that absolute path. */
   readonly inspect: (path: string) => ProjectFile | null;
 }

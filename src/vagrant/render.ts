@@ -3,24 +3,26 @@ import { Document, isCollection, isMap, isPair, isScalar, isSeq, type Node, Scal
 import { oneLine } from '../core/base/text.ts';
 import { describeFindings, type Finding } from './findings.ts';
 
-const maxInlineLength = 90;
+const maxInlineLength = 100;
 const commentWidth = 116;
 
-export function renderInventory(inventory: object): string {
+export function renderInventory(inventory: object, rewrite: (text: string) => string): string {
   const document = new Document(inventory, { compat: 'yaml-1.1', aliasDuplicateObjects: false });
   const scripts = new Map<string, Scalar>();
   visit(document, {
     Scalar(key, scalar, path) {
       if (key === 'key' || typeof scalar.value !== 'string') return undefined;
+      const text = rewrite(scalar.value);
+      scalar.value = text;
       const keys = path.flatMap((each) => (isPair(each) && isScalar(each.key) ? each.key.value : []));
       // Ansible evaluates the other values, as it did under Vagrant.
       const isText = keys.includes('vm_provision') && !keys.includes('extra_vars');
-      if (isText && /\{[{%#]/u.test(scalar.value)) scalar.tag = '!unsafe';
-      if (keys.at(-1) === 'vm_ports') scalar.type = Scalar.QUOTE_DOUBLE;
-      if (keys.at(-1) !== 'run' || scalar.value.split('\n').length <= 3) return undefined;
-      const first = scripts.get(scalar.value);
+      if (isText && /\{[{%#]/u.test(text)) scalar.tag = '!unsafe';
+      if (keys.at(-1) === 'vm_ports' || text === '=') scalar.type = Scalar.QUOTE_DOUBLE;
+      if (keys.at(-1) !== 'run' || text.split('\n').length <= 3) return undefined;
+      const first = scripts.get(text);
       if (first !== undefined) return document.createAlias(first, first.anchor ?? anchorName(scripts));
-      scripts.set(scalar.value, scalar);
+      scripts.set(text, scalar);
       return undefined;
     },
     Collection(_, collection, path) {
@@ -31,14 +33,19 @@ export function renderInventory(inventory: object): string {
       if (!isSection && !isStep && fitsOnOneLine(collection)) collection.flow = true;
     },
   });
-  return document.toString({ lineWidth: 0, nullStr: '', blockQuote: 'literal', flowCollectionPadding: true });
+  return document.toString({
+    lineWidth: 0,
+    nullStr: '',
+    blockQuote: 'literal',
+    doubleQuotedMinMultiLineLength: Infinity,
+  });
 }
 
 function anchorName(scripts: ReadonlyMap<string, Scalar>): string {
   return `script${[...scripts.values()].filter(({ anchor }) => anchor !== undefined).length + 1}`;
 }
 
-/** Older Ansible versions misread a colon or a question mark in a plain scalar of a flow collection. */
+/** Older Ansible versions misread a question mark in a plain scalar of a flow collection. */
 function fitsOnOneLine(collection: Node): boolean {
   if (!isCollection(collection)) return false;
   const values = collection.items.map((item) => (isPair(item) ? item.value : item));

@@ -57,6 +57,12 @@ function withoutRepeatedSharedSteps(sequence: readonly Step[]): readonly Step[] 
   });
 }
 
+/** The first step that the order keeps apart from an equal step of another machine. */
+export function findRepeatedStep(steps: readonly Step[]): Step | undefined {
+  const keys = steps.map(keyOf);
+  return steps.find((step, index) => step.scope === 'ordered' && keys.lastIndexOf(keyOf(step)) > index);
+}
+
 function keyOf({ label, fields, scope }: Step): string {
   return JSON.stringify([label, fields, scope]);
 }
@@ -67,11 +73,10 @@ export function nameSteps(
   describeHosts: (machines: readonly string[]) => string,
 ): readonly NamedStep[] {
   const taken = new Set<string>();
-  return steps.map((step) => {
-    const label = slug(step.label);
-    const hosts = describeHosts(step.machines);
-    const isAmbiguous = steps.some((other) => slug(other.label) === label && describeHosts(other.machines) !== hosts);
-    const base = isAmbiguous ? `${label}-${slug(hosts)}` : label;
+  const described = steps.map((step) => ({ step, label: slug(step.label), hosts: describeHosts(step.machines) }));
+  return described.map(({ step, label, hosts }) => {
+    const isAmbiguous = described.some((other) => other.label === label && other.hosts !== hosts);
+    const base = isAmbiguous && !label.endsWith(hosts) ? `${label}-${slug(hosts)}` : label;
     let name = base;
     for (let count = 2; taken.has(name); count += 1) name = `${base}-${count}`;
     taken.add(name);

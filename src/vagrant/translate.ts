@@ -15,13 +15,16 @@ import { type Host, type Lab, layOut } from './layout.ts';
 import { reportEffects, reportLeftovers } from './leftovers.ts';
 import { mergeMachine } from './machine.ts';
 import { type Addressing, translateNetworks } from './networks.ts';
-import { below, type MachineContext, type Overrides, type Project } from './project.ts';
+import { type MachineContext, type Overrides, type Project } from './project.ts';
 import { translateProvisioners } from './provisioners.ts';
 import type { Recording } from './recording.ts';
 import { renderHeader, renderInventory } from './render.ts';
 import { checkScripts, passwordLoginStep } from './script-checks.ts';
 import { withKeyVariables, withoutPrivateKeys } from './secrets.ts';
-import { mergeSteps, type Step } from './steps.ts';
+import { findRepeatedStep, mergeSteps, type Step } from './steps.ts';
+
+const repetitionNote =
+  'steps repeat, because Vagrant finishes each machine before the next. If the order does not matter, one step for a group is faster';
 
 export interface Translation {
   readonly text: string;
@@ -57,12 +60,16 @@ export function translate(
   const lab = translateMachines(contexts, images, overrides);
   contexts.forEach(reportLeftovers);
   reportEffects(findings.about(null), project, recording.effects);
-  const body = finishText(project, renderInventory(layOut(withInertKeys(project, lab, findings))));
+  const repeated = findRepeatedStep(lab.steps);
+  if (repeated !== undefined) findings.about(null).note('provisioner', 'vm.provision', repeated.at, repetitionNote);
+  // A path that the file built from its empty home directory means the user's own.
+  const inventory = layOut(withInertKeys(project, lab, findings));
+  const body = renderInventory(inventory, (text) => text.replaceAll(project.recordedHome, () => project.userHome));
   reportManifestErrors(project, body, findings);
   const directory = posix.dirname(project.manifest);
   const listed = withKeyVariables(project, findings.list(), (name) => name).data.map((finding) => ({
     ...finding,
-    setting: finishText(project, finding.setting),
+    setting: finding.setting.replaceAll(project.recordedHome, '~'),
     at: { ...finding.at, file: posix.relative(directory, finding.at.file) },
   }));
   return ok({
@@ -124,6 +131,9 @@ function translateMachines(
   const started = translated.filter(({ context }) => context.machine.autostart);
   const passwords = started.flatMap(({ context, steps }) => passwordLoginStep(context, steps) ?? []).slice(0, 1);
   const control = started.find(({ context }) => ansible.controllers.has(context.machine.name));
+  const needsHostUid = started.some(
+    ({ context, variables }) => 'vm_shares' in variables && !context.project.mapsShareOwners,
+  );
   const sequence: readonly Step[] = [
     ...passwords.map((step) => ({ ...step, machines: contexts.map(({ machine }) => machine.name) })),
     ...translated.flatMap(({ folderSteps }) => folderSteps),
@@ -133,7 +143,7 @@ function translateMachines(
     hosts: translated.map((part) => ({ ...identifyHost(part, ansible), variables: part.variables })),
     variables: {
       node_admin_username: user,
-      node_admin_uid: 1000,
+      node_admin_uid: needsHostUid ? 'host' : 1000,
       ...(control !== undefined && { admin_ip: control.network.address }),
     },
     inventory: ansible.inventory,
@@ -186,18 +196,13 @@ function withInertKeys(project: Project, lab: Lab, findings: Findings): Lab {
   return { ...lab, hosts: lab.hosts.map((host) => ({ ...host, own: inert(host.own) })) };
 }
 
-/** A path that the file built from its empty home directory means the user's own. */
-function finishText({ recordedHome }: Project, text: string): string {
-  return text.replaceAll(recordedHome, '~');
-}
-
 /** The manifest's own rules find whatever the translation passed through unchecked. */
 function reportManifestErrors({ manifest, vagrantfile }: Project, body: string, findings: Findings): void {
   const parsed = parseManifest(body, manifest);
   const resolved = parsed.ok ? resolveManifest(parsed.value) : parsed;
   for (const error of resolved.ok ? [] : resolved.failures) {
     const message = describeFailure(error).message.replace(/^.*?:\d+:\d+: /u, '');
-    const setting = below(posix.dirname(manifest), manifest)?.slice(1) ?? manifest;
+    const setting = posix.basename(manifest);
     findings.about(null).behavior('manifest', setting, { file: vagrantfile, line: 0 }, `needs an edit: ${message}`);
   }
 }

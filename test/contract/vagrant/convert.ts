@@ -1,0 +1,63 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { onTestFinished } from 'vitest';
+import { parse } from 'yaml';
+import { convertVagrantfile } from '../../../src/api/convert.ts';
+
+/** A project directory with these files, and a home directory beside it. */
+export function writeProject(files) {
+  const folder = mkdtempSync(join(tmpdir(), 'paddock-vagrant-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const [root, home] = [join(folder, 'project'), join(folder, 'user')];
+  for (const directory of [root, home]) mkdirSync(directory);
+  for (const [name, text] of Object.entries(files)) {
+    const path = name.startsWith('~/') ? join(home, name.slice(2)) : join(root, name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text);
+  }
+  return { root, home };
+}
+
+/** The body starts on line 3. */
+export function vagrantfile(body: string, box = 'debian/bookworm64'): string {
+  return `Vagrant.configure("2") do |config|\n  config.vm.box = "${box}"\n${body}\nend\n`;
+}
+
+/** Runs the recorder under the real Ruby. */
+export async function evaluate(files, options = {}) {
+  const { root, home } = writeProject(files);
+  const result = await convertVagrantfile(
+    { env: { PATH: process.env.PATH, HOME: home, TOKEN: 'from-the-shell' }, signal: new AbortController().signal },
+    {
+      vagrantfile: join(root, 'Vagrantfile'),
+      manifest: join(root, 'paddock.yml'),
+      schema: 'schema.json',
+      provider: null,
+      env: {},
+      overrides: { images: new Map(), cpus: null, memoryBytes: null, network: null },
+      ...options,
+    },
+  );
+  return { result, root, home };
+}
+
+/** `differences` has the setting and the line of each finding that changes behavior. */
+export async function convert(body: string, files = {}, options = {}) {
+  const { result, ...project } = await evaluate({ Vagrantfile: vagrantfile(body), ...files }, options);
+  if (!result.ok) throw new Error(JSON.stringify(result.failures));
+  const { all } = parse(result.value.text, {
+    version: '1.1',
+    customTags: [{ tag: '!unsafe', resolve: (text) => text }],
+  });
+  const ofLevel = (wanted: string) =>
+    result.value.findings.filter(({ level }) => level === wanted).map(({ setting, at }) => `${setting}:${at.line}`);
+  return {
+    ...result.value,
+    ...project,
+    ...all,
+    steps: all.vars.vm_provision ?? [],
+    differences: ofLevel('behavior'),
+    notes: ofLevel('note'),
+  };
+}
