@@ -46,7 +46,7 @@ module Recorder
     end
 
     def record(name, args, block)
-      call = { name: name, args: args, at: Recorder.location, turn: Environment.turn }
+      call = { name: name, args: args, at: Recorder.location }
       Environment.count_machine(args.first) if name == 'vm.define'
       if block && IMMEDIATE_BLOCKS.include?(name)
         block.call(Config.new(call[:block] = []))
@@ -62,17 +62,12 @@ module Recorder
     PROVIDERS = %w[virtualbox libvirt].freeze
 
     class << self
-      # The index of the machine that is being loaded. A block that changes the outer `config` affects its own machine
-      # and the later ones.
-      attr_accessor :turn
-
       def count_machine(name)
         limit = Recorder.request['maxMachines']
         (@names ||= Set.new) << name.to_s
         raise Refusal, "the file defines more than #{limit} machines, which is the limit of a lab" if @names.size > limit
       end
     end
-    self.turn = 0
 
     def initialize(blocks)
       raise Refusal, 'the file does not call Vagrant.configure' if blocks.empty?
@@ -80,11 +75,14 @@ module Recorder
       @outer = blocks.map { |block| run(block) }
     end
 
+    # A block can change the outer `config`. That affects every machine, because Vagrant loads them all before it uses one.
     def evaluate
       machines = definitions
-      each_turn(machines) { |machine| machine[:layers] = machine.delete(:blocks).map { |block| run(block) } }
+      machines.each { |machine| machine[:layers] = machine.delete(:blocks).map { |block| run(block) } }
       provider = choose_provider(@outer + machines.flat_map { |machine| machine[:layers] })
-      each_turn(machines) { |machine, turn| machine[:layers] = layers_of(machine, turn, provider) }
+      machines.each { |machine| machine[:layers] += run_providers(@outer + machine[:layers], provider) }
+      outer = @outer.map { |calls| calls.reject { |call| call[:name] == 'vm.define' } }
+      machines.each { |machine| machine[:layers] = outer + machine[:layers] }
       { provider: provider, machines: machines }
     end
 
@@ -94,13 +92,6 @@ module Recorder
       calls = []
       block.call(Config.new(calls, has_namespaces: true))
       calls
-    end
-
-    def each_turn(machines)
-      machines.each_with_index do |machine, turn|
-        Environment.turn = turn
-        yield machine, turn
-      end
     end
 
     def definitions
@@ -120,11 +111,9 @@ module Recorder
       wishes.find { |name| PROVIDERS.include?(name) }
     end
 
-    def layers_of(machine, turn, provider)
-      visible = -> { @outer.map { |calls| calls.select { |call| call[:turn] <= turn } } + machine[:layers] }
-      chosen = calls_named('vm.provider', visible.call).select { |call| call[:args].first.to_s == provider && call[:deferred] }
-      overrides = chosen.map { |call| run_provider(call) }
-      (visible.call + overrides).map { |calls| calls.reject { |call| call[:name] == 'vm.define' } }
+    def run_providers(layers, provider)
+      chosen = calls_named('vm.provider', layers).select { |call| call[:args].first.to_s == provider && call[:deferred] }
+      chosen.map { |call| run_provider(call) }
     end
 
     # Returns the override layer. A block of the outer `config` runs once for all machines.

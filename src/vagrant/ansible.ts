@@ -214,12 +214,11 @@ export function translateAnsibleLocal(context: MachineContext, { options }: Prov
     ...exports.flatMap(([name, value]) => (value === null ? [] : `export ${name}=${shellQuote([value])}`)),
     ...galaxyCommand(options, (path) => path),
     ...(inventoryPath === null
-      ? [
-          `export ANSIBLE_INVENTORY=$(mktemp --suffix=.yml)\ncat >"$ANSIBLE_INVENTORY" <<'END'\n${localInventory(lab, machine.name)}END`,
-        ]
+      ? [`inventory=$(mktemp --suffix=.yml)\ncat >"$inventory" <<'END'\n${localInventory(lab, machine.name)}END`]
       : []),
     [
       options.text('playbook_command') ?? 'ansible-playbook',
+      ...(inventoryPath === null ? ['--inventory="$inventory"'] : []),
       shellQuote(argv),
       ...rawArguments,
       shellQuote([playbook]),
