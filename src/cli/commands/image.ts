@@ -2,7 +2,8 @@
 import { basename, isAbsolute, resolve } from 'node:path';
 import { operations } from '../../api/operations.ts';
 import type { CachedImage } from '../../api/operations/images.ts';
-import type { Failure, Result } from '../../core/errors/result.ts';
+import { fail, failure, type Failure, type Result } from '../../core/errors/result.ts';
+import { boxFileRefusal, isBoxFile } from '../../core/image/boxes.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import { parseChecksum } from '../../core/image/selector.ts';
 import {
@@ -218,6 +219,11 @@ async function importImage(invocation: Invocation, arch: Arch): Promise<Result<C
   const { options, cwd } = invocation;
   const [source = ''] = invocation.arguments;
   const isUrl = /^[a-z][a-z0-9+]*:\/\//i.test(source);
+  if (isBoxFile(source)) {
+    // The rest of a URL can hold credentials.
+    const file = isUrl ? basename(source.replace(/[?#].*/su, '')) : source;
+    return fail(failure('image_refused', { file, problem: boxFileRefusal }));
+  }
   const { boot, sha256, name } = options;
   if (boot !== undefined && boot !== 'bios' && boot !== 'uefi' && boot !== 'both')
     return usageError('--boot must be one of bios, uefi, both');

@@ -6,6 +6,7 @@ import type { RegistrationStatus } from '../state/model.ts';
 import type { FailureTexts, CommandFormatter } from './classes.ts';
 import { exportCommand } from './disk.ts';
 import { archOption, type ForeignArch } from './image.ts';
+import { initCommand, type NearVagrantfile } from './manifest.ts';
 import { applicableSuggestions, unfinishedOperationClause, commandToResume, registrationClause } from './hints.ts';
 
 /** A `remedy` field selects the remedy to suggest. It is null if no command applies. */
@@ -63,8 +64,8 @@ export interface EngineFailures {
     readonly unfinished: UnfinishedChange;
     readonly registration: RegistrationStatus;
   };
-  no_deployment: { readonly command: string };
-  nothing_desired: { readonly command: string };
+  no_deployment: NearVagrantfile & { readonly command: string };
+  nothing_desired: NearVagrantfile & { readonly command: string };
   image_too_large: {
     readonly node: NodeName;
     readonly image: string;
@@ -187,7 +188,7 @@ export const engineTexts = {
     left: 'nothing',
     message: (f) => `${f.command}: there is no lab yet`,
     // A user who runs stop does not want a new lab, and may have meant another lab directory.
-    next: (f) => [[f.command === 'stop' ? 'status' : 'up']],
+    next: (f) => [f.vagrantfile === undefined ? [f.command === 'stop' ? 'status' : 'up'] : initCommand(f)],
     explanation: 'The lab directory has no lab. Check the working directory, --lab and --home, or create the lab.',
     commands: ['up'],
   },
@@ -195,7 +196,7 @@ export const engineTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${f.command}: no manifest found, and none has been applied before`,
-    next: () => [['init']],
+    next: (f) => [initCommand(f)],
     explanation: 'No manifest was found, and none has been applied before. Select one with -f, or create one.',
     commands: ['init'],
   },

@@ -1,4 +1,5 @@
 // Errors from finding, downloading, importing and building base images.
+import { boxAdvice } from '../image/boxes.ts';
 import type { FailedCommand } from '../state/step-status.ts';
 import type { FailureTexts } from './classes.ts';
 import { didYouMean } from './hints.ts';
@@ -60,7 +61,7 @@ export const imageTexts = {
         ? `${f.selector}: not in the image cache; import the lab's own copy`
         : f.selector.startsWith('sha256:')
           ? `${f.selector}: no single cached image has this checksum, and no manifest gives its URL. Set vm_image: { url: URL, sha256: DIGEST }`
-          : `${f.selector.replace(/:stable$/, '').replace(':stable~', '@')}: no such image${didYouMean(f.nearest)}`,
+          : `${f.selector.replace(/:stable$/, '').replace(':stable~', '@')}: ${boxAdvice(f.selector) ?? `no such image${didYouMean(f.nearest)}`}`,
     next: ({ selector, labCopy }) => {
       if (labCopy === undefined) return [['image', 'list']];
       const { file, arch, boot } = labCopy;

@@ -1,8 +1,18 @@
 // Errors in a manifest, in four groups: the file, its YAML syntax, the inventory structure and variable values.
 import { formatPosition, type Position } from '../base/primitives.ts';
 import { shellQuote } from '../base/text.ts';
-import type { FailureText, FailureTexts } from './classes.ts';
+import type { FailureText, FailureTexts, NextCommand } from './classes.ts';
 import { didYouMean } from './hints.ts';
+
+export interface NearVagrantfile {
+  /** The name of the Vagrantfile in the working directory, if that has no manifest. */
+  readonly vagrantfile?: string;
+}
+
+/** The command that writes the first manifest. */
+export function initCommand({ vagrantfile }: NearVagrantfile): NextCommand {
+  return vagrantfile === undefined ? ['init'] : ['init', '--from', vagrantfile];
+}
 
 export interface ManifestFailures
   extends ManifestFileFailures,
@@ -12,7 +22,7 @@ export interface ManifestFailures
 
 interface ManifestFileFailures {
   /** Lists the paths that were tried, and whether the user specified the path. */
-  manifest_not_found: { readonly searchedPaths: readonly string[]; readonly isExplicit: boolean };
+  manifest_not_found: NearVagrantfile & { readonly searchedPaths: readonly string[]; readonly isExplicit: boolean };
   manifest_not_regular: { readonly path: string; readonly kind: string };
   manifest_too_large: { readonly path: string; readonly bytes: number | null; readonly limit: number };
   manifest_unreadable: { readonly path: string; readonly code: string };
@@ -64,6 +74,7 @@ interface ManifestYamlFailures {
 interface InventoryFailures {
   manifest_empty: { readonly at: Position };
   manifest_is_ini: { readonly at: Position };
+  manifest_is_vagrantfile: { readonly at: Position };
   duplicate_address: {
     readonly at: Position;
     readonly host: string;
@@ -205,7 +216,7 @@ const manifestFileTexts = {
         ? `${f.searchedPaths.join()}: file not found`
         : `no manifest found: looked for ${f.searchedPaths.join(', ')}`,
     // `init` would not create the file that the user specified.
-    next: (f) => (f.isExplicit ? [] : [['init']]),
+    next: (f) => (f.isExplicit ? [] : [initCommand(f)]),
     explanation:
       'There is no manifest at the given path or in the default locations. Select one with -f, or create one.',
     commands: ['init'],
@@ -338,6 +349,12 @@ const inventoryTexts = {
         `this is an INI inventory, and Paddock reads YAML. Convert it with: ansible-inventory -i ${f.at.file === '<stdin>' ? 'FILE' : shellQuote([f.at.file])} --list -y --export > converted.yml`,
     ),
     explanation: 'The file is an INI inventory. Convert it to YAML with ansible-inventory.',
+  },
+  manifest_is_vagrantfile: {
+    ...positionedError(() => 'this is a Vagrantfile, and Paddock reads YAML. Convert it to a manifest first'),
+    next: ({ at }) => [initCommand({ vagrantfile: at.file === '<stdin>' ? 'FILE' : at.file })],
+    explanation: 'The file is a Vagrantfile. Convert it to a manifest once, with init --from.',
+    commands: ['init --from Vagrantfile'],
   },
   duplicate_address: {
     ...positionedError(

@@ -31,6 +31,20 @@ export function isBoxFile(text: string): boolean {
 export const boxFileRefusal =
   'most Vagrant boxes have no working cloud-init, so an unpacked box is not a usable image; name a catalog image or import a cloud image';
 
+/** Why a name of a box or a box file is not an image, and what to use instead. Null for any other text. */
+export function boxAdvice(text: string): string | null {
+  // An imported image can have any name.
+  if (isBoxFile(text) && !/^local-[^/]*$/u.test(text)) return boxFileRefusal;
+  const found = text.includes('/') ? imageForBox(text) : null;
+  if (found === null) return null;
+  const kinds = {
+    same: 'the same release',
+    other_release: 'the nearest release',
+    other_distribution: 'a compatible distribution',
+  };
+  return `this is a Vagrant box; use ${found.image}, the catalog image of ${kinds[found.match]}`;
+}
+
 /** Words that say nothing about the system: the architecture, the provider or a basic edition. */
 const neutralWords =
   /(?<=^|[-_.])(?:x86[-_]64|amd64|arm64|aarch64|arm|x64|i386|64|32|(?:64|32)-?bit|lts|server|cloud|base|minimal|vanilla|contrib|nocm|u?efi|libvirt|kvm|qemu|virtualbox|vbox|vagrant|box|linux)(?=$|[-_.])/gu;

@@ -1,6 +1,7 @@
 // Reads and writes a node's image and its version. Each reader returns undefined after reporting an error.
 import * as z from 'zod';
 import { failure, type Failure } from '../errors/result.ts';
+import { boxAdvice, boxFileRefusal, isBoxFile } from '../image/boxes.ts';
 import { type ImageSelector, type ImageUrls, parseChecksum, parseImageSelector } from '../image/selector.ts';
 import {
   childContext,
@@ -25,15 +26,16 @@ export function imageSchema(): z.ZodType {
 export function readImage(node: YamlNode, context: ReadContext): ImageSelector | undefined {
   if (node.kind === 'map') return readHostedImage(node, context);
   if (node.kind === 'scalar' && node.text.includes('://')) {
-    const rule = `a URL needs the checksum of the file, as in ${hostedExample}`;
+    const rule = boxAdvice(node.text) ?? `a URL needs the checksum of the file, as in ${hostedExample}`;
     context.report(failure('bad_image', { ...locateValue(node, context), shown: '…', rule }));
     return undefined;
   }
   const text = readText(node, context);
   if (text === undefined) return undefined;
   const selector = parseImageSelector(text) ?? parseImageSelector(text.toLowerCase());
-  if (selector !== null) return selector;
-  const rule = 'expected an image name such as u24, ubuntu:24.04, el9@9.6 or local-mini';
+  const advice = boxAdvice(text);
+  if (selector !== null && advice === null) return selector;
+  const rule = advice ?? 'expected an image name such as u24, ubuntu:24.04, el9@9.6 or local-mini';
   context.report(failure('bad_image', { ...locateValue(node, context), rule }));
   return undefined;
 }
@@ -62,9 +64,10 @@ function withoutUrl(error: Failure): Failure {
 function readUrl(node: YamlNode, context: ReadContext): string | undefined {
   const text = readText(node, context)?.trim();
   if (text === undefined) return undefined;
-  if (/^https?:\/\//i.test(text) && z.url().safeParse(text).success) return text;
-  const rule =
-    'expected an https:// or http:// URL, with any credentials percent-encoded. For a file, use image import';
+  if (/^https?:\/\//i.test(text) && z.url().safeParse(text).success && !isBoxFile(text)) return text;
+  const rule = isBoxFile(text)
+    ? boxFileRefusal
+    : 'expected an https:// or http:// URL, with any credentials percent-encoded. For a file, use image import';
   context.report(failure('bad_image', { ...locateValue(node, context), rule }));
   return undefined;
 }

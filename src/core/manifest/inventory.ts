@@ -98,6 +98,7 @@ export function parseManifest(text: string, file: string): Result<Manifest> {
   const start = { file, line: 1, column: 1 };
   const yaml = readYaml(text, file, notify);
   const isMapping = yaml.ok && yaml.value.root?.kind === 'map';
+  if (!isMapping && looksLikeVagrantfile(text, file)) return fail(failure('manifest_is_vagrantfile', { at: start }));
   if (!isMapping && looksLikeIni(text)) return fail(failure('manifest_is_ini', { at: start }));
   if (!yaml.ok) return yaml;
   const { root, locate, lookAlikes } = yaml.value;
@@ -110,6 +111,10 @@ export function parseManifest(text: string, file: string): Result<Manifest> {
   const { value, errors } = collectErrors([], (report) => readInventory(root, { locate, report, notify }));
   if (value === null) return fail(...explainWithLookAlikes(errors, lookAlikes));
   return ok({ file, ...value, errors, notices: notices(), lookAlikes });
+}
+
+function looksLikeVagrantfile(text: string, file: string): boolean {
+  return /(?:^|\/)vagrantfile$/iu.test(file) || /^\uFEFF?Vagrant(?:\.configure|::Config\.run)\b/mu.test(text);
 }
 
 /** A section header, a host with `name=value` or a bare dotted host, before any line that looks like YAML. */
