@@ -47,6 +47,8 @@ export function nameNodes(contexts: readonly MachineContext[]): ReadonlyMap<Mach
       const message = `the host name is ${node}, because node names are unique and in lower case`;
       report.behavior('machine', `vm.hostname ${hostname}`, machine.settings.locate('vm.hostname'), message);
     }
+    if (node !== machine.name)
+      report.note('machine', machine.name, machine.at, 'commands and steps call a node by its nodename');
     names.set(context, { node, domain: domain.join('.').toLowerCase().replace(/\.$/u, '') || null });
   }
   return names;

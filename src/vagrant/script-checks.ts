@@ -53,6 +53,26 @@ systemctl try-reload-or-restart ssh 2>/dev/null || systemctl try-reload-or-resta
   return { label: 'password logins', fields: { run, sudo: true }, machines: [], scope: 'local', at: use.at };
 }
 
+/** Most boxes come with package lists, and cloud images do not. */
+export function packageListStep(context: MachineContext, steps: readonly Step[]): Step | null {
+  const uses = steps
+    .flatMap((step) => linesOf(context, step))
+    .flatMap(({ text, at }) => {
+      const command = /\bapt(?:-get)?(?:\s+-\S+)*\s+(install|update)\b/u.exec(text)?.[1];
+      return command === undefined ? [] : { command, at };
+    });
+  const [first] = uses;
+  if (first?.command !== 'install') return null;
+  context.report.note(
+    'script',
+    'apt-get install',
+    first.at,
+    'a step first runs apt-get update, because images have no package lists',
+  );
+  const fields = { run: 'if command -v apt-get >/dev/null; then apt-get update; fi', sudo: true };
+  return { label: 'package lists', fields, machines: [context.machine.name], scope: 'local', at: first.at };
+}
+
 /** The lines of the step and of its script or playbook, without comments. Roles are not read. */
 function linesOf({ project }: MachineContext, { fields, at }: Step): readonly Line[] {
   const own = ['run', 'args', 'env', 'extra_vars'].flatMap((name) => listOf(fields[name])).map(textOf);

@@ -85,7 +85,8 @@ function dedent(text: string): string {
 function labelOf(text: string): string {
   const commands = text.split(/[\n;]|&&/u).map((line) => line.trim().replace(/^\(?\s*sudo\s+/u, ''));
   const isWork = (line: string): boolean => /^[\w/.]/u.test(line);
-  const isSetup = (line: string): boolean => /^(?:set|export|echo|cd|if|function|source)\b|^\w+=/u.test(line);
+  const isSetup = (line: string): boolean =>
+    /^(?:set|export|echo|cd|if|function|source|apt(?:-get)?(?: -\S+)* update)\b|^\w+=/u.test(line);
   const command = commands.find((line) => isWork(line) && !isSetup(line)) ?? commands.find(isWork) ?? 'shell';
   const [program = '', ...words] = command.split(/\s+/u);
   const plain = words.filter((word) => !word.startsWith('-')).slice(0, 2);

@@ -19,7 +19,7 @@ import { type MachineContext, type Overrides, type Project } from './project.ts'
 import { translateProvisioners } from './provisioners.ts';
 import type { Recording } from './recording.ts';
 import { renderHeader, renderInventory } from './render.ts';
-import { checkScripts, passwordLoginStep } from './script-checks.ts';
+import { checkScripts, packageListStep, passwordLoginStep } from './script-checks.ts';
 import { withKeyVariables, withoutPrivateKeys } from './secrets.ts';
 import { findRepeatedStep, mergeSteps, type Step } from './steps.ts';
 
@@ -137,6 +137,7 @@ function translateMachines(
   const sequence: readonly Step[] = [
     ...passwords.map((step) => ({ ...step, machines: contexts.map(({ machine }) => machine.name) })),
     ...translated.flatMap(({ folderSteps }) => folderSteps),
+    ...translated.flatMap(({ context, steps }) => packageListStep(context, steps) ?? []),
     ...translated.flatMap(({ steps }) => steps),
   ];
   return {

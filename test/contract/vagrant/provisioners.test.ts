@@ -149,3 +149,12 @@ test('the script of ansible_local runs the playbook under the name of the machin
   execFileSync('bash', ['-ec', steps[0].run], { env, stdio: ['ignore', 'pipe', 'pipe'] });
   expect(readFileSync(join(root, 'seen'), 'utf8')).toBe("Web_1 80 it's");
 }, 60_000);
+
+test.each([
+  ['apt-get -y install nginx; apt-get update', ['package-lists']],
+  ['apt -q update && apt install nginx', []],
+  ['sshpass -p vagrant ssh other', ['password-logins']],
+])('the script %s gets what a box would have provided', async (script, added) => {
+  const { steps } = await convert('config.vm.provision "shell", path: "a.sh"', { 'a.sh': script });
+  expect(steps.map(({ name }) => name)).toEqual([...added, 'a']);
+});
