@@ -5,6 +5,7 @@ import { chooseLab, type LabChoice } from '../api/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
 import { selectLab } from '../api/select-lab.ts';
 import { rejectOnStall } from '../api/stall.ts';
+import { withVagrantfileHint } from '../api/vagrantfile-hint.ts';
 import { oneLine } from '../core/base/text.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
@@ -112,7 +113,9 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
     notify,
   });
   const invocation = createInvocation(command, input, { ...context, choice });
-  const outcome = await runCommand(command, invocation);
+  const ended = await runCommand(command, invocation);
+  const outcome =
+    ended.kind === 'failed' ? { ...ended, failures: await withVagrantfileHint(ended.failures, invocation) } : ended;
   closeViews(views);
   for (const event of await finishCall(command.name, invocation)) await notify(event);
   const commandOptions = await suggestionOptionsAfter(outcome, { command, invocation });
