@@ -73,14 +73,16 @@ export function ruleFor(name: string, rules: readonly Rule[]): readonly [Level, 
   return [level, message];
 }
 
-/** Reports every option that the translation has not taken. A feature that is switched off needs no translation. */
+/** Reports every option that the translation has not taken. A known feature that is switched off needs no translation. */
 export function reportUntranslated(
   report: Reporter,
   settings: Settings,
   { kind, prefix, rules }: { readonly kind: FindingKind; readonly prefix: string; readonly rules: readonly Rule[] },
 ): void {
   for (const { name, value, at } of settings.untranslated()) {
-    const [level, message] = value === false || value === '' ? (['note', notNeeded] as const) : ruleFor(name, rules);
+    const isKnown = /\.enabled?$/u.test(name) || rules.some(([pattern]) => pattern.test(name));
+    const isOff = isKnown && (value === false || value === '');
+    const [level, message] = isOff ? (['note', notNeeded] as const) : ruleFor(name, rules);
     report[level](kind, `${prefix}${name}`, at, message);
   }
 }

@@ -36,12 +36,13 @@ export function readFolders(context: MachineContext, user: string): readonly Fol
     const host = resolveHostPath(project, textOf(options.take('hostpath')));
     const guest = options.text('guestpath');
     const setting = `synced_folder ${guest ?? host.written}`;
-    const problem = findProblem(context, host, guest);
+    const type = options.text('type') ?? (options.flag('nfs') ? 'nfs' : defaultType(context, guest));
+    const isCreated = options.flag('create') && host.file === null && type !== 'rsync';
+    const problem = findProblem(context, isCreated ? { ...host, file: { kind: 'directory' } } : host, guest);
     if (guest === null || problem !== null) {
       report.behavior('folder', setting, options.at, problem ?? '');
       return [];
     }
-    const type = options.text('type') ?? (options.flag('nfs') ? 'nfs' : defaultType(context, guest));
     const folder = { host, guest, at: options.at, isCopy: type === 'rsync', ...readOptions(options, user) };
     if (folder.isCopy) {
       const message = 'became a copy step, which sends up to 256 MiB and never deletes files in the guest';
@@ -64,12 +65,12 @@ function findProblem({ project }: MachineContext, host: HostPath, guest: string 
 }
 
 /** These publishers' boxes have no guest additions, and set this type themselves. */
-function defaultType({ machine }: MachineContext, guest: string): string | null {
+function defaultType({ machine }: MachineContext, guest: string | null): string | null {
   return guest === '/vagrant' && /^(?:centos|fedora)\//u.test(machine.settings.text('vm.box') ?? '') ? 'rsync' : null;
 }
 
 function readOptions(options: Settings, user: string): Pick<Folder, 'isReadonly' | 'exclude' | 'owner'> {
-  options.take('create', 'nfs');
+  options.take('nfs');
   const mountOptions = listOf(options.take('mount_options')).flatMap((each) => textOf(each).split(','));
   const rsyncArgs = listOf(options.take('rsync__args')).map(textOf);
   const otherMountOptions = mountOptions.filter(
@@ -116,6 +117,13 @@ export function translateFolders(
         host.absolute === root.absolute && isReadonly === readonly && findReservedDirectory(guest) === undefined,
     );
     const guest = direct?.guest ?? `/mnt/share${shares.length + 1}`;
+    for (const { at } of root.file === null ? folders : [])
+      context.report.behavior(
+        'folder',
+        'synced_folder create',
+        at,
+        `up does not create ${root.written}. Create it first`,
+      );
     shares.push({ host: root.written, guest, readonly });
     for (const folder of folders.filter((each) => each !== direct))
       steps.push(bindStep(context, folder, `${guest}${below(root.absolute, folder.host.absolute) ?? ''}`));
@@ -136,11 +144,11 @@ function copyStep({ machine, project }: MachineContext, { host, guest, exclude, 
   return { label: `sync ${posix.basename(guest)}`, fields, machines: [machine.name], scope: 'local', at };
 }
 
-function bindStep({ machine }: MachineContext, { guest, isReadonly, at }: Folder, source: string): Step {
+function bindStep({ machine }: MachineContext, { host, guest, isReadonly, at }: Folder, source: string): Step {
   const escape = (path: string): string => path.replaceAll('\\', '\\134').replaceAll(' ', '\\040');
   const entry = `${escape(source)} ${escape(guest)} none bind,nofail${isReadonly ? ',ro' : ''} 0 0`;
   const run = [
-    shellQuote(['mkdir', '-p', guest]),
+    shellQuote(['mkdir', '-p', ...(host.file === null ? [source] : []), guest]),
     `${shellQuote(['printf', '%s\\n', entry])} >>/etc/fstab`,
     shellQuote(['mount', guest]),
   ];

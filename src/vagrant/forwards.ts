@@ -24,6 +24,11 @@ export function translateForwards({ machine, report }: MachineContext, taken: Se
       const message = `another machine has host port ${host ?? ''}, so Paddock chooses one. paddock port shows it`;
       report[corrects ? 'note' : 'behavior']('forward', setting, options.at, message);
     }
+    if (corrects && !isTaken) {
+      const message =
+        'the host port is fixed, and up fails if it is busy. To let Paddock choose one, write auto in its place';
+      report.note('forward', 'auto_correct', options.at, message);
+    }
     if (address === null) {
       const message = 'listens on 127.0.0.1 only. To accept other computers, start the entry with 0.0.0.0:';
       report.note('forward', 'forwarded_port', options.at, message);

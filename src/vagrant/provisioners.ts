@@ -1,4 +1,5 @@
 // Translates the provisioners of a machine into steps.
+import { posix } from 'node:path';
 import { type AnsibleLab, translateAnsible, translateAnsibleLocal } from './ansible.ts';
 import { notNeeded, reportUntranslated, type Rule, ruleFor } from './findings.ts';
 import type { Provisioner } from './machine.ts';
@@ -45,7 +46,7 @@ const optionRules: readonly Rule[] = [
 ];
 
 export function translateProvisioners(context: MachineContext, lab: AnsibleLab): readonly Step[] {
-  const { machine, report } = context;
+  const { machine, project, report } = context;
   return machine.provisioners.flatMap((provisioner) => {
     const { name, type, options } = provisioner;
     const translate = translators.get(type);
@@ -61,7 +62,9 @@ export function translateProvisioners(context: MachineContext, lab: AnsibleLab):
     const schedule = run === 'never' ? { manual: true } : run === 'always' ? { rerun: 'always' } : {};
     reportUntranslated(report, options, { kind: 'provisioner', prefix: `${type} `, rules: optionRules });
     const fields = { ...withSecrets(context, provisioner, content.fields), ...schedule };
-    return { machines: [machine.name], at: options.at, ...content, fields, label: name ?? content.label };
+    // The empty home directory has a random name.
+    const label = (name ?? content.label).replaceAll(posix.basename(project.recordedHome), 'home');
+    return { machines: [machine.name], at: options.at, ...content, fields, label };
   });
 }
 

@@ -108,6 +108,11 @@ test('folders inside a shared directory become bind mounts, and an rsync folder 
   ]);
 });
 
+test('a folder that Vagrant would create inside a share is created by its step', async () => {
+  const { steps, differences } = await convert('config.vm.synced_folder "data", "/data", create: true');
+  expect([steps, differences]).toMatchObject([[{ run: expect.stringContaining('mkdir -p /vagrant/data /data') }], []]);
+});
+
 test('a machine that does not start is skipped, and its differences are notes', async () => {
   const body = `config.vm.define "a"\nconfig.vm.define("b", autostart: false) { |m| m.vm.box = "acme/b"; m.vm.provision "salt" }`;
   const { hosts, differences, notes } = await convert(body);
@@ -120,7 +125,8 @@ test.each([
   ['config.vm.network "public_network"', 'public_network'],
   ['config.vm.provision :salt', 'vm.provision salt'],
   ['config.vm.provision "shell", path: "absent.sh"', 'shell absent.sh'],
-  ['config.vm.provision "shell", inline: "true", novel: 1', 'shell novel'],
+  ['config.vm.provision "shell", inline: "true", priviliged: false', 'shell priviliged'],
+  ['config.vm.synced_folder "../absent", "/srv", create: true', 'synced_folder create'],
   ['config.vm.provision "shell", inline: "mkfs /dev/sdb"', '/dev/sdb'],
   ['config.vm.provision "shell", inline: "ip link set enp0s8 up"', 'enp0s8'],
   ['config.vm.synced_folder "absent", "/srv"', 'synced_folder /srv'],
