@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import { shellQuote } from '../core/base/text.ts';
 import { findReservedDirectory } from '../core/manifest/value-readers.ts';
 import { notNeeded, reportUntranslated, type Rule } from './findings.ts';
-import { below, type HostPath, type MachineContext, resolveHostPath } from './project.ts';
+import { below, followLinks, type HostPath, type MachineContext, resolveHostPath } from './project.ts';
 import { listOf, type Location, textOf } from './recording.ts';
 import type { Settings } from './settings.ts';
 import type { Step } from './steps.ts';
@@ -33,12 +33,16 @@ export function readFolders(context: MachineContext, user: string): readonly Fol
   const { machine, project, report } = context;
   return machine.folders.flatMap((options) => {
     if (options.flag('disabled')) return [];
-    const host = resolveHostPath(project, textOf(options.take('hostpath')));
+    const host = followLinks(project, resolveHostPath(project, textOf(options.take('hostpath'))));
     const guest = options.text('guestpath');
     const setting = `synced_folder ${guest ?? host.written}`;
     const type = options.text('type') ?? (options.flag('nfs') ? 'nfs' : defaultType(context, guest));
     const isCreated = options.flag('create') && host.file === null && type !== 'rsync';
-    const problem = findProblem(context, isCreated ? { ...host, file: { kind: 'directory' } } : host, guest);
+    const problem = findProblem(
+      context,
+      isCreated ? { ...host, file: { kind: 'directory', realPath: host.absolute } } : host,
+      guest,
+    );
     if (guest === null || problem !== null) {
       report.behavior('folder', setting, options.at, problem ?? '');
       return [];
@@ -150,7 +154,9 @@ function bindStep({ machine }: MachineContext, { host, guest, isReadonly, at }: 
   const run = [
     shellQuote(['mkdir', '-p', ...(host.file === null ? [source] : []), guest]),
     `${shellQuote(['printf', '%s\\n', entry])} >>/etc/fstab`,
-    shellQuote(['mount', guest]),
+    // With `nofail`, a mount from the table succeeds without its source. BusyBox needs the second call.
+    shellQuote(['mount', '--bind', source, guest]),
+    ...(isReadonly ? [shellQuote(['mount', '-o', 'remount,bind,ro', guest])] : []),
   ];
   const fields = { run: `${run.join('\n')}\n`, sudo: true };
   return { label: `mount ${posix.basename(guest)}`, fields, machines: [machine.name], scope: 'local', at };

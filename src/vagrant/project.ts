@@ -5,7 +5,9 @@ import type { Machine } from './machine.ts';
 import type { Provider } from './recording.ts';
 
 /** `text` is empty for a binary or very large file. */
-export type ProjectFile = { readonly kind: 'directory' } | { readonly kind: 'file'; readonly text: string };
+export type ProjectFile =
+  | { readonly kind: 'directory'; readonly realPath: string }
+  | { readonly kind: 'file'; readonly text: string };
 
 export interface Project {
   /** These paths are absolute. */
@@ -54,6 +56,16 @@ export function resolveHostPath(project: Project, path: string): HostPath {
   const relative = isPortable ? posix.relative(posix.dirname(project.manifest), absolute) || '.' : absolute;
   const written = inHome === null ? relative.replace(/^~/u, './~') : `~${inHome.replace(/\/$/u, '')}`;
   return { absolute, written, file: project.inspect(absolute) };
+}
+
+/** A link would be resolved in the guest, where its target does not exist. */
+export function followLinks(project: Project, path: HostPath): HostPath {
+  const root = posix.dirname(project.vagrantfile);
+  const realRoot = project.inspect(root);
+  if (path.file?.kind !== 'directory' || realRoot?.kind !== 'directory' || path.file.realPath === path.absolute)
+    return path;
+  const inProject = below(realRoot.realPath, path.file.realPath);
+  return resolveHostPath(project, inProject === null ? path.file.realPath : `.${inProject}`);
 }
 
 /** The rest of the path with its leading slash, or null if the path is outside the directory. */

@@ -30,7 +30,8 @@ function otherMachineRemedy(
   { lab, server, requested }: RemoteFailures['lab_on_other_machine'],
   run: CommandFormatter,
 ): string {
-  if (requested === null) return 'Name another lab';
+  if (requested === null)
+    return `Name another lab. If this lab has no nodes there, release its name with ${run(['forget', lab])}`;
   const remedy = 'Omit --remote and PADDOCK_REMOTE, or name another lab with --lab';
   return server === null
     ? remedy

@@ -55,10 +55,12 @@ export async function withEmptyDirectory<T>(use: (path: string) => Promise<T>): 
 }
 
 /** Null if the path cannot be read. The text of a large or special file is left out. */
-export function inspectPath(path: string): { kind: 'directory' } | { kind: 'file'; text: string } | null {
+export function inspectPath(
+  path: string,
+): { kind: 'directory'; realPath: string } | { kind: 'file'; text: string } | null {
   try {
     const facts = statSync(path);
-    if (facts.isDirectory()) return { kind: 'directory' };
+    if (facts.isDirectory()) return { kind: 'directory', realPath: realpathSync(path) };
     return { kind: 'file', text: facts.isFile() && facts.size <= maxInspectedBytes ? readFileSync(path, 'utf8') : '' };
   } catch {
     return null;

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
@@ -14,7 +14,8 @@ export function writeProject(files) {
   for (const [name, text] of Object.entries(files)) {
     const path = name.startsWith('~/') ? join(home, name.slice(2)) : join(root, name);
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, text);
+    if (typeof text === 'string') writeFileSync(path, text);
+    else symlinkSync(text.link, path);
   }
   return { root, home };
 }

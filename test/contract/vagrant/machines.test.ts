@@ -113,6 +113,15 @@ test('a folder that Vagrant would create inside a share is created by its step',
   expect([steps, differences]).toMatchObject([[{ run: expect.stringContaining('mkdir -p /vagrant/data /data') }], []]);
 });
 
+test('a linked folder is shared from its target', async () => {
+  const files = { '../outside/a': '', src: { link: '../outside' } };
+  const { vars, steps } = await convert('config.vm.synced_folder "src", "/src"', files);
+  expect([vars.vm_shares[0], steps]).toEqual([
+    { host: expect.stringMatching(/\/outside$/u), guest: '/src', readonly: false },
+    [],
+  ]);
+});
+
 test('a machine that does not start is skipped, and its differences are notes', async () => {
   const body = `config.vm.define "a"\nconfig.vm.define("b", autostart: false) { |m| m.vm.box = "acme/b"; m.vm.provision "salt" }`;
   const { hosts, differences, notes } = await convert(body);

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { archiveTexts } from '../../../src/core/errors/archive.ts';
+import { vagrantTexts } from '../../../src/core/errors/vagrant.ts';
 import { bridgeTexts } from '../../../src/core/errors/bridge.ts';
 import { failureTexts } from '../../../src/core/errors/catalog.ts';
 import { cliTexts } from '../../../src/core/errors/cli.ts';
@@ -32,6 +33,7 @@ const stages = [
   remoteTexts,
   bridgeTexts,
   archiveTexts,
+  vagrantTexts,
   manifestTexts,
   planTexts,
   qemuTexts,
