@@ -88,6 +88,11 @@ function selectMachines(context: MachineContext, options: Settings, lab: Ansible
   const isSelected = (name: string): boolean =>
     selected.includes(inventoryPath === null ? name : (lab.hostKeys.get(name) ?? name));
   const machines = [...lab.aliases.keys()].filter(isSelected);
+  const names = [...lab.aliases.keys()];
+  if (machines.some((name) => names.indexOf(name) > names.indexOf(machine.name))) {
+    const message = 'also reaches the later machines, because all nodes are up before the first step';
+    report.note('provisioner', 'ansible limit', options.locate('limit'), message);
+  }
   if (machines.length > 0) return machines;
   report.behavior('provisioner', 'ansible limit', options.locate('limit'), 'selects no machine. Set hosts in the step');
   return [machine.name];

@@ -128,6 +128,9 @@ export function translateFolders(
         at,
         `up does not create ${root.written}. Create it first`,
       );
+    const exposure = `shares cannot overlap, so the node also sees all of ${root.written} at ${guest}`;
+    for (const { at } of direct === undefined ? folders : [])
+      context.report.note('folder', 'synced_folder', at, exposure);
     shares.push({ host: root.written, guest, readonly });
     for (const folder of folders.filter((each) => each !== direct))
       steps.push(bindStep(context, folder, `${guest}${below(root.absolute, folder.host.absolute) ?? ''}`));
