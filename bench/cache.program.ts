@@ -1,10 +1,12 @@
+import { readFileSync, writeFileSync } from 'node:fs';
 import { openExampleLab } from '../test/lab/packages/example-lab.ts';
 import { timed } from './baseline.ts';
 import { type Runner, run, warmMemory } from './labs.ts';
 
 /**
- * Times the first `up` of examples/postgres, the `up --cache` that saves it, and `up --cache` from that template. The
- * argument is the number of warm rounds. Prints the times as JSON.
+ * Times the first `up` of examples/postgres, the `up --cache` that saves it, `up --cache` from that template, and
+ * `up --cache` after an edit of the last step. The argument is the number of warm and edited rounds. Prints the times
+ * and the size of the first build's checkpoints as JSON.
  */
 const rounds = Number(process.argv[2]);
 const warmMiB = 2560;
@@ -13,7 +15,7 @@ const { lab } = await openExampleLab('postgres', ['postgresql']);
 const runner: Runner = { run: (args, options) => lab.run(args, { ...options, env: { DB_PASSWORD: 'bench' } }) };
 
 /** Times `up` of the empty lab, and purges the lab. `result` is the expected use of the cache. */
-async function timeUp(result?: 'miss' | 'hit'): Promise<number> {
+async function timeUp(result?: 'miss' | 'hit' | 'prefix'): Promise<number> {
   warmMemory(warmMiB);
   const elapsedMs = await timed(async () => {
     const { cache } = JSON.parse(await run(runner, ['up', '--json', ...(result === undefined ? [] : ['--cache'])]));
@@ -24,9 +26,16 @@ async function timeUp(result?: 'miss' | 'hit'): Promise<number> {
 }
 
 try {
-  const times = { firstUp: await timeUp(), cold: await timeUp('miss'), warm: [] as number[] };
+  const times = { firstUp: await timeUp(), cold: await timeUp('miss'), warm: [] as number[], edited: [] as number[] };
+  const { templates } = JSON.parse(await run(runner, ['image', 'list', '--json']));
+  const checkpointBytes = templates.reduce((sum, { checkpoint, bytes }) => sum + (checkpoint ? bytes : 0), 0);
   for (let round = 0; round < rounds; round += 1) times.warm.push(await timeUp('hit'));
-  process.stdout.write(`${JSON.stringify(times)}\n`);
+  const manifest = readFileSync(lab.manifest, 'utf8');
+  for (let round = 1; round <= rounds; round += 1) {
+    writeFileSync(lab.manifest, manifest.replace('grep -q', `grep -qm${round}`));
+    times.edited.push(await timeUp('prefix'));
+  }
+  process.stdout.write(`${JSON.stringify({ ...times, checkpointBytes })}\n`);
 } finally {
   await lab.close();
 }

@@ -74,7 +74,7 @@ export function createAdapters(
       processes,
       inspect: (file) => hypervisor.inspectImage(file),
     }),
-    templates: createTemplateStore({ folder: layout.cache, processes }),
+    templates: createTemplateStore({ folder: layout.cache, processes }, env),
     guest: createGuest({
       programs,
       clock,

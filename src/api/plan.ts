@@ -10,6 +10,7 @@ import type { HostEnvironment } from '../core/provision/settings.ts';
 import { isOutdatedState } from '../core/recovery/adopt.ts';
 import { operationNote } from '../core/report/history.ts';
 import { cacheNotices, lockNotices, type SharingNode } from '../core/spec/share-semantics.ts';
+import type { CachePlan } from '../core/report/reports.ts';
 import type { LabState } from '../core/state/model.ts';
 import { describeWarning } from '../core/warnings/catalog.ts';
 import { addFileBlockers } from '../engine/preflight/plan-blockers.ts';
@@ -18,22 +19,25 @@ import { requireDisksRegistered, requireCurrentState, requireRegistered } from '
 import { selectShareTransport } from '../engine/inspect/shares.ts';
 import { checkPlanImages, type ImageLookup } from '../engine/preflight/images.ts';
 import { checkShareTransport, type TransportPorts } from '../engine/preflight/share-transport.ts';
-import type { ReadOnlyPorts } from './environment.ts';
+import type { LabPorts, ReadOnlyPorts } from './environment.ts';
 import { withImageUrls } from './hosted-images.ts';
 import { loadManifestOrApplied, type ProtectionRequest } from './manifest.ts';
-import { loadProvisioning } from './provisioning.ts';
+import { loadProvisioning, readSteps } from './provisioning.ts';
 
 interface PlanOptions extends ManifestLocation, ProtectionRequest {
   /** The names of the nodes or groups to plan, or null for all nodes. */
   readonly scope: readonly string[] | null;
   /** Supplies the host's proxy variables. */
   readonly env?: HostEnvironment;
+  /** With these, the plan also predicts the use of the cache. */
+  readonly cachePorts?: LabPorts | undefined;
 }
 
 export interface CheckedPlan extends Awaited<ReturnType<typeof checkPlanImages>> {
   /** Describes a running or interrupted operation that may make the plan stale. */
   readonly note: string | null;
   readonly notices: readonly Notice[];
+  readonly cache?: CachePlan;
 }
 
 type SharePorts = TransportPorts & Pick<ImageLookup, 'resources'>;
@@ -41,7 +45,7 @@ type SharePorts = TransportPorts & Pick<ImageLookup, 'resources'>;
 /** Compares a manifest with the lab, without locking or changing anything. */
 export async function planLab(
   ports: ReadOnlyPorts,
-  { scope, env = {}, ...location }: PlanOptions,
+  { scope, env = {}, cachePorts, ...location }: PlanOptions,
 ): Promise<Result<CheckedPlan>> {
   const state = await readCurrentState(ports);
   if (!state.ok) return state;
@@ -101,7 +105,17 @@ export async function planLab(
   );
   const limits = await shareLimitNotices(inspection, desired?.nodes ?? [], checked, labState);
   const notices = [...(desired?.notices ?? []), ...warnings, ...limits];
-  return ok({ ...withImages, note: operationNote(labState, ports.processes), notices });
+  const result = { ...withImages, note: operationNote(labState, ports.processes), notices };
+  if (cachePorts === undefined) return ok(result);
+  const { planCache } = await import('../engine/commands/copies/cache-plan.ts');
+  const request = {
+    plan: result.plan,
+    state: labState,
+    desired,
+    readSteps: () => readSteps(ports, manifest.value, env),
+  };
+  const cache = await planCache(withImageUrls(cachePorts, desired?.imageUrls), request);
+  return cache.ok ? ok({ ...result, cache: cache.value }) : cache;
 }
 
 /** Finding the share server runs a program, and two checks need the answer. */

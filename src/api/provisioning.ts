@@ -8,7 +8,7 @@ import { pathsInArguments, playbookSettings } from '../core/provision/playbook-a
 import { prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { copyOptions, directorySource, type FileTree, sentTree } from '../core/provision/trees.ts';
-import type { StepFiles } from '../engine/commands/copies/cached-up.ts';
+import type { StepFiles } from '../engine/commands/copies/cache-key.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import type { AppliedSpecs } from './manifest.ts';
 

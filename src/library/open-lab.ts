@@ -12,7 +12,7 @@ import type * as Public from './public-api.ts';
 export { PaddockError } from './error.ts';
 
 const commands = {
-  plan: { accepts: ['nodes'], readsManifest: true, concurrent: true },
+  plan: { accepts: ['nodes', 'cache'], readsManifest: true, concurrent: true },
   status: { accepts: ['nodes'], concurrent: true },
   up: { accepts: ['nodes', 'provision', 'cache', 'expectPlan', 'parallel'], readsManifest: true },
   resize: { accepts: ['nodes', 'expectPlan', 'restart', 'parallel'], readsManifest: true },

@@ -119,7 +119,7 @@ export interface CloneOptions extends CallOptions, ParallelOptions, ClockOptions
 export interface Lab extends AsyncDisposable {
   /** The lab directory, for `paddock --home`. */
   readonly home: string;
-  plan(options?: NodeOptions): Promise<Plan>;
+  plan(options?: NodeOptions & CacheOptions): Promise<Plan>;
   status(options?: NodeOptions): Promise<Status>;
   up(options?: ApplyOptions & StepOptions & CacheOptions): Promise<Operation>;
   resize(options?: ApplyOptions & { readonly restart?: boolean }): Promise<Operation>;
@@ -200,6 +200,8 @@ export interface Plan {
     readonly settled: boolean;
     readonly obstacles: readonly { readonly reason: string; readonly message: string }[];
   }[];
+  /** Present with the option `cache`. */
+  readonly cache?: CachePlan | undefined;
   /** Absent if the manifest has no steps. */
   readonly steps?: readonly Step[] | undefined;
 }
@@ -263,6 +265,15 @@ export interface CacheResult {
   readonly saved: string | null;
   /** Why the new lab was not saved, for example `undeclared_inputs`. */
   readonly notSaved: string | null;
+  /** The checkpoints that the call saved, each with its number of steps. */
+  readonly checkpoints?: readonly { readonly id: string; readonly steps: number }[];
+}
+
+/** What `up` would do with `cache`. For `prefix`, the reason explains the first step that is not cached. */
+export interface CachePlan extends Pick<CacheResult, 'result' | 'template' | 'reason' | 'message'> {
+  readonly steps: readonly { readonly name: string; readonly cached: boolean; readonly willRun: boolean }[];
+  /** The inputs that a plan cannot know, such as the version of QEMU. */
+  readonly unchecked: readonly string[];
 }
 
 export interface Inventory {

@@ -89,6 +89,8 @@ export interface RemoveRequest {
 export interface PruneRequest extends Pick<RemoveRequest, 'force'> {
   /** Also remove downloaded images that no lab uses. */
   readonly all: boolean;
+  /** Delete only templates. */
+  readonly onlyTemplates?: boolean;
   readonly dryRun: boolean;
 }
 

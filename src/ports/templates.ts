@@ -9,11 +9,11 @@ export interface TemplateStore {
   /** Returns the path for a new template's files. If this process dies, a later save or `image prune` deletes them. */
   stage(): Promise<Result<string>>;
   /** Turns a staged directory into the template `id`, which replaces any template with that ID. */
-  publish(
-    directory: string,
-    id: string,
-    contents: Pick<TemplateRecord, 'createdAt' | 'key' | 'frozen'>,
-  ): Promise<Result<void>>;
+  publish(directory: string, id: string, contents: Omit<TemplateRecord, 'schema' | 'files'>): Promise<Result<void>>;
+  /** Protects a template from the next evictions. A failure is ignored. */
+  markUsed(directory: string): Promise<void>;
+  /** The size up to which checkpoints are kept. Fails if the user's setting is invalid. */
+  budgetBytes(): Result<number>;
   /** Deletes a template or a staged directory, if it exists. */
   remove(directory: string): Promise<Result<void>>;
   /** A digest that makes guessing a password slow. */

@@ -57,8 +57,9 @@ export function imageListText({ images, damagedRecords, templates }: ImageListin
 
 function templateLines(templates: ImageListing['templates']): readonly string[] {
   if (templates.length === 0) return [];
-  const rows = templates.map(({ id, bytes, createdAt, nodes, steps }) => [
+  const rows = templates.map(({ id, bytes, createdAt, checkpoint, nodes, steps }) => [
     id,
+    checkpoint ? 'checkpoint' : 'finished',
     displaySize(bytes),
     createdAt?.slice(0, 10) ?? '-',
     String(steps.length),
@@ -67,7 +68,7 @@ function templateLines(templates: ImageListing['templates']): readonly string[] 
   return [
     '',
     'Saved by paddock up --cache:',
-    ...formatTable(['TEMPLATE', 'SIZE', 'ADDED', 'STEPS', 'NODES'], rows),
+    ...formatTable(['TEMPLATE', 'KIND', 'SIZE', 'ADDED', 'STEPS', 'NODES'], rows),
     ...templates.flatMap(({ id, problem }) => (problem === null ? [] : [`warning: template ${id}: ${problem}`])),
   ];
 }

@@ -12,13 +12,14 @@ import { canReloadShares, changesNics } from '../core/plan/diff.ts';
 import { describeNic } from '../core/spec/nics.ts';
 import type { Change, Outcome, Plan, PlanNode, PlanSource } from '../core/plan/model.ts';
 import type { AcceleratorReport } from '../core/spec/vm.ts';
+import type { CachePlan } from '../core/report/reports.ts';
 import type { DestructionDocument, MissingImage, PlanDocument, ValidateDocument } from '../core/report/schemas.ts';
 import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import { type InvocationOptions, formatCommand } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
 import { missingImageLine } from './images.ts';
-import { plannedSteps, stepPlanLines } from './steps.ts';
+import { cachePlanLines, plannedSteps, stepPlanLines } from './steps.ts';
 
 interface PlanView {
   /** Set if the lab belongs to another project. `remedy` is the command line that creates a separate lab. */
@@ -29,13 +30,16 @@ interface PlanView {
   readonly commandOptions: InvocationOptions;
   /** Describes another operation that is running or was interrupted. */
   readonly note: string | null;
+  readonly cache?: CachePlan | undefined;
 }
 
 /** Renders a plan as a diff, followed by its blockers, the commands that apply it, and a one-line summary. */
 export function planText(plan: Plan, view: PlanView & { readonly color: boolean }): string {
   const { color } = view;
   const steps = plannedSteps(plan);
-  const stepCount = steps.filter(({ nodes }) => nodes.some(({ willRun }) => willRun)).length;
+  const isCached = (name: string): boolean =>
+    view.cache?.steps.some((step) => step.name === name && !step.willRun) === true;
+  const stepCount = steps.filter(({ name, nodes }) => !isCached(name) && nodes.some(({ willRun }) => willRun)).length;
   const section = (title: string, lines: readonly string[]): readonly string[] =>
     lines.length === 0 ? [] : [colorize(title, 'bold', color), ...lines];
   return [
@@ -46,6 +50,7 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
     ),
     diffLines(plan.nodes, color),
     section('Steps:', stepPlanLines(steps, view.commandOptions)),
+    section('Cache:', view.cache === undefined ? [] : cachePlanLines(view.cache)),
     section(
       'paddock up is blocked:',
       plan.blocked.map(({ reason, message }) => `  ${reason}: ${message}`),
@@ -60,8 +65,11 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
 }
 
 /** In another project's lab, the plan's own commands would change that project's nodes. */
-function nextLines(plan: Plan, { commandOptions, otherProject }: PlanView): readonly string[] {
-  const commands = suggestedCommands(plan).map((command) => formatCommand(command, commandOptions));
+function nextLines(plan: Plan, { commandOptions, otherProject, cache }: PlanView): readonly string[] {
+  const usesCache = cache !== undefined && cache.result !== 'skipped';
+  const commands = suggestedCommands(plan).map((command) =>
+    formatCommand(usesCache && command[0] === 'up' ? [...command, '--cache'] : command, commandOptions),
+  );
   if (otherProject === undefined) return commands.map((command) => `next: ${command}`);
   const alternatives = commands.map((command) => `  ${command}`);
   const heading = alternatives.length === 0 ? [] : [`or, to change the lab of ${otherProject.owner}:`];
@@ -263,7 +271,7 @@ function summarize(nodes: readonly PlanNode[], stepCount: number): string {
 /** `accelerator.asked` is the value of `vm_accel`. A node's `leaves` lists the changes that need a later `up`. */
 export function planJson(
   plan: Plan,
-  { probed, commandOptions: options, note, missingImages = [] }: PlanView,
+  { probed, commandOptions: options, note, missingImages = [], cache }: PlanView,
 ): PlanDocument {
   return {
     planHash: plan.planHash,
@@ -274,6 +282,7 @@ export function planJson(
     envelope: { ...plan.envelope, ...plan.runtime, drift: plan.drift },
     nodes: plan.nodes.map((node) => nodeJson(node, options)),
     ...(plan.steps && { steps: plannedSteps(plan) }),
+    ...(cache && { cache }),
     ...(missingImages.length === 0 ? {} : { missingImages }),
     blocked: plan.blocked.map((block) => ({ ...block, next: block.next.map((next) => formatCommand(next, options)) })),
     note,

@@ -3,7 +3,7 @@ import { oneLine } from '../core/base/text.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { Plan } from '../core/plan/model.ts';
 import type { StepStatus } from '../core/provision/model.ts';
-import type { StepsReport } from '../core/report/reports.ts';
+import type { CachePlan, StepsReport } from '../core/report/reports.ts';
 import type { PlanDocument } from '../core/report/schemas.ts';
 import { formatCommand, type InvocationOptions } from './errors.ts';
 import { formatTable } from './format.ts';
@@ -89,4 +89,22 @@ function skippedStepNotes(
       return [status === 'unknown' ? `${note}. To continue without it, add --mark-done` : note];
     }),
   );
+}
+
+/** The lines of `plan --cache`. */
+export function cachePlanLines({ result, template, message, steps, unchecked }: CachePlan): readonly string[] {
+  const start = template === null ? `${result}: ${message}` : `up --cache starts from template ${template}`;
+  const firstToRun = steps.find(({ cached }) => !cached);
+  const stepLines = steps.map((step) => {
+    const remark = step.cached
+      ? step.willRun
+        ? 'runs again, because it has rerun: always'
+        : ''
+      : step === firstToRun && template !== null
+        ? message
+        : '';
+    return `${(step.cached ? 'cached' : 'run').padEnd(6)}  ${step.name}${remark === '' ? '' : ` (${remark})`}`;
+  });
+  const limits = unchecked.length === 0 ? [] : [`not checked: ${unchecked.join('; ')}`];
+  return [start, ...stepLines, ...limits].map((line) => `  ${oneLine(line)}`);
 }

@@ -27,7 +27,7 @@ export interface ClientSession {
 
 export function openClientContext(call: ServerCall, home: string, session: ClientSession): OperationContext {
   const { client, signal, rename = <T>(value: T): T => value } = session;
-  const env = { ...process.env, ...(call.mirror !== null && { PADDOCK_MIRROR: call.mirror }) };
+  const env = { ...process.env, ...call.env };
   const environment: Environment = {
     ...{ env, home, signal, cwd: process.cwd() },
     streams: consoleStreams(session),

@@ -2,12 +2,13 @@ import { expect, test } from 'vitest';
 import { frozenFiles } from '../../src/core/copy/model.ts';
 import { failure } from '../../src/core/errors/result.ts';
 import { destroy } from '../../src/engine/commands/nodes/destroy.ts';
-import { cachedUp, labWithTemplate } from '../unit/engine/cached-lab.ts';
+import { modelBudgetFile, modelTemplateBytes } from '../fakes/model-templates.ts';
+import { cachedUp, labWithTemplate, withTimes } from '../unit/engine/cached-lab.ts';
 import { lab, reasonsOf, stateRequest, valueOf } from '../unit/engine/lab.ts';
 import { statuses, withSteps } from '../unit/engine/provision/steps-lab.ts';
 import { killedLabs } from './model/killed-labs.ts';
 
-const steps = ['name: a, run: one', 'name: b, hosts: db, run: two'];
+const steps = ['name: slow, run: one', 'name: b, hosts: db, run: two'];
 const manifest = withSteps(steps);
 
 async function withUnloadableTemplate() {
@@ -16,7 +17,15 @@ async function withUnloadableTemplate() {
   return it;
 }
 
+/** Each save evicts the checkpoint before it. */
+async function withSmallBudget() {
+  const it = lab();
+  it.host.files.set(modelBudgetFile, String(modelTemplateBytes));
+  return it;
+}
+
 test.each([
+  { name: 'a build that evicts checkpoints', begin: withSmallBudget },
   { name: 'a miss', begin: async () => lab() },
   { name: 'a hit', begin: () => labWithTemplate(manifest) },
   { name: 'a prefix hit', begin: () => labWithTemplate(withSteps(steps.slice(0, 1))) },
@@ -24,7 +33,7 @@ test.each([
 ])(
   '$name, killed at any point, leaves only whole templates and a lab that up finishes',
   async ({ begin }) => {
-    const command = (ports) => cachedUp(ports, manifest);
+    const command = (ports) => cachedUp(withTimes(ports), manifest);
     for await (const { killed, label } of killedLabs(await begin(), command, { stride: 29, minPoints: 50 })) {
       const { host, ports } = killed;
       for (const { directory, record } of valueOf(await ports.templates.list())) {
@@ -43,7 +52,7 @@ test.each([
         result = await cachedUp(ports, manifest);
       }
       expect(result, label).toMatchObject({ value: { status: 'complete' } });
-      expect(statuses(valueOf(result)), label).toEqual({ a: 'done done', b: 'done' });
+      expect(statuses(valueOf(result)), label).toEqual({ slow: 'done done', b: 'done' });
       expect(
         [...host.vms.values()].map(({ state }) => state),
         label,

@@ -4,6 +4,9 @@ import type { TemplateStore } from '../../src/ports/templates.ts';
 import { type ModelHost, recordEffect } from './model-host.ts';
 
 export const modelTemplateRoot = '/home/u/.cache/paddock/templates';
+export const modelTemplateBytes = 1000;
+/** A test sets the budget by writing this file of the model host. */
+export const modelBudgetFile = '/home/u/budget';
 
 /** Templates on a model host. All saves share one staging directory. */
 export function modelTemplates(host: ModelHost): TemplateStore {
@@ -11,13 +14,19 @@ export function modelTemplates(host: ModelHost): TemplateStore {
   const remove = (directory) => {
     for (const [file] of filesIn(directory)) host.files.delete(file);
   };
+  const markUsed = (directory) => {
+    const uses = [...host.files].flatMap(([file, text]) => (basename(file) === 'used' ? Number(text) : []));
+    host.files.set(`${directory}/used`, String(Math.max(0, ...uses) + 1));
+  };
   return {
     async list() {
       const records = [...host.files].filter(([file]) => basename(file) === 'template.json');
       return ok(
         records.map(([file, text]) => {
           const directory = dirname(file);
-          return { id: basename(directory), directory, record: JSON.parse(text), problem: null };
+          const record = JSON.parse(text);
+          const usedAtMs = Number(host.files.get(`${directory}/used`));
+          return { id: basename(directory), directory, record, problem: null, bytes: modelTemplateBytes, usedAtMs };
         }),
       );
     },
@@ -32,9 +41,12 @@ export function modelTemplates(host: ModelHost): TemplateStore {
       remove(target);
       for (const [file, text] of filesIn(directory)) host.files.set(`${target}/${basename(file)}`, text);
       host.files.set(`${target}/template.json`, JSON.stringify(contents));
+      markUsed(target);
       remove(directory);
       return ok(undefined);
     },
+    markUsed: async (directory) => markUsed(directory),
+    budgetBytes: () => ok(Number(host.files.get(modelBudgetFile) ?? 100 * modelTemplateBytes)),
     remove: async (directory) => ok(remove(directory)),
     digestSecret: (secret) => Buffer.from(secret).toString('hex'),
   };

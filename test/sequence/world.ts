@@ -28,6 +28,8 @@ export class World {
   /** What a user would do to get here. */
   readonly log: string[] = [];
   readonly paths = {};
+  /** Added to the environment of every command. */
+  readonly variables = {};
 
   constructor({ directory, io, host }: Rig) {
     this.io = io;
@@ -41,7 +43,7 @@ export class World {
 
   get env() {
     const { home, cache, run } = this.paths;
-    return { HOME: home, PADDOCK_HOME: undefined, PADDOCK_CACHE: cache, XDG_RUNTIME_DIR: run };
+    return { HOME: home, PADDOCK_HOME: undefined, PADDOCK_CACHE: cache, XDG_RUNTIME_DIR: run, ...this.variables };
   }
 
   /** Returns the JSON result, or throws `CommandFailed`. */

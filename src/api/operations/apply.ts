@@ -32,7 +32,7 @@ interface ApplyRequest extends ManifestRequest, ChangeRequest, WaitRequest {
   readonly provision?: boolean | undefined;
   /** `up` only: removes a new node that fails to start. */
   readonly rollback?: boolean | undefined;
-  /** `up` only: uses and saves templates. */
+  /** `up` uses and saves templates, and `plan` predicts their use. */
   readonly cache?: boolean | undefined;
   /** `resize` only: restarts nodes even if a live resize is possible. */
   readonly restart?: boolean | undefined;
@@ -81,11 +81,13 @@ export async function validate(
 }
 
 export async function plan(
-  { file = null, nodes = null, ignoresProtection }: ManifestRequest & NodesRequest,
+  { file = null, nodes = null, ignoresProtection, cache }: ManifestRequest & NodesRequest & Pick<ApplyRequest, 'cache'>,
   context: OperationContext,
 ): Promise<Result<Planned>> {
   const ports = context.readOnlyPorts();
   if (!ports.ok) return ports;
+  const cachePorts = cache === true ? await context.ports() : ok(undefined);
+  if (!cachePorts.ok) return cachePorts;
   const { planLab } = await import('../plan.ts');
   const planned = await planLab(ports.value, {
     file,
@@ -93,6 +95,7 @@ export async function plan(
     scope: nodes,
     env: context.env,
     ignoresProtection,
+    cachePorts: cachePorts.value,
   });
   if (!planned.ok) return planned;
   return ok({ ...planned.value, probed: await ports.value.cachedAccelerator(planned.value.plan.envelope.arch) });

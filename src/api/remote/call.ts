@@ -10,7 +10,13 @@ import { createClientPorts, receiveFile, withChunkSource, withNewFile } from './
 import type { Worker } from './connection.ts';
 import type { RemoteLab } from './lab.ts';
 import { serveProject } from './project.ts';
-import type { ConsoleFunctions, Transfer, TransferFunctions, UserFunctions } from './protocol.ts';
+import {
+  type ConsoleFunctions,
+  forwardedVariables,
+  type Transfer,
+  type TransferFunctions,
+  type UserFunctions,
+} from './protocol.ts';
 
 interface Call<Name extends OperationName> {
   readonly operation: Name;
@@ -94,7 +100,12 @@ async function send<Name extends OperationName>(
   const terminal = operation === 'console' ? consoleFunctions(environment.streams, worker) : null;
   const call = {
     ...{ lab: record.name, operation, request, cwd: context.cwd },
-    mirror: context.env['PADDOCK_MIRROR'] ?? null,
+    env: Object.fromEntries(
+      forwardedVariables.flatMap((name) => {
+        const value = context.env[name];
+        return value === undefined ? [] : [[name, value] as const];
+      }),
+    ),
     ansible: ports.stepHost.requireAnsible(),
     streamsOutput: context.onOutput !== undefined,
     transfer: file?.transfer ?? null,

@@ -21,6 +21,8 @@ export const heartbeatMs = 5000;
 /** Longer than ssh's keepalives, so that the client gives up first. A failed network closes no stream on the server. */
 export const silenceLimitMs = 45_000;
 
+export const forwardedVariables = ['PADDOCK_MIRROR', 'PADDOCK_CHECKPOINT_BUDGET'];
+
 export interface ServerCall {
   /** The name of the lab on the server. */
   readonly lab: string;
@@ -28,8 +30,8 @@ export interface ServerCall {
   readonly request: object;
   /** The client's working directory. */
   readonly cwd: string | null;
-  /** The client's PADDOCK_MIRROR. */
-  readonly mirror: string | null;
+  /** The client's values of `forwardedVariables`. */
+  readonly env: Readonly<Record<string, string>>;
   /** Whether the client can run playbooks. */
   readonly ansible: Result<void>;
   /** The client wants the output of guest commands as it arrives. */

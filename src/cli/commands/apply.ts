@@ -46,11 +46,15 @@ export const planCommand: Command = {
   name: 'plan',
   summary: 'Preview the changes needed to match the manifest',
   arguments: [nodesArgument],
-  options: [fileOption, { flags: '--exit-code', description: 'Exit with status 10 if changes are pending' }],
+  options: [
+    fileOption,
+    { flags: '--cache', description: 'Show which steps up --cache would take from the cache' },
+    { flags: '--exit-code', description: 'Exit with status 10 if changes are pending' },
+  ],
   examples: ['paddock plan', 'paddock plan node-1 --json', 'paddock plan --exit-code'],
   async run(invocation) {
     const planned = await operations.plan(
-      { file: textOption(invocation, 'file'), nodes: selectedNodes(invocation) },
+      { file: textOption(invocation, 'file'), nodes: selectedNodes(invocation), cache: flag(invocation, 'cache') },
       invocation,
     );
     if (!planned.ok) return planned;
@@ -70,7 +74,10 @@ export const upCommand: Command = {
     expectPlanOption,
     noWaitOption,
     noProvisionOption,
-    { flags: '--cache', description: 'Create an empty lab from a saved template, or save one after provisioning' },
+    {
+      flags: '--cache',
+      description: 'Create an empty lab from the cache, and save checkpoints while building the rest',
+    },
     { flags: '--rollback', description: 'Remove a new node if it fails to start' },
     ignoredYesOption,
     stepParallelOption,

@@ -18,7 +18,7 @@ import {
 } from '../../ui/images.ts';
 import { type Output, success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
-import { flag, nodeArgument, requestedArch, textOption } from '../options.ts';
+import { flag, ignoredYesOption, nodeArgument, requestedArch, textOption } from '../options.ts';
 
 type Arch = StoredImage['arch'] | null;
 
@@ -184,12 +184,16 @@ const prune: Command = {
   options: [
     { flags: '--dry-run', description: 'List the files without deleting them' },
     { flags: '--all', description: 'Also delete current downloaded images that no lab uses' },
+    { flags: '--templates', description: 'Delete only templates and checkpoints' },
     forceOption,
+    ignoredYesOption,
   ],
-  examples: ['paddock image prune --dry-run', 'paddock image prune --all'],
+  examples: ['paddock image prune --dry-run', 'paddock image prune --templates', 'paddock image prune --all'],
   async run(invocation) {
     const dryRun = flag(invocation, 'dryRun');
-    const request = { dryRun, all: flag(invocation, 'all'), force: flag(invocation, 'force') };
+    const [all, onlyTemplates] = [flag(invocation, 'all'), flag(invocation, 'templates')];
+    if (all && onlyTemplates) return usageError('image prune takes --all or --templates, not both');
+    const request = { dryRun, all, onlyTemplates, force: flag(invocation, 'force') };
     return outcome(await operations['image prune'](request, invocation), (cleanup) => ({
       json: { dryRun, templates: [], ...cleanup },
       text: cleanupText(cleanup, { dryRun }),

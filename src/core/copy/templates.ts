@@ -17,6 +17,10 @@ export const templateRecordSchema = z.strictObject({
   createdAt: instant,
   key: templateKeySchema,
   frozen: frozenLabSchema,
+  /** Saved before the last step. */
+  checkpoint: z.literal(true).exactOptional(),
+  /** How long the save took, as the estimate for the next one. */
+  saveMs: nonNegativeInt.exactOptional(),
   /** The files never change, so another size or time means damage. Archivers keep only whole seconds. */
   files: z.array(z.strictObject({ name: text, bytes: nonNegativeInt, modifiedAtSeconds: z.int() })),
 });
@@ -28,6 +32,10 @@ export interface Template {
   readonly record: TemplateRecord | null;
   /** Null if the template is intact. */
   readonly problem: string | null;
+  /** Without the base images. */
+  readonly bytes: number;
+  /** The time of its save or of its last use, since the epoch. */
+  readonly usedAtMs: number;
 }
 
 /** Why no template is used. */
@@ -95,6 +103,28 @@ export function chooseTemplate(templates: readonly Template[], wanted: TemplateK
       ? describeStepChange(otherStep, wanted.steps[commonSteps])
       : describeInputChanges(changed);
   return { reason, message: `${message} since template ${template.id}` };
+}
+
+/** Why the steps after those of `chosen` have to run. Null if there are none. */
+export function explainRemainingSteps(
+  templates: readonly Template[],
+  wanted: TemplateKey,
+  chosen: UsableTemplate,
+): Miss | null {
+  const done = chosen.record.key.steps.length;
+  const next = wanted.steps[done];
+  if (next === undefined) return null;
+  const [nearest] = templates
+    .filter((template): template is UsableTemplate => template.record !== null)
+    .map((template) => ({ template, ...compareKeys(template.record.key, wanted) }))
+    .filter(
+      ({ changed, commonSteps, otherStep }) => changed.length === 0 && commonSteps >= done && otherStep !== undefined,
+    )
+    .sort((a, b) => b.commonSteps - a.commonSteps || b.similarSteps - a.similarSteps || newestFirst(a, b));
+  if (nearest?.otherStep === undefined) return { reason: 'no_template', message: `no template has step ${next.name}` };
+  const { reason, message } = describeStepChange(nearest.otherStep, wanted.steps[nearest.commonSteps]);
+  const gap = nearest.commonSteps > done ? `, and there is no checkpoint after step ${next.name}` : '';
+  return { reason, message: `${message}${gap}` };
 }
 
 function newestFirst(a: { readonly template: UsableTemplate }, b: { readonly template: UsableTemplate }): number {

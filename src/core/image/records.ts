@@ -19,6 +19,8 @@ export interface ListedTemplate {
   readonly createdAt: string | null;
   /** Without the base images. */
   readonly bytes: number;
+  /** Saved before the last step of its manifest. */
+  readonly checkpoint: boolean;
   readonly nodes: readonly string[];
   readonly steps: readonly string[];
   /** Null if the template is intact. */

@@ -156,6 +156,16 @@ export interface CacheReport {
   /** The ID of the template that this command saved. */
   readonly saved: string | null;
   readonly notSaved: 'up_failed' | 'undeclared_inputs' | 'lab_changed' | 'save_failed' | null;
+  /** The checkpoints that this command saved, each with its number of steps. The budget may since have evicted some. */
+  readonly checkpoints: readonly { readonly id: string; readonly steps: number }[];
+}
+
+/** What `up --cache` would do. With `prefix`, the reason and the message explain the first step that is not cached. */
+export interface CachePlan extends Pick<CacheReport, 'result' | 'template' | 'reason' | 'message'> {
+  /** A cached step with `rerun: always` runs again. */
+  readonly steps: readonly { readonly name: string; readonly cached: boolean; readonly willRun: boolean }[];
+  /** The inputs that the plan assumes or cannot know. */
+  readonly unchecked: readonly string[];
 }
 
 export interface StepsReport {

@@ -318,6 +318,17 @@ export const planDocumentSchema = z.strictObject({
   envelope: z.strictObject({ ...envelopeFields, drift: z.array(change) }),
   nodes: z.array(node),
   steps: z.array(plannedStep).optional().describe('Provisioning steps in order; absent when there are none'),
+  cache: z
+    .strictObject({
+      result: z.enum(['hit', 'prefix', 'miss', 'skipped']),
+      template: z.string().nullable(),
+      reason: z.string().nullable().describe('Why the first step that is not cached has to run'),
+      message: z.string(),
+      steps: z.array(z.strictObject({ name: z.string(), cached: z.boolean(), willRun: z.boolean() })),
+      unchecked: z.array(z.string()).describe('The inputs that a plan cannot know'),
+    })
+    .optional()
+    .describe('Present with --cache'),
   missingImages: missingImagesSchema,
   blocked: z.array(blocked).describe('Reasons why up would be refused'),
   notices: noticesSchema,

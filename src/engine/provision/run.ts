@@ -20,7 +20,7 @@ import {
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import type { StepAttempt } from '../../core/state/step-records.ts';
 import { withLock } from '../runtime/lock.ts';
-import type { EnginePorts, RunOptions } from '../runtime/ports.ts';
+import type { BetweenSteps, EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { waitForCloudInit } from './cloud-init.ts';
 import { executeJob } from './job.ts';
 import type { Secrets } from './preflight.ts';
@@ -35,6 +35,7 @@ const neverAborted = new AbortController().signal;
 export interface StepRun extends Selection, RunOptions {
   readonly command: string;
   readonly secrets: Secrets;
+  readonly between?: BetweenSteps | undefined;
 }
 
 export interface StepRunResult {
@@ -45,6 +46,7 @@ export interface StepRunResult {
 
 type Round =
   | { readonly kind: 'jobs'; readonly jobs: readonly Job[] }
+  | { readonly kind: 'pause'; readonly step: string }
   | { readonly kind: 'wait'; readonly attempt: StepAttempt }
   | { readonly kind: 'cloud_init'; readonly records: readonly NodeRecord[] }
   | Extract<NextStep, { readonly kind: 'stop' }>;
@@ -72,6 +74,10 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
     outcomes = [];
     if (round.kind === 'cloud_init') continue;
     if (round.kind === 'stop') return { state, tally, failures: round.failures };
+    if (round.kind === 'pause') {
+      await run.between?.pause(round.step, state);
+      continue;
+    }
     if (round.kind === 'wait') {
       const waited = await waitForOwner(ports, round.attempt, run);
       if (!waited.ok) return { state, tally, failures: waited.failures };
@@ -141,7 +147,11 @@ function planRound(ports: EnginePorts, state: LabState, { run, tally, outcomes, 
   if (next?.kind === 'stop') return next;
   if (busy !== undefined) return { kind: 'wait', attempt: busy };
   if (next === null) return { kind: 'jobs', jobs: open.map((job) => ({ ...job, attempt: { ...job.attempt, owner } })) };
-  return newJobs(ports, state, next, booted);
+  const { name } = next.step;
+  const hasBegun = run.nodes.some((node) => tally.of(name, node).length > 0);
+  if (hasBegun || run.between?.wantsPause(name) !== true) return newJobs(ports, state, next, booted);
+  const booting = Object.values(state.nodes).filter((record) => isRunning(record) && !booted.has(record.uuid));
+  return booting.length > 0 ? { kind: 'cloud_init', records: booting } : { kind: 'pause', step: name };
 }
 
 /** Explains an attempt that stays open although this command has finished with it. */

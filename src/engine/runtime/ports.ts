@@ -4,6 +4,7 @@ import type { Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { Provisioning } from '../../core/provision/model.ts';
+import type { OperationReport } from '../../core/report/reports.ts';
 import type { LabState } from '../../core/state/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { FrozenFiles } from '../../ports/frozen.ts';
@@ -53,6 +54,14 @@ export interface RunOptions {
   readonly signal: AbortSignal;
 }
 
+/** Lets a command act while no step is running and the lock is free. */
+export interface BetweenSteps {
+  /** Asked before a step begins on its first node. */
+  readonly wantsPause: (step: string) => boolean;
+  /** cloud-init has finished on all nodes. */
+  readonly pause: (step: string, state: LabState) => Promise<void>;
+}
+
 /** A request for a command that applies a plan. The manifest is already parsed and resolved. */
 export interface PlannedRequest extends RunOptions {
   readonly command: PlannedCommand;
@@ -79,6 +88,8 @@ export interface PlannedRequest extends RunOptions {
   readonly provisioning?: Provisioning | undefined;
   /** `--no-provision`. Guest settings are still applied. */
   readonly skipsSteps?: boolean;
+  /** Called with the report of the operation, before the steps. */
+  readonly betweenSteps?: (report: OperationReport) => BetweenSteps | undefined;
   /** Skips the confirmation prompt, if the command has one. */
   readonly yes: boolean;
 }

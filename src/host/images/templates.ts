@@ -2,9 +2,10 @@
 // and a login key.
 import { scryptSync } from 'node:crypto';
 import { lstatSync, readdirSync } from 'node:fs';
-import { open, rename, rm } from 'node:fs/promises';
+import { open, rename, rm, utimes } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { parseJson, validate } from '../../core/base/schema.ts';
+import { budgetVariable, parseBudget } from '../../core/copy/checkpoints.ts';
 import { frozenFiles } from '../../core/copy/model.ts';
 import { type Template, type TemplateRecord, templateRecordSchema } from '../../core/copy/templates.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
@@ -24,7 +25,7 @@ const idPattern = /^[0-9a-f]{16}$/u;
 
 const maxPublishAttempts = 5;
 
-export function createTemplateStore(cache: TemplateCache): TemplateStore {
+export function createTemplateStore(cache: TemplateCache, env: ImageCache['env'] = {}): TemplateStore {
   const root = rootOf(cache);
   return {
     list: () =>
@@ -52,6 +53,8 @@ export function createTemplateStore(cache: TemplateCache): TemplateStore {
         await removeDirectory(cache, directory);
         return ok(undefined);
       }),
+    markUsed: (directory) => utimes(join(directory, recordName), new Date(), new Date()).catch(() => undefined),
+    budgetBytes: () => parseBudget(env[budgetVariable]),
     digestSecret: (secret, salt) => scryptSync(secret, salt, 32).toString('hex'),
   };
 }
@@ -115,21 +118,24 @@ function readTemplates(root: string): Promise<readonly Template[]> {
 async function readTemplate(id: string, directory: string): Promise<Template> {
   const text = await readPrivateFile(join(directory, recordName), { maxBytes: maxRecordBytes });
   const parsed = validate(templateRecordSchema, parseJson((text.ok ? text.value : null) ?? ''), recordName);
-  if (!parsed.ok) return { id, directory, record: null, problem: `${recordName} is damaged or has another format` };
+  const usedAtMs = lstatSync(join(directory, recordName), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const found = { id, directory, bytes: ownBytes(directory), usedAtMs };
+  if (!parsed.ok) return { ...found, record: null, problem: `${recordName} is damaged or has another format` };
   const record = parsed.value;
   const damaged = record.files.find(({ name, bytes, modifiedAtSeconds }) => {
     const stats = lstatSync(join(directory, name), { throwIfNoEntry: false });
     return stats?.isFile() !== true || stats.size !== bytes || Math.floor(stats.mtimeMs / 1000) !== modifiedAtSeconds;
   });
-  return { id, directory, record, problem: damaged === undefined ? null : `${damaged.name} is missing or has changed` };
+  return { ...found, record, problem: damaged === undefined ? null : `${damaged.name} is missing or has changed` };
 }
 
-function summarize({ id, directory, record, problem }: Template): ListedTemplate {
+function summarize({ id, directory, record, problem, bytes }: Template): ListedTemplate {
   return {
     id,
     directory,
     createdAt: record?.createdAt ?? null,
-    bytes: ownBytes(directory),
+    bytes,
+    checkpoint: record?.checkpoint === true,
     nodes: record?.frozen.nodes.map(({ applied }) => applied.spec.name) ?? [],
     steps: record?.key.steps.map(({ name }) => name) ?? [],
     problem,

@@ -35,9 +35,10 @@ const labs: Lab[] = [];
 let cache = '';
 let templates = '';
 
-function open(text: string, options: Partial<LabOptions> = {}): Lab {
+/** Without a budget, the cache holds only the last finished lab of each kind. */
+function open(text: string, options: Partial<LabOptions> = {}, budget = '0'): Lab {
   const lab = openLab({ manifest: text, cache, isolateNetwork: true, ...options }).with({
-    env: { PW: 'first' },
+    env: { PW: 'first', PADDOCK_CHECKPOINT_BUDGET: budget },
     timeoutMs: 240_000,
   });
   labs.push(lab);
@@ -111,10 +112,45 @@ withRealQemu(() => {
       const lab = open(longer);
       expect((await up(lab)).cache).toMatchObject({ result: 'hit', template: report.cache.saved });
       expect([await read(lab, token, 'peer'), await read(lab, 'added', 'peer')]).toEqual([saved, 'ran\nran\n']);
-      expect((await lab.json('image prune')).templates).toHaveLength(2);
+      expect((await lab.json('image prune')).templates).toHaveLength(1);
       expect(readdirSync(templates)).toEqual([]);
       await lab.json('restart meta');
       expect(await read(lab, '/data/file')).toBe('first\n');
+    });
+  });
+
+  describe('checkpoints', { timeout: 600_000 }, () => {
+    useNewCache();
+    const slow = { name: 'slow', run: 'sleep 40; echo once >>slow' };
+    const withLast = (run: string) => manifestOf([...firstSteps, slow, { name: 'last', run }], { peer: true });
+
+    test('survive a failed build, and the edited step continues from the memory with a correct clock', async () => {
+      const failed = open(withLast('false'), {}, '1G');
+      await up(failed, { exit: 1 });
+      const saved = await read(failed, token, 'peer');
+      await failed.json('purge --yes');
+
+      const lab = open(withLast('date +%s >clock'), {}, '1G');
+      const { cache: planned } = await lab.json('plan --cache');
+      expect(planned.steps.map(({ cached }) => cached)).toEqual([true, true, true, false]);
+      const startedAt = Date.now() / 1000;
+      const report = await up(lab);
+      expect([report.cache.template, stepsRun(report)]).toEqual([planned.template, ['last']]);
+      expect([await read(lab, token, 'peer'), await read(lab, 'slow')]).toEqual([saved, 'once\n']);
+      expect(Number(await read(lab, 'clock'))).toBeGreaterThan(startedAt - 4);
+      const { templates: pruned, removed } = await lab.json('image prune --templates');
+      expect([pruned.filter(({ checkpoint }) => !checkpoint).length, removed]).toEqual([1, []]);
+    });
+
+    test('of two builds at once evict each other without harm', async () => {
+      const labs = ['a', 'b'].map((word) =>
+        open(manifestOf([{ name: 'word', run: `echo ${word} >>word` }]), {}, '100M'),
+      );
+      await Promise.all(labs.map((lab) => up(lab)));
+      for (const lab of labs) await lab.json('purge --yes');
+      await Promise.all(labs.map((lab) => up(lab)));
+      expect(await Promise.all(labs.map((lab) => read(lab, 'word')))).toEqual(['a\n', 'b\n']);
+      expect((await listed(labs[0])).filter(({ problem }) => problem !== null)).toEqual([]);
     });
   });
 

@@ -91,10 +91,16 @@ test('a manual, serial step runs by name, stops at a failure and leaves the lab 
 test('the template survives an edit of a manual step, but not of args, vm_env or a secret', { timeout }, async () => {
   expect(await rebuild({ manual: 'touch other' })).toMatchObject({ result: 'hit' });
   expect(await inGuest('b', 'ls')).toBe('length\nuser\n');
-  expect(await rebuild({ argument: 'new' })).toMatchObject({ result: 'miss', reason: 'step_changed' });
+  expect(await rebuild({ argument: 'new' })).toMatchObject({
+    result: 'prefix',
+    message: expect.stringMatching(/step \S+ changed/u),
+  });
   expect(await inGuest('b', 'cat user')).toBe('dba|standby|new\n');
-  expect(await rebuild({ role: 'primary' })).toMatchObject({ result: 'miss', reason: 'step_changed' });
+  expect(await rebuild({ role: 'primary' })).toMatchObject({
+    result: 'prefix',
+    message: expect.stringMatching(/step \S+ changed/u),
+  });
   expect(await inGuest('b', 'cat user')).toBe("dba|primary|it's $HOME\n");
-  expect(await rebuild({}, 'abc')).toMatchObject({ result: 'miss', reason: 'secret_changed' });
+  expect(await rebuild({}, 'abc')).toMatchObject({ result: 'prefix', message: expect.stringContaining('a secret') });
   expect(await inGuest('b', 'cat length')).toBe('3\n');
 });

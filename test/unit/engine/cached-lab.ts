@@ -13,11 +13,36 @@ export async function cachedUp(ports, text: string, changes = {}) {
   return convergeWithCache(ports, request, await startPrefetch(ports, request));
 }
 
-/** An empty lab whose cache has the template of the manifest. */
-export async function labWithTemplate(text: string, changes = {}): Promise<Lab> {
-  const [source, target] = [lab(), otherLab()];
-  valueOf(await cachedUp(source.ports, text, changes));
+/** A step whose name starts with `slow` takes a minute, and a save takes ten seconds. */
+export function withTimes(ports) {
+  let nowMs = 0;
+  const runStep = (target, request) => {
+    if (request.work.variables?.PADDOCK_STEP.startsWith('slow')) nowMs += 60_000;
+    return ports.guest.runStep(target, request);
+  };
+  const saveVm = (...args) => {
+    nowMs += 5000;
+    return ports.hypervisor.saveVm(...args);
+  };
+  return {
+    ...ports,
+    clock: { ...ports.clock, monotonicMs: () => ports.clock.monotonicMs() + nowMs },
+    guest: { ...ports.guest, runStep },
+    hypervisor: { ...ports.hypervisor, saveVm },
+  };
+}
+
+/** An empty lab with a copy of the cache of `source`. */
+export function labWithCacheOf(source: Lab): Lab {
+  const target = otherLab();
   for (const [file, data] of source.host.files)
     if (file.startsWith(modelTemplateRoot)) target.host.files.set(file, data);
   return target;
+}
+
+/** An empty lab whose cache has the template of the manifest. */
+export async function labWithTemplate(text: string, changes = {}): Promise<Lab> {
+  const source = lab();
+  valueOf(await cachedUp(source.ports, text, changes));
+  return labWithCacheOf(source);
 }

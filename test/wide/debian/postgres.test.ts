@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { debianSkipReason } from '../../lab/debian-image.ts';
@@ -134,6 +135,15 @@ withRealQemu(() => {
       await write("CREATE TABLE notes (id serial, note text); INSERT INTO notes (note) VALUES ('cached')");
       await expectOnStandby(['cached']);
       expect(served()).toHaveLength(downloads);
+    });
+
+    test('after an edit of the last step, the lab is rebuilt from a checkpoint and replicates', async () => {
+      await paddock('purge', '--yes');
+      writeFileSync(lab.manifest, readFileSync(lab.manifest, 'utf8').replace('grep -q', 'grep -Fq'));
+      const steps = await stepsRunBy('up', '--cache');
+      expect([steps.includes('streaming pg-2'), steps.includes('install pg-1')]).toEqual([true, false]);
+      await write("CREATE TABLE notes (id serial, note text); INSERT INTO notes (note) VALUES ('edited')");
+      await expectOnStandby(['edited']);
     });
   });
 });

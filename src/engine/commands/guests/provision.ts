@@ -11,15 +11,17 @@ import type { OperationReport, StepsReport, NodeReport } from '../../../core/rep
 import { existingNodeNames } from '../../../core/state/groups.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { checkSteps, type DueStep } from '../../provision/preflight.ts';
-import type { StepRunResult } from '../../provision/run.ts';
+import type { StepRun, StepRunResult } from '../../provision/run.ts';
 import { withLock } from '../../runtime/lock.ts';
 import { requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, PlannedRequest, RunOptions } from '../../runtime/ports.ts';
 import { nodeReport, operationReport } from '../../runtime/report.ts';
 import type { Review } from '../../assess/needs.ts';
 
+export type StepChoice = Pick<PlannedRequest, 'command' | 'wait' | 'provisioning' | 'skipsSteps'>;
+
 /** The steps that an applying command may run. `--no-provision` leaves only the built-in step. */
-export function allowedProvisionSteps({ command, wait, provisioning, skipsSteps }: PlannedRequest): Selection['steps'] {
+export function allowedProvisionSteps({ command, wait, provisioning, skipsSteps }: StepChoice): Selection['steps'] {
   if (provisioning === undefined || command === 'resize' || wait === 'running') return [];
   return automaticSteps(provisioning).filter(({ action }) => skipsSteps !== true || action.kind === 'settings');
 }
@@ -58,7 +60,10 @@ export async function provisionAfter(
   // A node that was rolled back is not in the report, but its steps are still pending.
   const nodes = provisioning.nodes.map(({ name }) => name).filter((name) => request.scope?.includes(name) ?? true);
   const selection = { provisioning, steps, nodes, forced: null };
-  const result = await runSelected(ports, read.value, selection, request);
+  const result = await runSelected(ports, read.value, selection, {
+    ...request,
+    between: request.betweenSteps?.(report),
+  });
   const unrun = { state: read.value, tally: new Tally() };
   return ok(withSteps(report, selection, result.ok ? result.value : { ...unrun, failures: result.failures }, request));
 }
@@ -145,7 +150,7 @@ async function runSelected(
   ports: EnginePorts,
   state: LabState,
   selection: Selection,
-  { command, parallel, signal }: RunOptions & { readonly command: string },
+  { command, parallel, signal, between }: Pick<StepRun, 'command' | 'parallel' | 'signal' | 'between'>,
 ): Promise<Result<StepRunResult>> {
   const hasRecords = selection.nodes.some((node) => state.nodes[node]?.provisioning !== undefined);
   const due = findDue(state, selection);
@@ -154,7 +159,7 @@ async function runSelected(
   const secrets = await checkSteps(ports, selection.provisioning, due);
   if (!secrets.ok) return secrets;
   const { runSteps } = await import('../../provision/run.ts');
-  return ok(await runSteps(ports, state, { ...selection, command, parallel, signal, secrets: secrets.value }));
+  return ok(await runSteps(ports, state, { ...selection, command, parallel, signal, between, secrets: secrets.value }));
 }
 
 /** Refuses a step that may still be running, because its outcome would replace the mark. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { failure, ok } from '../../../../src/core/errors/result.ts';
 import { withCrashPoints } from '../../../crash/crash-ports.ts';
-import { modelTemplateRoot } from '../../../fakes/model-templates.ts';
+import { modelBudgetFile, modelTemplateRoot } from '../../../fakes/model-templates.ts';
 import { cachedUp, labWithTemplate } from '../cached-lab.ts';
 import { lab, reasonsOf, valueOf } from '../lab.ts';
 import { provisioningOf, withSteps } from '../provision/steps-lab.ts';
@@ -22,10 +22,11 @@ test('--no-provision saves the booted nodes, from which a later up runs every st
   expect(it.host.steps.runs).toEqual(allRuns);
 });
 
-test('--no-provision does not use a template with steps', async () => {
+test('--no-provision uses the checkpoint of the boot, not a template with steps', async () => {
   const it = await labWithTemplate(manifest);
   const { cache } = valueOf(await cachedUp(it.ports, manifest, { skipsSteps: true }));
-  expect(cache).toMatchObject({ result: 'miss', reason: 'step_changed' });
+  expect(cache).toMatchObject({ result: 'hit' });
+  expect(it.store.history.at(-1).nodes.meta.provisioning?.results ?? []).toEqual([]);
 });
 
 test('a step that fails after a prefix hit keeps the nodes and the template, and saves nothing', async () => {
@@ -67,6 +68,7 @@ test('a missing secret fails before any node is created', async () => {
 
 test.each(['save db-1', 'freeze meta', 'publish template'])('a full disk at "%s" only warns', async (effect) => {
   const it = lab();
+  it.host.files.set(modelBudgetFile, '0');
   it.host.failing.set(effect, diskFull);
   const report = valueOf(await cachedUp(it.ports, manifest));
   expect(report).toMatchObject({ status: 'complete', cache: { saved: null, notSaved: 'save_failed' } });

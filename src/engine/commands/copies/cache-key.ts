@@ -1,0 +1,73 @@
+// Collects what the key of a template covers, for `up --cache` and `plan --cache`.
+import type { NodeName } from '../../../core/base/primitives.ts';
+import { type PlaybookInputs, type TemplateKey, templateKey } from '../../../core/copy/template-key.ts';
+import { ok, type Result } from '../../../core/errors/result.ts';
+import type { Plan } from '../../../core/plan/model.ts';
+import type { Provisioning } from '../../../core/provision/model.ts';
+import type { PreflightResult } from '../../preflight/findings.ts';
+import { checkSteps } from '../../provision/preflight.ts';
+import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
+import { allowedProvisionSteps, type StepChoice } from '../guests/provision.ts';
+
+export interface CachedUpRequest extends PlannedRequest {
+  /** Reads the files of the steps as they are at the time of the call. */
+  readonly readSteps: () => Promise<Result<StepFiles>>;
+}
+
+export interface StepFiles {
+  readonly provisioning: Provisioning;
+  /** By step name. Lacks the playbooks that declare no inputs. */
+  readonly playbooks: ReadonlyMap<string, PlaybookInputs>;
+}
+
+export type HostInputs = Readonly<Record<string, string>>;
+
+/** The part of the key that stays the same during a command. */
+export interface KeyedLab {
+  readonly plan: Plan;
+  readonly images: ReadonlyMap<NodeName, { readonly digest: string }>;
+  readonly host: HostInputs;
+}
+
+/** The inputs that only a run of QEMU reveals, in the order of the key. */
+export const probedInputs = ['the QEMU version', 'the UEFI firmware', 'the accelerator'] as const;
+
+export function hostInputs(ports: EnginePorts, { features, accelerator }: PreflightResult['host']): HostInputs {
+  const version = `${features.version} ${features.machines[0] ?? ''}`;
+  return withProbedInputs(ports, [version, features.firmwares[0]?.code ?? '', accelerator.accelerator]);
+}
+
+/** `values` are those of `probedInputs`. */
+export function withProbedInputs({ version, resources }: EnginePorts, values: readonly string[]): HostInputs {
+  const probed = Object.fromEntries(probedInputs.map((name, index) => [name, values[index] ?? '']));
+  return {
+    'the Paddock version': version,
+    ...probed,
+    // An accelerated guest has seen the features of the host's CPU.
+    'the host CPU or kernel': probed['the accelerator'] === 'tcg' ? resources.arch() : resources.cpuIdentity(),
+    'the host user': String(resources.uid()),
+  };
+}
+
+export async function computeKey(
+  ports: EnginePorts,
+  request: StepChoice,
+  { plan, images, host }: KeyedLab,
+  { provisioning, playbooks }: StepFiles,
+): Promise<Result<TemplateKey>> {
+  const secrets = await checkSteps(ports, provisioning, []);
+  if (!secrets.ok) return secrets;
+  const nodes = plan.nodes.flatMap(({ name, desired }) =>
+    desired === null ? [] : { spec: desired.spec, imageDigest: images.get(name)?.digest ?? '' },
+  );
+  const { envelope, runtime } = plan;
+  const steps = allowedProvisionSteps({ ...request, provisioning });
+  const { groups } = provisioning;
+  const { byStep, inherited } = secrets.value;
+  return ok(
+    templateKey(
+      { envelope, runtime, nodes, groups, host, steps, secrets: byStep, inheritedSecrets: inherited, playbooks },
+      { sha256: ports.identifiers.sha256, digestSecret: ports.templates.digestSecret },
+    ),
+  );
+}

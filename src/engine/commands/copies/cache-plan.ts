@@ -1,0 +1,104 @@
+// `plan --cache`: predicts which template `up --cache` would use. It neither writes nor runs QEMU.
+import type { NodeName } from '../../../core/base/primitives.ts';
+import {
+  chooseTemplate,
+  explainRemainingSteps,
+  findCacheObstacle,
+  type Miss,
+  type Template,
+} from '../../../core/copy/templates.ts';
+import { all, ok, type Result } from '../../../core/errors/result.ts';
+import type { ResolvedLab } from '../../../core/manifest/model.ts';
+import type { Plan } from '../../../core/plan/model.ts';
+import type { CachePlan } from '../../../core/report/reports.ts';
+import type { LabState } from '../../../core/state/model.ts';
+import type { EnginePorts } from '../../runtime/ports.ts';
+import { computeKey, type KeyedLab, probedInputs, type StepFiles, withProbedInputs } from './cache-key.ts';
+import { describeFailures } from './template-saver.ts';
+
+interface CachePlanRequest {
+  readonly plan: Plan;
+  readonly state: LabState | null;
+  readonly desired: ResolvedLab | null;
+  readonly readSteps: () => Promise<Result<StepFiles>>;
+}
+
+export async function planCache(ports: EnginePorts, request: CachePlanRequest): Promise<Result<CachePlan>> {
+  const { plan, state, desired } = request;
+  const skipped = (miss: Miss): Result<CachePlan> =>
+    ok({ result: 'skipped', template: null, ...miss, steps: [], unchecked: [] });
+  const obstacle = findCacheObstacle(state, { desired, scope: plan.scope, wait: 'ready' });
+  if (obstacle !== null) return skipped(obstacle);
+  const templates = await ports.templates.list();
+  if (!templates.ok) return skipped({ reason: 'cache_unusable', message: describeFailures(templates.failures) });
+  const files = await request.readSteps();
+  if (!files.ok) return files;
+  const { images, missing } = await findImages(ports, plan);
+  const predictions = all(
+    await Promise.all(
+      assumedProbes(templates.value).map((values) =>
+        predict(ports, templates.value, { plan, images, host: withProbedInputs(ports, values) }, files.value),
+      ),
+    ),
+  );
+  if (!predictions.ok) return predictions;
+  const rank = ({ result, steps }: Prediction): number =>
+    result === 'miss' ? -1 : steps.filter(({ cached }) => cached).length;
+  const best = predictions.value.reduce((first, next) => (rank(next) > rank(first) ? next : first));
+  return ok({ ...best, unchecked: [...(best.result === 'miss' ? [] : probedInputs), ...missing] });
+}
+
+/** The values that the templates were saved with, newest first, because the host most likely still has them. */
+function assumedProbes(templates: readonly Template[]): readonly (readonly string[])[] {
+  const probes = templates
+    .toSorted((a, b) => b.usedAtMs - a.usedAtMs)
+    .flatMap(({ record }) => record?.key ?? [])
+    .map(({ inputs }) => probedInputs.map((probed) => inputs.find(({ name }) => name === probed)?.value ?? ''));
+  return probes.length === 0 ? [[]] : [...new Map(probes.map((values) => [values.join('\n'), values])).values()];
+}
+
+async function findImages(
+  { images: store, resources }: EnginePorts,
+  { nodes, envelope }: Plan,
+): Promise<Pick<KeyedLab, 'images'> & { readonly missing: readonly string[] }> {
+  const images = new Map<NodeName, { readonly digest: string }>();
+  const missing = new Set<string>();
+  for (const { name, desired } of nodes) {
+    if (desired === null) continue;
+    const image = await store.resolve(
+      desired.spec.image,
+      envelope.arch === 'native' ? resources.arch() : envelope.arch,
+    );
+    if (image.ok) images.set(name, image.value);
+    else missing.add(`the image ${desired.spec.image}, which is not in the cache`);
+  }
+  return { images, missing: [...missing] };
+}
+
+type Prediction = Omit<CachePlan, 'unchecked'>;
+
+async function predict(
+  ports: EnginePorts,
+  templates: readonly Template[],
+  lab: KeyedLab,
+  files: StepFiles,
+): Promise<Result<Prediction>> {
+  const key = await computeKey(ports, { command: 'up', wait: 'ready' }, lab, files);
+  if (!key.ok) return key;
+  const chosen = chooseTemplate(templates, key.value);
+  const done = 'reason' in chosen ? 0 : chosen.record.key.steps.length;
+  const repeats = (name: string): boolean =>
+    files.provisioning.steps.some((step) => step.name === name && step.rerun === 'always');
+  const steps = key.value.steps.map(({ name }, index) => ({
+    name,
+    cached: index < done,
+    willRun: index >= done || repeats(name),
+  }));
+  if ('reason' in chosen) return ok({ result: 'miss', template: null, ...chosen, steps });
+  const rest = explainRemainingSteps(templates, key.value, chosen);
+  const outcome =
+    rest === null
+      ? ({ result: 'hit', reason: null, message: 'the template has every step' } as const)
+      : ({ result: 'prefix', ...rest } as const);
+  return ok({ ...outcome, template: chosen.id, steps });
+}

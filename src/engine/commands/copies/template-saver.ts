@@ -1,0 +1,208 @@
+// Saves the templates of one `up --cache`: checkpoints between its steps, and the finished lab.
+import { displaySize } from '../../../core/base/text.ts';
+import { chooseEvictions, isCheckpointWorthwhile, spaceForCheckpoint } from '../../../core/copy/checkpoints.ts';
+import { isDescribedBy, templateId, type TemplateKey } from '../../../core/copy/template-key.ts';
+import type { TemplateRecord } from '../../../core/copy/templates.ts';
+import { describeFailure } from '../../../core/errors/catalog.ts';
+import type { Failure } from '../../../core/errors/result.ts';
+import type { CacheReport } from '../../../core/report/reports.ts';
+import type { LabState } from '../../../core/state/model.ts';
+import { warning } from '../../../core/warnings/catalog.ts';
+import { probeGuests } from '../../inspect/guests.ts';
+import type { BetweenSteps, EnginePorts } from '../../runtime/ports.ts';
+import { type CachedUpRequest, computeKey, type KeyedLab } from './cache-key.ts';
+import { freezeLab } from './freeze.ts';
+
+export type Saving = Pick<CacheReport, 'saved' | 'notSaved'>;
+
+interface Refusal {
+  readonly reason: NonNullable<CacheReport['notSaved']>;
+  readonly problem: string;
+}
+
+interface Build {
+  readonly request: CachedUpRequest;
+  readonly lab: KeyedLab;
+  /** As computed before the first step. */
+  readonly key: TemplateKey;
+  readonly budgetBytes: number;
+}
+
+/** The last point from which a later build could start, or at which a save was tried. */
+interface Mark {
+  readonly steps: number;
+  readonly atMs: number;
+  readonly saveMs: number;
+}
+
+export function describeFailures(failures: readonly Failure[]): string {
+  return failures.map((each) => describeFailure(each).message).join('; ');
+}
+
+export class TemplateSaver {
+  readonly checkpoints: { id: string; steps: number }[] = [];
+  readonly #ports: EnginePorts;
+  readonly #build: Build;
+  /** The size of the last template. The next is at least about as large. */
+  #lastBytes = 0;
+  #lastProblem = '';
+
+  constructor(ports: EnginePorts, build: Build) {
+    this.#ports = ports;
+    this.#build = build;
+  }
+
+  /** Call it when the nodes are ready. `origin` is the template that they came from, or null if they have booted. */
+  checkpointsAfter(origin: TemplateRecord | null): BetweenSteps {
+    const { clock } = this.#ports;
+    const { key, budgetBytes } = this.#build;
+    const stepsBefore = (name: string): number => key.steps.findIndex((step) => step.name === name);
+    let mark: Mark | null = origin && {
+      steps: origin.key.steps.length,
+      atMs: clock.monotonicMs(),
+      saveMs: origin.saveMs ?? 0,
+    };
+    return {
+      wantsPause(step) {
+        if (budgetBytes === 0 || stepsBefore(step) <= (mark?.steps ?? -1)) return false;
+        return mark === null || isCheckpointWorthwhile(clock.monotonicMs() - mark.atMs, mark.saveMs);
+      },
+      pause: async (step, state) => {
+        const startMs = clock.monotonicMs();
+        const isSaved = await this.#saveCheckpoint(state, stepsBefore(step));
+        const atMs = clock.monotonicMs();
+        mark = { steps: stepsBefore(step), atMs, saveMs: Math.max(atMs - startMs, isSaved ? 0 : (mark?.saveMs ?? 0)) };
+      },
+    };
+  }
+
+  async saveFinishedLab(): Promise<Saving> {
+    const { events } = this.#ports;
+    const saved = await this.#save(this.#build.key.steps.length, 'finished');
+    if (typeof saved === 'string') {
+      events.emit({ kind: 'note', text: `saved the lab as template ${saved}` });
+      return { saved, notSaved: null };
+    }
+    events.emit({ kind: 'warning', node: null, warning: warning('template_not_saved', { problem: saved.problem }) });
+    return { saved: null, notSaved: saved.reason };
+  }
+
+  async #saveCheckpoint(state: LabState, steps: number): Promise<boolean> {
+    const { events } = this.#ports;
+    const { key, request } = this.#build;
+    const where = steps === 0 ? 'the boot' : `step ${key.steps[steps - 1]?.name ?? ''}`;
+    const saved = (await this.#findObstacle(state)) ?? (await this.#save(steps, 'checkpoint'));
+    if (typeof saved === 'string') {
+      this.checkpoints.push({ id: saved, steps });
+      events.emit({ kind: 'note', text: `saved checkpoint ${saved} after ${where}` });
+      return true;
+    }
+    if (saved.problem !== this.#lastProblem && !request.signal.aborted)
+      events.emit({ kind: 'note', text: `note: no checkpoint after ${where}: ${saved.problem}` });
+    this.#lastProblem = saved.problem;
+    return false;
+  }
+
+  async #findObstacle(state: LabState): Promise<Refusal | null> {
+    const { layout, resources } = this.#ports;
+    const { budgetBytes, request } = this.#build;
+    const refuse = (problem: string): Refusal => ({ reason: 'save_failed', problem });
+    if (this.#lastBytes > budgetBytes) return refuse(`it would exceed the budget of ${displaySize(budgetBytes)}`);
+    const running = Object.values(state.nodes);
+    for (const directory of [layout.home, layout.cache]) {
+      const space = await resources.diskSpace(directory);
+      if (!space.ok) return refuse(describeFailures(space.failures));
+      const { freeBytes, mountPoint } = space.value;
+      if (freeBytes < spaceForCheckpoint(running, this.#lastBytes)) return refuse(`${mountPoint} is low on free space`);
+    }
+    // Guest setup reverts such changes in a lab that starts from the checkpoint, so its next step would miss them.
+    const answers = await probeGuests(this.#ports, { state, running, signal: request.signal });
+    const changed = running.find(({ uuid }) => (answers.get(uuid)?.undone.length ?? 0) > 0);
+    if (changed === undefined) return null;
+    return refuse(`a step has changed the host name, a mount or Paddock's own entries on ${changed.name}`);
+  }
+
+  /** Saves the lab as a template of its first `steps` steps, and returns the ID. */
+  async #save(steps: number, kind: 'checkpoint' | 'finished'): Promise<string | Refusal> {
+    const { clock, identifiers, templates } = this.#ports;
+    const key = { ...this.#build.key, steps: this.#build.key.steps.slice(0, steps) };
+    const outdated = await this.#checkInputs(key);
+    if (outdated !== null) return outdated;
+    const failed = (failures: readonly Failure[]): Refusal => ({
+      reason: 'save_failed',
+      problem: describeFailures(failures),
+    });
+    const staged = await templates.stage();
+    if (!staged.ok) return failed(staged.failures);
+    const [directory, startMs] = [staged.value, clock.monotonicMs()];
+    try {
+      const { signal, parallel } = this.#build.request;
+      const whole = { snapshot: null, scope: null, contents: 'memory' } as const;
+      const frozen = await freezeLab(this.#quietPorts(), { command: 'up', ...whole, directory, signal, parallel });
+      await this.#correctClocks();
+      if (!frozen.ok) return failed(frozen.failures);
+      if (!isDescribedBy(frozen.value, key))
+        return { reason: 'lab_changed', problem: 'another command has changed the lab' };
+      const id = templateId(key, identifiers.sha256);
+      const published = await templates.publish(directory, id, {
+        createdAt: clock.now(),
+        key,
+        frozen: frozen.value,
+        saveMs: Math.round(clock.monotonicMs() - startMs),
+        ...(kind === 'checkpoint' && { checkpoint: true }),
+      });
+      if (!published.ok) return failed(published.failures);
+      await this.#evict(id);
+      return id;
+    } finally {
+      await templates.remove(directory);
+    }
+  }
+
+  /** The steps of a temporary snapshot would read as if the user's snapshots were being changed. */
+  #quietPorts(): EnginePorts {
+    const { events } = this.#ports;
+    events.emit({ kind: 'note', text: 'saving the lab to the cache' });
+    const emit: typeof events.emit = (event) => {
+      if (event.kind === 'warning' || event.kind === 'waiting' || event.kind === 'note') events.emit(event);
+    };
+    return { ...this.#ports, events: { emit } };
+  }
+
+  /** A copy and a playbook read their files when they run, which may be long after the key was computed. */
+  async #checkInputs(key: TemplateKey): Promise<Refusal | null> {
+    const { request, lab } = this.#build;
+    const files = await request.readSteps();
+    if (!files.ok) return { reason: 'lab_changed', problem: describeFailures(files.failures) };
+    const { provisioning, playbooks } = files.value;
+    const undeclared = provisioning.steps.find(
+      ({ name, action }) =>
+        action.kind === 'playbook' && !playbooks.has(name) && key.steps.some((step) => step.name === name),
+    );
+    if (undeclared !== undefined) {
+      const problem = `step ${undeclared.name} is a playbook. List the files that it reads in inputs`;
+      return { reason: 'undeclared_inputs', problem };
+    }
+    const current = await computeKey(this.#ports, request, lab, files.value);
+    if (current.ok && JSON.stringify(current.value.steps.slice(0, key.steps.length)) === JSON.stringify(key.steps))
+      return null;
+    return { reason: 'lab_changed', problem: 'a file or secret of a step changed while the steps ran' };
+  }
+
+  /** The guests' clocks stop while their memory is written. */
+  async #correctClocks(): Promise<void> {
+    const { signal } = this.#build.request;
+    const state = await this.#ports.store.read();
+    if (!state.ok || signal.aborted) return;
+    await probeGuests(this.#ports, { state: state.value, running: Object.values(state.value?.nodes ?? {}), signal });
+  }
+
+  async #evict(savedId: string): Promise<void> {
+    const { templates } = this.#ports;
+    const listed = await templates.list();
+    if (!listed.ok) return;
+    this.#lastBytes = listed.value.find(({ id }) => id === savedId)?.bytes ?? 0;
+    for (const { directory } of chooseEvictions(listed.value, this.#build.budgetBytes))
+      await templates.remove(directory);
+  }
+}

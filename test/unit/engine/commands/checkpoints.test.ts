@@ -1,0 +1,122 @@
+import { expect, test } from 'vitest';
+import { failure, ok } from '../../../../src/core/errors/result.ts';
+import { planCache } from '../../../../src/engine/commands/copies/cache-plan.ts';
+import { computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
+import { modelBudgetFile, modelTemplateBytes } from '../../../fakes/model-templates.ts';
+import { cachedUp, labWithCacheOf, withTimes } from '../cached-lab.ts';
+import { lab, upRequest, valueOf } from '../lab.ts';
+import { provisioningOf, withSteps } from '../provision/steps-lab.ts';
+
+const names = ['slow1', 'quick', 'slow2', 'last'];
+const manifestWith = (edited = '') =>
+  withSteps(names.map((name) => `name: ${name}, run: ${name}${name === edited ? '-edited' : ''}`));
+const manifest = manifestWith();
+
+const build = async (it, text = manifest, ports = it.ports) => valueOf(await cachedUp(withTimes(ports), text));
+const savedSteps = ({ cache }) => cache.checkpoints.map(({ steps }) => steps);
+const stored = async ({ ports }) => valueOf(await ports.templates.list()).map(({ record }) => record.key.steps.length);
+const runsOnMeta = ({ host }) => host.steps.runs.flatMap((run) => (run.startsWith('meta ') ? run.slice(5) : []));
+
+async function afterFirstBuild() {
+  const source = lab();
+  await build(source);
+  return labWithCacheOf(source);
+}
+
+async function plan({ ports }, text: string) {
+  const provisioning = provisioningOf(text);
+  const request = upRequest(text, { provisioning });
+  const readSteps = async () => ok({ provisioning, playbooks: new Map() });
+  const planned = valueOf(computePlan(ports, { ...request, state: null }));
+  const { templates, stepHost, images, resources, identifiers, version } = ports;
+  const readers = {
+    templates: { list: templates.list, digestSecret: templates.digestSecret },
+    stepHost,
+    images,
+    resources: { ...resources, cpuIdentity: () => 'cpu' },
+    identifiers,
+    version,
+  };
+  return valueOf(await planCache(readers, { plan: planned, state: null, desired: request.desired, readSteps }));
+}
+
+test('checkpoints follow the boot and the slow steps', async () => {
+  expect(savedSteps(await build(lab()))).toEqual([0, 1, 3]);
+});
+
+test.each([
+  ['last', ['last'], 'step last changed'],
+  ['slow2', ['quick', 'slow2', 'last'], 'step slow2 changed, and there is no checkpoint after step quick'],
+  ['slow1', names, 'step slow1 changed'],
+])('after an edit of %s, the plan and the build start from the checkpoint before it', async (edited, runs, message) => {
+  const it = await afterFirstBuild();
+  const planned = await plan(it, manifestWith(edited));
+  expect(planned).toMatchObject({ result: 'prefix', reason: 'step_changed', message });
+  expect(planned.steps.flatMap(({ name, willRun }) => (willRun ? name : []))).toEqual(runs);
+  expect(planned.unchecked).toContain('the QEMU version');
+  const { cache } = await build(it, manifestWith(edited));
+  expect([cache.result, cache.template, runsOnMeta(it)]).toEqual(['prefix', planned.template, runs]);
+});
+
+test('the plan reports a hit, and a miss in an empty cache', async () => {
+  expect(await plan(await afterFirstBuild(), manifest)).toMatchObject({ result: 'hit', reason: null });
+  expect(await plan(lab(), manifest)).toMatchObject({ result: 'miss', reason: 'no_template', template: null });
+});
+
+test('a failed build keeps its earlier checkpoints, but none with a part of the failed step', async () => {
+  const source = lab();
+  source.host.steps.ends.set('db-1 slow2', [{ kind: 'exit', status: 1 }]);
+  expect(await build(source)).toMatchObject({ status: 'error', cache: { notSaved: 'up_failed' } });
+  const it = labWithCacheOf(source);
+  await build(it);
+  expect(runsOnMeta(it)).toEqual(['quick', 'slow2', 'last']);
+});
+
+test('no checkpoint falls between the nodes of a serial step, or follows a playbook without inputs', async () => {
+  const text = withSteps([
+    'name: slow1, run: a, serial: true',
+    'name: p, playbook: site.yml',
+    'name: slow2, run: b',
+    'name: c, run: c',
+  ]);
+  const report = await build(lab(), text);
+  expect([savedSteps(report), report.cache.notSaved]).toEqual([[0, 1], 'undeclared_inputs']);
+});
+
+test.each(['save db-1', 'freeze meta', 'publish template'])(
+  'a full disk at "%s" costs one checkpoint',
+  async (effect) => {
+    const it = lab();
+    it.host.failing.set(effect, [failure('disk_full', { path: '/x', mountPoint: '/' })]);
+    const report = await build(it);
+    expect([report.status, savedSteps(report), runsOnMeta(it)]).toEqual(['complete', [1, 3], names]);
+  },
+);
+
+test('low free space skips the checkpoints', async () => {
+  const it = lab();
+  const diskSpace = async (path) =>
+    ok({ freeBytes: path === it.ports.layout.cache ? 2 ** 30 : 2 ** 40, mountPoint: '/' });
+  const report = await build(it, manifest, { ...it.ports, resources: { ...it.ports.resources, diskSpace } });
+  expect([report.status, savedSteps(report)]).toEqual(['complete', []]);
+});
+
+test('a change that guest setup would revert prevents a checkpoint', async () => {
+  const it = lab();
+  const check = async (...args) => {
+    const info = valueOf(await it.ports.guest.check(...args));
+    return ok(
+      it.host.steps.runs.length === 0 ? info : { ...info, files: 'edited', marker: { ...info.marker, files: 'old' } },
+    );
+  };
+  expect(savedSteps(await build(it, manifest, { ...it.ports, guest: { ...it.ports.guest, check } }))).toEqual([0]);
+});
+
+test('the least recently used checkpoints go first, and the finished lab stays', async () => {
+  const it = await afterFirstBuild();
+  it.host.files.set(modelBudgetFile, String(2 * modelTemplateBytes));
+  await build(it, manifestWith('slow2'));
+  // The checkpoint that the build started from, its own checkpoint and its result.
+  expect((await stored(it)).sort()).toEqual([1, 3, 4]);
+  expect(await plan(it, manifestWith('slow2'))).toMatchObject({ result: 'hit' });
+});
