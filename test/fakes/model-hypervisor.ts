@@ -199,13 +199,15 @@ function vmMethods(
       const vm = host.vms.get(target.uuid);
       return Promise.resolve(ok(vm?.forwards ?? vm?.config.management.forwards ?? []));
     },
-    stop: (running, target) => {
+    stop: (running, target, options) => {
       const failures = recordEffect(host, `stop ${target.name}`);
       if (failures !== null) return Promise.resolve(fail(...failures));
       const vm = host.vms.get(target.uuid);
       if (vm === undefined) return Promise.resolve(ok({ how: 'already_gone' }));
       host.vms.delete(target.uuid);
-      return Promise.resolve(ok({ how: running.force || vm.state === 'paused' ? 'quit' : 'powerdown' }));
+      return Promise.resolve(
+        ok({ how: running.force || options?.skipsShutdown || vm.state === 'paused' ? 'quit' : 'powerdown' }),
+      );
     },
   };
 }

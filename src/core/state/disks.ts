@@ -188,3 +188,12 @@ export function shutdownTimeoutPolicy(
       return 'keep_running';
   }
 }
+
+/** True if the deletion of a node leaves nothing that its guest could still write to, so that a shutdown is pointless. */
+export function leavesNoData(
+  record: NodeRecord,
+  { deletePersistent }: { readonly deletePersistent: boolean },
+): boolean {
+  const keepsDisk = !deletePersistent && persistentDisks(record).length > 0;
+  return !keepsDisk && record.spec.shares.every(({ readonly }) => readonly);
+}

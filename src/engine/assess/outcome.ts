@@ -1,6 +1,7 @@
 // Reports what an assessed command did to each node.
 import { findCreatingOperation } from '../../core/plan/blockers.ts';
 import type { OperationReport, NodeReport } from '../../core/report/reports.ts';
+import { leavesNoData } from '../../core/state/disks.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { warning, type Warning } from '../../core/warnings/catalog.ts';
 import { monitorWarnings } from '../inspect/vms.ts';
@@ -59,8 +60,9 @@ function skipWarnings({ grant, need }: NodeNeed, { name: node, state }: NodeRepo
     : [];
 }
 
-/** True if the command stopped the VM without `--force`. Only then does an unclean shutdown deserve a warning. */
-function attemptedShutdown({ grant, need, launched }: NodeNeed, run: NodeRun | null): boolean {
+/** True if the command asked the guest to shut down. Only then does an unclean shutdown deserve a warning. */
+function attemptedShutdown({ grant, need, launched, record }: NodeNeed, run: NodeRun | null): boolean {
+  if (grant.kind === 'destroy' && record !== null && leavesNoData(record, grant)) return false;
   return (
     need !== 'nothing' &&
     launched !== 'other' &&

@@ -5,7 +5,7 @@ import type { ActionOf } from '../../core/plan/actions.ts';
 import { notRunning } from '../../core/plan/blockers.ts';
 import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
-import { shutdownTimeoutPolicy } from '../../core/state/disks.ts';
+import { leavesNoData, shutdownTimeoutPolicy } from '../../core/state/disks.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { updateInstance, updateNode, promoteReplacement } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
@@ -241,7 +241,13 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
     state.operation === null || shareServerWarnings(context.ports, instance).length > 0
       ? 'ended'
       : shutdownTimeoutPolicy(state.operation, instance);
-  const stopped = await context.ports.hypervisor.stop(permit, target, { shutDown, onWait, onTimeout });
+  const { command, steps = [] } = state.operation ?? {};
+  const retainsDisk = steps.some(({ action }) => action.kind === 'retain_data_disk' && action.node === context.name);
+  const skipsShutdown =
+    (command === 'destroy' || command === 'purge') &&
+    !retainsDisk &&
+    leavesNoData(instance, { deletePersistent: true });
+  const stopped = await context.ports.hypervisor.stop(permit, target, { skipsShutdown, shutDown, onWait, onTimeout });
   if (!stopped.ok) {
     const isShuttingDown = stopped.failures.some(
       (each) => each.reason === 'guest_still_up' || (each.reason === 'guest_unwritten' && each.shutdownRequested),

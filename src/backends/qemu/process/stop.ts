@@ -80,7 +80,7 @@ async function stopGracefully(target: VmTarget, options: StopOptions, host: Qemu
   const protectWrites = !options.force && options.onTimeout === 'keep_running';
   // A paused or halted guest cannot react to the power button.
   const waitMs =
-    options.force || answer.paused || findHalt(target, answer.detail) !== null
+    isImmediate(options) || answer.paused || findHalt(target, answer.detail) !== null
       ? 0
       : (host.powerdownTimeoutMs ?? shutdownTimeoutMs);
   if (waitMs > 0) {
@@ -100,18 +100,22 @@ async function stopGracefully(target: VmTarget, options: StopOptions, host: Qemu
 
 /**
  * Resumes a paused or stalled VM first, so that its guest can flush its writes. The button is not pressed if the VM
- * stays paused. With `force`, this only identifies the VM.
+ * stays paused. If the guest is not to be asked, this only identifies the VM.
  */
 async function pressPowerButton(
   target: VmTarget,
   options: StopOptions,
   host: QemuHost,
 ): Promise<Result<IdentityAnswer>> {
-  const first = await sendCommand(target, options.force ? null : 'system_powerdown', options, host);
-  if (!first.ok || !isResumable(first.value) || options.force) return first;
+  const first = await sendCommand(target, isImmediate(options) ? null : 'system_powerdown', options, host);
+  if (!first.ok || !isResumable(first.value) || isImmediate(options)) return first;
   const resumed = await runIfLockHeld(options, async () => ok(await resumeVm(target)));
   if (!resumed.ok) return resumed;
   return (await isFrozen(target, host)) ? first : sendCommand(target, 'system_powerdown', options, host);
+}
+
+function isImmediate({ force, skipsShutdown }: StopOptions): boolean {
+  return force || skipsShutdown === true;
 }
 
 function isResumable({ paused, detail }: IdentityAnswer): boolean {

@@ -64,6 +64,12 @@ test('leaves a slow guest running on request, and a later stop finds it gone', a
   expect(must(await bench.hypervisor.stop(plain, target, { onTimeout: 'keep_running' }))).toEqual({ how: 'powerdown' });
 });
 
+test('ends a responsive guest without a shutdown on request', async () => {
+  const target = await running();
+  const plain = runningStep({ kind: 'stop_vm', force: false });
+  expect(must(await bench.hypervisor.stop(plain, target, { skipsShutdown: true }))).toEqual({ how: 'quit' });
+});
+
 test('stops waiting for a guest that pauses during shutdown', async () => {
   const target = await running();
   fake.tell({ ignore: ['system_powerdown'] });
