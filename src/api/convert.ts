@@ -1,5 +1,6 @@
 // Evaluates a Vagrantfile and translates it. Nothing is written.
 import { join } from 'node:path';
+import { parseJson } from '../core/base/schema.ts';
 import { lastLine } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { maxManagedHosts } from '../core/manifest/validate.ts';
@@ -108,12 +109,4 @@ async function record({ env, signal }: Caller, request: RecorderRequest): Promis
       skipped: effects.filter(({ kind }) => /^(?:command|query|write)$/u.test(kind)).map(({ subject }) => subject),
     }),
   );
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
 }

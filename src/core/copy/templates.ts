@@ -77,16 +77,7 @@ export type UsableTemplate = Template & { readonly record: TemplateRecord };
  * node. Without such a template, explains how the nearest one differs.
  */
 export function chooseTemplate(templates: readonly Template[], wanted: TemplateKey): UsableTemplate | Miss {
-  const readable = templates.filter((template): template is UsableTemplate => template.record !== null);
-  const compared = readable
-    .map((template) => ({ template, ...compareKeys(template.record.key, wanted) }))
-    .sort(
-      (a, b) =>
-        a.changed.length - b.changed.length ||
-        b.commonSteps - a.commonSteps ||
-        b.similarSteps - a.similarSteps ||
-        newestFirst(a, b),
-    );
+  const compared = nearestFirst(templates, wanted);
   const fitting = compared.filter(({ changed, otherStep }) => changed.length === 0 && otherStep === undefined);
   const chosen = fitting.find(({ template }) => template.problem === null) ?? fitting[0];
   if (chosen !== undefined) {
@@ -114,17 +105,29 @@ export function explainRemainingSteps(
   const done = chosen.record.key.steps.length;
   const next = wanted.steps[done];
   if (next === undefined) return null;
-  const [nearest] = templates
-    .filter((template): template is UsableTemplate => template.record !== null)
-    .map((template) => ({ template, ...compareKeys(template.record.key, wanted) }))
-    .filter(
-      ({ changed, commonSteps, otherStep }) => changed.length === 0 && commonSteps >= done && otherStep !== undefined,
-    )
-    .sort((a, b) => b.commonSteps - a.commonSteps || b.similarSteps - a.similarSteps || newestFirst(a, b));
+  const nearest = nearestFirst(templates, wanted).find(
+    ({ changed, commonSteps, otherStep }) => changed.length === 0 && commonSteps >= done && otherStep !== undefined,
+  );
   if (nearest?.otherStep === undefined) return { reason: 'no_template', message: `no template has step ${next.name}` };
   const { reason, message } = describeStepChange(nearest.otherStep, wanted.steps[nearest.commonSteps]);
   const gap = nearest.commonSteps > done ? `, and there is no checkpoint after step ${next.name}` : '';
   return { reason, message: `${message}${gap}` };
+}
+
+function nearestFirst(
+  templates: readonly Template[],
+  wanted: TemplateKey,
+): readonly (Comparison & { readonly template: UsableTemplate })[] {
+  const readable = templates.filter((template): template is UsableTemplate => template.record !== null);
+  return readable
+    .map((template) => ({ template, ...compareKeys(template.record.key, wanted) }))
+    .sort(
+      (a, b) =>
+        a.changed.length - b.changed.length ||
+        b.commonSteps - a.commonSteps ||
+        b.similarSteps - a.similarSteps ||
+        newestFirst(a, b),
+    );
 }
 
 function newestFirst(a: { readonly template: UsableTemplate }, b: { readonly template: UsableTemplate }): number {
