@@ -11,7 +11,7 @@ export interface Guest {
   /**
    * Retries until the guest presents the pinned key and expected instance ID. Fails with `guest_not_ready` on timeout,
    * and immediately with `guest_identity` on a mismatch. `work` runs in the same SSH session; its result is reported as
-   * by `runScript` and does not affect readiness.
+   * by `runScript` and does not affect readiness. That login stays open for the next command.
    */
   awaitReady(
     target: GuestTarget,
@@ -61,7 +61,7 @@ export interface Guest {
    */
   pinHostKeys(entries: readonly HostKeyEntry[]): Promise<Result<void>>;
   /**
-   * Closes the connections that `check`, `run` and `capture` keep open to a VM, and ends the commands that use them. Call
+   * Closes the connections that the other methods keep open to a VM, and ends the commands that use them. Call
    * it when the VM stops or its memory is restored. Idempotent, and does not wait for the guest.
    */
   disconnect(uuid: Uuid): Promise<void>;
@@ -119,6 +119,8 @@ export interface GuestTarget {
   readonly instanceId?: Uuid;
   /** The login key of a copy's source, relative to the key directory. */
   readonly inheritedKey?: string;
+  /** The public host key of a copy's source, which is pinned only until the guest has its own. */
+  readonly inheritedHostKey?: string;
   /** Leads to the port if it is on a server. */
   readonly proxyCommand?: string;
   /** The node's `vm_boot_timeout`, which replaces the default limits of a wait for its login. */

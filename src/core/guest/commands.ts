@@ -1,5 +1,6 @@
 // Builds the commands that Paddock runs in a guest over SSH, for status checks, scripts and file copies.
 import { fail, failure, ok, type Result } from '../errors/result.ts';
+import { betweenListings } from './login-files.ts';
 import { instanceIdFile, parseInterfaces, parseMarker, type ObservedGuest } from './results.ts';
 import { guestPath, remoteCommand } from './ssh.ts';
 
@@ -142,10 +143,10 @@ export const checkEndMarker = 'paddock: seen';
 
 /**
  * Runs the guest check and then `runner` (run-script.sh) in one SSH session. sudo starts while the host evaluates the
- * check. If the host then sends no script, nothing runs.
+ * check. If the host then sends no script, nothing runs. The output ends with the listings of the login files.
  */
 export function checkAndRunCommand(runner: string): readonly string[] {
-  const text = `${guestCheckScript} && echo '${checkEndMarker}' && exec sudo -n sh -c "$1" paddock`;
+  const text = betweenListings(`${guestCheckScript} && echo '${checkEndMarker}' && sudo -n sh -c "$1" paddock`);
   return ['sh', '-c', text, 'paddock', withoutComments(runner)];
 }
 

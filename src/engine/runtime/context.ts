@@ -137,7 +137,10 @@ export function guestTarget(record: NodeRecord): Result<GuestTarget> {
     port: record.sshPort,
     ...(record.bootTimeoutSeconds !== undefined && { bootTimeoutMs: record.bootTimeoutSeconds * 1000 }),
     ...(record.origin && { instanceId: record.origin.instanceId }),
-    ...(inherited && { inheritedKey: `../${labPaths.frozenFile(inherited.loginKey)}` }),
+    ...(inherited && {
+      inheritedKey: `../${labPaths.frozenFile(inherited.loginKey)}`,
+      inheritedHostKey: inherited.hostKey,
+    }),
   });
 }
 

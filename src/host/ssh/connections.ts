@@ -9,16 +9,15 @@ import type { Uuid } from '../../core/base/primitives.ts';
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { routineCheckScript } from '../../core/guest/commands.ts';
-import { splitLoginFiles, withLoginFiles } from '../../core/guest/login-files.ts';
+import { splitListings, splitLoginFiles, withLoginFiles } from '../../core/guest/login-files.ts';
 import { type SshConnection, sshControlArgv, sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ConnectionFailure, GuestInfo, GuestTarget } from '../../ports/guest.ts';
-import type { ProgramOutput } from '../../ports/host.ts';
+import type { ProgramOutput, ProgramRequest } from '../../ports/host.ts';
 import { addAbortListener, exitStatusAfterAbort } from '../system/exec.ts';
 import {
   checkGuest,
   checkTimeoutMs,
   type GuestDependencies,
-  notReady,
   sessionTimeoutMs,
   sshFiles,
   sshRequest,
@@ -122,6 +121,30 @@ export async function checkPooled(
       : toCheckFailure(target, checkTimeoutMs, result);
   if (connection !== null) await release(deps, prefix, connection);
   return info;
+}
+
+/**
+ * Runs a `betweenListings` script over a new login, and leaves that connection in the pool for the next command.
+ * Returns the output without the listings.
+ */
+export async function runAndKeepLogin(
+  deps: ConnectionDependencies,
+  target: GuestTarget,
+  requestFor: (target: GuestTarget & SshConnection) => SessionRequest,
+): Promise<Result<ProgramOutput>> {
+  const prefix = poolPrefix(deps, target.uuid);
+  if (prefix === null) return withoutListings(await deps.programs.run(requestFor(target)));
+  const socket = newSocketPath(prefix);
+  const session = await runSession(deps, socket, requestFor({ ...target, control: { socket, mode: 'open' } }));
+  const hasEnded = session.ok && session.value.exitStatus !== sshErrorStatus;
+  const listing = hasEnded ? splitListings(session.value.stdout).listing : null;
+  if (listing === null) await close(deps, socket);
+  else await release(deps, prefix, { socket, stamp: loginFingerprint(deps, target, listing) });
+  return withoutListings(session);
+}
+
+function withoutListings(session: Result<ProgramOutput>): Result<ProgramOutput> {
+  return session.ok ? ok({ ...session.value, stdout: splitListings(session.value.stdout).output }) : session;
 }
 
 /** Closes all pooled connections to a VM, including those in use, and deletes their files. */
@@ -235,7 +258,13 @@ async function runProbe(
   control: NonNullable<SshConnection['control']>,
 ): Promise<ProbeResult> {
   const { socket } = control;
-  const session = await runProbeSession(deps, probe, control);
+  const target = { ...probe.target, control };
+  const session = await runSession(deps, socket, {
+    ...sshRequest(deps, target, withLoginFiles(probe.script)),
+    timeoutMs: probe.timeoutMs,
+    maxStdoutBytes: maxProbeOutputBytes,
+    signal: probe.signal,
+  });
   const parts =
     session.ok && session.value.exitStatus !== sshErrorStatus ? splitLoginFiles(session.value.stdout) : null;
   // No guest has every login file, so the exit status of the listing is ignored.
@@ -246,45 +275,53 @@ async function runProbe(
   return { result, connection: null };
 }
 
-async function runProbeSession(
+type SessionRequest = ProgramRequest & { readonly signal: AbortSignal };
+
+/** Runs ssh with a control socket. A timeout or an abort also closes the connection. */
+async function runSession(
   deps: GuestDependencies,
-  probe: Probe,
-  control: NonNullable<SshConnection['control']>,
+  socket: string,
+  request: SessionRequest,
 ): Promise<Result<ProgramOutput>> {
-  const target = { ...probe.target, control };
   const timeout = new AbortController();
-  const cancelTimeout = startActiveTimeout(probe.timeoutMs, globalThis, () => {
+  const cancelTimeout = startActiveTimeout(request.timeoutMs, globalThis, () => {
     timeout.abort();
   });
-  const signal = AbortSignal.any([probe.signal, timeout.signal]);
-  const result = await closeOnAbort(deps, control.socket, signal, () =>
-    deps.programs.run({
-      ...sshRequest(deps, target, withLoginFiles(probe.script)),
-      timeoutMs: probe.timeoutMs + controlTimeoutMs,
-      maxStdoutBytes: maxProbeOutputBytes,
-      signal,
-    }),
+  const signal = AbortSignal.any([request.signal, timeout.signal]);
+  const result = await closeOnAbort(deps, socket, signal, () =>
+    deps.programs.run({ ...request, timeoutMs: request.timeoutMs + controlTimeoutMs, signal }),
   ).finally(cancelTimeout);
-  return timeout.signal.aborted ? notReady(target, probe.timeoutMs, 'ssh did not finish in time') : result;
+  if (!timeout.signal.aborted) return result;
+  const outcome = { exitStatus: null, signal: null, timedOut: true, stderr: '' };
+  return fail(failure('command_failed', { command: { name: 'ssh', argv: ['ssh', ...request.arguments], ...outcome } }));
 }
 
 /**
  * Hashes everything that a login depends on. A pooled connection is reused only while this hash is unchanged. It covers
- * the host's keys as well, so that an open connection does not hide a damaged key file from `up`.
+ * the host's keys as well, so that an open connection does not hide a damaged key file from `up`. Of the pinned host
+ * keys, only the node's own counts, because the others change while a lab starts.
  */
-function loginFingerprint(deps: GuestDependencies, { uuid, user, port }: GuestTarget, listing: string): string {
-  const keys = [sshFiles.loginKey, sshFiles.knownHosts].map((name) => {
-    const path = join(deps.keysDirectory, name);
-    try {
-      return [statSync(path).mode, readFileSync(path, 'utf8')];
-    } catch {
-      return null;
-    }
-  });
+function loginFingerprint(deps: GuestDependencies, target: GuestTarget, listing: string): string {
+  const { uuid, user, port, inheritedHostKey = '' } = target;
+  const loginKey = readKeyFile(deps, sshFiles.loginKey);
+  const knownHosts = readKeyFile(deps, sshFiles.knownHosts);
+  const pinned = knownHosts?.lines.filter((line) => line.startsWith(uuid) && line !== `${uuid} ${inheritedHostKey}`);
   return createHash('sha256')
-    .update(JSON.stringify([uuid, user, port, keys, listing]))
+    .update(JSON.stringify([uuid, user, port, loginKey, knownHosts?.mode, pinned, listing]))
     .digest('hex')
     .slice(0, 12);
+}
+
+function readKeyFile(
+  { keysDirectory }: GuestDependencies,
+  name: string,
+): { readonly mode: number; readonly lines: readonly string[] } | null {
+  const path = join(keysDirectory, name);
+  try {
+    return { mode: statSync(path).mode, lines: readFileSync(path, 'utf8').split('\n') };
+  } catch {
+    return null;
+  }
 }
 
 async function release(deps: GuestDependencies, prefix: string, connection: PooledConnection): Promise<void> {

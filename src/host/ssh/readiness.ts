@@ -4,11 +4,11 @@ import { splitSessionOutput, checkEndMarker, checkAndRunCommand } from '../../co
 import type { GuestInfo, GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
 import type { ProgramOutput, ProgramRequest } from '../../ports/host.ts';
 import { waitForBanner, probeFailureMessages } from './banner.ts';
+import { type ConnectionDependencies, runAndKeepLogin } from './connections.ts';
 import {
   checkGuest,
   checkTimeoutMs,
   verifyCheckOutput,
-  type GuestDependencies,
   toScriptResult,
   toCheckFailure,
   notReady,
@@ -38,6 +38,8 @@ const maxRefusedMs = 120_000;
 const refusedPauseMs = 6500;
 /** A first login starts a user session, which is slow on a busy emulated guest. The timeout doubles up to this limit. */
 const maxLoginMs = 80_000;
+/** A session without a script ends once sudo has started. Its login is not worth a longer wait. */
+const skipTimeoutMs = 3000;
 /** The script's output plus that of the identity check. */
 const maxStdoutBytes = (1024 + 64) * 1024;
 
@@ -49,7 +51,7 @@ interface WaitOptions {
 
 /** Waits for the SSH server, then retries the login until it succeeds, the guest's identity is wrong or time runs out. */
 export async function waitForGuest(
-  deps: GuestDependencies,
+  deps: ConnectionDependencies,
   target: GuestTarget,
   options: WaitOptions,
 ): Promise<Result<ReadyGuest>> {
@@ -100,7 +102,7 @@ function retryDelayMs(elapsedMs: number): number {
 }
 
 async function logIn(
-  deps: GuestDependencies,
+  deps: ConnectionDependencies,
   target: GuestTarget,
   { work, ...limits }: WaitOptions,
 ): Promise<Result<ReadyGuest>> {
@@ -118,7 +120,7 @@ interface SessionOptions extends WaitOptions {
  * second. The timeout and any failure concern only the check. The script's result is returned in the value.
  */
 export async function checkAndRunScript(
-  deps: GuestDependencies,
+  deps: ConnectionDependencies,
   target: GuestTarget,
   { timeoutMs, signal, work }: SessionOptions,
 ): Promise<Result<ReadyGuest>> {
@@ -141,14 +143,14 @@ export async function checkAndRunScript(
   return ok({ info: info.value, scriptResult: toScriptResult(target, work, extractScriptOutput(await session.ended)) });
 }
 
-/** Closes the session if there is no script to run, or if computing its input throws. */
+/** Ends the session if there is no script to run, or if computing its input throws. */
 async function prepareInput(work: OnReadyScript, info: GuestInfo, session: Session): Promise<string | null> {
   let input: string | null = null;
   try {
     input = await work.input(info);
     return input;
   } finally {
-    if (input === null) await session.close();
+    if (input === null) await session.skipScript();
   }
 }
 
@@ -162,10 +164,12 @@ interface Session {
   readonly send: (bytes: Uint8Array) => void;
   readonly ended: Promise<Result<ProgramOutput>>;
   readonly close: () => Promise<void>;
+  /** Ends the session in a way that keeps its login. */
+  readonly skipScript: () => Promise<void>;
 }
 
 async function openSession(
-  deps: GuestDependencies,
+  deps: ConnectionDependencies,
   target: GuestTarget,
   { work, signal, timeoutMs }: SessionOptions,
 ): Promise<Session> {
@@ -173,27 +177,33 @@ async function openSession(
   const closing = new AbortController();
   const input = createDeferred<Uint8Array>();
   const check = createDeferred<{ readonly stdout: string }>();
-  const ended = deps.programs.run({
-    ...sshRequest(deps, target, command, Math.ceil(timeoutMs / 1000)),
+  const ended = runAndKeepLogin(deps, target, (connected) => ({
+    ...sshRequest(deps, connected, command, Math.ceil(timeoutMs / 1000)),
     stdin: input.promise,
     timeoutMs: timeoutMs + scriptSessionTimeoutMs(work),
     maxStdoutBytes,
     onLine: collectUntilMarker(check.resolve),
     signal: AbortSignal.any([signal, closing.signal]),
-  });
+  }));
+  const within = async <T>(limitMs: number, outcome: Promise<T>): Promise<T | 'timeout'> => {
+    const timer = new AbortController();
+    const timeout = deps.clock.sleep(limitMs, timer.signal).then(() => 'timeout' as const);
+    const first = await Promise.race([outcome, timeout]);
+    timer.abort();
+    return first;
+  };
+  const close = async (): Promise<void> => {
+    closing.abort();
+    await ended;
+  };
   return {
-    async waitForCheck() {
-      const timer = new AbortController();
-      const timeout = deps.clock.sleep(timeoutMs, timer.signal).then(() => 'timeout' as const);
-      const outcome = await Promise.race([check.promise, ended.then(() => 'ended' as const), timeout]);
-      timer.abort();
-      return outcome;
-    },
+    waitForCheck: () => within(timeoutMs, Promise.race([check.promise, ended.then(() => 'ended' as const)])),
     send: input.resolve,
     ended,
-    async close() {
-      closing.abort();
-      await ended;
+    close,
+    async skipScript() {
+      input.resolve(new Uint8Array());
+      if ((await within(skipTimeoutMs, ended)) === 'timeout') await close();
     },
   };
 }

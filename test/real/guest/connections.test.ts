@@ -30,7 +30,28 @@ async function startLongCommand() {
   return command;
 }
 
+/** An idle connection has the same socket before and after a command that reuses it. */
+async function expectNoLogin(target: Lab) {
+  const before = poolFiles();
+  await target.check('exec meta -- true');
+  expect(poolFiles()).toEqual(before);
+}
+
 function testsForEveryServer() {
+  test('the next command uses the login of a restore, a resume and a clone', async () => {
+    await lab.check('snapshot save kept');
+    await lab.check('snapshot restore kept --yes');
+    await expectNoLogin(lab);
+    await lab.check('suspend');
+    await lab.check('resume');
+    await expectNoLogin(lab);
+    await lab.check('clone copy');
+    const copy = lab.named('copy');
+    await expectNoLogin(copy);
+    expect(await copy.output('ssh meta hostname')).toBe('meta');
+    await copy.check('purge --yes');
+  });
+
   test('exec and up share a connection', async () => {
     const first = await connection();
     await lab.check('up');
@@ -78,6 +99,12 @@ withRealQemu(() => {
       await lab.check('up');
     }, timeoutMs);
     afterAll(() => lab.close());
+
+    test('the next command uses the login of a first boot and of a later boot', async () => {
+      await expectNoLogin(lab);
+      await lab.check('restart meta');
+      await expectNoLogin(lab);
+    });
 
     testsForEveryServer();
 
