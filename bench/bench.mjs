@@ -28,6 +28,7 @@ const suites = [
   { groups: ['restore-scale'], measure: restoreScaleRows, bootsGuests: true },
   { groups: ['provision'], measure: provisionRows, bootsGuests: true },
   { groups: ['cache'], measure: cacheRows, bootsGuests: true },
+  { groups: ['node-cache', 'purge'], measure: cachedNodeRows, bootsGuests: true },
   { groups: ['remote'], measure: remoteRows, bootsGuests: true },
   { groups: ['network'], measure: networkRows, bootsGuests: true },
 ];
@@ -106,6 +107,7 @@ async function debianRows(groups) {
   if (groups.includes('restore')) {
     rows.push(
       firstUpRow('restore until answer', paddock.restore, paddock.firstUp),
+      firstExecRow('restore', paddock),
       timeRow('restore until exit', paddock.restoreExit),
       timeRow('restore --no-wait until answer', paddock.noWait),
       timeRow('restore --no-wait until exit', paddock.noWaitExit),
@@ -116,6 +118,7 @@ async function debianRows(groups) {
     const second = { samples: paddock.secondCloneWritten, baseline: paddock.secondClone, target: targets.secondClone };
     rows.push(
       firstUpRow('clone until answer', paddock.clone, paddock.firstUp, targets.clone),
+      firstExecRow('clone', paddock),
       timeRow('first clone, 2 GiB written', paddock.firstCloneWritten),
       ratioRow('second clone, 2 GiB written', second),
     );
@@ -128,6 +131,11 @@ async function debianRows(groups) {
 /** The boots precede all rounds, so every round has their median as its baseline. */
 function firstUpRow(name, samples, firstUps, target = targets.restoreOrResume) {
   return ratioRow(name, { samples, baseline: samples.map(() => median(firstUps)), target });
+}
+
+function firstExecRow(command, times) {
+  const [samples, baseline] = [times[`${command}FirstExec`], times[`${command}RepeatedExec`]];
+  return ratioRow(`first exec after a ${command}`, { samples, baseline, target: targets.firstExec });
 }
 
 function vagrantRows(paddock, vagrant) {
@@ -170,12 +178,22 @@ async function provisionRows() {
 }
 
 async function cacheRows() {
-  const { firstUp, cold, warm } = await runProgram('cache', guestRounds);
-  const baseline = warm.map(() => firstUp);
+  const { firstUp, cold, warm, edited, checkpointBytes } = await runProgram('cache', guestRounds);
   return [
-    timeRow('up --cache of examples/postgres, cold', [cold]),
-    ratioRow('up --cache of examples/postgres, warm', { samples: warm, baseline, target: targets.warmCache }),
+    firstUpRow('up --cache of examples/postgres, cold', [cold], [firstUp], targets.firstCache),
+    firstUpRow('up --cache of examples/postgres, warm', warm, [firstUp], targets.warmCache),
+    firstUpRow('up --cache of examples/postgres, edited', edited, [firstUp], targets.editedCache),
+    { name: 'checkpoints of examples/postgres', detail: `${(checkpointBytes / 2 ** 20).toFixed(0)} MiB` },
   ];
+}
+
+async function cachedNodeRows(groups) {
+  const { firstUp, warm, purge, stopAndPurge } = await runProgram('cached-node', guestRounds);
+  const rows = {
+    'node-cache': firstUpRow('up --cache of one node until answer', warm, [firstUp], targets.nodeCache),
+    purge: ratioRow('purge of a running node', { samples: purge, baseline: stopAndPurge, target: targets.purge }),
+  };
+  return groups.map((group) => rows[group]);
 }
 
 async function remoteRows() {

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { openExampleLab } from '../test/lab/packages/example-lab.ts';
 import { timed } from './baseline.ts';
-import { type Runner, run, warmMemory } from './labs.ts';
+import { type Runner, run, runUp, warmMemory } from './labs.ts';
 
 /**
  * Times the first `up` of examples/postgres, the `up --cache` that saves it, `up --cache` from that template, and
@@ -17,10 +17,7 @@ const runner: Runner = { run: (args, options) => lab.run(args, { ...options, env
 /** Times `up` of the empty lab, and purges the lab. `result` is the expected use of the cache. */
 async function timeUp(result?: 'miss' | 'hit' | 'prefix'): Promise<number> {
   warmMemory(warmMiB);
-  const elapsedMs = await timed(async () => {
-    const { cache } = JSON.parse(await run(runner, ['up', '--json', ...(result === undefined ? [] : ['--cache'])]));
-    if (cache?.result !== result) throw new Error(`expected a cache ${result}, but got ${JSON.stringify(cache)}`);
-  });
+  const elapsedMs = await timed(() => runUp(runner, result));
   await run(runner, ['purge', '--yes']);
   return elapsedMs;
 }

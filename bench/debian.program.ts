@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { prepareDebianImage } from '../test/lab/debian-image.ts';
 import { type Lab, openLab } from '../test/lab/open-lab.ts';
 import { baselineVm, timed } from './baseline.ts';
-import { type Runner, run, warmMemory } from './labs.ts';
+import { debianManifest, type Runner, run, warmMemory } from './labs.ts';
 import { openVagrant, type VagrantPeer, vagrantSkipReason } from './vagrant/peer.ts';
 
 /**
@@ -15,11 +15,6 @@ const boots = Number(process.argv[3]);
 const selected = new Set(process.argv.slice(4));
 const execsPerRound = 5;
 const warmMiB = 1536;
-const manifest = `all:
-  vars: { vm_image: local-debian, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [] }
-  hosts:
-    10.10.10.10: { nodename: meta }
-`;
 /** A file in the guest's memory. Deleting it fails unless the saved memory was loaded. */
 const marker = '/run/bench-marker';
 
@@ -43,7 +38,7 @@ process.stdout.write(`${JSON.stringify(results)}\n`);
 
 /** Times the first `up` of each tool, and passes the tools to `use`, Paddock first. */
 async function withNewGuests(use?: (lab: Lab, tools: readonly Tool[]) => Promise<void>): Promise<void> {
-  const lab = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true });
+  const lab = openLab({ manifest: debianManifest, cache: prepareDebianImage(), isolateNetwork: true });
   let peer: VagrantPeer | undefined;
   try {
     const paddock = paddockTool(lab);
@@ -141,13 +136,7 @@ async function measureClones(lab: Lab, source: Tool): Promise<void> {
   const copy = { ...source, run: (args, options) => lab.run(args, { ...options, env }) };
   const measureClone = async (name: string, snapshot: string): Promise<void> => {
     warmMemory(warmMiB);
-    const elapsedMs = await timed(async () => {
-      await run(source, ['clone', 'copy', '--snapshot', snapshot]);
-      await runInGuest(copy, 'true');
-    });
-    record(source, name, elapsedMs);
-    await runInGuest(copy, `sudo rm ${marker}`);
-    await run(copy, ['stop', '--force']);
+    await measureUntilAnswer(source, name, ['clone', 'copy', '--snapshot', snapshot], copy);
     await run(copy, ['purge', '--yes']);
   };
   await runInGuest(source, `sudo touch ${marker}`);
@@ -168,11 +157,15 @@ async function measureClones(lab: Lab, source: Tool): Promise<void> {
   }
 }
 
-/** Records the time until the command exits as `NAMEExit`, and the time until the guest has run `true` as `NAME`. */
-async function measureUntilAnswer(tool: Tool, name: string, args: readonly string[]): Promise<void> {
+/**
+ * Records the time until the command exits as `NAMEExit`, and the time until the guest has run `true` as `NAME`.
+ * `NAMEFirstExec` is the difference, and `NAMERepeatedExec` is the time of a later `true`.
+ */
+async function measureUntilAnswer(tool: Tool, name: string, args: readonly string[], guest = tool): Promise<void> {
   const exitMs = await measure(tool, `${name}Exit`, args);
-  record(tool, name, exitMs + (await timed(() => runInGuest(tool, 'true'))));
-  await runInGuest(tool, `sudo rm ${marker}`);
+  record(tool, name, exitMs + (await measure(guest, `${name}FirstExec`, guest.remoteArgs('true'))));
+  await runInGuest(guest, `sudo rm ${marker}`);
+  await measure(guest, `${name}RepeatedExec`, guest.remoteArgs('true'));
 }
 
 async function measure(tool: Tool, name: string, args: readonly string[]): Promise<number> {

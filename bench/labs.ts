@@ -9,6 +9,12 @@ export interface Runner {
 export const miniMemoryMiB = 256;
 const commandTimeoutMs = 1_800_000;
 
+export const debianManifest = `all:
+  vars: { vm_image: local-debian, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [] }
+  hosts:
+    10.10.10.10: { nodename: meta }
+`;
+
 /** A manifest of mini nodes that are named n0, n1 and so on. */
 export function miniManifest(count: number, network: 'user' | 'bridge' = 'user'): string {
   const hosts = Array.from({ length: count }, (_, index) => `    10.10.10.${index + 10}: { nodename: n${index} }`);
@@ -24,6 +30,12 @@ export async function run(runner: Runner, args: readonly string[]): Promise<stri
   const { exit, stdout, stderr } = await runner.run(args, { timeoutMs: commandTimeoutMs });
   if (exit !== 0) throw new Error(`${args.join(' ')} exited with ${exit}:\n${stdout}${stderr}`);
   return stdout;
+}
+
+/** Runs `up`, with `--cache` if a `result` is given. Throws unless the cache has that result. */
+export async function runUp(runner: Runner, result?: 'miss' | 'hit' | 'prefix'): Promise<void> {
+  const { cache } = JSON.parse(await run(runner, ['up', '--json', ...(result === undefined ? [] : ['--cache'])]));
+  if (cache?.result !== result) throw new Error(`expected a cache ${result}, but got ${JSON.stringify(cache)}`);
 }
 
 /**
