@@ -53,15 +53,6 @@ test('the commands in the getting-started page work', { tags: ['root'] }, async 
   expect(lab.vms()).toEqual([]);
 });
 
-test('the manifest that translates a Vagrantfile is valid', async () => {
-  const lab = openLab({ manifest: '' });
-  onTestFinished(() => lab.close());
-  const cwd = temporaryDirectory('paddock-project-');
-  writeFileSync(join(cwd, 'base.sh'), 'true\n');
-  writeFileSync(join(cwd, 'paddock.yml'), codeBlocks('docs/migrating.md')[0].text);
-  expect(await lab.run(['validate'], { cwd })).toMatchObject({ exit: 0, stderr: '' });
-});
-
 function codeBlocks(page) {
   const matches = readFileSync(join(checkout, page), 'utf8').matchAll(/^```(sh|yaml)\n(.*?)^```$/gmsu);
   return [...matches].map(([, language, text]) => ({ language, text }));

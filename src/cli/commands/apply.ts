@@ -76,7 +76,7 @@ export const upCommand: Command = {
     noProvisionOption,
     {
       flags: '--cache',
-      description: 'Create an empty lab from the cache, and save checkpoints while building the rest',
+      description: 'Start a new lab from the cache, and save checkpoints while building the rest',
     },
     { flags: '--rollback', description: 'Remove a new node if it fails to start' },
     ignoredYesOption,

@@ -88,7 +88,9 @@ const update: Command = {
   name: 'image update',
   summary: 'Download the latest builds of images',
   details: 'Only new nodes use the new builds. Existing nodes do not change.',
-  arguments: [{ ...imageArgument, required: false, description: 'Images to update (default: all downloaded images)' }],
+  arguments: [
+    { ...imageArgument, required: false, description: 'Images to update (default: all downloaded catalog images)' },
+  ],
   options: [archOption],
   examples: ['paddock image update', 'paddock image update u24'],
   showsProgress: true,

@@ -400,6 +400,6 @@ const changeTexts: Readonly<Record<ChangeClass, string>> = {
   grow: 'resize NODE grows the disk; shrinking it needs recreate NODE',
   record: 'plan lists the change and up applies it',
   drift: 'recreate the whole lab (plan reports envelope-drift)',
-  rename: 'up creates a node with the new name; the old node is listed as missing until you destroy it',
+  rename: 'a node cannot be renamed; after you destroy it, up creates an empty node with the new name',
   none: 'no node is affected',
 };
