@@ -32,7 +32,7 @@ const commands = {
   inventory: { accepts: [], readsManifest: true, concurrent: true },
   'snapshot save': { accepts: ['nodes', 'diskOnly', 'parallel'] },
   'snapshot list': { accepts: [], concurrent: true },
-  'snapshot restore': { accepts: ['nodes', 'yes', 'approve', 'keepClock', 'wait', 'parallel'] },
+  'snapshot restore': { accepts: ['nodes', 'yes', 'approve', 'diskOnly', 'keepClock', 'wait', 'parallel'] },
   'snapshot delete': { accepts: ['yes', 'approve', 'parallel'] },
   // The lock of the source is held only until its files are linked, so clones start side by side.
   clone: { accepts: ['snapshot', 'diskOnly', 'keepClock', 'writableShares', 'parallel'], concurrent: true },

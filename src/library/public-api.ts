@@ -77,7 +77,7 @@ export interface StepOptions {
 }
 
 export interface CacheOptions {
-  /** Creates an empty lab from a saved template if one fits. Otherwise saves the provisioned lab as a template. */
+  /** Starts an empty lab from the last template that fits, and saves new ones. `plan` only previews that. */
   readonly cache?: boolean | undefined;
 }
 
@@ -144,7 +144,11 @@ export interface Lab extends AsyncDisposable {
     list(options?: CallOptions): Promise<readonly Snapshot[]>;
     restore(
       name: string,
-      options?: NodeOptions & ApprovalOptions & ParallelOptions & ClockOptions & WaitOptions,
+      options?: NodeOptions &
+        ApprovalOptions &
+        ParallelOptions &
+        ClockOptions &
+        WaitOptions & { readonly diskOnly?: boolean },
     ): Promise<Operation>;
     delete(name: string, options?: ApprovalOptions & ParallelOptions): Promise<Operation>;
   };

@@ -138,7 +138,12 @@ export type FileProbeResult =
 
 /** `identity` identifies the directory independently of its path. */
 export type ShareProbe =
-  | { readonly problem: null; readonly identity: string }
+  | {
+      readonly problem: null;
+      readonly identity: string;
+      /** Also holds after a host reboot. Null unless the file system is known to have stable file handles. */
+      readonly durableIdentity: string | null;
+    }
   /** The source is missing, is not a directory, has a symlink in its path or belongs to another user. */
   | { readonly problem: string };
 

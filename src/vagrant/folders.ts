@@ -27,7 +27,7 @@ const optionRules: readonly Rule[] = [
 ];
 
 const shareCost =
-  'became a share, so its nodes cannot use up --cache, and on most hosts neither suspend nor memory snapshots. A lab on a server needs a directory there. Delete the share if the lab does not use it, or use a copy step if the guest only reads it';
+  'became a share, so its nodes cannot use up --cache, and they need QEMU 10 and virtiofsd 1.13 for suspend and memory snapshots. A lab on a server needs a directory there. Delete the share if the lab does not use it, or use a copy step if the guest only reads it';
 
 export function readFolders(context: MachineContext, user: string): readonly Folder[] {
   const { machine, project, report } = context;

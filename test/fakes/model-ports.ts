@@ -181,7 +181,7 @@ function modelNodeFiles(host: ModelHost): NodeFiles {
     probeShare: (source) => {
       const found = host.files.get(source) ?? '';
       const problem = found.startsWith('folder') ? null : 'does not exist';
-      return Promise.resolve(problem === null ? { problem, identity: found } : { problem });
+      return Promise.resolve(problem === null ? { problem, identity: found, durableIdentity: found } : { problem });
     },
     missing: (files) => Promise.resolve(ok(files.filter((file) => (host.files.get(file) ?? '') === ''))),
     lastWritten: (files) =>

@@ -28,6 +28,7 @@ export function modelShares(
           supportsReadonly: false,
           supportsUncachedMmap: true,
           supportsFileHandles: false,
+          supportsMigration: false,
           asRoot: true,
           mapping: { kind: 'translate' },
         } as const),

@@ -126,12 +126,14 @@ export const commandKinds: Record<string, CommandKind> = {
   restore: {
     feature: 'snapshots',
     weight: 7,
-    choices: (model) => ({ lab, snapshot: snapshots(model), node: [null, null, ...node] }),
+    choices: (model) => ({ lab, snapshot: snapshots(model), node: [null, null, ...node], diskOnly: flag }),
     apply(command, context) {
       const nodes = readNodes(command, context);
       if (nodes === null) return null;
+      const options = command.diskOnly ? '--disk-only --yes' : '--yes';
       Object.assign(context.lab.nodes, nodes);
-      return (world) => world.paddock(command.lab, `snapshot restore ${command.snapshot} ${command.node ?? ''} --yes`);
+      return (world) =>
+        world.paddock(command.lab, `snapshot restore ${command.snapshot} ${command.node ?? ''} ${options}`);
     },
   },
   deleteSnapshot: {

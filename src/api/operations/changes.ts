@@ -111,8 +111,12 @@ export function unprotect(
   });
 }
 
+interface DiskOnly {
+  readonly diskOnly?: boolean | undefined;
+}
+
 export function saveSnapshot(
-  request: ChangeRequest & SnapshotName & { readonly diskOnly?: boolean | undefined },
+  request: ChangeRequest & SnapshotName & DiskOnly,
   context: OperationContext,
 ): Promise<Result<Change>> {
   const { name, diskOnly = false, parallel } = request;
@@ -124,14 +128,23 @@ export function saveSnapshot(
 }
 
 export function restoreSnapshot(
-  request: WakeRequest & SnapshotName & ApprovalRequest,
+  request: WakeRequest & SnapshotName & ApprovalRequest & DiskOnly,
   context: OperationContext,
 ): Promise<Result<Change>> {
-  const { name, yes = false, keepClock = false, parallel } = request;
+  const { name, yes = false, diskOnly = false, keepClock = false, parallel } = request;
   const wait = request.wait === false ? 'running' : 'ready';
   return changeNodes(request, context, async (ports, scope) => {
     const snapshots = await import('../../engine/commands/snapshots/restore.ts');
-    return snapshots.restoreSnapshot(ports, { name, scope, yes, keepClock, wait, parallel, signal: context.signal });
+    return snapshots.restoreSnapshot(ports, {
+      name,
+      scope,
+      yes,
+      diskOnly,
+      keepClock,
+      wait,
+      parallel,
+      signal: context.signal,
+    });
   });
 }
 

@@ -56,6 +56,7 @@ const restoreCommand: Command = {
     { ...nodesArgument, description: 'Node or group names (default: all nodes of the snapshot)' },
   ],
   options: [
+    { flags: '--disk-only', description: 'Ignore the saved memory, and boot the nodes' },
     { flags: '--keep-clock', description: "Leave the guests' clocks at the time of the save, also in later commands" },
     noWaitOption,
     yesOption,

@@ -5,8 +5,8 @@ import { type FrozenKind, frozenFileName } from '../state/frozen-files.ts';
 import type { LabState, NodeRecord } from '../state/model.ts';
 import { instanceIdOf } from '../state/origin.ts';
 import { withAttempt, withResult } from '../state/provisioning.ts';
-import type { LabSnapshot, SavedNode } from '../state/saved-vm.ts';
-import { revertNode } from '../state/snapshots.ts';
+import type { LabSnapshot, SavedMemory, SavedNode } from '../state/saved-vm.ts';
+import { hasSavedShares, revertNode } from '../state/snapshots.ts';
 import type { FrozenLab, FrozenNode } from './model.ts';
 
 export interface FreezeInputs {
@@ -47,8 +47,7 @@ export function describeFrozenNode(inputs: FreezeInputs, saved: SavedNode): Froz
     frozenFileName(kind, sha256([saved.uuid, snapshot.name, snapshot.createdAt, part].join(' ')));
   const hostKey = record.hostKey.outputs.publicKey;
   const { provisioning } = withoutAttempt(record, snapshot);
-  // Memory loads only into the hardware that it was saved with, which had no shares.
-  const memory = inputs.contents === 'memory' && record.spec.shares.length === 0 ? saved.memory : null;
+  const memory = copiedMemory(record, saved, inputs.contents);
   return {
     applied,
     labSettings: record.labSettings,
@@ -75,6 +74,15 @@ export function describeFrozenNode(inputs: FreezeInputs, saved: SavedNode): Froz
     ...(provisioning && { provisioning }),
     ...(record.bootTimeoutSeconds !== undefined && { bootTimeoutSeconds: record.bootTimeoutSeconds }),
   };
+}
+
+/** A copy has the current shares of its source, so it cannot use memory that was saved with others. */
+export function copiedMemory(
+  record: NodeRecord,
+  { memory }: SavedNode,
+  contents: FreezeInputs['contents'],
+): SavedMemory | null {
+  return contents === 'memory' && memory !== null && hasSavedShares(record, memory) ? memory : null;
 }
 
 /** A guest accepts an older key only if this many copies in a row were never started. */

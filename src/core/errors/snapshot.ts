@@ -16,6 +16,7 @@ export interface SnapshotFailures {
     readonly purpose: 'restore' | 'copy';
   };
   snapshot_damaged: { readonly snapshot: string; readonly node: NodeName; readonly file: string };
+  snapshot_memory_unusable: { readonly snapshot: string; readonly node: NodeName; readonly problem: string };
   snapshot_restore_unfinished: { readonly snapshot: string; readonly node: NodeName };
   disk_snapshot_in_use: { readonly snapshot: string; readonly node: NodeName; readonly path: string };
   change_unfinished: {
@@ -72,6 +73,15 @@ export const snapshotTexts = {
       `node ${f.node}: ${f.file} is missing or lacks the data of snapshot ${f.snapshot}. Restore the original file, or choose another snapshot`,
     next: () => [['snapshot', 'list']],
     explanation: 'A file that holds part of the snapshot was deleted or replaced. Restore the original file.',
+  },
+  snapshot_memory_unusable: {
+    class: 'integrity',
+    left: 'nothing',
+    message: (f) =>
+      `node ${f.node}: its memory in snapshot ${f.snapshot} cannot be used: ${f.problem}. Undo that, or add --disk-only to boot from the saved disks`,
+    next: () => [],
+    explanation:
+      'The saved memory needs the shared directories that it was saved with, and virtiofsd. Put them back, or repeat the command with --disk-only.',
   },
   snapshot_restore_unfinished: {
     class: 'conflict',
@@ -131,7 +141,7 @@ export const savedVmTexts = {
       ['start', f.node],
     ],
     explanation:
-      'The saved memory is incomplete, a disk has changed, or this QEMU cannot load it. Use the QEMU and accelerator that saved it, or discard the memory and boot from the disks.',
+      'The saved memory is incomplete, a disk or a shared directory has changed, or this QEMU cannot load it. Use the QEMU and accelerator that saved it, or discard the memory and boot from the disks.',
     commands: ['stop --force <node>', 'start <node>'],
   },
   node_suspended: {

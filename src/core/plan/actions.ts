@@ -1,7 +1,7 @@
 // Defines actions (single mutations) and grants (permission to run them).
 import * as z from 'zod';
 import type { Brand, NodeName } from '../base/primitives.ts';
-import { flag, type Infer, matching, nodeName, positiveInt, text, uuid } from '../base/schema.ts';
+import { flag, type Infer, matching, nodeName, nonNegativeInt, positiveInt, text, uuid } from '../base/schema.ts';
 import { type NicLayout, nicLayoutShape } from '../spec/nics.ts';
 import { nodeSpecSchema, portForwardSchema, type ShareSpec } from '../spec/spec.ts';
 
@@ -31,7 +31,7 @@ export const actionSchema = z.lazy(() =>
     // Makes a new copy a suspended node, with the memory of its source.
     action('attach_memory', onNode),
     // `shares` is the complete list for a stopped VM.
-    action('set_shares', { ...onNode, shares: nodeSpecSchema.shape.shares }),
+    action('set_shares', { ...onNode, shares: nodeSpecSchema.shape.shares, savedTag: nonNegativeInt.exactOptional() }),
     // Replaces the added NICs and the interface names of a stopped VM.
     action('set_nics', { ...onNode, ...nicLayoutShape }),
     // Starts one server process per share, before QEMU connects to them.

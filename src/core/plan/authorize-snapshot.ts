@@ -9,8 +9,15 @@ import type { NodeRecord, LabState } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
 import { isResizeOpen } from '../state/resize.ts';
 import { type LabSnapshot, type SavedNode, snapshotNamePattern, snapshotTag } from '../state/saved-vm.ts';
-import { findLabSnapshot, labSnapshots, lostNodes, restorableNodes } from '../state/snapshots.ts';
-import { type Action, type Authorized, type MutatingCommand } from './actions.ts';
+import {
+  findLabSnapshot,
+  hasSavedShares,
+  labSnapshots,
+  lostNodes,
+  restorableNodes,
+  withoutMemory,
+} from '../state/snapshots.ts';
+import { type Action, type ActionOf, type Authorized, type MutatingCommand } from './actions.ts';
 import { authorizeState } from './authorize-state.ts';
 import { startActions, suspendCleanupActions } from './step-sequences.ts';
 
@@ -88,9 +95,11 @@ export function authorizeRestore(
   state: LabState,
   name: string,
   scope: readonly string[] | null,
+  contents: 'memory' | 'disks',
 ): Result<AuthorizedSnapshot<RestoreGrant>> {
-  const snapshot = findLabSnapshot(state, name);
-  if (snapshot?.complete !== true) return notFound(state, name);
+  const found = findLabSnapshot(state, name);
+  if (found?.complete !== true) return notFound(state, name);
+  const snapshot = contents === 'disks' ? withoutMemory(found) : found;
   const chosen = selectSavedNodes(state, snapshot, scope, 'restore');
   if (!chosen.ok) return chosen;
   const nodes = chosen.value;
@@ -204,10 +213,10 @@ export function restoreActions(
   const stop = grants.map(({ record: { name: node, uuid } }): Action => ({ kind: 'stop_vm', node, uuid, force: true }));
   const revert = grants.flatMap((grant): readonly Action[] => {
     const target = { node: grant.record.name, uuid: grant.record.uuid };
-    const shares: readonly Action[] = detachesShares(grant) ? [{ kind: 'set_shares', ...target, shares: [] }] : [];
+    const shares = rewoundShares(grant);
     return [
       ...suspendCleanupActions(grant.record),
-      ...shares,
+      ...(shares === null ? [] : [{ kind: 'set_shares' as const, ...target, ...shares }]),
       ...(rewindsNics(grant) ? [{ kind: 'set_nics' as const, ...target, ...nicLayoutOf(grant.saved) }] : []),
       { kind: 'revert_disks', ...target, snapshot: grant.snapshot },
     ];
@@ -222,9 +231,14 @@ export function restoreActions(
   };
 }
 
-/** Memory is saved only from a VM without shares, and loads only into the same hardware. */
-export function detachesShares({ record, saved }: RestoreGrant): boolean {
-  return saved.memory !== null && record.spec.shares.length > 0;
+/** The shares that the saved memory needs. Null if the node keeps its current shares. */
+export function rewoundShares({
+  record,
+  saved,
+}: RestoreGrant): Pick<ActionOf<'set_shares'>, 'shares' | 'savedTag'> | null {
+  if (saved.memory === null || hasSavedShares(record, saved.memory)) return null;
+  const { shares } = saved.memory;
+  return shares === undefined ? { shares: [] } : { shares: shares.specs, savedTag: shares.firstTag };
 }
 
 /** Saved memory needs the NICs that it was saved with, and the saved disks are configured for them. */

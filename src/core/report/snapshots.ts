@@ -1,7 +1,7 @@
 // Describes lab snapshots for `snapshot list` and for confirmation prompts.
 import type { Instant, NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
-import { type AuthorizedSnapshot, detachesShares, rewindsNics, type RestoreGrant } from '../plan/authorize-snapshot.ts';
+import { type AuthorizedSnapshot, rewindsNics, rewoundShares, type RestoreGrant } from '../plan/authorize-snapshot.ts';
 import { diskPath } from '../spec/disks.ts';
 import { isPersistentDisk, type LabState } from '../state/model.ts';
 import type { LabSnapshot } from '../state/saved-vm.ts';
@@ -75,7 +75,18 @@ function restoredNodeLines(grant: RestoreGrant): readonly string[] {
     ...disks,
     saved.memory === null ? withoutMemory : '  rewinds  memory',
     ...(rewindsNics(grant) ? ['  rewinds  vm_nics and vm_interface'] : []),
-    ...(detachesShares(grant) ? record.spec.shares.map(({ guest }) => `  detaches share ${guest}`) : []),
+    ...shareLines(grant),
+  ];
+}
+
+function shareLines(grant: RestoreGrant): readonly string[] {
+  const rewound = rewoundShares(grant);
+  if (rewound === null) return [];
+  return [
+    ...grant.record.spec.shares.map(({ guest }) => `  detaches share ${guest}`),
+    ...rewound.shares.map(
+      ({ host, guest, readonly }) => `  attaches share ${guest} from ${host}, ${readonly ? 'read-only' : 'writable'}`,
+    ),
   ];
 }
 

@@ -88,6 +88,8 @@ export interface ShareServer {
   readonly supportsUncachedMmap: boolean;
   /** Can track files without holding a descriptor for each. */
   readonly supportsFileHandles: boolean;
+  /** Can save its state with the VM's memory, and detect replaced files when it loads that state. */
+  readonly supportsMigration: boolean;
   readonly asRoot: boolean;
   readonly mapping: IdMapping;
 }

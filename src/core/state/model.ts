@@ -186,6 +186,8 @@ export interface NodeRecord extends NodeResources {
   readonly sshPort: number | null;
   /** The number in the mount tag of the first share. Absent means 0. */
   readonly firstShareTag?: number;
+  /** Set when a restore returns to earlier tags, because other snapshots may use all tags below this number. */
+  readonly unusedShareTag?: number;
   readonly guest: GuestRecord | null;
   /** The lab snapshot of an unfinished restore. The node must not start while this is set. */
   readonly restoring?: Infer<typeof snapshotNameSchema>;

@@ -293,13 +293,14 @@ export function commitDevices(
 
 /**
  * Gives the new shares unused mount tags. The guest boots once more with its old /etc/fstab, where a reused tag would
- * mount one host directory at the path of another.
+ * mount one host directory at the path of another. A restore passes `savedTag`, the first tag in the saved memory.
  */
-export function withShares(record: NodeRecord, shares: readonly ShareSpec[]): NodeRecord {
+export function withShares(record: NodeRecord, shares: readonly ShareSpec[], savedTag?: number): NodeRecord {
   // An existing resource records whether the node's IDs are mapped, which must not change.
   const shareServers = shares.length === 0 ? null : (record.shareServers ?? pendingResource('shares', null));
-  const firstShareTag = (record.firstShareTag ?? 0) + record.spec.shares.length;
-  return { ...record, spec: { ...record.spec, shares }, shareServers, firstShareTag };
+  const unusedShareTag = Math.max(record.unusedShareTag ?? 0, (record.firstShareTag ?? 0) + record.spec.shares.length);
+  const tags = savedTag === undefined ? { firstShareTag: unusedShareTag } : { firstShareTag: savedTag, unusedShareTag };
+  return { ...record, spec: { ...record.spec, shares }, shareServers, ...tags };
 }
 
 export function withNics(record: NodeRecord, layout: NicLayout): NodeRecord {

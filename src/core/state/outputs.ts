@@ -104,6 +104,8 @@ const shareOutputs = {
   transport: z.enum(['virtiofs', '9p']),
   /** Whether the servers bypass the guest's cache. Null if that choice does not depend on the guest kernel. */
   uncached: flag,
+  /** The servers were started with the options that make it safe to save their state. */
+  savable: flag,
 };
 
 const guestOutputs = {

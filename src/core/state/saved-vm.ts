@@ -12,6 +12,7 @@ import {
   uuid,
 } from '../base/schema.ts';
 import { nicLayoutShape } from '../spec/nics.ts';
+import { nodeSpecSchema } from '../spec/spec.ts';
 import { diskMarksSchema } from './outputs.ts';
 import { nodeProvisioningSchema } from './step-records.ts';
 
@@ -36,12 +37,24 @@ const vmHardwareSchema = z.strictObject({
   cpu: z.strictObject({ accelerator: z.enum(['kvm', 'hvf', 'tcg']), model: text }).exactOptional(),
 });
 
+/** The shares of a running VM. Its memory loads only with the same directories, tags and server settings. */
+export type SavedShares = Infer<typeof savedSharesSchema>;
+const savedSharesSchema = z.strictObject({
+  specs: nodeSpecSchema.shape.shares,
+  firstTag: nonNegativeInt,
+  /** The durable identity of each host directory. */
+  directories: z.array(text.nullable()),
+  uncached: flag.nullable(),
+  login: z.strictObject({ uid: nonNegativeInt, gid: nonNegativeInt }).nullable(),
+});
+
 export type SavedMemory = Infer<typeof savedMemorySchema>;
 export const savedMemorySchema = z.strictObject({
   hardware: vmHardwareSchema,
   qemuVersion: text,
   /** The host's CPU model and kernel release. Absent under TCG, and in memory that Paddock 0.3 or older saved. */
   cpuIdentity: text.exactOptional(),
+  shares: savedSharesSchema.exactOptional(),
   /** The size of the memory file. */
   sizeBytes: positiveInt,
 });

@@ -2,13 +2,13 @@
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { clearedReformatOutputs } from '../spec/disks.ts';
 import { nicLayoutOf } from '../spec/nics.ts';
-import type { NodeSizes } from '../spec/spec.ts';
+import { canonicalJson, type NodeSizes } from '../spec/spec.ts';
 import { diskMarks, type NodeRecord, type LabState } from './model.ts';
 import { commitDevices, updateInstance, updateNode, withNics } from './nodes.ts';
 import { withProvisioning } from './provisioning.ts';
 import { beginResize, commitResize, observedSpec } from './resize.ts';
 import { isDiskResource, type Resource, allDisks, mapResources } from './resources.ts';
-import { type LabSnapshot, type SavedDisk, type SavedNode, snapshotTag } from './saved-vm.ts';
+import { type LabSnapshot, type SavedDisk, type SavedMemory, type SavedNode, snapshotTag } from './saved-vm.ts';
 import { withSuspension } from './suspension.ts';
 
 /** Oldest first, including incomplete snapshots. */
@@ -77,6 +77,17 @@ export function newSavedNode(record: NodeRecord, observed: Pick<SavedNode, 'wasR
     memory: null,
     ...(provisioning && { provisioning }),
   };
+}
+
+/** Memory loads only into a VM with the shares and mount tags that it was saved with. */
+export function hasSavedShares({ spec, firstShareTag = 0 }: NodeRecord, { shares }: SavedMemory): boolean {
+  if (shares === undefined) return spec.shares.length === 0;
+  return shares.firstTag === firstShareTag && canonicalJson(shares.specs) === canonicalJson(spec.shares);
+}
+
+/** The snapshot as a restore with `--disk-only` sees it. */
+export function withoutMemory(snapshot: LabSnapshot): LabSnapshot {
+  return { ...snapshot, nodes: snapshot.nodes.map((node) => ({ ...node, memory: null })) };
 }
 
 /** Marks nodes whose disks may be from different moments, so that they can neither start nor resume. */

@@ -83,6 +83,7 @@ export const storedNodeSchema = z.strictObject({
   process: processIdentitySchema.nullable(),
   sshPort: positiveInt.nullable(),
   firstShareTag: nonNegativeInt.exactOptional(),
+  unusedShareTag: nonNegativeInt.exactOptional(),
   guest: guestRecordSchema.nullable(),
   restoring: snapshotNameSchema.exactOptional(),
   suspended: suspensionSchema.exactOptional(),

@@ -26,7 +26,7 @@ export const shareWarningTexts = {
   share_source_unusable: (f: OnShare & { problem: string }) =>
     `${staleSource(f)}. That path now ${f.problem}, so the next start will fail`,
   shares_detached: (f: OnNode, run: CommandFormatter) =>
-    `the restore detaches its shares. To attach them again, run ${run(['reload', '--shares', f.node])}`,
+    `the restore returns to the shares that it had at the save. To attach those of the manifest again, run ${run(['reload', '--shares', f.node])}`,
 };
 
 function staleSource({ guest, host }: OnShare): string {

@@ -2,6 +2,7 @@
 import { fail, type Failure, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { observedSpec } from '../../core/state/resize.ts';
+import { findShareBlocker } from '../inspect/saved-shares.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -32,9 +33,8 @@ export async function checkMemorySavable(
     : ok(undefined);
 }
 
-/** Shares are refused even where QEMU could save them, because the host's files do not return to the saved moment. */
 export async function findMemoryBlockers(ports: EnginePorts, record: NodeRecord): Promise<Result<readonly string[]>> {
-  const sources = record.spec.shares.map(({ host }) => host);
-  if (sources.length > 0) return ok([`it shares ${sources.join(', ')} with the host`]);
+  const shareBlocker = await findShareBlocker(ports, record);
+  if (shareBlocker !== null) return ok([shareBlocker]);
   return ports.hypervisor.memoryBlockers(vmTarget(ports.layout, record));
 }

@@ -13,7 +13,7 @@ import { withReservedPorts } from './host-ports.ts';
 
 /** Replaces the shares. The preceding step has stopped the VM and the servers of its old shares. */
 const setShares: Effect<'set_shares'> = (context, permit) =>
-  changeDevices(context, permit, (record) => withShares(record, permit.shares));
+  changeDevices(context, permit, (record) => withShares(record, permit.shares, permit.savedTag));
 
 /** Replaces the NICs of a stopped VM. The next guest setup configures them. */
 const setNics: Effect<'set_nics'> = (context, permit) =>

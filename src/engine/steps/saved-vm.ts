@@ -13,6 +13,7 @@ import { withSuspension } from '../../core/state/suspension.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { SavedFiles, SaveRequest } from '../../ports/backend.ts';
 import type { Layout } from '../../ports/state.ts';
+import { describeShares, findShareLoadProblem } from '../inspect/saved-shares.ts';
 import { getNodeRecord, guestTarget, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import type { RecordUpdate } from '../runtime/step-runner.ts';
@@ -43,8 +44,10 @@ export async function saveNode(
   const saved = await hypervisor.saveVm(permit, vmTarget(layout, record), request);
   if (!saved.ok) return orDiskFull(context, request.directory, saved);
   const { memory } = saved.value;
-  if (memory === null || record.machine?.accelerator === 'tcg') return saved;
-  return ok({ ...saved.value, memory: { ...memory, cpuIdentity: resources.cpuIdentity() } });
+  if (memory === null) return saved;
+  const cpu = record.machine?.accelerator === 'tcg' ? {} : { cpuIdentity: resources.cpuIdentity() };
+  const shares = await describeShares(context.ports, record);
+  return ok({ ...saved.value, memory: { ...memory, ...cpu, ...(shares && { shares }) } });
 }
 
 /** Runs `sync` in the guest, so that the saved disks include its cached writes. A failure only warns. */
@@ -108,7 +111,7 @@ export async function discardUnloadedVm(
   return stopped.ok ? ok(await hypervisor.observe(target)) : stopped;
 }
 
-/** Fails if a stopped node is suspended, but its memory is incomplete or no longer matches its disks or QEMU. */
+/** Fails if a stopped node is suspended, but its memory is incomplete or no longer matches its disks, shares or QEMU. */
 export async function requireLoadableMemory(context: NodeContext): Promise<Result<void>> {
   const { hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
@@ -121,6 +124,7 @@ export async function requireLoadableMemory(context: NodeContext): Promise<Resul
   const savedWith = suspended.memory.hardware.cpu?.accelerator;
   const available = selectAccelerator(context, record);
   const hasAccelerator = savedWith === undefined || available === undefined || available.accelerator === savedWith;
+  const shareProblem = await findShareLoadProblem(context.ports, record, suspended.memory);
   const [problem] = [
     ...(hasAccelerator
       ? []
@@ -128,6 +132,7 @@ export async function requireLoadableMemory(context: NodeContext): Promise<Resul
           `it was saved under ${savedWith}, which is not available (${available.reason}). Retry once ${savedWith} works`,
         ]),
     ...(hasMachineType ? [] : [`the installed QEMU has no machine type ${type}`]),
+    ...(shareProblem === null ? [] : [shareProblem]),
     ...condition.value.missing.map((file) => `${file} is missing, incomplete or was replaced`),
     ...condition.value.changed.map((file) => `${file} has changed since the memory was saved`),
   ];

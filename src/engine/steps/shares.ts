@@ -6,8 +6,10 @@ import type { ShareTransport } from '../../core/spec/devices.ts';
 import { canMapUncached } from '../../core/spec/share-semantics.ts';
 import { hasUnmappedShares, loginIds, serverOutput, type ShareServer, sourceOutput } from '../../core/spec/shares.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
+import type { SavedShares } from '../../core/state/saved-vm.ts';
 import { identifyShareSource, selectShareTransport } from '../inspect/shares.ts';
 import { type Effect, getNodeRecord, type NodeContext, shareSockets } from '../runtime/context.ts';
 import type { RecordUpdate, StepUpdate } from '../runtime/step-runner.ts';
@@ -73,11 +75,8 @@ async function startShareServers(
   const { hypervisor, layout } = context.ports;
   const { spec, folder } = getNodeRecord(context);
   const sockets = shareSockets(layout, getNodeRecord(context));
-  // Mapping would take away the files that the login user has created under its own IDs, which only root can store.
-  const keepsGuestIds = server.mapping.kind === 'none' || (server.asRoot && hasUnmappedShares(getNodeRecord(context)));
-  const login = keepsGuestIds ? null : loginIds(getNodeRecord(context));
+  const { login, uncached } = serverSettings(getNodeRecord(context), server);
   const mapped = login === null ? {} : { loginUid: login.uid, loginGid: login.gid };
-  const uncached = server.supportsUncachedMmap ? canMapUncached(spec, getNodeRecord(context)) : null;
   for (const [index, share] of spec.shares.entries()) {
     const source = await requireSameSource(context, share, context.host?.shareSources.get(share.host));
     if (!source.ok) return source;
@@ -98,6 +97,7 @@ async function startShareServers(
       outputs: {
         ...mapped,
         uncached,
+        savable: server.supportsMigration,
         [serverOutput(index)]: JSON.stringify(launched.value),
         [sourceOutput(index)]: served.value,
       },
@@ -105,6 +105,18 @@ async function startShareServers(
     if (!recorded.ok) return recorded;
   }
   return ok(undefined);
+}
+
+/** A guest with saved memory has already negotiated its settings. */
+function serverSettings(record: NodeRecord, server: ShareServer): Pick<SavedShares, 'login' | 'uncached'> {
+  const saved = record.suspended?.memory.shares;
+  if (saved !== undefined) return saved;
+  // Mapping would take away the files that the login user has created under its own IDs, which only root can store.
+  const keepsGuestIds = server.mapping.kind === 'none' || (server.asRoot && hasUnmappedShares(record));
+  return {
+    login: keepsGuestIds ? null : loginIds(record),
+    uncached: server.supportsUncachedMmap ? canMapUncached(record.spec, record) : null,
+  };
 }
 
 /** Returns the identity of the share's source directory. Fails if it differs from `expected`. */

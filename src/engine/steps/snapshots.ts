@@ -12,6 +12,7 @@ import {
   finishRestore,
   revertNode,
   updateSnapshot,
+  withoutMemory,
 } from '../../core/state/snapshots.ts';
 import { type Effect, getNodeRecord, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
@@ -51,7 +52,9 @@ async function saveVm(
 const revertDisks: Effect<'revert_disks'> = async (context, permit, record) => {
   const { hypervisor, identifiers, layout } = context.ports;
   const { operation } = context.session.state;
-  const snapshot = findLabSnapshot(context.session.state, permit.snapshot);
+  const options = operation?.asked?.options ?? [];
+  const found = findLabSnapshot(context.session.state, permit.snapshot);
+  const snapshot = found !== undefined && options.includes('--disk-only') ? withoutMemory(found) : found;
   const saved = snapshot?.nodes.find(({ uuid }) => uuid === permit.uuid);
   if (snapshot === undefined || saved === undefined || operation === null)
     throw new Error(`${context.name} is not in snapshot ${permit.snapshot}`);
@@ -60,7 +63,7 @@ const revertDisks: Effect<'revert_disks'> = async (context, permit, record) => {
   const files = savedFiles(layout, getNodeRecord(context), snapshotTag(snapshot.name));
   const reverted = await hypervisor.revertDisks(permit, files);
   if (!reverted.ok) return reverted;
-  const isKept = saved.memory !== null && operation.asked?.options.includes('--keep-clock') === true;
+  const isKept = saved.memory !== null && options.includes('--keep-clock');
   const recordClock = updateInstance(permit, (instance) => withKeptClock(instance, { isKept }));
   return ok({
     change: (state) => {

@@ -1,6 +1,6 @@
 // Creates, inspects and deletes a node's host files: metadata, host key, seed and sockets. Also checks share sources.
 import type { BigIntStats } from 'node:fs';
-import { lstat, unlink } from 'node:fs/promises';
+import { lstat, statfs, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Instant } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
@@ -206,9 +206,27 @@ export async function inspectShare(source: string, uid: number): Promise<SharePr
       return { problem: path === source ? 'is a symlink' : `leads through the symlink ${path}` };
     if (path !== source) continue;
     const problem = checkShareDirectory(stats, uid);
-    return problem === null ? { problem, identity: `${String(stats.dev)}:${String(stats.ino)}` } : { problem };
+    if (problem !== null) return { problem };
+    // Device numbers can change at a reboot, and a new directory can get the inode of a deleted one.
+    const durableIdentity = (await hasStableHandles(path)) ? `${String(stats.ino)}:${String(stats.birthtimeNs)}` : null;
+    return { problem, identity: `${String(stats.dev)}:${String(stats.ino)}`, durableIdentity };
   }
   return { problem: 'is the root directory of the host' };
+}
+
+/** Linux's magic numbers of the file systems whose file handles tell a replaced file from the original. */
+const fileSystemsWithHandles = {
+  ext4: 0xef53,
+  xfs: 0x58465342,
+  btrfs: 0x9123683e,
+  zfs: 0x2fc12fc1,
+  f2fs: 0xf2f52010,
+  tmpfs: 0x01021994,
+};
+
+async function hasStableHandles(path: string): Promise<boolean> {
+  const fileSystem = await statfs(path).catch(() => null);
+  return fileSystem !== null && Object.values(fileSystemsWithHandles).includes(fileSystem.type);
 }
 
 function checkShareDirectory(stats: BigIntStats, uid: number): string | null {

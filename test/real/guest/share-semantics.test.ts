@@ -1,13 +1,10 @@
-import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { expectFreshReads } from '../../lab/fresh-reads.ts';
-import { imageCache } from '../../lab/mini-image.ts';
-import { type Lab, openLab } from '../../lab/open-lab.ts';
-import type { HostOptions } from '../../lab/test-host.ts';
-import { oneNode } from '../../lab/two-nodes.ts';
+import type { Lab } from '../../lab/open-lab.ts';
+import { openSharingLab, perl } from '../../lab/sharing-lab.ts';
 
 const setupTimeoutMs = 15 * 60_000;
 const openFileLimit = 2048;
@@ -19,29 +16,6 @@ die "mmap: $!" if $at == -1; syscall 0, 0, $at, 5; syscall(26, $at, 4096, 4) == 
 /** Takes a flock lock and a POSIX write lock (F_SETLKW), both with blocking requests. */
 const lockScript = `open F, ">", "locked" or die $!; flock F, 2 or die "flock: $!";
 my $lock = pack "ssx4qqix4", 1, 0, 0, 0, 0; fcntl F, 7, $lock or die "fcntl: $!"`;
-/** Runs the copy of the host's Perl that is in the share. */
-const perl = ['bin/ld-linux-x86-64.so.2', '--library-path', 'bin', 'bin/perl', '-e'];
-
-/** The guest has Linux 6.1 with `bookworm`, and 6.12 with `trixie`. */
-async function startLab(host: HostOptions, suite: 'bookworm' | 'trixie'): Promise<Lab> {
-  const shares = 'vm_shares: [{ host: src, guest: /src, readonly: false }]';
-  const manifest = oneNode
-    .replace('local-mini', `local-${suite}`)
-    .replace('nodename: meta', `nodename: meta, ${shares}`);
-  const lab = openLab({ manifest, ...host });
-  const source = join(lab.folder, 'src');
-  for (const name of ['bin', 'many']) mkdirSync(join(source, name), { recursive: true });
-  for (let index = 0; index < fileCount; index += 1) writeFileSync(join(source, 'many', String(index)), '');
-  const libraries = execFileSync('ldd', ['/usr/bin/perl'], { encoding: 'utf8' }).match(/\/\S+/gu) ?? [];
-  for (const file of ['/usr/bin/perl', ...libraries]) copyFileSync(file, join(source, 'bin', basename(file)));
-  writeFileSync(join(source, 'mapped'), '.....');
-  execFileSync('chown', ['-R', `${lab.uid}:${lab.uid}`, source]);
-  const image = join(dirname(imageCache), `mini-${suite}.qcow2`);
-  execFileSync('sh', [join(import.meta.dirname, '../../lab/build-debian-mini.sh'), suite, image]);
-  copyFileSync(image, join(lab.folder, 'image'));
-  expect(await lab.run(['image', 'import', 'image', '--name', suite])).toMatchObject({ exit: 0 });
-  return lab;
-}
 
 /** Without CAP_SYS_RESOURCE, even root's server cannot raise its limit. */
 function runLimited(lab: Lab, command: string) {
@@ -72,7 +46,7 @@ withRealQemu(() => {
   ] as const)('a share with $name', ({ host }) => {
     let lab: Lab;
     beforeAll(async () => {
-      lab = await startLab(host, 'trixie');
+      lab = await openSharingLab(host, 'trixie', fileCount);
       const up = await runLimited(lab, 'up');
       expect(up.exit, up.stderr).toBe(0);
     }, setupTimeoutMs);
@@ -99,7 +73,7 @@ withRealQemu(() => {
   ])('a share of $name with virtiofsd 1.13 and a guest older than Linux 6.6', ({ ordinaryUser }) => {
     let lab: Lab;
     beforeAll(async () => {
-      lab = await startLab({ qemu10: true, ordinaryUser }, 'bookworm');
+      lab = await openSharingLab({ qemu10: true, ordinaryUser }, 'bookworm', fileCount);
       const up = await runLimited(lab, 'up');
       expect(up.exit, up.stderr).toBe(0);
     }, setupTimeoutMs);

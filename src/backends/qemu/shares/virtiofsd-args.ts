@@ -7,6 +7,12 @@ interface ShareCommand extends CommandLine {
   readonly inheritsSocket?: true;
 }
 
+/**
+ * When memory is loaded, the server reopens the guest's files by path. By default it would take a replaced file for the
+ * original, and refuse the whole load if a file is gone. With these options, only the old descriptors of such files fail.
+ */
+const migrationOptions = ['--migration-verify-handles', '--migration-on-error=guest-error'];
+
 /** Builds the server's command line. The server exits by itself when its VM does. */
 export function shareCommand(share: ShareProcess): ShareCommand {
   const { server, login, socket } = share;
@@ -50,7 +56,7 @@ export function sandboxOptions({ uid, gid }: LoginIds): readonly string[] {
 /** Locks stay inside the guest. The C server could pass them on, but it would then reject every blocking request. */
 function serverArgv(share: ShareProcess, listen: string, options: readonly string[]): string[] {
   const { server, source, readonly } = share;
-  const common = [...cacheOptions(share), ...options];
+  const common = [...cacheOptions(share), ...(server.supportsMigration ? migrationOptions : []), ...options];
   // Commas separate the options of -o, and a backslash escapes the next character.
   if (server.kind === 'c') return ['-f', listen, '-o', `source=${source.replaceAll(/[\\,]/gu, '\\$&')}`, ...common];
   return [listen, `--shared-dir=${source}`, ...common, ...(readonly && server.supportsReadonly ? ['--readonly'] : [])];

@@ -154,6 +154,8 @@ export function readShareServer(found: InstalledServer, help: string): Omit<Shar
     kind,
     supportsReadonly: /(?:^|\s)--readonly\b/mu.test(help),
     supportsUncachedMmap: help.includes('--allow-mmap'),
+    // Migration is older than ID translation, which marks 1.13: the version that it has been tested with.
+    supportsMigration: help.includes('--migration-verify-handles') && help.includes('--translate-uid'),
     supportsFileHandles: help.includes('--inode-file-handles') && found.asRoot && canOpenFileHandles(),
   };
 }

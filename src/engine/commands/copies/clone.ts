@@ -64,7 +64,8 @@ function requireClonable({ lab }: LabState, { writableShares }: CloneRequest): R
 function noteBootingNodes({ events }: EnginePorts, { nodes }: FrozenLab): void {
   for (const { applied, wasRunning, memory } of nodes) {
     if (!wasRunning || memory !== null) continue;
-    const cause = applied.spec.shares.length > 0 ? 'it has shares' : 'its memory was not saved';
+    const cause =
+      applied.spec.shares.length > 0 ? 'its memory was not saved with its current shares' : 'its memory was not saved';
     events.emit({ kind: 'note', text: `${applied.spec.name}: boots from its disks, because ${cause}` });
   }
 }

@@ -1,6 +1,6 @@
 // Freezes a lab, as it is now or as a snapshot saved it. Every kind of copy starts here.
 import type { NodeName } from '../../../core/base/primitives.ts';
-import { describeFrozenLab } from '../../../core/copy/freeze.ts';
+import { copiedMemory, describeFrozenLab } from '../../../core/copy/freeze.ts';
 import type { FrozenLab } from '../../../core/copy/model.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -82,6 +82,7 @@ function freezeSnapshot(ports: EnginePorts, request: FreezeRequest, name: string
       const checks = grants.flatMap((grant) =>
         snapshot.nodes
           .filter(({ uuid }) => uuid === grant.record.uuid)
+          .map((saved) => ({ ...saved, memory: copiedMemory(grant.record, saved, request.contents) }))
           .map((saved) => checkSavedData(ports, { snapshot: name, saved }, grant.record)),
       );
       const problems = (await Promise.all(checks)).flat();

@@ -5,7 +5,7 @@ import { withSetupDue } from '../../../core/guest/wake.ts';
 import {
   type AuthorizedSnapshot,
   authorizeRestore,
-  detachesShares,
+  rewoundShares,
   restoreActions,
   type RestoreGrant,
 } from '../../../core/plan/authorize-snapshot.ts';
@@ -20,6 +20,7 @@ import { revertNode } from '../../../core/state/snapshots.ts';
 import { withSuspension } from '../../../core/state/suspension.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { type HostAssessment, type HostNeed, assessHost } from '../../assess/host.ts';
+import { findShareLoadProblem } from '../../inspect/saved-shares.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { StateSession, Transition } from '../../runtime/state-session.ts';
 import type { Mutation } from '../../runtime/mutation.ts';
@@ -49,7 +50,7 @@ export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequ
     command,
     lock: { command, signal, whenFull: 'fail' },
     review: (state) => {
-      const authorized = authorizeRestore(state, name, scope);
+      const authorized = authorizeRestore(state, name, scope, request.diskOnly === true ? 'disks' : 'memory');
       return authorized.ok ? ok({ ...authorized.value, state }) : authorized;
     },
     discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
@@ -68,7 +69,7 @@ async function execute(
 ): Promise<Result<OperationReport>> {
   const stored = await storeBaseImages(ports, findings);
   if (!stored.ok) return markNothingChanged(stored);
-  for (const { record } of grants.filter(detachesShares))
+  for (const { record } of grants.filter((grant) => rewoundShares(grant) !== null))
     ports.events.emit({
       kind: 'warning',
       node: record.name,
@@ -77,6 +78,7 @@ async function execute(
   const { stop, revert, start, setUp } = restoreActions(grants, starting);
   const phases = [{ actions: stop }, { actions: revert }, { actions: start, together: true }];
   const options: CommandOption[] = request.keepClock === true ? ['--keep-clock'] : [];
+  if (request.diskOnly === true) options.push('--disk-only');
   if (request.wait === 'running') options.push('--no-wait');
   else phases.push({ actions: setUp });
   const asked = { whole: (request.scope ?? null) === null, options, snapshot: request.name };
@@ -118,7 +120,8 @@ function revertedRecord({ identifiers }: EnginePorts, state: LabState, grant: Re
   const { restoring: _, ...record } = withSuspension(reverted.nodes[saved.name] ?? grant.record, null);
   // Until the revert, a disk may be smaller or larger than it was when it was saved.
   const unsized = mapResources(record, (resource) => withOutputs(resource, { virtualSizeBytes: null }));
-  return detachesShares(grant) ? withShares(unsized, []) : unsized;
+  const rewound = rewoundShares(grant);
+  return rewound === null ? unsized : withShares(unsized, rewound.shares, rewound.savedTag);
 }
 
 export async function checkSavedData(
@@ -130,6 +133,8 @@ export async function checkSavedData(
   if (problems.length > 0) return problems;
   const disks = await inspectDisks({ name: record.name, ports }, record);
   if (!disks.ok) return disks.failures;
+  const problem = saved.memory === null ? null : await findShareLoadProblem(ports, record, saved.memory);
+  if (problem !== null) return [failure('snapshot_memory_unusable', { snapshot, node: record.name, problem })];
   const files = savedFiles(ports.layout, record, snapshotTag(snapshot));
   const condition = await ports.hypervisor.inspectSavedVm(files, saved.memory);
   if (!condition.ok) return condition.failures;

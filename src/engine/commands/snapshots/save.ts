@@ -95,7 +95,13 @@ export async function prepareSave(
 
 async function selectSavable(ports: EnginePorts, grants: readonly SnapshotGrant[]): Promise<readonly SnapshotGrant[]> {
   const blockers = await Promise.all(grants.map(({ record }) => findMemoryBlockers(ports, record)));
-  return grants.filter((_grant, index) => blockers[index]?.ok !== true || blockers[index].value.length === 0);
+  const savable: SnapshotGrant[] = [];
+  for (const [index, grant] of grants.entries()) {
+    const problem = blockers[index]?.ok === true ? blockers[index].value.join('; ') : '';
+    if (problem === '') savable.push(grant);
+    else ports.events.emit({ kind: 'note', text: `${grant.record.name}: its memory cannot be saved: ${problem}` });
+  }
+  return savable;
 }
 
 async function inspectNode(

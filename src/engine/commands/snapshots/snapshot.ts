@@ -31,6 +31,8 @@ export interface SnapshotRequest extends RunOptions {
 export interface RestoreSnapshotRequest extends SnapshotRequest {
   /** Defaults to every node of the snapshot. */
   readonly scope?: readonly string[] | null;
+  /** Ignores the saved memory, so that the nodes boot. */
+  readonly diskOnly?: boolean;
   /** Leaves the clocks of guests with saved memory at the time of the save. */
   readonly keepClock?: boolean;
   /** With `running`, the command does not log in to the guests. */

@@ -1,0 +1,96 @@
+// Decides whether memory can be saved and loaded together with a node's shares. The memory includes the state of the
+// share servers: the path and the file handle of each file that the guest knows, but no file data.
+import { sanitizeGuestMessage } from '../../core/guest/results.ts';
+import { mappingFoundStatus, sharedMappingCommand } from '../../core/guest/shared-mappings.ts';
+import { recordedShareTransport } from '../../core/spec/shares.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import type { SavedMemory, SavedShares } from '../../core/state/saved-vm.ts';
+import { guestTarget, vmTarget } from '../runtime/context.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+import { replacedSourceWarnings, selectShareTransport, shareServerWarnings } from './shares.ts';
+
+const mappingCheckTimeoutMs = 60_000;
+
+/** Returns the reason why the shares of a running node prevent saving its memory, or null. */
+export async function findShareBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
+  const sources = record.spec.shares.map(({ host }) => host);
+  if (sources.length === 0) return null;
+  if (recordedShareTransport(record) === '9p' || record.shareServers?.outputs.savable !== true) {
+    const remedy = (await canSaveShares(ports, record))
+      ? 'it needs a restart before that can be saved'
+      : 'saving that needs QEMU 10 and virtiofsd 1.13';
+    return `it shares ${sources.join(', ')} with the host, and ${remedy}`;
+  }
+  if (shareServerWarnings(ports, record).length > 0) return 'the server of a share has exited, so it needs a restart';
+  if ((await replacedSourceWarnings(ports, record)).length > 0)
+    return 'a shared directory was deleted or replaced, so it needs a restart';
+  for (const source of sources) {
+    if ((await durableIdentity(ports, source)) === null)
+      return `it shares ${source}, whose file system is not known to have stable file handles`;
+  }
+  return findMappingBlocker(ports, record);
+}
+
+async function findMappingBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
+  const target = guestTarget(record);
+  if (!target.ok || record.spec.shares.every(({ readonly }) => readonly)) return null;
+  // An interrupted save has passed this check, and must be repeatable although it left the guest paused.
+  const vm = await ports.hypervisor.observe(vmTarget(ports.layout, record));
+  if (vm.kind === 'running' && vm.paused) return null;
+  let output = '';
+  const status = await ports.guest.capture(target.value, {
+    command: sharedMappingCommand,
+    stdin: 'none',
+    signal: AbortSignal.timeout(mappingCheckTimeoutMs),
+    onOutput({ text }) {
+      output = (output + text).slice(-4096);
+      return Promise.resolve();
+    },
+  });
+  if (status.ok && status.value === 0) return null;
+  const detail = sanitizeGuestMessage(output) || 'no answer';
+  return status.ok && status.value === mappingFoundStatus
+    ? `a program has mapped the shared file ${detail} for writing, and could later overwrite newer data with old pages`
+    : `the guest could not be checked for mapped files on its shares (${detail})`;
+}
+
+/** Describes the shares of a running node for its saved memory. Undefined if it has none. */
+export async function describeShares(ports: EnginePorts, record: NodeRecord): Promise<SavedShares | undefined> {
+  const { shares: specs } = record.spec;
+  if (specs.length === 0) return undefined;
+  const { uncached = null, loginUid: uid = null, loginGid: gid = null } = record.shareServers?.outputs ?? {};
+  return {
+    specs,
+    firstTag: record.firstShareTag ?? 0,
+    directories: await Promise.all(specs.map(({ host }) => durableIdentity(ports, host))),
+    uncached,
+    login: uid === null || gid === null ? null : { uid, gid },
+  };
+}
+
+/** Returns the reason why memory cannot be loaded with the shares that it was saved with, or null. */
+export async function findShareLoadProblem(
+  ports: EnginePorts,
+  record: NodeRecord,
+  { shares }: SavedMemory,
+): Promise<string | null> {
+  if (shares === undefined) return null;
+  if (!(await canSaveShares(ports, record))) return 'its shares need a working virtiofsd 1.13 or newer';
+  for (const [index, { host }] of shares.specs.entries()) {
+    const current = await durableIdentity(ports, host);
+    if (current === null || current !== shares.directories[index])
+      return `the shared directory ${host} was deleted or replaced since the memory was saved`;
+  }
+  return null;
+}
+
+/** True if the servers that a start would launch can save and load their state. */
+async function canSaveShares({ hypervisor }: EnginePorts, record: NodeRecord): Promise<boolean> {
+  const transport = selectShareTransport(await hypervisor.shareServer(), null, record);
+  return transport.ok && transport.value.kind === 'virtiofs' && transport.value.server.supportsMigration;
+}
+
+async function durableIdentity({ nodeFiles }: EnginePorts, source: string): Promise<string | null> {
+  const probed = await nodeFiles.probeShare(source);
+  return probed.problem === null ? probed.durableIdentity : null;
+}

@@ -1,0 +1,166 @@
+/** @module-tag root */
+import { chownSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { Lab } from '../../lab/open-lab.ts';
+import { openSharingLab, perl } from '../../lab/sharing-lab.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+
+/** Holds files open until it is told to write to them, and reports the descriptors that still work. */
+const holder = `exec 3>>edited 4>>replaced 5>>deleted 6>>recreated 7>>moved 8>truncated; echo first >&8; : >/tmp/held
+until [ -e /tmp/write ]; do sleep 0.2; done
+for fd in 3 4 5 6 7 8; do if (echo guest >&$fd); then printf $fd; fi; done >/tmp/partial; mv /tmp/partial /tmp/written`;
+const mapper = `open F, "+<", "mapped" or die $!; syscall(9, 0, 4096, 3, 1, fileno F, 0) != -1 or die $!;
+open P, ">", "/tmp/held"; print P $$; close P; sleep 900`;
+const hostVersion = {
+  edited: 'a longer host edit\n',
+  replaced: 'replacement\n',
+  recreated: 'recreated\n',
+  moved: 'successor\n',
+  'moved.old': 'old\n',
+  truncated: 'first\n',
+  closed: 'closed replacement\n',
+};
+
+withRealQemu(() => {
+  describe.each([
+    { name: 'an ordinary user and an uncached share', ordinaryUser: true, suite: 'trixie' },
+    { name: 'root and a cached share', ordinaryUser: false, suite: 'bookworm' },
+  ] as const)('saved memory with $name', ({ ordinaryUser, suite }) => {
+    let lab: Lab;
+    const path = (name = '') => join(lab.folder, 'src', 'files', name);
+    const bootId = (target = lab) => target.guest('meta', 'cat /proc/sys/kernel/random/boot_id');
+    const reasonOf = async (line: string) => JSON.parse((await lab.run(`${line} --json`)).stdout).reason;
+
+    function write(name: string, text: string) {
+      writeFileSync(path(name), text);
+      chownSync(path(name), lab.uid, lab.uid);
+    }
+
+    function createDirectory(directory: string) {
+      mkdirSync(directory);
+      chownSync(directory, lab.uid, lab.uid);
+    }
+
+    async function startInGuest(directory: string, command: readonly string[]) {
+      const start = `rm -f /tmp/held /tmp/write /tmp/written; cd ${directory}; setsid "$@" >/dev/null 2>&1 </dev/null &`;
+      const script = `${start} until [ -e /tmp/held ]; do sleep 0.1; done`;
+      await lab.check(['exec', 'meta', '--', 'sh', '-c', script, 'sh', ...command]);
+    }
+
+    async function holdFiles() {
+      for (const name of readdirSync(path())) rmSync(path(name));
+      for (const name of ['edited', 'replaced', 'deleted', 'recreated', 'moved', 'closed']) write(name, 'old\n');
+      await lab.guest('meta', 'sleep 1; cat /src/files/*');
+      await startInGuest('/src/files', ['sh', '-c', holder]);
+    }
+
+    function changeOnHost() {
+      // The new file usually gets the inode number of the old one.
+      rmSync(path('recreated'));
+      renameSync(path('moved'), path('moved.old'));
+      for (const name of ['recreated', 'moved', 'edited']) write(name, hostVersion[name]);
+      for (const name of ['replaced', 'closed']) {
+        write('new', hostVersion[name]);
+        renameSync(path('new'), path(name));
+      }
+      rmSync(path('deleted'));
+    }
+
+    async function expectHostFiles(target: Lab) {
+      const lines = Object.entries(hostVersion).map(([name, text]) => `${name}:${text.trim()}`);
+      const seen = await target.guest('meta', 'cd /src/files && [ ! -e deleted ] && grep . *');
+      expect(seen.split('\n').toSorted()).toEqual(lines.toSorted());
+      const writeAll = ': >/tmp/write; until [ -e /tmp/written ]; do sleep 0.1; done; cat /tmp/written';
+      expect(await target.guest('meta', writeAll)).toBe('38');
+      await target.guest('meta', 'echo reopened >>/src/files/replaced; sync');
+      expect(Object.fromEntries(readdirSync(path()).map((name) => [name, readFileSync(path(name), 'utf8')]))).toEqual({
+        ...hostVersion,
+        edited: `${hostVersion.edited}guest\n`,
+        truncated: 'first\nguest\n',
+        replaced: 'replacement\nreopened\n',
+      });
+    }
+
+    beforeAll(async () => {
+      lab = (await openSharingLab({ qemu10: true, ordinaryUser }, suite)).with({ trim: true });
+      createDirectory(path());
+      await lab.check('up');
+      // An old kernel gets its cache with the second boot.
+      if (suite === 'bookworm') await lab.check('restart');
+    }, 15 * 60_000);
+    afterAll(() => lab.close());
+
+    test('a resumed guest sees the current files, and writes only to those that it had opened', async () => {
+      await holdFiles();
+      await lab.check('suspend');
+      changeOnHost();
+      await lab.check('resume');
+      await expectHostFiles(lab);
+    });
+
+    test('so does a restored guest', async () => {
+      await holdFiles();
+      await lab.check('snapshot save restored');
+      changeOnHost();
+      await lab.check('snapshot restore restored --yes');
+      await expectHostFiles(lab);
+    });
+
+    test('so does a clone', async () => {
+      await holdFiles();
+      await lab.check('snapshot save cloned');
+      changeOnHost();
+      await lab.check('clone copy --snapshot cloned --writable-shares');
+      await expectHostFiles(lab.named('copy'));
+      await lab.named('copy').check('purge --yes');
+    });
+
+    test('a running clone and its source both keep the share', async () => {
+      await lab.check('clone live --writable-shares');
+      const copy = lab.named('live');
+      expect(await bootId(copy)).toBe(await bootId());
+      await copy.guest('meta', 'echo copy >/src/from-copy');
+      expect(await lab.guest('meta', 'cat /src/from-copy')).toBe('copy');
+      await copy.check('purge --yes');
+    });
+
+    test('a writable mapping prevents a save until its program ends', async () => {
+      await startInGuest('/src', [...perl, mapper]);
+      expect(JSON.parse((await lab.run('suspend --json')).stdout)).toMatchObject({
+        reason: 'memory_not_savable',
+        message: expect.stringContaining('/src/mapped'),
+      });
+      await lab.guest('meta', 'kill $(cat /tmp/held)');
+      await lab.check('snapshot save unmapped');
+    });
+
+    test('a restore returns to the saved shares', async () => {
+      const before = await bootId();
+      const manifest = readFileSync(lab.manifest, 'utf8');
+      writeFileSync(lab.manifest, manifest.replace('host: src,', 'host: src/files,'));
+      await lab.check('reload --shares');
+      await lab.check('snapshot restore unmapped --yes');
+      writeFileSync(lab.manifest, manifest);
+      expect([await bootId(), await lab.guest('meta', 'cat /src/from-copy')]).toEqual([before, 'copy']);
+      await lab.check('plan --exit-code');
+    });
+
+    test('a replaced directory is refused without losing the memory or the snapshot', async () => {
+      const [before, source] = [await bootId(), join(lab.folder, 'src')];
+      await lab.check('suspend');
+      renameSync(source, `${source}.old`);
+      createDirectory(source);
+      expect(await reasonOf('resume')).toBe('saved_memory_unusable');
+      expect(await reasonOf('snapshot restore unmapped --yes')).toBe('snapshot_memory_unusable');
+      renameSync(`${source}.old`, source);
+      await lab.check('resume');
+      expect(await bootId()).toBe(before);
+      rmSync(source, { recursive: true });
+      createDirectory(source);
+      writeFileSync(join(source, 'new'), '');
+      await lab.check('snapshot restore unmapped --disk-only --yes');
+      expect(await lab.guest('meta', 'ls /src')).toBe('new');
+    });
+  });
+});
