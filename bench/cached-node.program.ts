@@ -11,7 +11,7 @@ import { debianManifest, run, runUp, warmMemory } from './labs.ts';
  */
 const rounds = Number(process.argv[2]);
 const warmMiB = 1536;
-const manifest = debianManifest.replace('meta', 'meta, vm_provision: [{ name: trivial, run: touch built }]');
+const manifest = debianManifest.replace('vars: {', 'vars: { vm_provision: [{ name: trivial, run: touch built }],');
 
 const cache = mkdtempSync('/tmp/paddock-cache-');
 copyImages(prepareDebianImage(), cache, 'local-debian');
