@@ -8,7 +8,7 @@ import type { Template } from './templates.ts';
 export const budgetVariable = 'PADDOCK_CHECKPOINT_BUDGET';
 const defaultBudgetBytes = 10 * bytesPerUnit.GiB;
 
-/** The saves then take at most a quarter of a build. */
+/** The saves then take about a quarter of a build at most. */
 const workPerSave = 3;
 
 /** Left for the remaining steps. */
@@ -22,8 +22,9 @@ export function parseBudget(text: string | undefined): Result<number> {
   return fail(failure('usage_error', { problem }));
 }
 
-export function isCheckpointWorthwhile(workMs: number, saveMs: number): boolean {
-  return workMs > workPerSave * saveMs;
+/** The last step is the likeliest to be edited, so a checkpoint before it only has to pay for itself in one rebuild. */
+export function isCheckpointWorthwhile(workMs: number, saveMs: number, remainingSteps: number): boolean {
+  return workMs > (remainingSteps === 1 ? 1 : workPerSave) * saveMs;
 }
 
 /** The free space that a checkpoint needs: all memory in the worst case, and about the disks of the last template. */

@@ -13,11 +13,12 @@ export async function cachedUp(ports, text: string, changes = {}) {
   return convergeWithCache(ports, request, await startPrefetch(ports, request));
 }
 
-/** A step whose name starts with `slow` takes a minute, and a save takes ten seconds. */
+/** A step whose name starts with `slow` takes a minute, one with `medium` seven seconds per node, and a save takes ten seconds. */
 export function withTimes(ports) {
   let nowMs = 0;
   const runStep = (target, request) => {
     if (request.work.variables?.PADDOCK_STEP.startsWith('slow')) nowMs += 60_000;
+    if (request.work.variables?.PADDOCK_STEP.startsWith('medium')) nowMs += 7000;
     return ports.guest.runStep(target, request);
   };
   const saveVm = (...args) => {

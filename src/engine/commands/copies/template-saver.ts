@@ -65,7 +65,8 @@ export class TemplateSaver {
     return {
       wantsPause(step) {
         if (budgetBytes === 0 || stepsBefore(step) <= (mark?.steps ?? -1)) return false;
-        return mark === null || isCheckpointWorthwhile(clock.monotonicMs() - mark.atMs, mark.saveMs);
+        const remainingSteps = key.steps.length - stepsBefore(step);
+        return mark === null || isCheckpointWorthwhile(clock.monotonicMs() - mark.atMs, mark.saveMs, remainingSteps);
       },
       pause: async (step, state) => {
         const startMs = clock.monotonicMs();

@@ -45,6 +45,17 @@ test('checkpoints follow the boot and the slow steps', async () => {
 });
 
 test.each([
+  [
+    ['medium', 'quick', 'last'],
+    [0, 2],
+  ],
+  [['quick', 'last'], [0]],
+])('with %j, only the last step gets a checkpoint for less than three saves of work', async (steps, saved) => {
+  const text = withSteps(steps.map((name) => `name: ${name}, run: ${name}`));
+  expect(savedSteps(await build(lab(), text))).toEqual(saved);
+});
+
+test.each([
   ['last', ['last'], 'step last changed'],
   ['slow2', ['quick', 'slow2', 'last'], 'step slow2 changed, and there is no checkpoint after step quick'],
   ['slow1', names, 'step slow1 changed'],
