@@ -132,7 +132,7 @@ export async function requireLoadableMemory(context: NodeContext): Promise<Resul
           `it was saved under ${savedWith}, which is not available (${available.reason}). Retry once ${savedWith} works`,
         ]),
     ...(hasMachineType ? [] : [`the installed QEMU has no machine type ${type}`]),
-    ...(shareProblem === null ? [] : [shareProblem]),
+    ...(shareProblem === null ? [] : [`${shareProblem}. To keep the memory, undo that and retry`]),
     ...condition.value.missing.map((file) => `${file} is missing, incomplete or was replaced`),
     ...condition.value.changed.map((file) => `${file} has changed since the memory was saved`),
   ];
