@@ -22,9 +22,13 @@ export function parseBudget(text: string | undefined): Result<number> {
   return fail(failure('usage_error', { problem }));
 }
 
-/** The last step is the likeliest to be edited, so a checkpoint before it only has to pay for itself in one rebuild. */
-export function isCheckpointWorthwhile(workMs: number, saveMs: number, remainingSteps: number): boolean {
-  return workMs > (remainingSteps === 1 ? 1 : workPerSave) * saveMs;
+/** Late steps are edited most, so the last possible checkpoint only has to pay for itself in one rebuild. */
+export function isCheckpointWorthwhile(
+  workMs: number,
+  saveMs: number,
+  { isLast }: { readonly isLast: boolean },
+): boolean {
+  return workMs > (isLast ? 1 : workPerSave) * saveMs;
 }
 
 /** The free space that a checkpoint needs: all memory in the worst case, and about the disks of the last template. */

@@ -25,6 +25,15 @@ const keyStepSchema = z.strictObject({
   secrets: text.nullable(),
 });
 
+/** The key of the lab that a command is to build. */
+export interface WantedKey extends TemplateKey {
+  /**
+   * The most steps that a template may have if others remain to run. A step with `rerun: always` runs again in the new
+   * lab, where it could undo the work of later steps before the remaining steps read it.
+   */
+  readonly lastResumePoint: number;
+}
+
 export type TemplateKey = Infer<typeof templateKeySchema>;
 export const templateKeySchema = z.strictObject({ inputs: z.array(keyInputSchema), steps: z.array(keyStepSchema) });
 
@@ -66,7 +75,7 @@ export const nodeListInput = 'the list of nodes';
 /** Raise it when the templates of earlier builds may differ from a fresh lab although their keys match. */
 const templateFormat = '2';
 
-export function templateKey(source: KeySource, { sha256, digestSecret }: Digests): TemplateKey {
+export function templateKey(source: KeySource, { sha256, digestSecret }: Digests): WantedKey {
   const { envelope, runtime, groups, host } = source;
   const lab = {
     'the subnet': envelope.subnet,
@@ -94,7 +103,9 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
     const secret = secretText(step, source);
     steps.push({ name, nodes, extras, secrets: secret === null ? null : digestSecret(secret, `${salt} ${name}`) });
   }
-  return { inputs, steps };
+  const repeated = new Set(source.steps.filter(({ rerun }) => rerun === 'always').map(({ name }) => name));
+  const firstRepeated = steps.findIndex(({ name }) => repeated.has(name));
+  return { inputs, steps, lastResumePoint: firstRepeated === -1 ? steps.length - 1 : firstRepeated };
 }
 
 function input(kind: KeyInput['kind'], name: string, value: string): KeyInput {

@@ -7,7 +7,14 @@ import { canonicalJson } from '../spec/spec.ts';
 import { existingNodeNames } from '../state/groups.ts';
 import type { LabState } from '../state/model.ts';
 import { frozenLabSchema } from './model.ts';
-import { type KeyInput, type KeyStep, nodeListInput, type TemplateKey, templateKeySchema } from './template-key.ts';
+import {
+  type KeyInput,
+  type KeyStep,
+  nodeListInput,
+  type TemplateKey,
+  templateKeySchema,
+  type WantedKey,
+} from './template-key.ts';
 
 /** The contents of `template.json`. */
 export type TemplateRecord = Infer<typeof templateRecordSchema>;
@@ -76,9 +83,12 @@ export type UsableTemplate = Template & { readonly record: TemplateRecord };
  * The whole list is compared, not each node's share of it, because a step may depend on an earlier step of another
  * node. Without such a template, explains how the nearest one differs.
  */
-export function chooseTemplate(templates: readonly Template[], wanted: TemplateKey): UsableTemplate | Miss {
+export function chooseTemplate(templates: readonly Template[], wanted: WantedKey): UsableTemplate | Miss {
   const compared = nearestFirst(templates, wanted);
-  const fitting = compared.filter(({ changed, otherStep }) => changed.length === 0 && otherStep === undefined);
+  const matching = compared.filter(({ changed, otherStep }) => changed.length === 0 && otherStep === undefined);
+  const fitting = matching.filter(
+    ({ commonSteps }) => commonSteps === wanted.steps.length || commonSteps <= wanted.lastResumePoint,
+  );
   const chosen = fitting.find(({ template }) => template.problem === null) ?? fitting[0];
   if (chosen !== undefined) {
     const { id, problem } = chosen.template;
@@ -86,6 +96,7 @@ export function chooseTemplate(templates: readonly Template[], wanted: TemplateK
       ? chosen.template
       : { reason: 'template_unusable', message: `template ${id} is damaged: ${problem}` };
   }
+  if (matching.length > 0) return { reason: 'no_template', message: describeRepeatedStep(wanted) };
   const nearest = compared.find(({ isRelated }) => isRelated);
   if (nearest === undefined) return { reason: 'no_template', message: 'there is no template for these nodes' };
   const { template, changed, otherStep, commonSteps } = nearest;
@@ -99,7 +110,7 @@ export function chooseTemplate(templates: readonly Template[], wanted: TemplateK
 /** Why the steps after those of `chosen` have to run. Null if there are none. */
 export function explainRemainingSteps(
   templates: readonly Template[],
-  wanted: TemplateKey,
+  wanted: WantedKey,
   chosen: UsableTemplate,
 ): Miss | null {
   const done = chosen.record.key.steps.length;
@@ -108,10 +119,17 @@ export function explainRemainingSteps(
   const nearest = nearestFirst(templates, wanted).find(
     ({ changed, commonSteps, otherStep }) => changed.length === 0 && commonSteps >= done && otherStep !== undefined,
   );
-  if (nearest?.otherStep === undefined) return { reason: 'no_template', message: `no template has step ${next.name}` };
+  const isLimited = done === wanted.lastResumePoint && done < wanted.steps.length - 1;
+  const limit = isLimited ? describeRepeatedStep(wanted) : null;
+  if (nearest?.otherStep === undefined)
+    return { reason: 'no_template', message: limit ?? `no template has step ${next.name}` };
   const { reason, message } = describeStepChange(nearest.otherStep, wanted.steps[nearest.commonSteps]);
-  const gap = nearest.commonSteps > done ? `, and there is no checkpoint after step ${next.name}` : '';
+  const gap = nearest.commonSteps > done ? `, and ${limit ?? `there is no checkpoint after step ${next.name}`}` : '';
   return { reason, message: `${message}${gap}` };
+}
+
+function describeRepeatedStep({ steps, lastResumePoint }: WantedKey): string {
+  return `no build can continue from after step ${steps[lastResumePoint]?.name ?? ''}, which has rerun: always`;
 }
 
 function nearestFirst(

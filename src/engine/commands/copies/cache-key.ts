@@ -1,6 +1,6 @@
 // Collects what the key of a template covers, for `up --cache` and `plan --cache`.
 import type { NodeName } from '../../../core/base/primitives.ts';
-import { type PlaybookInputs, type TemplateKey, templateKey } from '../../../core/copy/template-key.ts';
+import { type PlaybookInputs, type WantedKey, templateKey } from '../../../core/copy/template-key.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
 import type { Plan } from '../../../core/plan/model.ts';
 import type { Provisioning } from '../../../core/provision/model.ts';
@@ -54,7 +54,7 @@ export async function computeKey(
   request: StepChoice,
   { plan, images, host }: KeyedLab,
   { provisioning, playbooks }: StepFiles,
-): Promise<Result<TemplateKey>> {
+): Promise<Result<WantedKey>> {
   const secrets = await checkSteps(ports, provisioning, []);
   if (!secrets.ok) return secrets;
   const nodes = plan.nodes.flatMap(({ name, desired }) =>

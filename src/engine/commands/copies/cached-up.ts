@@ -1,6 +1,6 @@
 // `up --cache`: creates an empty lab from the template with the most steps, and saves templates while it builds the rest.
 import { mapValues } from '../../../core/base/schema.ts';
-import type { TemplateKey } from '../../../core/copy/template-key.ts';
+import type { WantedKey } from '../../../core/copy/template-key.ts';
 import {
   chooseTemplate,
   explainRemainingSteps,
@@ -117,7 +117,7 @@ interface Start {
   readonly template: UsableTemplate;
   /** Why no template has the remaining steps. */
   readonly rest: Miss | null;
-  readonly key: TemplateKey;
+  readonly key: WantedKey;
 }
 
 async function createFromTemplate(build: Build, { plan, template, rest, key }: Start): Promise<Creation> {

@@ -1,7 +1,7 @@
 // Saves the templates of one `up --cache`: checkpoints between its steps, and the finished lab.
 import { displaySize } from '../../../core/base/text.ts';
 import { chooseEvictions, isCheckpointWorthwhile, spaceForCheckpoint } from '../../../core/copy/checkpoints.ts';
-import { isDescribedBy, templateId, type TemplateKey } from '../../../core/copy/template-key.ts';
+import { isDescribedBy, templateId, type TemplateKey, type WantedKey } from '../../../core/copy/template-key.ts';
 import type { TemplateRecord } from '../../../core/copy/templates.ts';
 import { describeFailure } from '../../../core/errors/catalog.ts';
 import type { Failure } from '../../../core/errors/result.ts';
@@ -24,7 +24,7 @@ interface Build {
   readonly request: CachedUpRequest;
   readonly lab: KeyedLab;
   /** As computed before the first step. */
-  readonly key: TemplateKey;
+  readonly key: WantedKey;
   readonly budgetBytes: number;
 }
 
@@ -64,9 +64,10 @@ export class TemplateSaver {
     };
     return {
       wantsPause(step) {
-        if (budgetBytes === 0 || stepsBefore(step) <= (mark?.steps ?? -1)) return false;
-        const remainingSteps = key.steps.length - stepsBefore(step);
-        return mark === null || isCheckpointWorthwhile(clock.monotonicMs() - mark.atMs, mark.saveMs, remainingSteps);
+        const done = stepsBefore(step);
+        if (budgetBytes === 0 || done <= (mark?.steps ?? -1) || done > key.lastResumePoint) return false;
+        const isLast = done === key.lastResumePoint;
+        return mark === null || isCheckpointWorthwhile(clock.monotonicMs() - mark.atMs, mark.saveMs, { isLast });
       },
       pause: async (step, state) => {
         const startMs = clock.monotonicMs();
@@ -126,7 +127,7 @@ export class TemplateSaver {
   /** Saves the lab as a template of its first `steps` steps, and returns the ID. */
   async #save(steps: number, kind: 'checkpoint' | 'finished'): Promise<string | Refusal> {
     const { clock, identifiers, templates } = this.#ports;
-    const key = { ...this.#build.key, steps: this.#build.key.steps.slice(0, steps) };
+    const key = { inputs: this.#build.key.inputs, steps: this.#build.key.steps.slice(0, steps) };
     const outdated = await this.#checkInputs(key);
     if (outdated !== null) return outdated;
     const failed = (failures: readonly Failure[]): Refusal => ({

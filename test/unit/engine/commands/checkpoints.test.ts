@@ -69,6 +69,21 @@ test.each([
   expect([cache.result, cache.template, runsOnMeta(it)]).toEqual(['prefix', planned.template, runs]);
 });
 
+test.each([
+  ['an edit', (steps) => steps.with(3, 'name: last, run: edited'), []],
+  ['an added step', (steps) => [...steps, 'name: added, run: added'], ['added']],
+])('after %s, the steps from a repeated step on run in their order', async (_name, change, added) => {
+  const steps = names.map((name) => `name: ${name}, run: ${name}${name === 'quick' ? ', rerun: always' : ''}`);
+  const [text, changed] = [withSteps(steps), withSteps(change(steps))];
+  const source = lab();
+  expect(savedSteps(await build(source, text))).toEqual([0, 1]);
+  const it = labWithCacheOf(source);
+  expect(await plan(it, text)).toMatchObject({ result: 'hit' });
+  expect((await plan(it, changed)).message).toContain('step quick, which has rerun: always');
+  await build(it, changed);
+  expect(runsOnMeta(it)).toEqual(['quick', 'slow2', 'last', ...added]);
+});
+
 test('the plan reports a hit, and a miss in an empty cache', async () => {
   expect(await plan(await afterFirstBuild(), manifest)).toMatchObject({ result: 'hit', reason: null });
   expect(await plan(lab(), manifest)).toMatchObject({ result: 'miss', reason: 'no_template', template: null });
