@@ -7,7 +7,7 @@ afterAll(rig.close);
 
 const up = { kind: 'up', lab: 'a', image: 'base', nodes: 1, cache: false };
 const save = { kind: 'save', lab: 'a', snapshot: 's1', node: null, diskOnly: false };
-const restore = { kind: 'restore', lab: 'a', snapshot: 's1', node: null };
+const restore = { kind: 'restore', lab: 'a', snapshot: 's1', node: null, diskOnly: false };
 const resize = { kind: 'resize', lab: 'a', node: 'db', disk: '/data', byMiB: 1 };
 const clone = { kind: 'clone', lab: 'a', to: 'b', snapshot: null, diskOnly: false };
 const adopt = { kind: 'adopt', lab: 'a' };

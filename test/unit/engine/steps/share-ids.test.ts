@@ -14,6 +14,7 @@ const sharing = withVariable(oneNode, 'vm_shares: [{ host: /srv, guest: /src, re
 const mapping: ShareServer = {
   executable: 'virtiofsd',
   kind: 'rust',
+  supportsMigration: false,
   supportsReadonly: true,
   asRoot: true,
   mapping: { kind: 'translate' },
