@@ -50,6 +50,8 @@ function testsForEveryServer() {
     await expectNoLogin(copy);
     expect(await copy.output('ssh meta hostname')).toBe('meta');
     await copy.check('purge --yes');
+    // The pause has left the source's clock behind. The setup that corrects it adds a connection.
+    await lab.check('up');
   });
 
   test('exec and up share a connection', async () => {
