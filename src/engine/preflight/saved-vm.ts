@@ -23,7 +23,10 @@ export async function checkMemorySavable(
     else if (blockers.value.length > 0)
       failures.push(failure('memory_not_savable', { node: record.name, problem: blockers.value.join('; '), purpose }));
   }
-  if (failures.length > 0) return fail(...failures);
+  return failures.length > 0 ? fail(...failures) : checkMemorySpace(ports, records);
+}
+
+export async function checkMemorySpace(ports: EnginePorts, records: readonly NodeRecord[]): Promise<Result<void>> {
   const space = await ports.resources.diskSpace(ports.layout.home);
   if (!space.ok) return space;
   const { freeBytes, mountPoint } = space.value;

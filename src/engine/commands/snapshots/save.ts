@@ -1,5 +1,5 @@
 // `snapshot save`: pauses the selected nodes, saves each of them, and continues them.
-import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
+import { all, fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import {
   type AuthorizedSave,
   authorizeSave,
@@ -15,7 +15,7 @@ import { allDisks } from '../../../core/state/resources.ts';
 import { type LabSnapshot, type SavedNode, snapshotTag } from '../../../core/state/saved-vm.ts';
 import { findLabSnapshot, newSavedNode, setSnapshot, updateSnapshot } from '../../../core/state/snapshots.ts';
 import { requireNoDiskLoss } from '../../inspect/disks.ts';
-import { checkMemorySavable, findMemoryBlockers } from '../../preflight/saved-vm.ts';
+import { checkMemorySavable, checkMemorySpace, findMemoryBlockers } from '../../preflight/saved-vm.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
 import { inspectDisks } from '../../steps/disks.ts';
@@ -80,28 +80,31 @@ export async function prepareSave(
   if (failures.length > 0) return fail(...failures);
   const nodes = inspected.flatMap((each) => (each.ok ? [each.value] : []));
   const candidates = memory === 'none' ? [] : running;
-  const withMemory = memory === 'savable' ? await selectSavable(ports, candidates) : candidates;
-  const savable =
-    withMemory.length === 0
-      ? await checkDiskSpace(ports, nodes)
-      : await checkMemorySavable(
-          ports,
-          withMemory.map(({ record }) => record),
-          'snapshot',
-        );
+  const selected = memory === 'savable' ? await selectSavable(ports, candidates) : ok(candidates);
+  if (!selected.ok) return selected;
+  const withMemory = selected.value;
+  const records = withMemory.map(({ record }) => record);
+  let savable: Result<void>;
+  if (records.length === 0) savable = await checkDiskSpace(ports, nodes);
+  else if (memory === 'savable') savable = await checkMemorySpace(ports, records);
+  else savable = await checkMemorySavable(ports, records, 'snapshot');
   if (!savable.ok) return savable;
   return ok({ grants, leftovers, nodes, running, withMemory, paused: findPaused(affected, evidence.value) });
 }
 
-async function selectSavable(ports: EnginePorts, grants: readonly SnapshotGrant[]): Promise<readonly SnapshotGrant[]> {
-  const blockers = await Promise.all(grants.map(({ record }) => findMemoryBlockers(ports, record)));
+async function selectSavable(
+  ports: EnginePorts,
+  grants: readonly SnapshotGrant[],
+): Promise<Result<readonly SnapshotGrant[]>> {
+  const blockers = all(await Promise.all(grants.map(({ record }) => findMemoryBlockers(ports, record))));
+  if (!blockers.ok) return blockers;
   const savable: SnapshotGrant[] = [];
   for (const [index, grant] of grants.entries()) {
-    const problem = blockers[index]?.ok === true ? blockers[index].value.join('; ') : '';
+    const problem = blockers.value[index]?.join('; ') ?? '';
     if (problem === '') savable.push(grant);
     else ports.events.emit({ kind: 'note', text: `${grant.record.name}: its memory cannot be saved: ${problem}` });
   }
-  return savable;
+  return ok(savable);
 }
 
 async function inspectNode(
