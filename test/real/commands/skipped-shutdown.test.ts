@@ -1,4 +1,4 @@
-import { linkSync, readFileSync } from 'node:fs';
+import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { labPaths } from '../../../src/core/state/paths.ts';
@@ -13,8 +13,9 @@ withRealQemu(() => {
     const lab = openLab({ manifest });
     onTestFinished(() => lab.close());
     const consoleAfter = async (command: string) => {
-      const log = join(lab.folder, `${command}.log`);
-      linkSync(join(lab.home, labPaths.serialLog(lab.state().nodes.meta.folder)), log);
+      // The command deletes the log, which stays readable while it is open.
+      const log = openSync(join(lab.home, labPaths.serialLog(lab.state().nodes.meta.folder)), 'r');
+      onTestFinished(() => closeSync(log));
       await lab.check([command, '--yes']);
       expect(lab.vms()).toEqual([]);
       return readFileSync(log, 'utf8');

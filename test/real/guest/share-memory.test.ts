@@ -30,7 +30,7 @@ withRealQemu(() => {
     let lab: Lab;
     const path = (name = '') => join(lab.folder, 'src', 'files', name);
     const bootId = (target = lab) => target.guest('meta', 'cat /proc/sys/kernel/random/boot_id');
-    const reasonOf = async (line: string) => JSON.parse((await lab.run(`${line} --json`)).stdout).reason;
+    const reasonOf = async (line: string) => (await lab.runJson(line)).json.reason;
 
     function write(name: string, text: string) {
       writeFileSync(path(name), text);
@@ -127,7 +127,7 @@ withRealQemu(() => {
 
     test('a writable mapping prevents a save until its program ends', async () => {
       await startInGuest('/src', [...perl, mapper]);
-      expect(JSON.parse((await lab.run('suspend --json')).stdout)).toMatchObject({
+      expect((await lab.runJson('suspend')).json).toMatchObject({
         reason: 'memory_not_savable',
         message: expect.stringContaining('/src/mapped'),
       });
