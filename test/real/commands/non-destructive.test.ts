@@ -108,12 +108,12 @@ withRealQemu(() => {
   const addDiskSnapshot = () =>
     execFileSync('qemu-img', ['snapshot', '-c', diskSnapshot, join(lab.home, lab.state().nodes['meta'].disks[0].file)]);
 
-  async function runProxy(line: string) {
-    const proxy = lab.start(line);
-    await expect.poll(() => proxy.stdout() + proxy.stderr(), { timeout: 60_000 }).toContain('127.0.0.1:');
-    proxy.child.kill('SIGINT');
-    expect((await proxy.finished).exit).toBe(130);
-  }
+  const interruptedAfter = (output: string, exit: number) => async (line: string) => {
+    const running = lab.start(line);
+    await expect.poll(() => running.stdout() + running.stderr(), { timeout: 60_000 }).toContain(output);
+    running.child.kill('SIGINT');
+    expect((await running.finished).exit).toBe(exit);
+  };
 
   async function runConsole(line: string) {
     const terminal = inTerminal(lab, `paddock ${line}`);
@@ -156,7 +156,7 @@ withRealQemu(() => {
     ['cp script.sh meta:'],
     ['port meta'],
     ['tunnel meta', refused('usage_error')],
-    ['proxy meta --port 0', runProxy],
+    ['proxy meta --port 0', interruptedAfter('127.0.0.1:', 130)],
     ['provision meta --script script.sh'],
     ['ssh-config'],
     ['inventory'],
@@ -174,6 +174,9 @@ withRealQemu(() => {
     ['network status'],
     ['network install --dry-run', refused('bridge_not_requested')],
     ['network uninstall --dry-run'],
+    ['network connect --dry-run'],
+    ['network disconnect --dry-run'],
+    ['network capture meta -w meta.pcap', interruptedAfter('capturing', 0)],
     ['network partition meta'],
     ['network delay meta 1ms'],
     ['network heal meta'],
