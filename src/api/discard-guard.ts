@@ -1,4 +1,4 @@
-// Keeps a command in one project from discarding the data of another project's lab, as it would in a copy or a clone.
+// Keeps a command from discarding the data of a lab that the user may not mean, as it would in a copy of a project.
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Uuid } from '../core/base/primitives.ts';
@@ -17,6 +17,7 @@ interface GuardPorts {
 }
 
 /**
+ * Fails with `lab_ambiguous` if the command was given two labs.
  * Fails with `lab_of_other_project` if the working directory selected the lab, is in a project of its own, and some of
  * the data was not created from there. Data whose creation is no longer in the history counts as the owner's.
  */
@@ -25,6 +26,8 @@ export async function requireOwnData(
   { selected, cwd, env }: LabLocation,
   { state, discarded }: { readonly state: LabState | null; readonly discarded: readonly Uuid[] },
 ): Promise<Result<void>> {
+  if (selected?.ignoredName !== undefined)
+    return fail(failure('lab_ambiguous', { name: selected.ignoredName, home: selected.home }));
   if (selected?.selectedBy !== 'directory' || cwd === null) return ok(undefined);
   const { name, project: owner } = selected;
   if (name === null || owner === null || directories.realPath(cwd) === owner || !existsSync(owner))

@@ -38,6 +38,8 @@ export interface SelectedLab {
   /** Null if the lab has no project yet, or was selected by its lab directory. */
   readonly project: string | null;
   readonly selectedBy: 'home' | 'name' | 'directory';
+  /** The value of `--lab`, if the lab directory overrides it and belongs to another lab. */
+  readonly ignoredName?: string;
   /** The absolute path of the specified or discovered manifest. Null if there is no such project file. */
   readonly manifest: string | null;
   /** Set by `locateLab` if the lab is on a server. `home` then holds only the record and copies of keys. */

@@ -42,12 +42,13 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   const selected = await selectLab(query);
   if (!selected.ok) return selected;
   const lab = selected.value;
-  if (lab.selectedBy === 'home' && query.lab !== null && query.lab !== lab.name) {
-    if (traits[command].discards) return fail(failure('lab_ambiguous', { name: query.lab, home: lab.home }));
+  if (lab.ignoredName !== undefined) {
+    // The discard guard covers the commands that discard data only in some states.
+    if (traits[command].discards) return fail(failure('lab_ambiguous', { name: lab.ignoredName, home: lab.home }));
     await request.notify({
       kind: 'warning',
       node: null,
-      warning: warning('lab_option_ignored', { lab: query.lab, home: lab.home }),
+      warning: warning('lab_option_ignored', { lab: lab.ignoredName, home: lab.home }),
     });
   }
   if (traits[command].changes === 'nodes') await preserveProject(lab, query);

@@ -107,7 +107,8 @@ async function selectByHome(query: LabQuery): Promise<Result<SelectedLab>> {
   const state = composeState(query);
   if (!state.ok) return state;
   const { home, name = null } = state.value.layout;
-  const lab = { name, home, project: null, selectedBy: 'home' } as const;
+  const ignored = query.lab === null || query.lab === name ? {} : { ignoredName: query.lab };
+  const lab = { name, home, project: null, selectedBy: 'home', ...ignored } as const;
   if (query.file !== null || query.needsManifest === false)
     return ok({ ...lab, manifest: manifestArgument([], query) });
   // Reading the history is slow, so try the working directory first.

@@ -40,6 +40,18 @@ test('provision in the copy warns before its step runs', async () => {
   expect([exit, stderr]).toEqual([0, expect.stringMatching(new RegExp(`belongs to ${original}.*step-output`, 'su'))]);
 });
 
+test('stop --force keeps suspended memory if --lab names another lab than PADDOCK_HOME', async () => {
+  const bootId = async () => (await lab.run(['exec', 'meta', '--', 'cat', '/proc/sys/kernel/random/boot_id'])).stdout;
+  const before = await bootId();
+  expect(before).toMatch(/^[\da-f-]{36}\n$/u);
+  const stopOther = () => run(original, 'stop --force --lab other', { PADDOCK_HOME: lab.home });
+  expect(await run(original, 'suspend')).toMatchObject({ exit: 0 });
+  expect(await stopOther()).toMatchObject({ exit: 4, reason: 'lab_ambiguous', left: 'nothing' });
+  expect(await run(original, 'resume')).toMatchObject({ exit: 0 });
+  expect(await bootId()).toBe(before);
+  expect(await stopOther()).toMatchObject({ exit: 0 });
+});
+
 test('a moved project keeps its lab, and its clone follows', async () => {
   for (const line of ['stop', 'export lab.tar.gz', 'clone exp'])
     expect(await run(original, line)).toMatchObject({ exit: 0 });

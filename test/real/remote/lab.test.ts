@@ -183,6 +183,14 @@ test('a copy of the project cannot discard the lab', async () => {
   expect(await json('destroy --yes', { cwd, exit: 4 })).toMatchObject({ reason: 'lab_of_other_project' });
 });
 
+test('stop --force keeps suspended memory if --lab names another lab than --home', async () => {
+  await check('suspend db');
+  const labs = ['--lab', 'other', '--home', join(hosts.homes.client, '.paddock')];
+  expect(await json(['stop', '--force', 'db', ...labs], { exit: 4 })).toMatchObject({ reason: 'lab_ambiguous' });
+  await check('resume db');
+  expect(await inGuest('db', 'cat /dev/shm/note || cat /tmp/note')).toBe('in-memory\n');
+});
+
 test('export and disk export download, and import uploads', async () => {
   const file = join(hosts.project, "lab's.tar.gz");
   expect(await json(['export', file, '--snapshot', 'base'])).toMatchObject({ file });

@@ -203,7 +203,9 @@ async function discardCopy(
     const unprotected = await locked.heldLock.commit((current) => ({ ...current, lab: { ...lab, applied } }));
     if (!unprotected.ok) return unprotected;
     const everything = { scope: null, force: true, yes: true, deletePersistent: true, expectPlan: null };
-    const destroyed = await destroy(locked, { ...everything, signal, parallel });
+    // This command created the nodes, so it does not matter how the lab was selected.
+    const discardGuard: EnginePorts['discardGuard'] = () => Promise.resolve(ok(undefined));
+    const destroyed = await destroy({ ...locked, discardGuard }, { ...everything, signal, parallel });
     return ok(destroyed.ok && destroyed.value.status === 'complete');
   });
   return discarded.ok && discarded.value;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { failure, ok } from '../../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { withCrashPoints } from '../../../crash/crash-ports.ts';
 import { modelBudgetFile, modelTemplateRoot } from '../../../fakes/model-templates.ts';
 import { cachedUp, labWithTemplate } from '../cached-lab.ts';
@@ -89,6 +89,14 @@ test('memory that one node cannot load replaces all nodes and the template', asy
   });
   expect([it.host.steps.runs, vmStates(it)]).toEqual([allRuns, ['running', 'running']]);
   expect(it.store.history.at(-1)?.retained).toEqual([]);
+});
+
+test('an unusable copy is replaced even if the command may not discard older data', async () => {
+  const it = await labWithTemplate(manifest);
+  it.host.failing.set('load db-1', [failure('saved_memory_unusable', { node: 'db-1', problem: 'x' })]);
+  const discardGuard = async () => fail(failure('lab_ambiguous', { name: 'other', home: '/h' }));
+  const report = valueOf(await cachedUp({ ...it.ports, discardGuard }, manifest));
+  expect(report).toMatchObject({ status: 'complete', cache: { reason: 'template_unusable' } });
 });
 
 test('no command can take the lock between the check of an unusable copy and its deletion', async () => {

@@ -20,8 +20,9 @@ let root;
 let fixture;
 
 /** The ports of a command that runs in `directory` and reaches the lab of `original`. */
-function from(directory, selectedBy = 'directory') {
-  const selected = { name: 'default', home: '/h', project: join(root, 'original'), selectedBy, manifest: null };
+function from(directory, selectedBy = 'directory', choice = {}) {
+  const project = join(root, 'original');
+  const selected = { name: 'default', home: '/h', project, selectedBy, manifest: null, ...choice };
   const location = { selected, cwd: join(root, directory), env: { HOME: root }, home: null };
   const guardPorts = { store: fixture.store, directories, labRegistry };
   const discardGuard = (document, discarded) => requireOwnData(guardPorts, location, { state: document, discarded });
@@ -69,13 +70,14 @@ test.each([
     (ports) => importDisk(ports, { node: 'meta', path, file: '/tmp/disk.qcow2', yes: true, signal }),
   ]),
   ['purge of retained disks', (ports) => destroy(ports, stateRequest()), (ports) => purge(ports, stateRequest())],
-])('%s in a copy changes nothing, unless the lab is named', async (_name, prepare, command) => {
+])('%s in a copy changes nothing, unless one lab is named', async (_name, prepare, command) => {
   await up(oneNode, 'original/paddock.yml');
   await prepare(from('original'));
   const before = [fixture.store.history.length, new Map(fixture.host.files)];
   expect(await command(from('copy'))).toMatchObject({
     failures: [{ reason: refused[0], owner: join(root, 'original'), directory: join(root, 'copy') }],
   });
+  expect(reasonsOf(await command(from('copy', 'home', { ignoredName: 'other' })))).toEqual(['lab_ambiguous']);
   expect([fixture.store.history.length, fixture.host.files]).toEqual(before);
   expect(valueOf(await command(from('copy', 'name'))).status).toBe('complete');
 });
