@@ -52,8 +52,9 @@ async function select({ cwd, home, lab, remote, file }: WorkerRequest): Promise<
   const query = { env: process.env, cwd, home, lab, file: file ?? null, allowNew: true };
   const selected = await selectLab(query);
   if (!selected.ok) return failed(selected.failures);
-  if (lab !== null && selected.value.name !== lab) {
-    const problem = `PADDOCK_HOME selects ${selected.value.home} instead of lab ${lab}; unset it or omit the lab option`;
+  const { ignoredName } = selected.value;
+  if (ignoredName !== undefined) {
+    const problem = `PADDOCK_HOME selects ${selected.value.home} instead of lab ${ignoredName}; unset it or omit the lab option`;
     return failed([failure('usage_error', { problem })]);
   }
   const conflict = selected.value.selectedBy === 'directory' ? await findProjectConflict(selected.value, query) : null;
