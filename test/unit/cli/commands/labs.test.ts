@@ -87,6 +87,11 @@ describe('lab selection', () => {
     expect(await json('first', line, env)).toMatchObject({ reason });
   });
 
+  it('does not let NODE.LAB override --lab', async () => {
+    await storeLab('.paddock-labs/web');
+    expect(await json('first', 'exec --lab default meta.web -- true')).toMatchObject({ reason: 'no_deployment' });
+  });
+
   it('creates no lab for plan, or for up without a manifest', async () => {
     expect(await json('web', 'plan --lab new')).toMatchObject({ lab: 'new' });
     expect(await json('empty', 'up --lab new')).toMatchObject({ reason: 'manifest_not_found' });
