@@ -1,11 +1,11 @@
 #!/bin/sh
 # Usage: build-stock-image.sh debian|rocky|ubuntu OUTPUT.qcow2
 #
-# Builds a UEFI image from Debian 13 packages that stands in for a publisher's cloud image. It must have none of the
+# Builds an image from Debian 13 packages that stands in for a publisher's cloud image. It must have none of the
 # tuning of the images in qemu/images, and no setting that exists for Paddock's sake.
-#   debian   netplan, an ext4 root and systemd-boot
-#   rocky    SELinux enforcing, NetworkManager, chrony, an XFS root and GRUB
-#   ubuntu   sudo-rs, uutils, dracut, socket-activated SSH, a separate /boot and GRUB
+#   debian   The disk layout, GRUB and services of Debian's genericcloud image; boots under UEFI and BIOS
+#   rocky    SELinux enforcing, NetworkManager, chrony, an XFS root and GRUB; UEFI only
+#   ubuntu   sudo-rs, uutils, dracut, socket-activated SSH, a separate /boot and GRUB; UEFI only
 # Needs root, a Debian apt source, mmdebstrap, fdisk, mtools, e2fsprogs and QEMU. Mounts no disk on the host.
 set -eu
 umask 022
@@ -14,19 +14,20 @@ export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
 COMMON_PACKAGES='systemd-sysv libpam-systemd dbus udev kmod linux-image-cloud-amd64 zstd cloud-init cloud-guest-utils
   openssh-server python3 acl e2fsprogs xfsprogs fdisk iproute2 iputils-ping procps'
 NETPLAN_PACKAGES='netplan.io systemd-resolved systemd-timesyncd'
+# The packages of the genericcloud image that affect a boot or a step.
+GENERICCLOUD_PACKAGES='grub-cloud-amd64 dosfstools apparmor cloud-initramfs-growroot unattended-upgrades polkitd
+  libnss-resolve libnss-myhostname man-db apt-listchanges'
 # cloud-init labels the files that it writes only if Python has the bindings.
 SELINUX_PACKAGES='selinux-policy-default policycoreutils auditd python3-selinux'
 
-# Every disk has the EFI system partition at 1 MiB, and the root partition last so that it can grow.
-ESP_MIB=127
-ESP=start=1MiB,size=${ESP_MIB}MiB,type=U
+# Every disk has an EFI system partition that ends at 128 MiB, and the root partition last so that it can grow.
 ROOT_MIB=1900
 
 main() {
   usage='usage: build-stock-image.sh debian|rocky|ubuntu OUTPUT.qcow2'
   variant=${1:?$usage} output=${2:?$usage}
   case $variant in
-    debian) packages="$NETPLAN_PACKAGES sudo initramfs-tools systemd-boot-efi btrfs-progs" ;;
+    debian) packages="$NETPLAN_PACKAGES $GENERICCLOUD_PACKAGES sudo initramfs-tools btrfs-progs" ;;
     rocky) packages="$SELINUX_PACKAGES network-manager chrony sudo initramfs-tools grub-efi-amd64-bin" ;;
     ubuntu) packages="$NETPLAN_PACKAGES sudo-rs rust-coreutils dracut grub-efi-amd64-bin" ;;
     *) die "$usage" ;;
@@ -70,7 +71,17 @@ configure_system() {
 }
 
 configure_debian() {
-  echo 'LABEL=root / ext4 rw,discard,errors=remount-ro,x-systemd.growfs 0 1' >"$root/etc/fstab"
+  read -r root_uuid </proc/sys/kernel/random/uuid
+  read -r esp_uuid </proc/sys/kernel/random/uuid
+  # Without nofail, a guest that finds or checks the EFI partition too slowly enters emergency mode.
+  printf 'PARTUUID=%s\n' "$root_uuid / ext4 rw,discard,errors=remount-ro,x-systemd.growfs 0 1" \
+    "$esp_uuid /boot/efi vfat defaults,umask=077 0 2" >"$root/etc/fstab"
+  mkdir -p "$root/boot/efi" "$root/etc/default/grub.d"
+  # grub-cloud-amd64 sets the graphical terminal and both consoles. These settings add root=PARTUUID and skip the menu.
+  printf '%s\n' GRUB_DISABLE_LINUX_UUID=true GRUB_DISABLE_LINUX_PARTUUID=false GRUB_TIMEOUT=0 \
+    >"$root/etc/default/grub.d/cloud.cfg"
+  # With this file, the package installs GRUB for both firmwares whenever it is configured.
+  : >"$root/etc/grub.d/enable_cloud"
   chroot "$root" systemctl --quiet enable systemd-networkd
 }
 
@@ -102,6 +113,9 @@ configure_ubuntu() {
   printf '%s\n' 'LABEL=root / ext4 discard,commit=30,errors=remount-ro 0 1' 'LABEL=BOOT /boot ext4 defaults 0 2' >"$root/etc/fstab"
   chroot "$root" systemctl --quiet disable ssh.service
   chroot "$root" systemctl --quiet enable systemd-networkd ssh.socket
+  # Ubuntu's newer dracut leaves a file of this name in /run, with which every unconfigured NIC runs DHCP.
+  printf '%s\n' '[Match]' 'Type=ether' 'Kind=!*' '[Network]' 'DHCP=yes' \
+    >"$root/usr/lib/systemd/network/zzzz-dracut-default.network"
   # Debian leaves the configuration to the package of the original sudo.
   ln -s sudo-rs "$root/usr/bin/sudo"
   printf '%s\n' 'Defaults env_reset' 'Defaults use_pty' \
@@ -125,26 +139,39 @@ initrd $2/initrd.img-${kernel#vmlinuz-}
 boot
 CONFIG
   chroot "$root" grub-mkimage -O x86_64-efi -p /EFI/BOOT part_gpt fat ext2 xfs search normal linux >"$work/grub.efi"
+  mmd -i "$esp" ::/EFI ::/EFI/BOOT
   mcopy -i "$esp" "$work/grub.efi" ::/EFI/BOOT/BOOTX64.EFI
   mcopy -i "$esp" "$work/grub.cfg" ::/EFI/BOOT/
 }
 
+# grub-install needs the EFI partition mounted, and the host may be unable to mount FAT, so a temporary guest runs it.
 write_debian_disk() {
-  create_disk 2048 "1: $ESP" "2: start=128MiB,size=${ROOT_MIB}MiB,type=L"
-  printf '%s\n' 'linux /vmlinuz' 'initrd /initrd.img' 'options root=LABEL=root ro console=ttyS0' >"$work/debian.conf"
-  mmd -i "$esp" ::/loader ::/loader/entries
-  mcopy -i "$esp" "$root/usr/lib/systemd/boot/efi/systemd-bootx64.efi" ::/EFI/BOOT/BOOTX64.EFI
-  mcopy -i "$esp" "$root"/boot/vmlinuz-* ::/vmlinuz
-  mcopy -i "$esp" "$root"/boot/initrd.img-* ::/initrd.img
-  mcopy -i "$esp" "$work/debian.conf" ::/loader/entries/
-  write_ext4 root "$root" 128 "$ROOT_MIB"
+  create_disk 3072 '14: start=1MiB,size=3MiB,type="BIOS boot"' "15: start=4MiB,size=124MiB,type=U,uuid=$esp_uuid" \
+    "1: start=128MiB,size=2943MiB,type=\"Linux root (x86-64)\",uuid=$root_uuid"
+  format_esp 4
+  cat >"$root/build" <<'SCRIPT'
+#!/bin/sh -e
+export PATH=/usr/sbin:/usr/bin
+mount -o remount,rw /
+mount /boot/efi
+/var/lib/dpkg/info/grub-cloud-amd64.postinst configure
+test -f /boot/efi/EFI/BOOT/grubx64.efi
+grep -q root=PARTUUID= /boot/grub/grub.cfg
+umount /boot/efi
+# The root cannot become read-only while a deleted file is open.
+exec sh -ec 'rm /build; mount -o remount,ro /; echo the disk is written'
+SCRIPT
+  chmod 755 "$root/build"
+  write_ext4 '' "$root" 128 2943
+  run_build_guest /dev/vda1
 }
 
 # mkfs.xfs cannot copy a labeled tree, and the host may be unable to mount XFS, so a temporary guest fills the root.
 write_rocky_disk() {
-  create_disk 2048 "1: $ESP" "2: start=128MiB,size=${ROOT_MIB}MiB,type=L"
+  create_disk 2048 '1: start=1MiB,size=127MiB,type=U' "2: start=128MiB,size=${ROOT_MIB}MiB,type=L"
+  format_esp 1
   install_grub root /boot security=selinux
-  cat >"$root/copy-root" <<'SCRIPT'
+  cat >"$root/build" <<'SCRIPT'
 #!/bin/sh -e
 export PATH=/usr/sbin:/usr/bin
 mkfs.xfs -q -L root /dev/vdb2
@@ -152,23 +179,20 @@ mkdir /run/source /run/target
 mount --bind / /run/source
 mount /dev/vdb2 /run/target
 cp -a --preserve=xattr /run/source/. /run/target
-rm -r /run/target/copy-root /run/target/lost+found
+rm -r /run/target/build /run/target/lost+found
 umount /run/target
-echo 'the root is copied'
+echo the disk is written
 SCRIPT
-  chmod 755 "$root/copy-root"
+  chmod 755 "$root/build"
   mke2fs -q -t ext4 -d "$root" "$work/source.raw" "${ROOT_MIB}M"
-  # The kernel panics when the script ends, which stops QEMU.
-  timeout 900 qemu-system-x86_64 -accel tcg -m 1024 -nodefaults -display none -no-reboot -serial "file:$work/console" \
-    -kernel "$root"/boot/vmlinuz-* -initrd "$root"/boot/initrd.img-* \
-    -append 'root=/dev/vda ro console=ttyS0 quiet selinux=0 fsck.mode=skip panic=-1 init=/copy-root' \
-    -drive "file=$work/source.raw,format=raw,if=virtio" -drive "file=$disk,format=raw,if=virtio,cache=unsafe"
-  grep -q 'the root is copied' "$work/console" || die "the XFS root was not written: $(tail -n 40 "$work/console")"
+  run_build_guest /dev/vda -drive "file=$work/source.raw,format=raw,if=virtio"
 }
 
 # As on Ubuntu, the root partition has the lowest number although it is the last on the disk.
 write_ubuntu_disk() {
-  create_disk 2304 "15: $ESP" '13: start=128MiB,size=256MiB,type=L' "1: start=384MiB,size=${ROOT_MIB}MiB,type=L"
+  create_disk 2304 '15: start=1MiB,size=127MiB,type=U' '13: start=128MiB,size=256MiB,type=L' \
+    "1: start=384MiB,size=${ROOT_MIB}MiB,type=L"
+  format_esp 1
   install_grub BOOT '' ''
   mv "$root/boot" "$work/boot"
   mkdir "$root/boot"
@@ -176,14 +200,30 @@ write_ubuntu_disk() {
   write_ext4 root "$root" 384 "$ROOT_MIB"
 }
 
-# create_disk SIZE_MIB PARTITION...: each partition is a line for sfdisk. Sets $esp to the mtools name of the ESP.
+# run_build_guest ROOT_DEVICE QEMU_ARGUMENT...: runs /build as the init of a guest whose last disk is the new disk.
+run_build_guest() {
+  options="root=$1 ro console=ttyS0 quiet selinux=0 fsck.mode=skip panic=-1 init=/build"
+  shift
+  # The kernel panics when the script ends, which stops QEMU.
+  timeout 900 qemu-system-x86_64 -accel tcg -m 1024 -nodefaults -display none -no-reboot -serial "file:$work/console" \
+    -kernel "$root"/boot/vmlinuz-* -initrd "$root"/boot/initrd.img-* -append "$options" \
+    "$@" -drive "file=$disk,format=raw,if=virtio,cache=unsafe"
+  grep -q 'the disk is written' "$work/console" || die "the disk was not written: $(tail -n 60 "$work/console")"
+}
+
+# create_disk SIZE_MIB PARTITION...: each partition is a line for sfdisk.
 create_disk() {
   truncate -s "${1}M" "$disk"
   shift
   printf '%s\n' 'label: gpt' "$@" | sfdisk -q "$disk"
-  esp=$disk@@1M
-  mformat -i "$esp" -T $((ESP_MIB * 2048)) -h 16 -s 63 ::
-  mmd -i "$esp" ::/EFI ::/EFI/BOOT
+}
+
+# format_esp START_MIB: sets $esp to the mtools name of the EFI system partition.
+format_esp() {
+  esp=$disk@@${1}M
+  mformat -i "$esp" -T $(((128 - $1) * 2048)) -h 16 -s 32 ::
+  # mformat puts a partition table in the boot sector, about which update-grub would warn.
+  dd if=/dev/zero of="$disk" bs=1 seek=$(($1 * 1024 * 1024 + 446)) count=64 conv=notrunc status=none
 }
 
 # write_ext4 LABEL DIRECTORY START_MIB SIZE_MIB

@@ -7,9 +7,9 @@ import { imageCache } from './mini-image.ts';
 const script = join(import.meta.dirname, 'build-stock-image.sh');
 
 /** The distribution whose cloud image a stand-in resembles. All stand-ins consist of Debian 13 packages. */
-type StockVariant = 'debian' | 'rocky' | 'ubuntu';
+export type StockVariant = 'debian' | 'rocky' | 'ubuntu';
 
-/** Returns the path of an untuned UEFI image. Building a missing or outdated image needs root. */
+/** Returns the path of an untuned image. Building a missing or outdated image needs root. */
 export function stockImage(variant: StockVariant = 'debian'): string {
   const version = createHash('sha256').update(readFileSync(script)).digest('hex').slice(0, 12);
   const image = join(dirname(imageCache), 'stock', `${variant}-${version}.qcow2`);
