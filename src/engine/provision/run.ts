@@ -20,12 +20,13 @@ import {
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import type { StepAttempt } from '../../core/state/step-records.ts';
 import { withLock } from '../runtime/lock.ts';
+import { defaultParallel } from '../runtime/parallel.ts';
 import type { BetweenSteps, EnginePorts, RunOptions } from '../runtime/ports.ts';
 import { waitForCloudInit } from './cloud-init.ts';
 import { executeJob } from './job.ts';
 import type { Secrets } from './preflight.ts';
 
-const defaultParallel = 32;
+const maxParallelJobs = 32;
 const pollMs = 500;
 const retryDelayMs = 5000;
 /** No step runs for longer. */
@@ -54,7 +55,6 @@ type Round =
 /** Takes no lock if `initial` shows that there is nothing to do. */
 export async function runSteps(ports: EnginePorts, initial: LabState, run: StepRun): Promise<StepRunResult> {
   const tally = new Tally();
-  const limit = pLimit(run.parallel ?? defaultParallel);
   let state = initial;
   let outcomes: readonly JobOutcome[] = [];
   const booted = new Set<Uuid>();
@@ -85,12 +85,21 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
     }
     if (round.jobs.some((job) => isRetry(job, tally))) await ports.clock.sleep(retryDelayMs, run.signal);
     const context = { ports, run, state, payloads: new Map() };
+    const limit = pLimit(run.parallel ?? parallelJobs(ports, round.jobs));
     outcomes = await Promise.all(round.jobs.map((job) => limit(executeJob, context, job)));
     // The failure of an earlier command's attempt is history: this command runs the step again.
     for (const outcome of outcomes) if (outcome.job.step !== null || outcome.status === 'done') tally.add(outcome);
     const rebooted = outcomes.flatMap(({ job, status }) => (status === 'rebooted' ? job.records : []));
     for (const { uuid } of rebooted) booted.delete(uuid);
   }
+}
+
+/** Emulated guests that reboot have the same limit as those that start. */
+function parallelJobs({ resources }: EnginePorts, jobs: readonly Job[]): number {
+  const rebootsEmulatedGuest = jobs.some(
+    ({ attempt, records }) => attempt.reboot === 'due' && records.some(({ machine }) => machine?.accelerator === 'tcg'),
+  );
+  return rebootsEmulatedGuest ? defaultParallel(resources.cpus(), { isEmulated: true, boots: true }) : maxParallelJobs;
 }
 
 function isRetry({ step, records }: Job, tally: Tally): boolean {

@@ -90,16 +90,22 @@ export async function executeOperation(
   const accelerators = inputs.host
     ? [inputs.host.accelerator.accelerator]
     : header.scope.map((name) => before.nodes[name]?.machine?.accelerator);
+  const isEmulated = accelerators.includes('tcg');
   const runs = await runSchedule(ports, session, {
     phases,
     inputs,
-    parallel: parallel ?? defaultParallel(ports.resources.cpus(), { isEmulated: accelerators.includes('tcg') }),
+    parallel: (phase) => parallel ?? defaultParallel(ports.resources.cpus(), { isEmulated, boots: bootsGuests(phase) }),
     signal,
   });
   plan.onEnd?.(runs);
   const finished = await close(ports, session, plan, { operation, runs, stateAfterSteps: session.state });
   warnAboutLostSnapshots(ports, before, session.state);
   return finished;
+}
+
+/** Guests that start together continue from memory. */
+function bootsGuests(phase: Phase): boolean {
+  return phase.together !== true && stepsOf(phase).some(({ action }) => action.kind === 'start_vm');
 }
 
 async function open(

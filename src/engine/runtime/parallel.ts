@@ -5,8 +5,17 @@ import type { Together } from '../../ports/backend.ts';
 /** Even a small host overlaps this many nodes, because their steps mostly wait. */
 const minParallel = 4;
 
-/** An emulated guest keeps a host CPU busy while it boots. An accelerated guest spends much of its boot waiting. */
-export function defaultParallel(hostCpus: number, { isEmulated }: { readonly isEmulated: boolean }): number {
+interface Work {
+  readonly isEmulated: boolean;
+  readonly boots: boolean;
+}
+
+/**
+ * An emulated guest needs a host CPU to itself while it boots, or its services and devices exceed systemd's timeouts.
+ * An accelerated guest spends much of its boot waiting.
+ */
+export function defaultParallel(hostCpus: number, { isEmulated, boots }: Work): number {
+  if (isEmulated && boots) return hostCpus;
   return Math.max(minParallel, isEmulated ? hostCpus : 2 * hostCpus);
 }
 

@@ -46,7 +46,7 @@ export interface Schedule {
   readonly phases: readonly Phase[];
   readonly inputs: StepInputs;
   /** The number of nodes that may work at the same time. */
-  readonly parallel: number;
+  readonly parallel: (phase: Phase) => number;
   readonly signal: AbortSignal;
 }
 
@@ -102,7 +102,7 @@ class Scheduler {
     }
     const isBlocked = needs.some((node) => this.#hasStopped(node));
     const signal = despite === 'interrupt' ? neverAborted : this.#schedule.signal;
-    await runInParallel(tasks, this.#schedule.parallel, async (task, together) => {
+    await runInParallel(tasks, this.#schedule.parallel(phase), async (task, together) => {
       const context = this.#context(task.node, signal, phase.together === true ? together : immediately);
       if (isBlocked) this.#record(task.node, { ...emptyRun, stage: task.steps[0]?.action.kind ?? null });
       else if (despite !== undefined || !this.#hasStopped(task.node))

@@ -76,11 +76,15 @@ async function execute(
       warning: warning('shares_detached', { node: record.name }),
     });
   const { stop, revert, start, setUp } = restoreActions(grants, starting);
-  const phases = [{ actions: stop }, { actions: revert }, { actions: start, together: true }];
+  const logins = request.wait === 'running' ? [] : setUp;
+  // Guests that boot need no common instant. Each keeps its place in the parallel limit until it is ready.
+  const waking = grants.some(({ saved }) => saved.memory !== null)
+    ? [{ actions: start, together: true }, { actions: logins }]
+    : [{ actions: [...start, ...logins] }];
+  const phases = [{ actions: stop }, { actions: revert }, ...waking];
   const options: CommandOption[] = request.keepClock === true ? ['--keep-clock'] : [];
   if (request.diskOnly === true) options.push('--disk-only');
   if (request.wait === 'running') options.push('--no-wait');
-  else phases.push({ actions: setUp });
   const asked = { whole: (request.scope ?? null) === null, options, snapshot: request.name };
   const header = { command, asked, scope: grants.map(({ record }) => record.name) } as const;
   const booting =

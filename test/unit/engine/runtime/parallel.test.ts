@@ -9,7 +9,17 @@ test.each([
   [8, false, 16],
   [64, true, 64],
 ])('%i CPUs with emulation %s run %i nodes at a time', (cpus, isEmulated, expected) => {
-  expect(defaultParallel(cpus, { isEmulated })).toBe(expected);
+  expect(defaultParallel(cpus, { isEmulated, boots: false })).toBe(expected);
+});
+
+test.each([
+  [1, true, 1],
+  [2, true, 2],
+  [8, true, 8],
+  [1, false, 4],
+  [8, false, 16],
+])('%i CPUs with emulation %s boot %i nodes at a time', (cpus, isEmulated, expected) => {
+  expect(defaultParallel(cpus, { isEmulated, boots: true })).toBe(expected);
 });
 
 test('actions start together after all slow work, which stays within the limit', async () => {

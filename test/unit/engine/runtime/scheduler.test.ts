@@ -22,7 +22,7 @@ async function widestWave(cpus: number, options = {}) {
 
 test.each([
   [64, {}, 20],
-  [2, {}, 4],
+  [2, {}, 2],
   [64, { parallel: 3 }, 3],
   [2, { parallel: 20 }, 20],
 ])('on %i CPUs with %o, 20 nodes boot %i at a time', async (cpus, options, expected) => {
