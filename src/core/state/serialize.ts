@@ -210,6 +210,8 @@ const upgrades: { readonly [from: number]: (fields: Fields) => Fields } = {
   1: fromSchema1,
   // Schema 3 only adds optional keys and values.
   2: (fields) => fields,
+  // From schema 4 on, the saved memory of a BIOS guest has a display device, which earlier releases cannot load.
+  3: (fields) => fields,
 };
 
 /** Applies each upgrade in turn. State with a current or unknown version is returned unchanged. */

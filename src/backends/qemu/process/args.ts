@@ -61,12 +61,14 @@ export function vmArgv(
     // Only QEMU knows why it exits, so make it log the cause.
     ...['-trace', shutdownEvent],
     ...machineArgv(config, profile),
+    ...systemdArgv(config),
     ...socketArgv(config),
     // PCI slots follow this order. Devices whose number can grow come last, so adding one moves no other.
     ...networkArgv(config, searchDomains),
     ...jsonOption('-object', { 'qom-type': 'rng-builtin', id: 'entropy' }),
     ...rngAndBalloonArgv(config),
     ...addedNicArgv(config),
+    ...displayArgv(config),
     ...memoryDeviceArgv(config),
     ...config.shares.flatMap((share, index) => shareArgv(share, `share${index}`)),
     ...diskArgv('root', config.rootDisk, { serial: rootSerial, bootindex: 1 }),
@@ -89,12 +91,13 @@ export function hotplugLimits(request: HotplugRequest): HotplugLimits {
 
 function machineArgv(config: VmConfig, profile: MachineProfile): readonly string[] {
   const { accelerator, type } = config.machine;
-  const pflash = config.firmware === null ? '' : ',pflash0=firmware-code,pflash1=firmware-vars';
+  // `graphics=off` makes the BIOS copy the screen to the serial port, as UEFI does.
+  const firmware = config.firmware === null ? ',graphics=off' : ',pflash0=firmware-code,pflash1=firmware-vars';
   const sharedMemory = needsSharedMemory(config) ? ',memory-backend=ram' : '';
   const maxCpus = String(config.maxCpus);
   return [
     ...firmwareArgv(config.firmware),
-    ...['-machine', `${type},${profile.machineOptions[accelerator]}${pflash}${sharedMemory}`],
+    ...['-machine', `${type},${profile.machineOptions[accelerator]}${firmware}${sharedMemory}`],
     ...['-accel', acceleratorValue(config, profile)],
     ...['-cpu', cpuModel(config, profile)],
     // With one socket and one thread per core, hot-plugged CPUs differ only in core-id.
@@ -136,6 +139,18 @@ function firmwareArgv(firmware: VmConfig['firmware']): readonly string[] {
     file: { driver: 'file', filename: firmware.vars, locking: 'on' },
   };
   return [...jsonOption('-blockdev', code), ...jsonOption('-blockdev', vars)];
+}
+
+/** systemd 256 and later read drop-ins for their units from SMBIOS, from the first boot on. Other guests ignore them. */
+function systemdArgv({ machine }: VmConfig): readonly string[] {
+  // Cloud images lock root, so emergency mode would otherwise offer no shell. Only the lab's owner can open the console.
+  const dropIns = new Map([['emergency.service', '[Service]\nEnvironment=SYSTEMD_SULOGIN_FORCE=1\n']]);
+  // An emulated guest on a busy host can need more than the default of 90 s to find a partition.
+  if (machine.accelerator === 'tcg') dropIns.set('dev-.device', '[Unit]\nJobRunningTimeoutSec=300\n');
+  return [...dropIns].flatMap(([unit, text]) => {
+    const credential = `systemd.unit-dropin.${unit}=${Buffer.from(text).toString('base64')}`;
+    return ['-smbios', `type=11,value=io.systemd.credential.binary:${credential}`];
+  });
 }
 
 function memoryArgv(config: VmConfig): readonly string[] {
@@ -181,6 +196,14 @@ function addedNicArgv({ nics: [, ...added] }: VmConfig): readonly string[] {
     ...jsonOption('-device', { driver: 'pci-bridge', id: 'nics', addr: '3.2', chassis_nr: 1, shpc: false }),
     ...added.flatMap((nic, index) => labNicArgv(nic, { bus: 'nics', addr: `${(index + 1).toString(16)}.0` })),
   ];
+}
+
+/**
+ * Under BIOS, Debian's GRUB never starts the kernel without a display. It takes an unused function of the chipset's
+ * slot, so no other device moves. Memory that was saved without it still loads, because QEMU accepts additional devices.
+ */
+function displayArgv({ firmware }: VmConfig): readonly string[] {
+  return firmware === null ? jsonOption('-device', { driver: 'VGA', id: 'display', addr: '1f.7', vgamem_mb: 4 }) : [];
 }
 
 function memoryDeviceArgv(config: VmConfig): readonly string[] {

@@ -19,6 +19,11 @@ function lines(argv: readonly string[]): readonly string[] {
   }, []);
 }
 
+const dropIn = (unit: string, text: string) =>
+  `-smbios type=11,value=io.systemd.credential.binary:systemd.unit-dropin.${unit}=${btoa(text)}`;
+const emergencyShell = dropIn('emergency.service', '[Service]\nEnvironment=SYSTEMD_SULOGIN_FORCE=1\n');
+const deviceTimeout = dropIn('dev-.device', '[Unit]\nJobRunningTimeoutSec=300\n');
+
 test('builds the exact arguments for an amd64 node without firmware', () => {
   expect(lines(vmArgv(sampleVm, machineProfiles.amd64))).toEqual([
     '-name node-1',
@@ -28,11 +33,13 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
     '-no-user-config',
     '-display none',
     '-trace qemu_system_shutdown_request',
-    '-machine pc-q35-7.2,vmport=off',
+    '-machine pc-q35-7.2,vmport=off,graphics=off',
     '-accel tcg,thread=single',
     '-cpu max,la57=off,erms=off,fsrm=off',
     '-smp cpus=2,maxcpus=4,sockets=1,cores=4,threads=1',
     '-m size=1024M',
+    emergencyShell,
+    deviceTimeout,
     '-pidfile /run/p/8f14e45f/l',
     '-chardev socket,id=monitor,path=/run/p/8f14e45f/m,server=on,wait=off',
     '-mon chardev=monitor,mode=control',
@@ -48,6 +55,7 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
     '-device {"driver":"virtio-net-pci","id":"nic-private","netdev":"private","mac":"52:54:aa:bb:cd:0b","romfile":""}',
     '-object {"qom-type":"rng-builtin","id":"entropy"}',
     '-device {"driver":"virtio-rng-pci","rng":"entropy"}',
+    '-device {"driver":"VGA","id":"display","addr":"1f.7","vgamem_mb":4}',
     '-blockdev {"driver":"qcow2","node-name":"root","discard":"unmap","file":{"driver":"file","filename":"/lab/nodes/node-1-8f14e45f/root.qcow2","locking":"on","discard":"unmap"}}',
     '-device {"driver":"virtio-blk-pci","id":"disk-root","drive":"root","serial":"paddock_root","bootindex":1}',
     '-blockdev {"driver":"raw","node-name":"seed","read-only":true,"file":{"driver":"file","filename":"/lab/nodes/node-1-8f14e45f/seed.img","read-only":true}}',
@@ -88,6 +96,8 @@ test('builds the exact arguments for an arm64 node with AAVMF and memory headroo
     '-smp cpus=2,maxcpus=2,sockets=1,cores=2,threads=1',
     '-m size=1024M,maxmem=3072M',
     '-object {"qom-type":"memory-backend-ram","id":"growth","size":2147483648,"reserve":false}',
+    emergencyShell,
+    deviceTimeout,
     '-pidfile /run/p/8f14e45f/l',
     '-chardev socket,id=monitor,path=/run/p/8f14e45f/m,server=on,wait=off',
     '-mon chardev=monitor,mode=control',
@@ -112,7 +122,7 @@ test('builds the exact arguments for an arm64 node with AAVMF and memory headroo
 });
 
 test.each([
-  ['kvm', 'amd64', '-cpu host', '-machine pc-q35-7.2,vmport=off'],
+  ['kvm', 'amd64', '-cpu host', '-machine pc-q35-7.2,vmport=off,graphics=off'],
   ['hvf', 'arm64', '-cpu host', '-machine virt-7.2,highmem=on,pflash0=firmware-code,pflash1=firmware-vars'],
 ] as const)('%s on %s takes the CPU and the machine options of its profile', (...row) => {
   const [accelerator, arch, cpu, machine] = row;
@@ -121,6 +131,8 @@ test.each([
   expect(argv).toContain(`-accel ${accelerator}`);
   expect(argv).toContain(cpu);
   expect(argv).toContain(machine);
+  expect(argv).toContain(emergencyShell);
+  expect(argv.includes(deviceTimeout)).toBe(accelerator === 'tcg');
 });
 
 test('preserves paths with commas, spaces, quotes and non-ASCII characters', () => {
