@@ -68,6 +68,7 @@ export interface WorkerError {
     readonly nodes: readonly string[];
     /** The external program that failed. */
     readonly command?: { readonly stderr: string } | null;
+    readonly console?: readonly string[];
   }[];
   readonly next: readonly string[];
 }

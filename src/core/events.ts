@@ -1,6 +1,7 @@
 // Progress events that commands send to the user interface.
 import type { NodeName, Uuid } from './base/primitives.ts';
 import type { Failure } from './errors/result.ts';
+import type { BootStage } from './guest/boot-console.ts';
 import type { DownloadProgress } from './image/records.ts';
 import type { ActionKind } from './plan/actions.ts';
 import type { StepState } from './state/step-status.ts';
@@ -25,6 +26,10 @@ export type Event =
   | { readonly kind: 'download'; readonly progress: DownloadProgress }
   /** Sent when a wait lasts longer than a second. */
   | { readonly kind: 'waiting'; readonly node: NodeName | null; readonly what: string; readonly timeoutMs: number }
+  /** Sent once for each stage that the console reaches during a wait for a login. */
+  | { readonly kind: 'boot_stage'; readonly node: NodeName; readonly stage: BootStage }
+  /** The console's last line during that wait, as plain text. Lines are skipped if they come quickly. */
+  | { readonly kind: 'boot_output'; readonly node: NodeName; readonly stage: BootStage | null; readonly text: string }
   /** The result of a preflight check. Its failures are also part of the command's result. */
   | { readonly kind: 'checked'; readonly name: string; readonly needs: string; readonly failures: readonly Failure[] }
   | {

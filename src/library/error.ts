@@ -10,7 +10,9 @@ export class PaddockError extends Error implements Public.PaddockError {
   readonly next: readonly string[];
 
   constructor({ reason, failures, next }: WorkerError, options?: ErrorOptions) {
-    const messages = failures.map(({ message, command }) => `${message}\n${command?.stderr ?? ''}`.trimEnd());
+    const messages = failures.map(({ message, command, console = [] }) =>
+      [message, ...console, command?.stderr ?? ''].join('\n').trimEnd(),
+    );
     super([...new Set(messages)].join('\n'), options);
     this.reason = reason;
     this.failures = failures;

@@ -20,6 +20,8 @@ export interface Failure {
   readonly nodes: readonly string[];
   /** The changes that the call left behind. `unknown` after `exec` means that the command may have run. */
   readonly left?: 'nothing' | 'known' | 'unknown';
+  /** Lines of the console of a guest that did not boot. */
+  readonly console?: readonly string[];
 }
 
 export interface OpenOptions {
@@ -322,6 +324,8 @@ export type LabEvent =
       readonly next?: readonly string[];
     }
   | { readonly kind: 'waiting'; readonly node: string | null; readonly what: string; readonly timeoutMs: number }
+  | { readonly kind: 'boot_stage'; readonly node: string; readonly stage: string }
+  | { readonly kind: 'boot_output'; readonly node: string; readonly stage: string | null; readonly text: string }
   | {
       readonly kind: 'download';
       readonly progress: { readonly receivedBytes: number; readonly totalBytes: number | null };

@@ -175,6 +175,11 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   observe(target: VmTarget): Promise<Evidence>;
   /** Queries the run state and current size of a running VM. */
   inspectVm(target: VmTarget): Promise<Result<VmInfo>>;
+  /**
+   * Passes the end of the console's log to `onLog` at once and then about every second, even if it is unchanged. When
+   * the signal aborts, returns the end of the log. The log can span several boots, and is empty if it cannot be read.
+   */
+  watchConsole(target: VmTarget, signal: AbortSignal, onLog: (log: string) => void): Promise<string>;
   /** Determines from its log and sockets why a VM exited. The VM must be proven gone. */
   readExitCause(files: { readonly logFile: string; readonly sockets: VmSockets }): VmExit;
 }
@@ -380,8 +385,6 @@ export interface VmInfo {
   readonly memoryBytes: number;
   /** The failing disk when `status` is `io-error`, otherwise null. */
   readonly stall: DiskStall | null;
-  /** The console shows that systemd has stopped the boot and offers a repair shell. */
-  readonly isInEmergencyMode: boolean;
 }
 
 /** Ctrl-] detaches from the console, as in telnet and virsh. */

@@ -19,6 +19,8 @@ interface FailureJson {
   readonly left: DescribedFailure['left'];
   readonly operationId: string | null;
   readonly command: FailedCommand | null;
+  /** Lines of the console of a guest that did not boot. */
+  readonly console?: readonly string[];
 }
 
 /** A failed command in JSON output. The top-level fields describe the first of its most severe failures. */
@@ -64,6 +66,7 @@ export function failureJson(failure: Failure, options: InvocationOptions): Failu
     left: described.left,
     operationId: 'operationId' in failure ? failure.operationId : null,
     command: 'command' in failure && typeof failure.command === 'object' ? failure.command : null,
+    ...('console' in failure && { console: failure.console }),
   };
 }
 
@@ -92,11 +95,12 @@ export function mostSevereClass(classes: readonly FailureClass[]): FailureClass 
 /** Limits text output only. JSON output has all of the captured stderr. */
 const maxStderrLines = 8;
 
-/** Renders each error with the tail of the failed program's stderr, followed by the suggested commands. */
+/** Renders each error with the tail of the failed program's stderr or the guest's console, followed by the suggested commands. */
 export function failureLines(failures: readonly FailureJson[], next: readonly string[]): readonly string[] {
-  const errors = failures.flatMap(({ message, command }) => [
+  const errors = failures.flatMap(({ message, command, console = [] }) => [
     `error: ${oneLine(message)}`,
     ...stderrLines(command?.stderr ?? '').slice(-maxStderrLines),
+    ...console.map((line) => `  | ${oneLine(line)}`),
   ]);
   return [...errors, ...next.map((command) => `next: ${oneLine(command)}`)];
 }

@@ -1,4 +1,5 @@
 // The outcome of a call in the forms that the CLI and the library present, with the commands to suggest next.
+import { needsAnotherImage } from '../core/errors/boot.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { failure, type Failure, type Reason } from '../core/errors/result.ts';
@@ -202,6 +203,7 @@ function suggestedByFailures(failures: readonly Failure[]): readonly NextCommand
 }
 
 function needsManualRepair(failure: Failure): boolean {
+  if ('deadEnd' in failure) return needsAnotherImage(failure.deadEnd);
   return manualRepairReasons.has(failure.reason) || ('remedy' in failure && failure.remedy === null);
 }
 

@@ -52,6 +52,14 @@ export function nextLiveModel(model: LiveModel, event: DisplayEvent, atMs: numbe
     case 'waiting':
       if (event.node === null) return addMessage(model, `waiting for ${event.what}`);
       return updateRow(model, { node: event.node, atMs, stage: `waiting for ${event.what}` });
+    case 'boot_stage':
+      return updateRow(model, { node: event.node, atMs, stage: `booting (${event.stage})` });
+    case 'boot_output':
+      return updateRow(model, {
+        node: event.node,
+        atMs,
+        stage: `booting${event.stage === null ? '' : ` (${event.stage})`}: ${event.text}`,
+      });
     case 'operation_opened':
       return event.nodes.reduce(
         (next, node) => updateRow(next, { node, atMs, stage: 'waiting for its turn', result: 'queued' }),
@@ -138,6 +146,10 @@ export function eventLine(event: DisplayEvent, verbose: boolean): string | null 
       return downloadLine(event.progress);
     case 'waiting':
       return `${prefix(event.node)}waiting for ${event.what} (at most ${formatTimeout(event.timeoutMs)})`;
+    case 'boot_stage':
+      return `${event.node}: booting (${event.stage})`;
+    case 'boot_output':
+      return null;
     case 'checked':
       return verbose ? checkLine(event) : null;
     case 'operation_opened':

@@ -83,8 +83,9 @@ function queryMethods(
     inspectVm: (target) => {
       const { cpus = 1, memoryBytes = 2 ** 28, awaitsMemory } = host.vms.get(target.uuid) ?? {};
       const status = awaitsMemory ? 'inmigrate' : 'running';
-      return Promise.resolve(ok({ status, cpus, memoryBytes, stall: null, isInEmergencyMode: false }));
+      return Promise.resolve(ok({ status, cpus, memoryBytes, stall: null }));
     },
+    watchConsole: () => Promise.resolve(''),
     readExitCause: () => ({ kind: 'unexplained', output: null }),
     observe: (target) => {
       if (host.silent.has(target.uuid)) {

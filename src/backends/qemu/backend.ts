@@ -7,6 +7,7 @@ import { resumeVm, plugCpus, setMemory } from './monitor/control.ts';
 import type { QemuHost } from './files.ts';
 import { forwardPorts, listForwards } from './network/forwards.ts';
 import { importImage } from './storage/import.ts';
+import { watchConsole } from './process/console-log.ts';
 import { discardVm } from './process/launch.ts';
 import { launchWithRelay, stopWithRelay } from './process/life-cycle.ts';
 import { checkNameServer, readResolverConfig } from './network/name-servers.ts';
@@ -68,6 +69,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
       runIfLockHeld(permit, () => forwardPorts(target, forwards, permit, host)),
     observe: (target) => observeVm(target, host),
     inspectVm,
+    watchConsole,
     listForwards,
     readExitCause: readVmExit,
     ...savedVmMethods(host),

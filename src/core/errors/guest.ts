@@ -1,5 +1,6 @@
 // Errors from SSH connections, guest scripts, file copies and the user's SSH configuration.
-import type { FailureTexts } from './classes.ts';
+import { describeStoppedBoot, type StoppedBoot, stoppedBootCommands } from './boot.ts';
+import type { FailureTexts, NextCommand } from './classes.ts';
 import { formatSeconds } from './hints.ts';
 
 export interface GuestFailures {
@@ -14,6 +15,10 @@ export interface GuestFailures {
     readonly connectionLost?: true;
     /** Present if a longer `vm_boot_timeout` would have extended the wait. */
     readonly bootTimedOut?: true;
+    /** Present if the console shows a state that no guest leaves by itself. */
+    readonly deadEnd?: StoppedBoot;
+    /** The lines of the console that show the dead end, or else its last lines. */
+    readonly console?: readonly string[];
   };
   cloud_init_unfinished: { readonly node: string; readonly timeoutMs: number };
   guest_script_refused: { readonly node: string; readonly script: string; readonly detail: string };
@@ -57,10 +62,16 @@ const instanceIdAdvice = '. Check whether its disk was replaced, or whether anot
 const bootTimeoutAdvice = '. If the host is slow, raise vm_boot_timeout in the manifest and apply it with up';
 
 function describeNotReady(f: GuestFailures['guest_not_ready']): string {
+  if (f.deadEnd !== undefined) return `node ${f.node}: ${describeStoppedBoot(f.deadEnd, f.panic)}`;
   if (f.panic !== undefined) return `node ${f.node}: the guest halted with a kernel panic (${f.panic})`;
   if (f.connectionLost)
     return `node ${f.node}: the connection was lost, and the command may have run. Check its effects before repeating it`;
   return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})${f.bootTimedOut ? bootTimeoutAdvice : ''}`;
+}
+
+function notReadyCommands({ node, deadEnd, panic }: GuestFailures['guest_not_ready']): readonly NextCommand[] {
+  if (deadEnd !== undefined) return [['logs', node], ...stoppedBootCommands(node, deadEnd)];
+  return [['logs', node], ...(panic === undefined ? [] : [['stop', '--force', node]])];
 }
 
 export const guestTexts = {
@@ -68,10 +79,10 @@ export const guestTexts = {
     class: 'runtime',
     left: 'known',
     message: describeNotReady,
-    next: (f) => [['logs', f.node], ...(f.panic === undefined ? [] : [['stop', '--force', f.node]])],
+    next: notReadyCommands,
     explanation:
-      'The guest did not accept an SSH login, or the connection was lost during a command, which may then have run. Check its boot log.',
-    commands: ['logs <node>'],
+      'The guest did not accept an SSH login, or the connection was lost during a command, which may then have run. After a failed boot, the error quotes the console and the VM keeps running.',
+    commands: ['logs <node>', 'console <node>'],
   },
   cloud_init_unfinished: {
     class: 'runtime',

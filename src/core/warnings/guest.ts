@@ -1,5 +1,6 @@
 // Warnings about the setup of a guest.
 import type { CommandFormatter } from '../errors/classes.ts';
+import { formatSeconds } from '../errors/hints.ts';
 import type { OnNode } from './fields.ts';
 
 export const guestWarningTexts = {
@@ -11,6 +12,9 @@ export const guestWarningTexts = {
     `${f.path} is not mounted. To mount it or see the cause, run ${run(['up', f.node])}`,
   guest_files_modified: (f: OnNode, run: CommandFormatter) =>
     `its host name, mount or SSH configuration was modified. To repair it, run ${run(['up', f.node])}`,
+
+  console_silent: (f: OnNode & { silenceMs: number; lastLine: string | null }, run: CommandFormatter) =>
+    `its console has shown nothing for ${formatSeconds(f.silenceMs)}${f.lastLine === null ? '' : ` after "${f.lastLine}"`}. The guest may be slow or stuck, or may not use the serial port. The wait continues; to inspect the guest, run ${run(['console', f.node])}`,
 
   hosts_file_outdated: (f: OnNode, run: CommandFormatter) =>
     `hosts file update pending: the guest has outdated node names. To update them, run ${run(['up', f.node])}`,

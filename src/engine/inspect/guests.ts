@@ -21,6 +21,7 @@ import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, HostKeyEntry, GuestTarget, ScriptRequest, ScriptResult } from '../../ports/guest.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { awaitLogin, type BootPorts } from './boot.ts';
 
 const maxParallelLogins = 4;
 const correctionTimeoutMs = 30_000;
@@ -191,15 +192,19 @@ const rebootTimeoutMs = 180_000;
 
 /** Runs a built-in guest script. If the guest is not ready, waits for it and retries once. */
 export async function runWhenReady(
-  { guest, events }: Pick<EnginePorts, 'guest' | 'events'>,
-  target: GuestTarget,
+  ports: BootPorts & Pick<EnginePorts, 'guest'>,
+  record: NodeRecord,
   run: ScriptRequest,
 ): Promise<Result<ScriptResult>> {
+  const { guest, events } = ports;
+  const found = guestTarget(record);
+  if (!found.ok) return found;
+  const target = found.value;
   const result = await guest.runScript(target, run);
   // After any other failure the script may have run, so a retry is not safe.
   if (result.ok || !result.failures.some(({ reason }) => reason === 'guest_not_ready')) return result;
   const timeoutMs = target.bootTimeoutMs ?? rebootTimeoutMs;
   events.emit({ kind: 'waiting', node: target.name, what: 'ssh in the guest', timeoutMs });
-  const ready = await guest.awaitReady(target, { timeoutMs, signal: run.signal });
+  const ready = await awaitLogin(ports, { record, target, timeoutMs, signal: run.signal });
   return ready.ok ? guest.runScript(target, run) : ready;
 }

@@ -5,7 +5,6 @@ import type { NodeSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { observedSpec } from '../../core/state/resize.ts';
 import { runWhenReady } from '../inspect/guests.ts';
-import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 const reportTimeoutMs = 10_000;
@@ -17,16 +16,14 @@ const reserveBytes = 64 * 2 ** 20;
 
 /** Refuses to take more memory than a running guest can spare, because its kernel could kill sshd or init. */
 export async function checkSpareMemory(
-  ports: Pick<EnginePorts, 'guest' | 'events'>,
+  ports: EnginePorts,
   record: NodeRecord,
   desired: NodeSpec,
   signal: AbortSignal,
 ): Promise<Result<void>> {
   const takenBytes = observedSpec(record).memoryBytes - desired.memoryBytes;
   if (takenBytes <= 0) return ok(undefined);
-  const target = guestTarget(record);
-  if (!target.ok) return target;
-  const report = await runWhenReady(ports, target.value, {
+  const report = await runWhenReady(ports, record, {
     script: 'report',
     arguments: [],
     timeoutMs: reportTimeoutMs,

@@ -7,6 +7,7 @@ import type { OperationReport } from '../../core/report/reports.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestTarget } from '../../ports/guest.ts';
+import { awaitLogin } from '../inspect/boot.ts';
 import { readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -83,14 +84,14 @@ async function waitForNode(ports: EnginePorts, wait: Wait): Promise<Result<unkno
 
 /** Waits for a guest that does not answer, because user data can reboot it or restart its SSH server. */
 async function inspectGuest(
-  { guest }: EnginePorts,
+  ports: EnginePorts,
   { record, target, signal }: Wait,
   onNoAnswer?: () => void,
 ): Promise<Result<GuestInfo>> {
-  const checked = await guest.check(target, signal);
+  const checked = await ports.guest.check(target, signal);
   if (checked.ok || checked.failures.some(({ reason }) => reason !== 'guest_not_ready')) return checked;
   onNoAnswer?.();
-  const ready = await guest.awaitReady(target, { timeoutMs: readyTimeoutMs(record), signal });
+  const ready = await awaitLogin(ports, { record, target, timeoutMs: readyTimeoutMs(record), signal });
   return ready.ok ? ok(ready.value.info) : ready;
 }
 

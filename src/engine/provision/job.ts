@@ -6,6 +6,7 @@ import type { StepEnd } from '../../core/provision/launch.ts';
 import { hasSameVm, type Job, type JobOutcome } from '../../core/provision/progress.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { GuestInfo, StepRequest } from '../../ports/guest.ts';
+import { haltFailure, watchBoot } from '../inspect/boot.ts';
 import { readyTimeoutMs } from '../inspect/guests.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import { recoverEvidenceKey } from './evidence.ts';
@@ -129,12 +130,17 @@ function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
   }
 }
 
+/** A failed boot stays a failure of its own, because it quotes the console and suggests commands. */
 function unfinished(job: Job, causes: readonly Failure[]): JobOutcome {
-  const problem = causes
-    .map((cause) => (cause.reason === 'step_unfinished' ? cause.problem : describeFailure(cause).message))
-    .join('; ');
+  const problem = causes.map(describeCause).join('; ');
   const nodes = job.records.map(({ name }) => name);
-  return { job, status: 'open', failures: [failure('step_unfinished', { step: job.attempt.step, nodes, problem })] };
+  const ofStep = failure('step_unfinished', { step: job.attempt.step, nodes, problem });
+  return { job, status: 'open', failures: [ofStep, ...causes.filter((cause) => 'console' in cause)] };
+}
+
+function describeCause(cause: Failure): string {
+  if (cause.reason === 'step_unfinished') return cause.problem;
+  return 'console' in cause ? `${cause.node} did not come back` : describeFailure(cause).message;
 }
 
 /** If the command is killed meanwhile, the next command reboots the guest again. */
@@ -165,26 +171,41 @@ async function reboot(context: JobContext, job: Job, output: StepOutput): Promis
 }
 
 /** Waits until the guest accepts a login and `isReady` holds. Gives up as soon as its VM has ended. */
-async function waitForGuest(
-  { ports, run: { signal } }: JobContext,
+function waitForGuest(
+  { ports, run }: JobContext,
   record: NodeRecord,
   isReady: (info: GuestInfo) => boolean,
+): Promise<Result<GuestInfo>> {
+  return watchBoot(ports, { record, signal: run.signal }, ({ signal }) => pollGuest(ports, record, isReady, signal));
+}
+
+async function pollGuest(
+  ports: JobContext['ports'],
+  record: NodeRecord,
+  isReady: (info: GuestInfo) => boolean,
+  signal: AbortSignal,
 ): Promise<Result<GuestInfo>> {
   const { clock, guest, hypervisor, layout, store } = ports;
   const giveUp = (problem: string): Result<never> => fail(failure('step_unfinished', { step: '', nodes: [], problem }));
   const target = guestTarget(record);
   if (!target.ok) return target;
-  const deadlineMs = clock.monotonicMs() + readyTimeoutMs(record);
+  const timeoutMs = readyTimeoutMs(record);
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  let isAnswering = false;
   while (clock.monotonicMs() < deadlineMs) {
     await clock.sleep(pollMs, signal);
     if (signal.aborted) return giveUp('the command was interrupted');
     const [state, vm] = await Promise.all([store.read(), hypervisor.observe(vmTarget(layout, record))]);
+    if (vm.kind === 'running' && vm.halt?.cause === 'panic') return fail(haltFailure(record.name, vm.halt));
     const hasEnded = vm.kind === 'not_running' || (vm.kind === 'running' && vm.halt !== undefined);
     if (hasEnded || (state.ok && !hasSameVm(state.value, record)))
       return giveUp(`the VM of ${record.name} has stopped`);
     const ready = await guest.awaitReady(target.value, { timeoutMs: loginRoundMs, signal });
     if (ready.ok && isReady(ready.value.info)) return ok(ready.value.info);
     if (!ready.ok && ready.failures.some(({ reason }) => reason === 'guest_identity')) return ready;
+    isAnswering = ready.ok;
   }
-  return giveUp(`${record.name} did not come back with its data disks within vm_boot_timeout`);
+  if (isAnswering) return giveUp(`${record.name} did not come back with its data disks within vm_boot_timeout`);
+  const lastError = 'no login succeeded';
+  return fail(failure('guest_not_ready', { node: record.name, waitedMs: timeoutMs, lastError, bootTimedOut: true }));
 }

@@ -3,9 +3,9 @@ import { fail, failure, type Failure, ok, type Result } from '../../core/errors/
 import type { GuestScript } from '../../core/guest/commands.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
-import type { Halt } from '../../core/spec/vm.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
+import { haltFailure, type WaitControls, watchBoot } from '../inspect/boot.ts';
 import { hostKeyEntries, runWhenReady } from '../inspect/guests.ts';
 import { guestTarget, type NodeContext, getNodeRecord, vmTarget } from '../runtime/context.ts';
 
@@ -25,10 +25,9 @@ export async function runInGuest(
   const { guest } = context.ports;
   const pinned = await guest.pinHostKeys(hostKeyEntries(context.session.state));
   if (!pinned.ok) return pinned;
-  const target = guestTarget(getNodeRecord(context));
-  if (!target.ok) return target;
+  const record = getNodeRecord(context);
   const result = await withVmWatchdog(context, ({ signal }) =>
-    runWhenReady(context.ports, target.value, { script, ...options, signal }),
+    runWhenReady(context.ports, record, { script, ...options, signal }),
   );
   if (!result.ok) return result;
   const { exitStatus, stdout, stderr } = result.value;
@@ -37,19 +36,23 @@ export async function runInGuest(
   return fail(failure('guest_script_cut_off', { node: context.name, script, detail, connectionLost: false }));
 }
 
-/** Waits for the guest and runs `work` in it. The watchdog stops as soon as the guest responds. */
+/** Waits for the guest and runs `work` in it. The boot and the VM are watched until the guest responds. */
 export async function waitForGuestWithWatchdog(
   context: NodeContext,
   target: GuestTarget,
   { timeoutMs, work }: { readonly timeoutMs: number; readonly work: OnReadyScript },
 ): Promise<Result<ReadyGuest>> {
-  return withVmWatchdog(context, ({ signal, stopWatching }) => {
-    const input: OnReadyScript['input'] = (observed) => {
-      stopWatching();
-      return work.input(observed);
-    };
-    return context.ports.guest.awaitReady(target, { timeoutMs, signal }, { ...work, input });
-  });
+  const { ports } = context;
+  return watchBoot(ports, { record: getNodeRecord(context), signal: context.signal }, (boot) =>
+    withVmWatchdog({ ...context, signal: boot.signal }, ({ signal, stopWatching }) => {
+      const input: OnReadyScript['input'] = (observed) => {
+        boot.stopWatching();
+        stopWatching();
+        return work.input(observed);
+      };
+      return ports.guest.awaitReady(target, { timeoutMs, signal }, { ...work, input });
+    }),
+  );
 }
 
 /**
@@ -59,7 +62,7 @@ export async function waitForGuestWithWatchdog(
  */
 export async function withVmWatchdog<T>(
   context: NodeContext,
-  work: (controls: { readonly signal: AbortSignal; readonly stopWatching: () => void }) => Promise<Result<T>>,
+  work: (controls: WaitControls) => Promise<Result<T>>,
 ): Promise<Result<T>> {
   const watchdog = new AbortController();
   const vmFailed = new AbortController();
@@ -115,9 +118,4 @@ async function findDiskStall(context: NodeContext, target: VmTarget): Promise<Fa
   return info.ok && info.value.stall !== null
     ? failure('vm_disk_stalled', { node: context.name, ...info.value.stall })
     : null;
-}
-
-function haltFailure(node: string, halt: Halt): Failure {
-  if (halt.cause !== 'panic') return failure('vm_halted', { node, halt });
-  return failure('guest_not_ready', { node, waitedMs: null, lastError: 'kernel panic', panic: halt.detail ?? '' });
 }

@@ -34,6 +34,7 @@ import {
 import { updateNode } from '../../core/state/nodes.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, ScriptResult } from '../../ports/guest.ts';
+import { awaitLogin } from '../inspect/boot.ts';
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { shareServerWarnings } from '../inspect/shares.ts';
 import { observeNodes } from '../inspect/vms.ts';
@@ -41,7 +42,6 @@ import { getLab, type Effect, guestTarget, type NodeContext, getNodeRecord, macO
 import type { StepUpdate } from '../runtime/step-runner.ts';
 import { evaluateGuestDisks } from './disks.ts';
 import { loginKeyIfInherited, withInheritedSettings } from './disown.ts';
-import { addBootHint } from './boot-hints.ts';
 import { waitForGuestWithWatchdog } from './guest-session.ts';
 import { finishRekey, loadOwnKeys, encodeKey } from './rekey.ts';
 
@@ -144,8 +144,7 @@ async function waitAndRunSetup(
     return waitForGuestWithWatchdog(context, target, { timeoutMs, work });
   };
   const first = await wait('ssh in the guest');
-  if (!first.ok)
-    return { ...first, failures: await Promise.all(first.failures.map((each) => addBootHint(context, each))) };
+  if (!first.ok) return first;
   const disconnected =
     first.value.scriptResult?.ok === false && first.value.scriptResult.failures.some(isLostConnection);
   return disconnected ? wait('the guest, which disconnected during setup') : first;
@@ -396,7 +395,7 @@ async function updateControlNode(context: NodeContext, record: NodeRecord): Prom
   if (!target.ok) return target;
   const timeoutMs = target.value.bootTimeoutMs ?? controlLoginTimeoutMs;
   context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'ssh in the guest', timeoutMs });
-  const ready = await guest.awaitReady(target.value, { timeoutMs, signal: context.signal });
+  const ready = await awaitLogin(context.ports, { record, target: target.value, timeoutMs, signal: context.signal });
   if (!ready.ok) return ready;
   const { info: observed } = ready.value;
   const { state } = context.session;

@@ -14,16 +14,17 @@ export interface LiveView {
 }
 
 const redrawIntervalMs = 250;
+const drawnEvents = new Set<DisplayEvent['kind']>(['operation_opened', 'download', 'provision_step', 'boot_stage']);
 
 /**
- * Draws progress from the first operation or download until the view is closed. Earlier events go to `fallback`,
+ * Draws progress from the first operation, download, step or boot until the view is closed. Earlier events go to `fallback`,
  * because drawing would hide the cursor of a prompt and overwrite its text.
  */
 export function openLiveView(terminal: NodeJS.WriteStream, fallback: Pick<LiveView, 'emit'>): LiveView {
   let drawing: LiveView | undefined;
   return {
     emit(event) {
-      if (['operation_opened', 'download', 'provision_step'].includes(event.kind)) drawing ??= startDrawing(terminal);
+      if (drawnEvents.has(event.kind)) drawing ??= startDrawing(terminal);
       (drawing ?? fallback).emit(event);
     },
     close: () => drawing?.close(),

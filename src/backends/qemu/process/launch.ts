@@ -12,7 +12,7 @@ import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
 import type { ProcessSpec } from './args.ts';
 import { appendPrivateLog, ensureSocketDirectory, openPrivateLog, touchPrivateLog } from '../files.ts';
-import { closeHaltedLog } from './halt.ts';
+import { markRelaunch } from './console-log.ts';
 import { queryIdentity, type IdentityAnswer } from '../monitor/qmp.ts';
 import { launchMarker } from '../monitor/replies.ts';
 import { waitForProcessExit, signalVm } from './stop.ts';
@@ -45,7 +45,7 @@ export async function launchVm(spec: ProcessSpec, options: LaunchOptions): Promi
   const owned = await options.lock.stillOwned();
   if (!owned.ok) return owned;
   const marked = appendPrivateLog(spec.logFile, `${launchMarker}\n`);
-  const closed = marked.ok ? closeHaltedLog(spec.serialLog) : marked;
+  const closed = marked.ok ? markRelaunch(spec.serialLog) : marked;
   if (!closed.ok) return closed;
   const launched = spawnDetached(spec);
   if (!launched.ok) return launched;

@@ -18,7 +18,7 @@ import type { VmInfo, VmTarget } from '../../../ports/backend.ts';
 import type { PresentProcess, Processes, Programs } from '../../../ports/host.ts';
 import { findTool } from '../host/capabilities.ts';
 import { lockedImage, type QemuHost, readLogTail } from '../files.ts';
-import { findHalt, showsEmergencyMode } from './halt.ts';
+import { findHalt } from './halt.ts';
 import { diskFiles, hasUuidArgument, isVmProcess } from './process-table.ts';
 import { queryIdentity, type QmpClient, runQmpCommand, withVm } from '../monitor/qmp.ts';
 import { readCpuCount, readDiskStall, parseExitCause, readMemoryBytes, readStatus } from '../monitor/replies.ts';
@@ -259,9 +259,8 @@ export function inspectVm(target: VmTarget): Promise<Result<VmInfo>> {
       const cpus = readCpuCount(cpusReply.value);
       const memoryBytes = readMemoryBytes(memoryReply.value);
       const stall = status === ioError ? await queryDiskStall(client, qmpTimeoutMs) : null;
-      const isInEmergencyMode = target.logs !== undefined && showsEmergencyMode(target.logs.serial);
       if (status !== undefined && cpus !== null && memoryBytes !== null)
-        return ok({ status, cpus, memoryBytes, stall, isInEmergencyMode });
+        return ok({ status, cpus, memoryBytes, stall });
       return fail(failure('vm_refused', { node, command: 'query-status', detail: 'malformed QMP reply' }));
     },
   });

@@ -27,7 +27,7 @@ export async function finishWaking(
   // Only long waits are announced: for the lock, and for a guest that is booting.
   const emit: EventSink['emit'] = (event) => {
     const isLongWait = event.kind === 'waiting' && !reseeding.some((name) => name === event.node);
-    if (isLongWait || event.kind === 'warning') ports.events.emit(event);
+    if (isLongWait || event.kind === 'warning' || event.kind === 'boot_stage') ports.events.emit(event);
   };
   const scope = records.map(({ name }) => name);
   const request = { scope, force: false, yes: false, deletePersistent: false, expectPlan: null, signal };

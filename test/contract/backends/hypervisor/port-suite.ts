@@ -42,7 +42,6 @@ export function hypervisorContract(kind: string, make: () => BackendFixture): vo
         cpus: 1,
         memoryBytes: 2 ** 27,
         stall: null,
-        isInEmergencyMode: false,
       });
       const stop = () => bench.hypervisor.stop(runningStep({ kind: 'stop_vm', force: true }), target);
       expect(must(await stop())).toEqual({ how: 'quit' });

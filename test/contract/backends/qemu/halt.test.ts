@@ -1,7 +1,8 @@
 import { utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { closeHaltedLog, findHalt, showsEmergencyMode } from '../../../../src/backends/qemu/process/halt.ts';
+import { markRelaunch } from '../../../../src/backends/qemu/process/console-log.ts';
+import { findHalt } from '../../../../src/backends/qemu/process/halt.ts';
 import { launchMarker } from '../../../../src/backends/qemu/monitor/replies.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
@@ -36,27 +37,8 @@ test.each([
 
 test('a halt does not outlast the next launch, even if the log is touched later', () => {
   const vm = vmWith({ serial: halted });
-  expect(closeHaltedLog(vm.logs.serial).ok).toBe(true);
+  expect(markRelaunch(vm.logs.serial).ok).toBe(true);
   expect(findHalt(vm, 'running')).toBeNull();
-});
-
-const emergency = 'You are in emergency mode. After logging in, type "journalctl -xb" to view\r\nsystem logs\r\n';
-
-test.each([
-  ['is the last output', `meta login: ${halted}${emergency}`, true],
-  ['is followed by the output of cloud-init', `${emergency}${'cloud-init[522]: ci-info: +---+\r\n'.repeat(99)}`, true],
-  ['is followed by a login prompt', `${emergency}meta login: `, false],
-  ['is followed by a reboot', `${emergency}[  901.200000] reboot: Restarting system\r\n`, false],
-  ['never began', 'Booting from Hard Disk...\r\n', false],
-])('an emergency mode that %s', (_, serial, expected) => {
-  expect(showsEmergencyMode(vmWith({ serial }).logs.serial)).toBe(expected);
-});
-
-test('an emergency mode is no halt, and does not outlast the next launch', () => {
-  const vm = vmWith({ serial: emergency });
-  expect(findHalt(vm, 'running')).toBeNull();
-  expect(closeHaltedLog(vm.logs.serial).ok).toBe(true);
-  expect(showsEmergencyMode(vm.logs.serial)).toBe(false);
 });
 
 test("a failure of KVM quotes QEMU's message from this launch", () => {

@@ -223,19 +223,6 @@ describe('while waiting for a guest', () => {
     expect(valueOf(await converge(ports, upRequest(oneNode))).failures).toMatchObject([{ failure: expected }]);
   });
 
-  test.each([true, false])(
-    'a failed wait names an emergency mode only if there is one: %s',
-    async (isInEmergencyMode) => {
-      const fixture = lab();
-      const { hypervisor } = fixture.ports;
-      const inspectVm = async (target) => ok({ ...valueOf(await hypervisor.inspectVm(target)), isInEmergencyMode });
-      const ports = { ...fixture.ports, hypervisor: { ...hypervisor, inspectVm }, guest: hangingGuest(fixture) };
-      const [failed] = valueOf(await converge(ports, upRequest(oneNode))).failures;
-      expect(failed.failure.reason).toBe('guest_not_ready');
-      expect(describeFailure(failed.failure).message.includes('systemd is in emergency mode')).toBe(isInEmergencyMode);
-    },
-  );
-
   /** A VM that is paused on a full disk from the given poll onward. */
   const stallsFrom = (fixture: Lab, first: number): Lab['ports']['hypervisor'] => {
     const { hypervisor } = fixture.ports;

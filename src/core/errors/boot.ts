@@ -1,0 +1,56 @@
+// The cause of a boot that has reached a dead end, and the ways out of it.
+import type { DeadEnd } from '../guest/boot-console.ts';
+import type { NextCommand } from './classes.ts';
+
+export interface StoppedBoot {
+  readonly kind: DeadEnd;
+  /** The guest has never accepted a login from Paddock. */
+  readonly isFirstBoot: boolean;
+  readonly firmware: 'bios' | 'uefi';
+}
+
+const causes = {
+  uefi_shell: 'the firmware found no boot loader and opened the UEFI shell',
+  no_bootable_device: 'the firmware found no bootable device',
+  grub_prompt: 'GRUB stopped at its prompt, because it could not load its configuration or the kernel',
+  kernel_panic: 'the guest halted with a kernel panic',
+  initramfs_shell: 'the initramfs could not mount the root file system and opened a shell',
+  emergency_mode: 'systemd is in emergency mode, usually because a file system in /etc/fstab did not mount',
+} as const satisfies Record<DeadEnd, string>;
+
+const lastResort = 'restore a snapshot. As a last resort, recreate the node, which erases the root disk';
+
+/** `detail` is the guest's own reason. */
+export function describeStoppedBoot(boot: StoppedBoot, detail?: string): string {
+  return `${causes[boot.kind]}${detail === undefined ? '' : ` (${detail})`}. ${advice(boot)}`;
+}
+
+function advice({ kind, isFirstBoot, firmware }: StoppedBoot): string {
+  const otherImage = 'choose another vm_image, then recreate the node, which erases the root disk';
+  switch (kind) {
+    case 'uefi_shell':
+    case 'no_bootable_device':
+    case 'grub_prompt':
+      if (!isFirstBoot) return `Repair the boot loader on the console, or ${lastResort}`;
+      return `The image does not boot under ${firmware.toUpperCase()}. Import it with another value of --boot or ${otherImage}`;
+    case 'initramfs_shell':
+      if (!isFirstBoot) return `Repair the root file system on the console, or ${lastResort}`;
+      return `The image may lack the virtio drivers. Repair it or ${otherImage}`;
+    case 'kernel_panic':
+      return `Boot it again. If the panic recurs, ${isFirstBoot ? `raise vm_mem or ${otherImage}` : lastResort}`;
+    case 'emergency_mode':
+      return `If the host was busy, boot the node again. Otherwise ${isFirstBoot ? otherImage : `repair it on the console, or ${lastResort}`}`;
+  }
+}
+
+/** True if booting the same image again would stop in the same place. */
+export function needsAnotherImage({ kind, isFirstBoot }: StoppedBoot): boolean {
+  return isFirstBoot && kind !== 'kernel_panic' && kind !== 'emergency_mode';
+}
+
+/** A guest at a dead end ignores a request to shut down, so only `stop --force` ends it without a long wait. */
+export function stoppedBootCommands(node: string, boot: StoppedBoot): readonly NextCommand[] {
+  const stop = ['stop', '--force', node];
+  if (needsAnotherImage(boot)) return [stop, ['recreate', node]];
+  return boot.kind === 'kernel_panic' || boot.isFirstBoot ? [stop] : [['console', node], stop];
+}

@@ -1,0 +1,142 @@
+// Watches the console of a guest while a command waits for its login.
+import { fail, type Failure, failure, type Result } from '../../core/errors/result.ts';
+import { type BootProgress, type BootStage, readBootProgress } from '../../core/guest/boot-console.ts';
+import type { Halt } from '../../core/spec/vm.ts';
+import type { NodeRecord } from '../../core/state/model.ts';
+import { warning } from '../../core/warnings/catalog.ts';
+import type { GuestTarget, ReadyGuest } from '../../ports/guest.ts';
+import { vmTarget } from '../runtime/context.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+
+export type BootPorts = Pick<EnginePorts, 'clock' | 'events' | 'hypervisor' | 'layout'>;
+
+export interface WaitControls {
+  /** Aborts the wait. */
+  readonly signal: AbortSignal;
+  /** Call this once the guest has answered, if more work follows. */
+  readonly stopWatching: () => void;
+}
+
+interface LoginWait {
+  readonly record: NodeRecord;
+  readonly target: GuestTarget;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** The console can mislead, so a login during this time overrules it. */
+const deadEndGraceMs = 30_000;
+const silenceMs = 60_000;
+const userDataHint = '; its user data may have prevented cloud-init from creating the login user';
+
+/**
+ * Runs `wait` and reports the progress of the boot meanwhile. Aborts it with `guest_not_ready` if the boot stays at a
+ * dead end. If the wait itself fails with that reason, the failure quotes the console.
+ */
+export async function watchBoot<T>(
+  ports: BootPorts,
+  { record, signal }: { readonly record: NodeRecord; readonly signal: AbortSignal },
+  wait: (controls: WaitControls) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  const watch = new BootWatch(ports, record);
+  const finished = new AbortController();
+  const isStuck = new AbortController();
+  const watching = ports.hypervisor.watchConsole(vmTarget(ports.layout, record), finished.signal, (log) => {
+    if (watch.update(log) === 'stuck') isStuck.abort();
+  });
+  const stopWatching = (): void => {
+    finished.abort();
+  };
+  const result = await wait({ signal: AbortSignal.any([signal, isStuck.signal]), stopWatching }).finally(stopWatching);
+  const log = await watching;
+  if (result.ok || signal.aborted) return result;
+  const progress = readBootProgress(log);
+  const failures = isStuck.signal.aborted
+    ? [failure('guest_not_ready', { node: record.name, waitedMs: null, lastError: 'its boot has stopped' })]
+    : result.failures;
+  return fail(...failures.map((each) => withConsole(each, progress, record)));
+}
+
+/** Waits for a login to a guest that has stopped answering, for example because it reboots. */
+export function awaitLogin(
+  ports: BootPorts & Pick<EnginePorts, 'guest'>,
+  wait: LoginWait,
+): Promise<Result<ReadyGuest>> {
+  const { target, timeoutMs } = wait;
+  return watchBoot(ports, wait, ({ signal }) => ports.guest.awaitReady(target, { timeoutMs, signal }));
+}
+
+export function haltFailure(node: string, halt: Halt): Failure {
+  if (halt.cause !== 'panic') return failure('vm_halted', { node, halt });
+  return failure('guest_not_ready', { node, waitedMs: null, lastError: 'kernel panic', panic: halt.detail ?? '' });
+}
+
+function withConsole(problem: Failure, { deadEnd, lastLines }: BootProgress, record: NodeRecord): Failure {
+  if (problem.reason !== 'guest_not_ready') return problem;
+  // A copy has its source's data before its own first login.
+  const isFirstBoot = record.guest === null && record.origin === undefined;
+  if (deadEnd === null) {
+    // Invalid user data makes cloud-init discard its whole configuration, including the login user.
+    const hint = isFirstBoot && record.spec.userDataSha256 !== null ? userDataHint : '';
+    return { ...problem, lastError: problem.lastError + hint, console: lastLines };
+  }
+  const firmware = record.machine?.firmware ?? 'uefi';
+  return { ...problem, console: deadEnd.lines, deadEnd: { kind: deadEnd.kind, isFirstBoot, firmware } };
+}
+
+/** Turns successive readings of the console into events. */
+class BootWatch {
+  readonly #ports: BootPorts;
+  readonly #node: NodeRecord['name'];
+  readonly #reportedStages = new Set<BootStage>();
+  #log: string | null = null;
+  #progress = readBootProgress('');
+  #outputAtMs = 0;
+  #deadEndAtMs = 0;
+  #hasWarned = false;
+
+  constructor(ports: BootPorts, { name }: NodeRecord) {
+    this.#ports = ports;
+    this.#node = name;
+  }
+
+  update(log: string): 'booting' | 'stuck' {
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (log !== this.#log) {
+      const progress = readBootProgress(log);
+      // Earlier output may come from a boot that ended long ago.
+      if (this.#log !== null) this.#report(progress);
+      if (progress.deadEnd?.kind !== this.#progress.deadEnd?.kind) this.#deadEndAtMs = nowMs;
+      this.#log = log;
+      this.#progress = progress;
+      this.#outputAtMs = nowMs;
+    }
+    if (this.#progress.deadEnd !== null) return nowMs - this.#deadEndAtMs >= deadEndGraceMs ? 'stuck' : 'booting';
+    if (!this.#hasWarned && nowMs - this.#outputAtMs >= silenceMs) this.#warnAboutSilence();
+    return 'booting';
+  }
+
+  #report({ stage, hasLoginPrompt, lastLines }: BootProgress): void {
+    const { events } = this.#ports;
+    const node = this.#node;
+    // After the login prompt, only a change of stage shows that the guest is still booting.
+    const isBooting = !hasLoginPrompt || stage !== this.#progress.stage;
+    if (stage !== null && isBooting && !this.#reportedStages.has(stage)) {
+      this.#reportedStages.add(stage);
+      events.emit({ kind: 'boot_stage', node, stage });
+    }
+    const text = lastLines.at(-1);
+    if (text !== undefined) events.emit({ kind: 'boot_output', node, stage, text });
+  }
+
+  #warnAboutSilence(): void {
+    const node = this.#node;
+    const lastLine = this.#progress.lastLines.at(-1) ?? null;
+    this.#hasWarned = true;
+    this.#ports.events.emit({
+      kind: 'warning',
+      node,
+      warning: warning('console_silent', { node, silenceMs, lastLine }),
+    });
+  }
+}
