@@ -1,6 +1,6 @@
 // Locates and loads the manifest, with the applied specs as a fallback.
 import { isAbsolute, resolve } from 'node:path';
-import { fail, failure, ok, type Result, type Failed } from '../core/errors/result.ts';
+import { fail, failure, type Failure, ok, type Result, type Failed } from '../core/errors/result.ts';
 import { parseManifest } from '../core/manifest/inventory.ts';
 import type { LoadedManifest, ManifestLocation } from '../core/manifest/loaded.ts';
 import { type ResolvedLab, type ResolvedNode, withUserData } from '../core/manifest/model.ts';
@@ -76,15 +76,16 @@ export async function loadManifestOrApplied(
   const desired = await loadManifest(ports, location);
   if (desired.ok && ignoresProtection === true) return ok(withoutProtection(desired.value));
   if (desired.ok || location.file !== null) return desired;
-  const absent = desired.failures.every(
-    ({ reason }) => reason === 'manifest_not_found' || reason === 'working_directory_gone',
-  );
-  if (!absent) return desired;
+  if (!desired.failures.every(isAbsentManifest)) return desired;
   const state = await ports.store.read();
   if (!state.ok) return state;
   if (!state.value?.lab) return desired;
   const groups = restrictGroups(recordedGroups(state.value), existingNodeNames(state.value));
   return ok({ desired: null, source: { kind: 'applied' }, groups, userData: new Map() });
+}
+
+export function isAbsentManifest({ reason }: Failure): boolean {
+  return reason === 'manifest_not_found' || reason === 'working_directory_gone';
 }
 
 export interface ProtectionRequest {

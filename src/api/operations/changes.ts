@@ -1,4 +1,4 @@
-// Operations that change a lab without reading a manifest.
+// Operations that change a lab without applying a manifest.
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { AdoptReport, OperationReport, RecoverReport } from '../../core/report/reports.ts';
 import type { previewDestruction as previewInEngine } from '../../engine/commands/nodes/destroy.ts';
@@ -86,7 +86,7 @@ export function destroyOperation(command: 'destroy' | 'purge') {
   return (request: DestroyRequest, context: OperationContext): Promise<Result<Change>> =>
     changeNodes(request, context, async (ports, scope) => {
       const destruction = await import('../../engine/commands/nodes/destroy.ts');
-      return destruction[command](ports, stateRequest(request, scope, context));
+      return destruction[command](ports, await destroyRequest(ports, { ...request, command }, scope, context));
     });
 }
 
@@ -96,7 +96,7 @@ export function previewDestruction(
 ): ReturnType<typeof previewInEngine> {
   return withScope(request, context, async (ports, scope) => {
     const destruction = await import('../../engine/commands/nodes/destroy.ts');
-    const change = { command: request.command, request: stateRequest(request, scope, context) };
+    const change = { command: request.command, request: await destroyRequest(ports, request, scope, context) };
     return destruction.previewDestruction(ports, change);
   });
 }
@@ -225,6 +225,18 @@ function changeNodes(
     const report = await run(ports, scope);
     return report.ok ? ok({ report: report.value, scope }) : report;
   });
+}
+
+async function destroyRequest(
+  ports: LabPorts,
+  request: DestroyRequest & { readonly command: 'destroy' | 'purge' },
+  scope: Scope,
+  context: OperationContext,
+): Promise<StateRequest> {
+  const change = stateRequest(request, scope, context);
+  if (request.command === 'purge' || change.deletePersistent) return change;
+  const { readManifestNodes } = await import('../pending-persistence.ts');
+  return { ...change, manifestNodes: await readManifestNodes(ports, { scope, cwd: context.cwd }) };
 }
 
 function stateRequest(

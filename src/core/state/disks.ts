@@ -18,14 +18,13 @@ import { labPaths } from './paths.ts';
 import { findInstance } from './queries.ts';
 import type { Resource } from './resources.ts';
 
+export type NodeDisks = Pick<NodeSpec, 'name' | 'disks'>;
+
 /**
  * Lists the disks that a new instance of a node could reattach, in order of preference: those of the current instance,
  * those of an unfinished replacement, and then retained disks.
  */
-export function reattachableDisks(
-  state: LabState,
-  { name, disks }: Pick<NodeSpec, 'name' | 'disks'>,
-): readonly RetainedDisk[] {
+export function reattachableDisks(state: LabState, { name, disks }: NodeDisks): readonly RetainedDisk[] {
   const current = state.nodes[name];
   const retained = retainedDisksOf(state, name);
   if (current === undefined || current.phase === 'destroyed') return retained;
@@ -147,6 +146,16 @@ export function markDisksPersistent(record: NodeRecord, wanted: readonly DiskSpe
   const persistentIds = new Set(wanted.flatMap(({ id, persistent }) => (persistent ? [id] : [])));
   const disks = record.spec.disks.map((disk) => (persistentIds.has(disk.id) ? { ...disk, persistent: true } : disk));
   return { ...record, spec: { ...record.spec, disks } };
+}
+
+/** Applies `markDisksPersistent` to the current instance of each node. */
+export function withPersistenceOf(state: LabState, wanted: readonly NodeDisks[] = []): LabState {
+  const nodes = { ...state.nodes };
+  for (const { name, disks } of wanted) {
+    const record = nodes[name];
+    if (record !== undefined) nodes[name] = markDisksPersistent(record, disks);
+  }
+  return { ...state, nodes };
 }
 
 /** Interrupted restores of the node or of its data disks. The contents match neither the old data nor the snapshot. */

@@ -5,6 +5,7 @@ import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { Provisioning } from '../../core/provision/model.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
+import type { NodeDisks } from '../../core/state/disks.ts';
 import type { LabState } from '../../core/state/model.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { FrozenFiles } from '../../ports/frozen.ts';
@@ -101,6 +102,8 @@ export interface StateRequest extends RunOptions {
   readonly yes: boolean;
   readonly deletePersistent: boolean;
   readonly expectPlan: string | null;
+  /** `destroy` only: the nodes of the manifest. A disk that they mark as persistent is kept, even before `up` records that. */
+  readonly manifestNodes?: readonly NodeDisks[];
   /** `resume` only. With `running`, the command does not log in to the guests. */
   readonly wait?: 'ready' | 'running';
 }

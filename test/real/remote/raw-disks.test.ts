@@ -44,3 +44,12 @@ test('a retained raw disk is exported to the client and deleted by its name', as
   await check('disk delete store wal --yes');
   expect((await json('disk list')).disks).toEqual([]);
 });
+
+test("destroy keeps a disk that only the client's manifest marks as persistent", async () => {
+  await check('up', { timeoutMs: 400_000 });
+  await inGuest('echo marked | dd of=/dev/vdc conv=fsync');
+  hosts.write('paddock.yml', manifest('32MiB').replace('fs: none }', 'fs: none, persistent: true }'));
+  await check('destroy --yes');
+  await check('disk export store data data.img --format raw');
+  expect((await shell('head -c 7 data.img')).stdout).toBe('marked\n');
+});

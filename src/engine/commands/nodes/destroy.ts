@@ -4,6 +4,7 @@ import { destructionLines, type LastWritten } from '../../../core/plan/describe.
 import { type Destruction, planDestruction } from '../../../core/plan/destroy.ts';
 import { destructionHash } from '../../../core/plan/hash.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
+import { withPersistenceOf } from '../../../core/state/disks.ts';
 import type { Confirmation } from '../../../ports/host.ts';
 import { decideNeeds } from '../../assess/needs.ts';
 import { readModificationTimes } from '../../inspect/disks.ts';
@@ -46,9 +47,9 @@ export async function previewDestruction(
 ): Promise<Result<DestructionPreview>> {
   const state = await ports.store.read();
   if (!state.ok) return state;
-  const labState = state.value;
-  const verified = await requireCurrentState(ports, labState);
+  const verified = await requireCurrentState(ports, state.value);
   if (!verified.ok) return verified;
+  const labState = state.value && withPersistenceOf(state.value, change.request.manifestNodes);
   const grants = reviewLifecycleCommand(ports, change, labState);
   if (!grants.ok) return preferOrphanFailure(ports, labState, grants);
   const checked = await checkLabContents(ports, change, { state: labState, grants: grants.value });

@@ -10,6 +10,7 @@ import { discardedByGrants } from '../../../core/plan/discarded-data.ts';
 import { destructionHash, type CurrentPlan } from '../../../core/plan/hash.ts';
 import { haltFailures } from '../../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
+import { withPersistenceOf } from '../../../core/state/disks.ts';
 import type { NodeRecord, LabState } from '../../../core/state/model.ts';
 import { updateNode, markDestroying } from '../../../core/state/nodes.ts';
 import type { Confirmation } from '../../../ports/host.ts';
@@ -56,17 +57,18 @@ export async function runLifecycleCommand(
   change: LifecycleChange,
 ): Promise<Result<OperationReport>> {
   const { command, request, confirm } = change;
-  const stored = await ports.store.read();
-  const emergencyStop = command === 'stop' ? await tryEmergencyStop(ports, request, stored) : null;
+  const read = await ports.store.read();
+  const emergencyStop = command === 'stop' ? await tryEmergencyStop(ports, request, read) : null;
   if (emergencyStop !== null) return emergencyStop;
-  const state = await verifyState(ports, stored);
+  const state = await verifyState(ports, read);
   if (!state.ok) return state;
   if (state.value === null) return runWithoutState(ports, change);
   const initial = state.value;
   const mutation: Mutation<ReviewedLifecycleChange, PreparedLifecycleChange> = {
     command,
     lock: { command, signal: request.signal, whenFull: worksOnFullDisk[command] ? 'delete_old_versions' : 'fail' },
-    review: (labState, confirmedHash) => {
+    review: (stored, confirmedHash) => {
+      const labState = withPersistenceOf(stored, request.manifestNodes);
       const grants = reviewLifecycleCommand(ports, change, labState);
       return grants.ok
         ? ok({ state: labState, grants: grants.value, plan: null, planHash: confirmedHash ?? request.expectPlan })
@@ -224,6 +226,7 @@ async function execute(
 ): Promise<Result<OperationReport>> {
   const { needs, planHash } = prepared;
   const toDestroy = needs.flatMap(({ need, record }) => (need === 'destroy' ? (record ?? []) : []));
+  const originals = toDestroy.flatMap(({ name }) => session.state.nodes[name] ?? []);
   const asked = requestedOptions(request);
   const result = await executeAssessment(ports, session, prepared, {
     ...request,
@@ -232,10 +235,13 @@ async function execute(
       planHash,
       asked: clock === undefined ? asked : { ...asked, options: [...asked.options, `--${clock}-clock`] },
     },
-    // Mark nodes before the first step, so that a partly destroyed node cannot be started.
+    // Mark nodes before the first step, so that a partly destroyed node cannot be started and keeps the reviewed disks.
     onOpen: (state) =>
-      toDestroy.reduce((next, { name }) => markDestroying(next, name), recordClockChoice(state, needs, clock)),
-    onClose: (state, runs) => unmarkIntactNodes(state, toDestroy, runs),
+      toDestroy.reduce(
+        (next, { name, spec }) => markDestroying(withPersistenceOf(next, [spec]), name),
+        recordClockChoice(state, needs, clock),
+      ),
+    onClose: (state, runs) => unmarkIntactNodes(state, originals, runs),
   });
   if (!result.ok) return result;
   if (command === 'purge' && result.value.operation.status === 'complete') {
@@ -256,7 +262,7 @@ function recordClockChoice(state: LabState, needs: readonly NodeNeed[], clock: C
 }
 
 /**
- * Restores the lifecycle phase of nodes whose destruction failed or was cancelled before anything was removed.
+ * Restores the lifecycle phase and the spec of nodes whose destruction failed or was cancelled before anything was removed.
  * After a crash the mark stays, and only `destroy` can continue.
  */
 function unmarkIntactNodes(
@@ -266,7 +272,7 @@ function unmarkIntactNodes(
 ): LabState {
   return originals
     .filter(({ name }) => removedNothing(runs.get(name)))
-    .reduce((state, { name, phase }) => updateNode(name, (record) => ({ ...record, phase }))(state), state);
+    .reduce((state, { name, phase, spec }) => updateNode(name, (record) => ({ ...record, phase, spec }))(state), state);
 }
 
 function removedNothing(run: NodeRun | undefined): boolean {

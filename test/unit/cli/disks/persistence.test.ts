@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { modelCli, type ModelCli } from '../model-cli.ts';
 
 const manifest = (disks: string): string => `all:
@@ -108,6 +108,62 @@ describe('an ephemeral disk that the manifest changes to persistent: true', () =
     expect(fileExists(cli, file)).toBe(true);
     await works(cli, persistent, 'up');
     expect(attached(cli)).toBe(file);
+  });
+
+  const withSecond = `${persistent}, { path: /log, size: 1GiB }`;
+
+  test('is kept by destroy, although up was refused', async () => {
+    const cli = await labOf(`${plain}, { path: /scratch, size: 1GiB }`);
+    const file = attached(cli);
+    cli.manifests.set('paddock.yml', manifest(withSecond));
+    expect((await cli.run('up')).answer.reason).toBe('recreate_required');
+    const { planHash, nodes } = (await cli.run('destroy --dry-run')).answer;
+    expect(JSON.stringify(nodes)).toContain('"kept"');
+    await works(cli, withSecond, `destroy --yes --expect-plan ${planHash}`);
+    expect(cli.state()?.retained.map((disk) => disk.file)).toEqual([file]);
+    await works(cli, withSecond, 'up');
+    expect([attached(cli), fileExists(cli, file)]).toEqual([file, true]);
+  });
+
+  test('is kept by the rerun of a killed destroy, even without the manifest', async () => {
+    const cli = await labOf(plain);
+    const file = attached(cli);
+    cli.manifests.set('paddock.yml', manifest(persistent));
+    expect(await cli.killedAt('destroy --yes', 'before hypervisor.stop')).not.toBeNull();
+    cli.manifests.clear();
+    expect(await cli.run('destroy --yes')).toMatchObject({ exit: 0 });
+    expect(fileExists(cli, file)).toBe(true);
+  });
+
+  test.each(['purge --yes', 'destroy --delete-persistent --yes'])('is deleted by %s', async (line) => {
+    const cli = await labOf(plain);
+    const file = attached(cli);
+    await works(cli, persistent, line);
+    expect(fileExists(cli, file)).toBe(false);
+  });
+
+  test("follows the manifest of the lab's last up, not the default manifest", async () => {
+    const cli = modelCli();
+    cli.manifests.set('ci.yml', manifest(plain));
+    await works(cli, persistent, 'up -f ci.yml', 'destroy --yes', 'up -f ci.yml');
+    const file = attached(cli);
+    cli.manifests.set('ci.yml', manifest(persistent));
+    await works(cli, plain, 'destroy --yes');
+    expect(cli.state()?.retained.map((disk) => disk.file)).toEqual([file]);
+  });
+
+  test.each([
+    ['missing', null, []],
+    ['invalid', 'all: [', ['persistence_not_checked']],
+  ])('does not block destroy if the manifest is %s', async (_, text, reasons) => {
+    const cli = await labOf(plain);
+    const file = attached(cli);
+    if (text === null) cli.manifests.clear();
+    else cli.manifests.set('paddock.yml', text);
+    const emit = vi.spyOn(cli.ports.events, 'emit');
+    expect(await cli.run('destroy --yes')).toMatchObject({ exit: 0 });
+    expect(emit.mock.calls.flatMap(([event]) => event.warning?.reason ?? [])).toEqual(reasons);
+    expect(fileExists(cli, file)).toBe(false);
   });
 
   test('survives a recreate for another change unless the manifest describes a different disk', async () => {
