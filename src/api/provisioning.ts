@@ -128,13 +128,14 @@ async function readStepFiles(
 ): Promise<Result<ReadonlyMap<string, StepFile>>> {
   const files = new Map<string, StepFile>();
   const failures: Failure[] = [];
-  for (const { name, action, nodes } of desired.steps ?? []) {
+  for (const { name, action, nodes, manual } of desired.steps ?? []) {
     if (!('path' in action)) continue;
 
     const path = (await manifests.expandPath(action.path, inventory.directory)) ?? action.path;
+    const unread = { path, digest: `unread ${path}`, isDirectory: false, mode: 0, bytes: new Uint8Array() };
     if (nodes.length === 0) {
       // The step cannot run, so its files need not exist.
-      files.set(name, { path, digest: '', isDirectory: false, mode: 0, bytes: new Uint8Array() });
+      files.set(name, unread);
       continue;
     }
     const named = { subject: `step ${name}`, path };
@@ -147,11 +148,13 @@ async function readStepFiles(
             ...copyOptions(action),
           })
         : await manifests.inspectStepFile(named);
+    const problem = file.ok ? undefined : file.failures.find((each) => each.reason === 'step_file_unusable');
     if (file.ok) files.set(name, file.value);
+    else if (manual === true && problem !== undefined) files.set(name, { ...unread, problem });
     else failures.push(...file.failures);
     if (action.kind === 'playbook' && action.runOn === 'control' && isOutside(path, inventory.directory)) {
-      const problem = "is outside the manifest's directory, which is all that the control node receives";
-      failures.push(failure('step_file_unusable', { ...named, problem }));
+      const outside = "is outside the manifest's directory, which is all that the control node receives";
+      failures.push(failure('step_file_unusable', { ...named, problem: outside }));
     }
   }
   return failures.length > 0 ? fail(...failures) : ok(files);

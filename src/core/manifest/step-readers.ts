@@ -234,8 +234,18 @@ export function readEnvironment(node: YamlNode, context: ReadContext): StepEnvir
     if (!variableNamePattern.test(name)) refuse(key, own, 'a variable name has only letters, digits and _');
     const read = value.kind === 'map' ? readSecretSource(value, own) : readLiteral(value, own);
     if (read !== undefined) env.push([name, read]);
+    if (typeof read === 'string' && value.tag === null && expectsExpansion(name, read)) {
+      const { at, subject, variable } = locateValue(value, own);
+      const message = `${subject} ${variable}: $ is not expanded, so the step gets this text as it is. Extend ${name} in the step's command, or in a profile with login: true`;
+      own.notify({ level: 'warning', reason: 'variable_not_expanded', at, message });
+    }
   }
   return Object.fromEntries(env);
+}
+
+/** Other values may contain a literal `$`, as passwords do. */
+function expectsExpansion(name: string, text: string): boolean {
+  return [...text.matchAll(/\$\{?([A-Za-z_]\w*)/gu)].some(([, used]) => used === name || name.endsWith('PATH'));
 }
 
 function readSecretSource(node: YamlNode, context: ReadContext): SecretSource | undefined {

@@ -5,13 +5,21 @@ import { setsAttributes } from './trees.ts';
 
 type Copy = Extract<LoadedAction, { readonly kind: 'copy' }>;
 
-/** The payload is the file itself, or an archive of the directory. */
-export function copyCommand(copy: Copy): string {
+/**
+ * The payload is the file itself, or an archive of the directory. `id` is a file name that identifies the step and its
+ * destination. `$created` lists the directories that the step has created for its current owner, each followed by NUL.
+ */
+export function copyCommand(copy: Copy, id: string): string {
   const { source, to, owner } = copy;
   const start = `to=${quote(to.startsWith('/') ? to : `./${to.replace(/^~(?:\/|$)/u, '')}`)}`;
-  if (source !== 'file' && !setsAttributes(copy)) return `${start}; ${extractCommand}`;
-  const commands = source === 'file' ? writeFile(copy) : extractWithAttributes(copy);
-  return ['set -e', start, ...(owner === undefined ? [] : resolveOwner(owner)), ...commands].join('; ');
+  return [
+    'set -e',
+    start,
+    // Root and the login user cannot write to each other's lists.
+    `lists=\${1%/*}/directories-${id}; created=$lists.${quote(owner ?? '')}\${SUDO_UID:++root}`,
+    ...(owner === undefined ? [] : [...resolveOwner(owner), transferDirectories]),
+    ...(source === 'file' ? writeFile(copy) : extractDirectory(copy)),
+  ].join('; ');
 }
 
 /** GNU tar would otherwise replace a link to a directory, and change the attributes of existing directories. */
@@ -28,33 +36,58 @@ function resolveOwner(owner: string): readonly string[] {
   return [`owner=${quote(owner)}`, ...(owner.includes(':') ? [] : [addGroup]), 'chown "$owner" "$1"'];
 }
 
+/** Reads paths, and prints those that meet a condition on `$path`. Each path is followed by NUL. */
+function filterPaths(condition: string, prefix = '""'): string {
+  return String.raw`xargs -0r sh -c 'for path; do path=$0$path; if ${condition}; then printf "%s\0" "$path"; fi; done' ${prefix}`;
+}
+
+/** Gives a new owner the directories that earlier runs created, as a fresh build would. */
+const transferDirectories = [
+  'for earlier in "$lists".*; do [ -f "$earlier" ] && [ "$earlier" != "$created" ] || continue',
+  `${filterPaths('[ -d "$path" ]')} <"$earlier" | xargs -0r chown -h "$owner" --`,
+  'cat "$earlier" >>"$created"; rm -f "$earlier"; done',
+].join('; ');
+
 /** Creates a directory and its parents. Only new directories get the owner. */
 function makeDirectory(path: string, { owner }: Copy): string {
-  if (owner === undefined) return `mkdir -p "${path}"`;
-  const create = '[ -d "$1/" ] || { create "${1%/*}"; [ -d "$1" ] || { mkdir "$1"; chown "$owner" "$1"; }; }';
-  return `create() { ${create}; }; create "${path}"`;
+  const make = String.raw`mkdir "$1"; printf '%s\0' "$1" >>"$created"${owner === undefined ? '' : '; chown "$owner" "$1"'}`;
+  return `create() { [ -d "$1/" ] || { create "\${1%/*}"; [ -d "$1" ] || { ${make}; }; }; }; create "${path}"`;
 }
 
 /** Changes only the entries of the archive, and no directory that existed. `setsAttributes` describes the payload. */
-function extractWithAttributes(copy: Copy): readonly string[] {
-  const { owner, fileMode } = copy;
+function extractDirectory(copy: Copy): readonly string[] {
+  const { source, owner, fileMode } = copy;
   const member = (name: string): string => `tar -xOf "$1" ${name}`;
-  const printMissing = String.raw`for path; do [ -e "$path" ] || printf "%s\0" "$path"; done`;
-  const findNewDirectories = [
-    `new=$1.new; trap 'rm -f "$new"' EXIT`,
-    `${member('directories')} | xargs -0r sh -c '${printMissing}' sh >"$new"`,
-  ];
-  return [
+  // This listing splits a name with a line break, so such a directory cannot get another owner later.
+  const listDirectories = String.raw`tar $literal -tf "$1" | grep '/$' | tr '\n' '\0'`;
+  const isNested = setsAttributes(copy);
+  const commands = [
     selectTarOptions,
+    'literal=${keep:+--quoting-style=literal}',
     makeDirectory('$to', copy),
-    'cd "$to"',
-    ...(owner === undefined ? [] : findNewDirectories),
-    `${member('tree')} | ${untar} -f -`,
-    ...(owner === undefined ? [] : [`${member('files links')} | cat "$new" - | xargs -0r chown -h "$owner" --`]),
-    // A change of owner clears the set-user-ID bit, so the mode comes last.
-    ...(fileMode === undefined ? [] : [`${member('files')} | xargs -0r chmod ${fileMode.toString(8)} --`]),
+    `new=$1.new; trap 'rm -f "$new"' EXIT`,
+    `${isNested ? member('directories') : listDirectories} | ${filterPaths('[ ! -e "$path" ]', '"$to/"')} >"$new"`,
+    'cat "$new" >>"$created"',
+    isNested ? `${member('tree')} | ${untar} -C "$to" -f -` : `${untar} -C "$to" -f "$1"`,
   ];
+  if (owner !== undefined) commands.push('xargs -0r chown -h "$owner" -- <"$new"');
+  if (isNested) commands.push('cd "$to"');
+  if (owner !== undefined) {
+    const directories = `{ ${source === 'contents' ? String.raw`printf './\0'; ` : ''}${member('directories')}; }`;
+    commands.push(`${member('files links')} | xargs -0r chown -h "$owner" --`, `${directories} | ${reportOtherOwners}`);
+  }
+  // A change of owner clears the set-user-ID bit, so the mode comes last.
+  if (fileMode !== undefined) commands.push(`${member('files')} | xargs -0r chmod ${fileMode.toString(8)} --`);
+  return commands;
 }
+
+const maxReportedDirectories = 10;
+
+/** Reads directories below `$to`, and names those whose owner is not that of the payload. */
+const reportOtherOwners = [
+  `xargs -0r stat -c '%u %n' -- | grep -v "^$(stat -c %u "$1") " | uniq | sed -n 1,${maxReportedDirectories}p |`,
+  'while read -r _ path; do printf "note: the existing directory %s keeps its owner\\n" "${to%/}/${path#./}"; done',
+].join(' ');
 
 /**
  * Replaces the regular file `$to` by a rename, so that a running program keeps its file and a failed write loses

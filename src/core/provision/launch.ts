@@ -33,12 +33,17 @@ export interface StepLaunch {
   readonly hasSecrets: boolean;
 }
 
-/** The lines that precede the payload on stdin. */
+/**
+ * The lines that precede the payload on stdin. The launch text needs the guest's programs, so the step's `PATH` waits in
+ * `$paddock_path` until the user's code starts.
+ */
 export function renderStepInput(launch: StepLaunch, payloadBytes: number): string {
   const { timeoutSeconds, key, isFirst, hasSecrets } = launch;
   const header = [timeoutSeconds, payloadBytes, key, isFirst ? 'first' : 'again', hasSecrets ? 'secret' : 'public'];
-  const exports = Object.entries(launch.variables).map(([name, value]) => `export ${name}=${quote(value)}; `);
-  const text = `${exports.join('')}${launch.command}`;
+  const assignments = Object.entries(launch.variables).map(
+    ([name, value]) => `${name === 'PATH' ? 'paddock_path' : `export ${name}`}=${quote(value)}; `,
+  );
+  const text = `${assignments.join('')}${launch.command}`;
   return `${header.join(' ')}\n${launch.login === true ? inLoginShell(text) : text}\n`;
 }
 
@@ -71,15 +76,22 @@ export function executeCommand(script: Uint8Array | string, { args, login }: She
   return `chmod 700 "$1" || exit; ${start}`;
 }
 
-function runPayload(interpreter: readonly string[], args: StepArguments | undefined): string {
-  const program = interpreter.map(quote).join(' ');
-  if (args === undefined) return `exec ${program} "$1"`;
-  return `paddock_file=$1; ${setArguments(args)}; exec ${program} "$paddock_file" "$@"`;
+const applyStepPath = '[ -z "${paddock_path+set}" ] || export PATH="$paddock_path"';
+
+/** The step's `PATH` can select a Bash, but need not contain one. */
+const findBash =
+  'paddock_bash=bash; [ -z "${paddock_path+set}" ] || paddock_bash=$(PATH=$paddock_path:$PATH; command -v bash || echo bash)';
+
+function runPayload(interpreter: readonly string[] | 'bash', args?: StepArguments): string {
+  const program = interpreter === 'bash' ? '"$paddock_bash" -e' : interpreter.map(quote).join(' ');
+  const prepare = interpreter === 'bash' ? `${findBash}; ${applyStepPath}` : applyStepPath;
+  if (args === undefined) return `${prepare}; exec ${program} "$1"`;
+  return `${prepare}; paddock_file=$1; ${setArguments(args)}; exec ${program} "$paddock_file" "$@"`;
 }
 
 /** Only for a login shell. */
 function sourcePayload(args: StepArguments = []): string {
-  return `${setArguments(args)}; . "$0"`;
+  return `${applyStepPath}; ${setArguments(args)}; . "$0"`;
 }
 
 function setArguments(args: StepArguments): string {
@@ -106,9 +118,9 @@ export function shellStep(
 
 function shellStepCommand({ kind, command }: ShellAction, options: ShellOptions): string {
   const { args, login } = options;
-  if (kind === 'wait') return repeatUntilSuccess(login === true ? `(set -e; ${sourcePayload()})` : 'bash -e "$1"');
-  if (command.startsWith('#!')) return executeCommand(command, options);
-  return login === true ? `set -e; ${sourcePayload(args)}` : runPayload(['bash', '-e'], args);
+  if (kind === 'run' && command.startsWith('#!')) return executeCommand(command, options);
+  const once = login === true ? `set -e; ${sourcePayload(args)}` : runPayload('bash', args);
+  return kind === 'wait' ? repeatUntilSuccess(`(${once})`) : once;
 }
 
 /**
@@ -147,7 +159,7 @@ export function controlPlaybookCommand(files: Variables, args: readonly string[]
   const enter = [
     `to=${projectDirectory}; ${extractCommand}`,
     'cd "$to"',
-    'export LC_ALL=C.UTF-8 PATH="$PATH:$HOME/.local/bin"',
+    'export LC_ALL=C.UTF-8 PATH="${paddock_path:+$paddock_path:}$PATH:$HOME/.local/bin"',
   ];
   const words = args.map(quote).join(' ');
   const start =

@@ -113,6 +113,12 @@ export type LoadedAction =
     })
   | { readonly kind: 'settings'; readonly variables: ReadonlyMap<NodeName, Variables> };
 
+export interface FileProblem {
+  readonly path: string;
+  /** Follows the path in a message. */
+  readonly problem: string;
+}
+
 export interface ProvisionStep extends StepOptions {
   readonly action: LoadedAction;
   /** What the step does, for `plan`. */
@@ -123,6 +129,8 @@ export interface ProvisionStep extends StepOptions {
   readonly nodeEnv?: ReadonlyMap<NodeName, StepEnvironment>;
   /** The digest that Paddock 0.3 recorded for the same copy. It ignores most mode bits. */
   readonly legacyDigest?: string;
+  /** Set for a manual step whose file cannot be used. The step cannot run, and its digests say nothing about edits. */
+  readonly fileProblem?: FileProblem;
 }
 
 /** Everything that the steps of a manifest need. */

@@ -4,6 +4,7 @@ import { mapValues } from '../base/schema.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import type {
+  FileProblem,
   InventorySource,
   LoadedAction,
   Provisioning,
@@ -27,6 +28,8 @@ export interface StepFile {
   readonly mode: number;
   /** The text of a script. Empty for other steps. */
   readonly bytes: Uint8Array;
+  /** Why the file of a manual step cannot be used. */
+  readonly problem?: FileProblem;
 }
 
 export interface StepInputs {
@@ -88,6 +91,7 @@ function prepareStep(resolved: ResolvedStep, lab: ResolvedLab, { files, sha256 }
     digests: new Map(nodes.map((node) => [node, nodeEnv.has(node) ? digestWith(path, nodeEnv.get(node)) : shared])),
     ...(nodeEnv.size > 0 && { nodeEnv }),
     ...(file?.legacyDigest !== undefined && { legacyDigest: digestWith(file.legacyDigest) }),
+    ...(file?.problem !== undefined && { fileProblem: file.problem }),
   };
 }
 

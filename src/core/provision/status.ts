@@ -34,7 +34,7 @@ export function planStep(
 }
 
 function statusOf(
-  { name, action, legacyDigest }: ProvisionStep,
+  { name, action, legacyDigest, fileProblem }: ProvisionStep,
   digest: string,
   result: StepResult | undefined,
   record: Recorded,
@@ -43,7 +43,7 @@ function statusOf(
   // Other steps leave a mark in their guest, which replaces a lost record.
   if (result === undefined)
     return record?.provisioning?.isIncomplete === true && action.kind === 'playbook' ? 'unknown' : 'pending';
-  const isEdited = result.digest !== digest && result.digest !== legacyDigest;
+  const isEdited = fileProblem === undefined && result.digest !== digest && result.digest !== legacyDigest;
   return result.status === 'done' && isEdited ? 'changed' : result.status;
 }
 

@@ -96,7 +96,8 @@ async function buildContent(context: JobContext, job: NewJob, site: NodeRecord):
     }
     case 'copy': {
       const payload = await packOnce(context, job.step);
-      return payload.ok ? ok({ command: copyCommand(action), payload: payload.value }) : payload;
+      const id = context.ports.identifiers.sha256(JSON.stringify([job.step.name, action.to])).slice(0, 16);
+      return payload.ok ? ok({ command: copyCommand(action, id), payload: payload.value }) : payload;
     }
     case 'playbook':
       return controlPlaybook(context, job, { playbook: action.path, site });

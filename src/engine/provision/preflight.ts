@@ -21,7 +21,7 @@ export interface DueStep {
   readonly node: NodeName;
 }
 
-/** Reads all available secrets. Fails if one of the steps in `due` lacks a secret or a tool, or sends too much. */
+/** Reads all available secrets. Fails if one of the steps in `due` lacks a file, a secret or a tool, or sends too much. */
 export async function checkSteps(
   { stepHost }: Pick<EnginePorts, 'stepHost'>,
   provisioning: Provisioning,
@@ -30,8 +30,11 @@ export async function checkSteps(
   const { steps } = provisioning;
   const isDue = (name: string): boolean => due.some(({ step }) => step === name);
   const { secrets, failures } = await readSecrets(stepHost, provisioning, due);
-  for (const { name, action } of steps) {
-    if (!isDue(name) || action.kind !== 'playbook' || action.extraVars?.yaml !== null) continue;
+  for (const { name, action, fileProblem } of steps) {
+    if (!isDue(name)) continue;
+    if (fileProblem !== undefined)
+      failures.push(failure('step_file_unusable', { ...fileProblem, subject: `step ${name}` }));
+    if (action.kind !== 'playbook' || action.extraVars?.yaml !== null) continue;
     const problem = 'a saved manifest does not hold their values; use the original manifest';
     failures.push(failure('secret_missing', { step: name, variable: 'extra_vars', problem }));
   }

@@ -7,7 +7,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { renderBlockingInventory, renderFactsPlaybook, renderStepInventory } from '../../core/guest/ansible.ts';
 import { absoluteSshFiles, checkSshPath } from '../../core/guest/ssh.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
-import type { SecretSource } from '../../core/provision/model.ts';
+import type { SecretSource, Variables } from '../../core/provision/model.ts';
 import { addsInventory } from '../../core/provision/playbook-arguments.ts';
 import type { HostEnvironment } from '../../core/provision/settings.ts';
 import type { Programs } from '../../ports/host.ts';
@@ -76,7 +76,7 @@ async function runPlaybook(
       ...ansible,
       arguments: ['-i', manifest, ...own, '-i', connections, ...args],
       cwd: inventory.directory,
-      env: { ...ansibleEnvironment(env), ...request.variables },
+      env: ansibleEnvironment(env, request.variables),
       accept: anyExitStatus,
       timeoutMs: timeoutSeconds * 1000,
       killOnParentExit: true,
@@ -117,17 +117,19 @@ async function writeStepOptions(
   return args;
 }
 
-function ansibleEnvironment(env: HostEnvironment): { readonly [name: string]: string } {
+/** The step's `PATH` precedes that of the host, in which `requireAnsible` has found Ansible. */
+function ansibleEnvironment(env: HostEnvironment, { PATH: stepPath = '', ...variables }: Variables): Variables {
   const set = Object.entries(env).filter((entry): entry is [string, string] => entry[1] !== undefined);
   return {
     // Ansible refuses the C locale, which other programs get.
     LANG: process.platform === 'darwin' ? 'en_US.UTF-8' : 'C.UTF-8',
     LC_ALL: '',
     ...Object.fromEntries(set),
-    PATH: searchPath(env['PATH']),
+    PATH: `${stepPath === '' ? '' : `${stepPath}:`}${searchPath(env['PATH'])}`,
     PYTHONUNBUFFERED: '1',
     // Without the second inventory, Ansible would only warn and dial the addresses on the real network.
     ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED: 'true',
+    ...variables,
   };
 }
 

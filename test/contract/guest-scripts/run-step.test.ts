@@ -36,7 +36,8 @@ function start({ payload, ...launch }, id = randomUUID()) {
 }
 
 const step = (command, kind = 'run') => shellStep({ kind, command });
-const copy = (mode, payload) => start({ command: copyCommand({ source: 'file', path: '/f', mode, to: 'f' }), payload });
+const copy = (mode, payload) =>
+  start({ command: copyCommand({ source: 'file', path: '/f', mode, to: 'f' }, 'id'), payload });
 
 test('output through /dev/stderr and /dev/stdout arrives in order', () => {
   expect(start(step('echo 1; echo 2 >/dev/stderr; echo 3 >/dev/stdout; printf 4; exit 3'))).toEqual({

@@ -5,9 +5,12 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { loadManifest } from '../../../src/api/manifest.ts';
 import { readProvisioning } from '../../../src/api/provisioning.ts';
+import { ok } from '../../../src/core/errors/result.ts';
 import { copyCommand } from '../../../src/core/provision/copy-command.ts';
 import { executeCommand, renderStepInput, shellStep } from '../../../src/core/provision/launch.ts';
+import { planNodeSteps } from '../../../src/core/provision/status.ts';
 import { sentTree } from '../../../src/core/provision/trees.ts';
+import { checkSteps } from '../../../src/engine/provision/preflight.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';
 import { pack } from '../../../src/host/provision/files.ts';
 import { createIdentifiers } from '../../../src/host/system/clock-ids.ts';
@@ -38,7 +41,7 @@ async function contentOf(provisioning, step) {
   const { action } = step;
   if (action.kind === 'script') return { command: executeCommand(action.bytes, step), payload: action.bytes };
   if (action.kind !== 'copy') return shellStep(action, step);
-  return { command: copyCommand(action), payload: valueOf(await pack(sentTree(provisioning, step))) };
+  return { command: copyCommand(action, 'id'), payload: valueOf(await pack(sentTree(provisioning, step))) };
 }
 
 /** Evaluates the launch text as run-step.sh does. */
@@ -73,6 +76,39 @@ describe.each([false, true])('args with login: %s', (login) => {
     },
   );
 });
+
+describe.each([false, true])("a PATH without the guest's programs, with login: %s", (login) => {
+  const body = 'echo "$PATH"; own';
+
+  test.each([{ run: body }, { run: `#!/bin/sh\n${body}` }, { wait: body }, { script: 's', args: 'x' }])(
+    '%j',
+    async (action) => {
+      write('s', body);
+      sh(String.raw`mkdir bin; printf '#!/bin/sh\necho found\n' >bin/own; chmod +x bin/own`);
+      const PATH = `${cwd}/bin:$PATH`;
+      expect(await run({ ...action, login, env: { PATH } })).toEqual({ status: 0, stdout: `${PATH}\nfound\n` });
+    },
+  );
+});
+
+test.each([{ copy: 'later', to: '.' }, { script: 'later' }, { playbook: 'later' }])(
+  'a manual step needs its file only to run: %j',
+  async (action) => {
+    expect(reasonsOf(await read(action))).toEqual(['step_file_unusable']);
+    const manual = { ...action, manual: true };
+    const check = async (due) =>
+      checkSteps({ stepHost: { requireAnsible: () => ok() } }, valueOf(await read(manual)), due);
+    expect((await check([])).ok).toBe(true);
+    expect(reasonsOf(await check([{ step: 'a', node: 'a' }]))).toEqual(['step_file_unusable']);
+
+    write('later', 'true');
+    expect((await check([{ step: 'a', node: 'a' }])).ok).toBe(true);
+    const digest = valueOf(await read(manual)).steps[1].digests.get('a');
+    sh('rm later');
+    const record = { provisioning: { results: [{ step: 'a', digest, status: 'done' }] } };
+    expect(planNodeSteps(valueOf(await read(manual)), 'a', record)).toMatchObject([{ name: 'a', status: 'done' }]);
+  },
+);
 
 describe('a login shell', () => {
   beforeEach(() => {
@@ -166,6 +202,36 @@ describe('a copy', () => {
     expect(sh('stat -c %a home/a/b/sub/*; cat home/file home/c/d/f')).toBe('4755\n1\n1\n');
     await run({ copy: 'd/f', to: 'file', owner: 'nobody' });
     expect(sh('stat -c %u:%g home/file')).toBe(sh('echo "$(id -u nobody):$(id -g nobody)"'));
+  });
+
+  test.each([
+    ['d/', ['new', 'new/app', 'new/app/sub']],
+    ['d', ['new', 'new/app', 'new/app/d', 'new/app/d/sub']],
+    ['d/f', ['new', 'new/app']],
+  ])('of %s gives a new owner the directories of its earlier runs', { tags: ['root'] }, async (copy, directories) => {
+    const step = { copy, to: 'new/app/' };
+    const owned = (uid: number) => sh(`cd home; find * -type d -uid ${uid} | sort`).split('\n').slice(0, -1);
+    await run(step);
+    sh('mkdir home/new/app/other');
+    for (const uid of [12, 13]) {
+      expect(await run({ ...step, owner: `${uid}:34` })).toEqual({ status: 0, stdout: '' });
+      expect(owned(uid)).toEqual(directories);
+    }
+    // A rerun with the same owner keeps the work of a later step.
+    sh('chown 14 home/new/app');
+    await run({ ...step, owner: '13:34' });
+    expect(owned(14)).toEqual(['new/app']);
+  });
+
+  test('names the existing directories that lack its owner', { tags: ['root'] }, async () => {
+    sh('mkdir -p home/old/sub');
+    const { stdout } = await run({ copy: 'd/', to: 'old', owner: '12:34' });
+    expect(stdout.match(/\S*old\S*/gu)).toEqual(['./old/', './old/sub/']);
+  });
+
+  test("ignores the step's PATH", async () => {
+    expect((await run({ copy: 'd/', to: '.', env: { PATH: '/nonexistent' } })).status).toBe(0);
+    expect(sh('cat home/f')).toBe('1\n');
   });
 
   test.each(['d', 'd/f'])('of %s writes nothing for an unknown owner', async (copy) => {

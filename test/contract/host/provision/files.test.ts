@@ -54,7 +54,7 @@ function launch(command, variables = {}) {
 async function copy(name, source, to) {
   const path = at(name);
   writeFileSync(at('payload'), valueOf(await pack({ subject: 'step a', path, source, excluded: [at('conf/secret')] })));
-  launch(copyCommand({ source, path, mode: 0o640, to }));
+  launch(copyCommand({ source, path, mode: 0o640, to }, 'id'));
 }
 
 test.each([

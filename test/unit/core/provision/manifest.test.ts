@@ -51,6 +51,20 @@ test.each(['db', '[db-1]', '10.10.10.11', '"db, db-1"'])('hosts: %s selects db-1
 });
 
 test.each([
+  ['PATH: "/opt/bin:$PATH"', ['variable_not_expanded']],
+  ['PYTHONPATH: "${HOME}/lib"', ['variable_not_expanded']],
+  ['FLAGS: "$FLAGS -v"', ['variable_not_expanded']],
+  ['PATH: !unsafe "/opt/bin:$PATH"', []],
+  ['PATH: /opt/bin, PASSWORD: pa$word', []],
+])('%s in env and vm_env gives the notices %j', (variables, notices) => {
+  const texts = [
+    withSteps([`name: a, run: x, env: { ${variables} }`]),
+    withSteps(['name: a, run: x'], { vars: `vm_env: { ${variables} }` }),
+  ];
+  for (const text of texts) expect(resolved(text).notices.map(({ reason }) => reason)).toEqual(notices);
+});
+
+test.each([
   ['"echo ${#a} {{.ID}}"', 'echo ${#a} {{.ID}}', []],
   ['"echo {{ a }}"', 'echo {{ a }}', ['template_not_evaluated']],
   ['!unsafe "echo {{ a }}"', 'echo {{ a }}', []],
