@@ -5,6 +5,7 @@ import type { CopyRequest } from '../../core/guest/commands.ts';
 import type { Forwarding } from '../../core/guest/session.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestAccess, LabOverview } from '../../engine/commands/guests/access.ts';
 import type { CapturedOutput } from '../../engine/commands/guests/exec.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
@@ -12,11 +13,14 @@ import { type OperationContext, readingStateOnce, withPorts } from '../context.t
 import type { ChangeRequest } from './changes.ts';
 import { selectNode, selectNodes, selectOptionalNode, type EmptyRequest } from './nodes.ts';
 
-/** The time within which ssh verifies a host key, even under software emulation. */
-const handshakeWindowMs = 10_000;
+/** A login has succeeded or timed out within this time, even under software emulation. */
+const loginWindowMs = 40_000;
 
-/** Keeps the host key check short when the guest has just shut down. */
-const hostKeyCheckTimeoutMs = 3_000;
+/** A session that fails sooner has not waited for a silent guest. */
+const silenceMs = 10_000;
+
+/** Keeps the check of a failed session short when the guest has just shut down. */
+const checkTimeoutMs = 3_000;
 
 const detachMessages = {
   left: 'detached from the console; the node is still running',
@@ -95,19 +99,38 @@ export function runSession(request: SessionRequest, context: OperationContext): 
   return withGuest({ node, command }, context, async (ports, guest) => {
     if (session.forwarding?.agent === true && (env['SSH_AUTH_SOCK'] ?? '') === '')
       ports.events.emit({ kind: 'note', text: '-A has no agent to forward, because SSH_AUTH_SOCK is not set' });
-    const startMs = performance.now();
+    const startMs = ports.clock.monotonicMs();
     const terminal = command === 'ssh' ? 'auto' : 'never';
     const exit = await ports.guest.run(guest, argv, { ...session, terminal, signal });
-    if (!exit.ok) return exit;
-    // An early failure may be a changed host key. ssh suggests deleting the old key, which would hide a replaced guest.
-    if (exit.value === sshErrorStatus && performance.now() - startMs < handshakeWindowMs && !signal.aborted) {
-      const limit = AbortSignal.any([signal, AbortSignal.timeout(hostKeyCheckTimeoutMs)]);
-      const checked = await ports.guest.check(guest, limit);
-      const mismatches = checked.ok ? [] : checked.failures.filter(({ reason }) => reason === 'guest_identity');
-      if (mismatches.length > 0) return fail(...mismatches);
-    }
-    return exit;
+    if (!exit.ok || exit.value !== sshErrorStatus) return exit;
+    const checked = await checkFailedLogin(ports, guest, { startMs, signal });
+    return checked.ok ? exit : checked;
   });
+}
+
+/**
+ * Explains a session that may have failed at its login. Warns if the guest does not answer. Fails if its host key has
+ * changed, because ssh suggests deleting the old key, which would hide a replaced guest.
+ */
+async function checkFailedLogin(
+  { guest, clock, events }: GuestAccess,
+  target: GuestTarget,
+  { startMs, signal }: { readonly startMs: number; readonly signal: AbortSignal },
+): Promise<Result<void>> {
+  const elapsedMs = clock.monotonicMs() - startMs;
+  if (elapsedMs >= loginWindowMs || signal.aborted) return ok(undefined);
+  const timeout = AbortSignal.timeout(checkTimeoutMs);
+  const checked = await guest.check(target, AbortSignal.any([signal, timeout]));
+  if (checked.ok) return ok(undefined);
+  const mismatches = checked.failures.filter(({ reason }) => reason === 'guest_identity');
+  if (mismatches.length > 0) return fail(...mismatches);
+  // A busy guest can miss the short timeout, so that alone proves nothing.
+  const isSilent = timeout.aborted
+    ? elapsedMs >= silenceMs
+    : checked.failures.some(({ reason }) => reason === 'guest_not_ready');
+  const node = target.name;
+  if (isSilent) events.emit({ kind: 'warning', node, warning: warning('guest_silent', { node }) });
+  return ok(undefined);
 }
 
 export async function execOnNodes(
@@ -173,8 +196,12 @@ export function copy(request: CopyFilesRequest, context: OperationContext): Prom
     const guest = await access.findGuest({ node, command: 'cp', signal });
     if (!guest.ok) return guest;
     const options = { recursive, preserve, progress: progress ? 'auto' : 'never', signal } as const;
+    const startMs = access.clock.monotonicMs();
     const copied = await access.guest.copy(guest.value, { ...files.value, ...options });
-    return copied.ok ? ok({ ...files.value, node: guest.value.name }) : copied;
+    if (copied.ok) return ok({ ...files.value, node: guest.value.name });
+    if (!copied.failures.some(({ reason }) => reason === 'copy_failed')) return copied;
+    const checked = await checkFailedLogin(access, guest.value, { startMs, signal });
+    return checked.ok ? copied : checked;
   });
 }
 

@@ -1,13 +1,16 @@
 // Determines from the state alone which updates `up` still has to make in a guest.
 import type { NodeRecord, LabState } from '../state/model.ts';
+import { recordedPower } from '../state/power.ts';
+import { withOutputs } from '../state/resources.ts';
 import { isReseedDue } from './wake.ts';
 
 /**
  * `control_revoke`: the guest may still accept the key of a previous control node.
+ * `devices`: the guest has booted with changed NICs or shares, and has not been configured for them.
  * `peer_keys`: the guest is the control node and may lack the host key of a peer.
  * `reseed`: the guest runs from saved memory and may repeat random numbers.
  */
-export type PendingUpdate = 'control_revoke' | 'peer_keys' | 'reseed';
+export type PendingUpdate = 'control_revoke' | 'devices' | 'peer_keys' | 'reseed';
 
 /** Compares keys instead of timestamps, because a clock that was set back would hide an update. */
 export function pendingGuestUpdates(
@@ -21,7 +24,13 @@ export function pendingGuestUpdates(
   const peers = Object.values(nodes).filter((node) => node.name !== name && node.phase === 'committed');
   if (lab.control === name && peers.some((peer) => !knowsPeer(record, peer))) pending.push('peer_keys');
   if (isReseedDue(record)) pending.push('reseed');
+  if (record.guestSetup.outputs.devicesDue === true && recordedPower(record) !== 'stopped') pending.push('devices');
   return pending;
+}
+
+/** Only setup clears the mark. */
+export function withDevicesDue(record: NodeRecord): NodeRecord {
+  return { ...record, guestSetup: withOutputs(record.guestSetup, { devicesDue: true }) };
 }
 
 /** The last 16 base64 digits (96 bits) are enough to identify a host key. */

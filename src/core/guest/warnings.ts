@@ -11,6 +11,7 @@ type SetupPart = GuestStage | 'reseed' | 'setup';
 
 const pendingReasons = {
   control_revoke: 'control_key_outdated',
+  devices: 'device_setup_pending',
   peer_keys: 'peer_keys_outdated',
   reseed: 'reseed_pending',
 } as const satisfies { readonly [U in PendingUpdate]: Warning['reason'] };

@@ -8,6 +8,8 @@ export const guestWarningTexts = {
   guest_setup_limited: (f: { detail: string }) => f.detail,
   guest_setup_failed: (f: OnNode & { detail: string }, run: CommandFormatter) =>
     `${f.detail}. To retry the setup, run ${run(['up', f.node])}`,
+  guest_silent: (f: OnNode, run: CommandFormatter) =>
+    `the guest does not answer over ssh, and may be booting. To wait for it, run ${run(['start', f.node])}. To see its console, run ${run(['logs', f.node])}`,
   mount_missing: (f: OnNode & { path: string }, run: CommandFormatter) =>
     `${f.path} is not mounted. To mount it or see the cause, run ${run(['up', f.node])}`,
   guest_files_modified: (f: OnNode, run: CommandFormatter) =>
@@ -24,6 +26,8 @@ export const guestWarningTexts = {
     `host key update pending: the guest lacks the host key of a peer. To add it, run ${run(['up', f.node])}`,
   reseed_pending: (f: OnNode, run: CommandFormatter) =>
     `reseed pending: the guest runs from saved memory and may repeat random numbers. To reseed it, run ${run(['up', f.node])}`,
+  device_setup_pending: (f: OnNode, run: CommandFormatter) =>
+    `guest setup pending: the guest has not been configured since its NICs or shares changed. To configure it, run ${run(['up', f.node])}`,
   peer_keys_not_sent: (f: { problem: string }) =>
     `could not update peer host keys: ${f.problem}. The next up will retry`,
   control_node_stopped: (f: { peers: readonly string[] }) =>

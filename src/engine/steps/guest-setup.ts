@@ -117,6 +117,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
       ...keptClockOutputs(record, ready.value.info),
       ...(isSeedDelivered && { reseedDue: null }),
       ...(record.guestSetup.outputs.setupDue === true && { setupDue: null }),
+      ...(record.guestSetup.outputs.devicesDue === true && outcome.markerWritten && { devicesDue: null }),
     },
     change: updateNode(context.name, (node) =>
       recordOutcome(withInheritedSettings(node, ready.value, result.value.readyAt)),

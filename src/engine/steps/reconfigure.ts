@@ -1,5 +1,6 @@
 // Changes the shares, the NICs or the SSH port of a stopped instance, in its node.json and in the state.
 import { ok, type Result } from '../../core/errors/result.ts';
+import { withDevicesDue } from '../../core/guest/pending.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { commitDevices, updateInstance, withNics, withShares } from '../../core/state/nodes.ts';
@@ -26,7 +27,8 @@ async function changeDevices(
 ): Promise<Result<StepUpdate>> {
   const written = await rewriteNodeFile(context, permit, change(getNodeRecord(context)));
   if (!written.ok) return written;
-  return ok({ change: (state) => commitDevices(state, permit, change, context.ports.identifiers.sha256) });
+  const commit = (record: NodeRecord): NodeRecord => withDevicesDue(change(record));
+  return ok({ change: (state) => commitDevices(state, permit, commit, context.ports.identifiers.sha256) });
 }
 
 /** Moves a busy SSH port. The new port is committed before QEMU launches, so an adopted VM always matches the state. */
