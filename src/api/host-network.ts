@@ -1,6 +1,6 @@
 // Plans changes to the host's devices and hosts file for a lab, and reports the network's status. Planning changes nothing.
 import { shellQuote } from '../core/base/text.ts';
-import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, type Failed, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { ManifestLocation } from '../core/manifest/loaded.ts';
 import {
   checkBridge,
@@ -53,7 +53,7 @@ export async function planBridgeInstall(ports: LabPorts, location: ManifestLocat
     nodes.map(({ address }) => address),
   );
   const warnings = host.value.canOpenTun ? [] : [warning('tun_unusable', { causes: [failure('tun_unusable', {})] })];
-  return commands.ok ? ok({ ...toChange(commands.value), warnings }) : commands;
+  return commands.ok ? ok({ ...toChange(commands.value), warnings }) : withLabNames(ports, commands);
 }
 
 export async function planBridgeUninstall(ports: LabPorts): Promise<Result<HostChange>> {
@@ -74,11 +74,21 @@ export async function planConnect(ports: LabPorts): Promise<Result<HostChange>> 
   if (transport !== 'switch') return fail(failure('switch_required', { command, transport }));
   if (!host.value.canOpenTun) return fail(failure('tun_unusable', {}));
   const commands = planHostDevice(host.value, lab.envelope.subnet);
-  if (!commands.ok) return commands;
+  if (!commands.ok) return withLabNames(ports, commands);
   const change = toChange(commands.value);
   const link = (await inspectNetwork(ports, state.value))?.host?.link;
   if (link === 'connected' || link === 'ready') return ok(change);
   return ok({ ...change, finish: (signal) => setHostLink(ports, true, signal) });
+}
+
+/** A device records only the directory of its lab. */
+async function withLabNames({ otherLabs }: LabPorts, { failures }: Failed): Promise<Failed> {
+  const named = failures.map(async (each): Promise<Failure> => {
+    if (each.reason !== 'subnet_connected' || each.lab === null) return each;
+    const labName = (await otherLabs.read(each.lab))?.name ?? null;
+    return labName === null ? each : { ...each, labName };
+  });
+  return fail(...(await Promise.all(named)));
 }
 
 /** Also works without a lab. */

@@ -115,7 +115,7 @@ export function stderrLines(stderr: string): readonly string[] {
 export function formatCommand(next: NextCommand, options: InvocationOptions): string {
   const nameLength = commandOf(next)?.split(' ').length ?? 1;
   // A command that names its own lab needs no other.
-  const program = next.includes('--lab') ? ['paddock'] : programArgv(options);
+  const program = next.includes('--lab') || next.includes('--home') ? ['paddock'] : programArgv(options);
   const { remote = null } = options;
   if (remote !== null && !next.includes('--remote')) program.push('--remote', remote);
   const argv = [...program, ...next.slice(0, nameLength)];

@@ -79,14 +79,16 @@ function skippedStepNotes(
   statuses: readonly ('changed' | 'unknown')[],
   options: InvocationOptions,
 ): readonly string[] {
-  const causes = { changed: 'was edited after it ran', unknown: 'has an unknown outcome' };
   return steps.flatMap(({ name, nodes }) =>
     statuses.flatMap((status) => {
       const names = namesWith(nodes, status);
       const command: NextCommand = ['provision', '--step', name, ...names];
       if (names.length === 0) return [];
-      const note = `note: step ${name} ${causes[status]}. To run it again: ${formatCommand(command, options)}`;
-      return [status === 'unknown' ? `${note}. To continue without it, add --mark-done` : note];
+      const rerun = formatCommand(command, options);
+      // The digest does not tell an edit from a new variable that the step never reads.
+      return status === 'changed'
+        ? `note: step ${name} or its variables changed after it ran. It stays done; if the change affects it, run: ${rerun}`
+        : `note: step ${name} has an unknown outcome. To run it again: ${rerun}. To continue without it, add --mark-done`;
     }),
   );
 }

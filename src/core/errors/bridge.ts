@@ -9,7 +9,13 @@ export interface BridgeFailures {
   /** The tap devices that running nodes have open, and the bridge ports that Paddock did not create. */
   bridge_in_use: { readonly open: readonly string[]; readonly foreign: readonly string[] };
   subnet_collides: { readonly subnet: string; readonly route: string; readonly device: string | null };
-  subnet_connected: { readonly subnet: string; readonly device: string; readonly lab: string | null };
+  subnet_connected: {
+    readonly subnet: string;
+    readonly device: string;
+    /** The other lab's directory. Null if Paddock did not create the device. */
+    readonly lab: string | null;
+    readonly labName?: string;
+  };
   host_link_unsupported: object;
   tun_unusable: object;
   root_required: { readonly problem: string; readonly uid: number };
@@ -75,7 +81,11 @@ export const bridgeTexts = {
     message: (f) =>
       f.lab === null
         ? `subnet ${f.subnet} needs the device name ${f.device}, which Paddock did not create. Choose another subnet`
-        : `the host is connected to subnet ${f.subnet} of the lab in ${f.lab}. Run network disconnect with --home set to that directory, or choose another subnet`,
+        : `the host is connected to subnet ${f.subnet} of the lab in ${f.lab}. Disconnect that lab, or choose another subnet`,
+    next: ({ lab, labName }) =>
+      lab === null
+        ? []
+        : [['network', 'disconnect', ...(labName === undefined ? ['--home', lab] : ['--lab', labName])]],
     explanation:
       'The host can be connected to only one lab per subnet. Disconnect the other lab, even if it is purged.',
   },

@@ -23,10 +23,16 @@ interface StartOffer {
   readonly start?: NextCommand;
 }
 
+interface Suspended {
+  /** The nodes that refuse a reload or resize until they are resumed. */
+  readonly suspended?: readonly NodeName[];
+}
+
 export interface PlanFailures {
-  reload_required: StartOffer & { readonly nodes: readonly NodeName[] };
-  resize_required: StartOffer & { readonly nodes: readonly NodeName[] };
+  reload_required: StartOffer & Suspended & { readonly nodes: readonly NodeName[] };
+  resize_required: StartOffer & Suspended & { readonly nodes: readonly NodeName[] };
   recreate_required: StartOffer &
+    Suspended &
     AffectedNodes & {
       /** The nodes for which `reload --shares` avoids the recreate. */
       readonly reloadable?: readonly NodeName[];
@@ -79,7 +85,7 @@ export const planTexts = {
     left: 'nothing',
     message: (f) =>
       `${f.nodes.join(', ')}: vm_nics or vm_interface changed. This needs a restart, which keeps all disks`,
-    next: (f) => [['reload', ...f.nodes]],
+    next: (f) => [...resumeFirst(f), ['reload', ...f.nodes]],
     explanation: 'The NICs or their names changed. A reload restarts the node with the change and keeps all data.',
     commands: ['reload <node>'],
   },
@@ -87,7 +93,7 @@ export const planTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `${f.nodes.join(', ')}: the CPU count, memory or disk size changed. This needs a resize`,
-    next: (f) => [['resize', ...f.nodes]],
+    next: (f) => [...resumeFirst(f), ['resize', ...f.nodes]],
     explanation: 'The CPU count, memory or disk size changed. A resize applies the change and keeps all data.',
     commands: ['resize <node>'],
   },
@@ -310,13 +316,14 @@ function describeRequiredRecreate(f: PlanFailures['recreate_required']): string 
 }
 
 /** Users run every suggestion in order, so a node that can be reloaded is left out of the recreate. */
-function suggestReloadOrRecreate({
-  nodes,
-  blocked,
-  reloadable = [],
-}: PlanFailures['recreate_required']): readonly NextCommand[] {
-  const reload = reloadable.length === 0 ? [] : [['reload', '--shares', ...reloadable]];
+function suggestReloadOrRecreate(f: PlanFailures['recreate_required']): readonly NextCommand[] {
+  const { nodes, blocked, reloadable = [] } = f;
+  const reload = reloadable.length === 0 ? [] : [...resumeFirst(f), ['reload', '--shares', ...reloadable]];
   return [...reload, ...suggestUnlessBlocked('recreate', { nodes, blocked: [...blocked, ...reloadable] })];
+}
+
+function resumeFirst({ suspended }: Suspended): readonly NextCommand[] {
+  return suspended === undefined ? [] : [['resume', ...suspended]];
 }
 
 function formatChangedNode(name: string, paths: readonly string[] = []): string {

@@ -4,7 +4,15 @@ import type { Position } from '../base/primitives.ts';
 import { failure } from '../errors/result.ts';
 import { parseInterfaceAddress } from '../spec/addresses.ts';
 import { inventoryNetwork, type NicSpec, nicsLimit } from '../spec/nics.ts';
-import { childContext, locateValue, type ReadContext, readFields, readList, readScalar } from './value-readers.ts';
+import {
+  childContext,
+  domainPattern,
+  locateValue,
+  type ReadContext,
+  readFields,
+  readList,
+  readScalar,
+} from './value-readers.ts';
 import type { ValueSchemas } from './value-schemas.ts';
 import { isNull, type YamlNode } from './yaml-tree.ts';
 
@@ -119,8 +127,6 @@ export function readInterfaceName(node: YamlNode, context: ReadContext): string 
 }
 
 /** With a node name of 63 characters, the full name still fits the 253 characters of DNS. */
-const domainPattern = /^(?=.{1,189}$)(?=.*[a-z][a-z0-9-]*$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.|$))+$/u;
-
 /** An empty value removes an inherited domain. */
 export function readDomain(node: YamlNode, context: ReadContext): string | null | undefined {
   const scalar = readScalar(node, context, 'a domain, for example lab.test');

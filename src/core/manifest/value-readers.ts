@@ -276,11 +276,18 @@ function formatSpacedSize(bytes: number): string {
   return formatSize(bytes).replace(/(?<=[0-9])(?=[A-Z])/, ' ');
 }
 
+export const domainPattern = /^(?=.{1,189}$)(?=.*[a-z][a-z0-9-]*$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.|$))+$/u;
+
 export function readNodeName(node: YamlNode, context: ReadContext): NodeName | undefined {
   const text = readText(node, context);
   if (text === undefined) return undefined;
   if (isNodeName(text)) return text;
-  context.report(failure('bad_node_name', { ...locateValue(node, context), rule: nodeNameRule(text) }));
+  const [, label = '', domain = ''] = /^([^.]+)\.(.+?)\.?$/u.exec(text.toLowerCase()) ?? [];
+  const rule =
+    isNodeName(label) && domainPattern.test(domain)
+      ? `a node name has no domain. Set nodename: ${label} and vm_domain: ${domain}`
+      : nodeNameRule(text);
+  context.report(failure('bad_node_name', { ...locateValue(node, context), rule }));
   return undefined;
 }
 

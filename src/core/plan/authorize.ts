@@ -170,6 +170,10 @@ function refusalFailure(reason: Refusal, nodes: readonly NodeName[], plan: LabPl
   const hasBlocker = (name: NodeName): boolean => blockedNodes.includes(name);
   const cannotGetAddress = (name: NodeName): boolean =>
     plan.takenAddresses.some(({ node, next }) => node === name && next === null);
+  const suspendedAmong = (names: readonly NodeName[]): { readonly suspended?: readonly NodeName[] } => {
+    const suspended = plan.nodes.filter(({ name, committed }) => names.includes(name) && committed?.suspended === true);
+    return suspended.length === 0 ? {} : { suspended: suspended.map(({ name }) => name) };
+  };
   switch (reason) {
     case 'envelope_changed':
       return failure(reason, { nodes, paths: driftPaths(plan), outdatedNodes, blockedNodes });
@@ -177,7 +181,7 @@ function refusalFailure(reason: Refusal, nodes: readonly NodeName[], plan: LabPl
       return failure(reason, { nodes, outdatedNodes, blockedNodes });
     case 'reload_required':
     case 'resize_required':
-      return failure(reason, { nodes });
+      return failure(reason, { nodes, ...suspendedAmong(nodes) });
     case 'recreate_required': {
       const blocked = nodes.filter((name) => hasBlocker(name) || cannotGetAddress(name));
       const reloadable = plan.nodes
@@ -187,7 +191,7 @@ function refusalFailure(reason: Refusal, nodes: readonly NodeName[], plan: LabPl
       return failure(reason, {
         nodes,
         blocked,
-        ...(reloadable.length === 0 ? {} : { reloadable }),
+        ...(reloadable.length === 0 ? {} : { reloadable, ...suspendedAmong(reloadable) }),
         ...recreateCauses(nodes, plan),
       });
     }

@@ -39,7 +39,11 @@ export function assessedReport(
     // A guest that needed setup is ready only if the command waited for that step.
     const ready = report.ready && (node.need !== 'set_up' || run?.done.includes('set_up_guest') === true);
     const cleanup = plan !== null && run?.stage === null ? describeRecreateCleanup(node, state) : [];
-    nodes.push({ ...report, ready, warnings, repairs: [...cleanup, ...report.repairs] });
+    // `up` applies names, persistence and protection without a step of their own.
+    const isUpdated =
+      node.grant.kind === 'converge' && outcome?.operation.status === 'complete' && (planned?.changes.length ?? 0) > 0;
+    const action = report.action === 'none' && isUpdated ? 'updated' : report.action;
+    nodes.push({ ...report, action, ready, warnings, repairs: [...cleanup, ...report.repairs] });
   }
   return operationReport(state, outcome, nodes);
 }

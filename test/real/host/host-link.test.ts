@@ -73,6 +73,9 @@ withRealQemu(() => {
   test('a partition cuts its nodes off from the host', async () => {
     await lab.check('network partition node-1');
     expect([fetchPage(meta), fetchPage(peer, 3)]).toEqual(['meta', '']);
+    await lab.check('network partition meta node-1');
+    expect(fetchPage(meta, 3)).toBe('');
+    await lab.guest('meta', `ping -c 1 ${peer}`);
     await lab.check('network heal');
   });
 
@@ -94,7 +97,10 @@ withRealQemu(() => {
     const clone = lab.named('copy');
     await lab.check('clone copy --snapshot warm');
     expect(await network(clone)).not.toHaveProperty('host');
-    expect(await sudo('network connect --yes', clone)).toMatchObject({ reason: 'subnet_connected' });
+    expect(await sudo('network connect --yes', clone)).toMatchObject({
+      reason: 'subnet_connected',
+      next: [expect.stringMatching(/^paddock network disconnect --lab \S+$/u)],
+    });
     expect(await sudo('network disconnect --yes', clone)).toMatchObject({ status: 'unchanged' });
     expect((await clone.check('purge --yes')).stderr).not.toContain(device);
     expectPages();

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { pendingGuestUpdates } from '../../../src/core/guest/pending.ts';
 import type { ModelCli } from './model-cli.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
@@ -47,6 +48,30 @@ test('up changes the NICs of a stopped node, but not of a suspended node', async
   expect(await planned(cli)).toMatchObject({ settled: true });
 });
 
+test.each([
+  [after, 'reload meta'],
+  [manifest('vm_nics: [dmz], vm_disk: 100GiB'), 'resize meta'],
+])('a suspended node is resumed before the suggested change: %#', async (edited, change) => {
+  const cli = await editedLab(edited);
+  await succeed(cli, 'suspend');
+  const next = ['paddock resume meta', `paddock ${change}`];
+  expect((await cli.run('up')).answer.next).toEqual(next);
+  expect((await succeed(cli, 'plan')).blocked).toMatchObject([{ next }]);
+  for (const line of next) await succeed(cli, line);
+  expect(await planned(cli)).toMatchObject({ settled: true });
+});
+
+test.each(['up', 'start'])('after reload --no-wait, the setup is pending until %s', async (command) => {
+  const cli = await editedLab();
+  const pending = () => pendingGuestUpdates(cli.state().nodes.meta, cli.state());
+  await succeed(cli, 'reload --no-wait');
+  expect(pending()).toEqual(['devices']);
+  expect(JSON.stringify(await succeed(cli, 'status'))).toContain('guest setup pending');
+  await succeed(cli, command);
+  expect(pending()).toEqual([]);
+  expect(await planned(cli)).toMatchObject({ settled: true });
+});
+
 test('a resize leaves the NICs to reload', async () => {
   const cli = await editedLab(manifest('vm_cpu: 1'));
   await succeed(cli, 'resize meta --yes');
@@ -77,6 +102,7 @@ test('an unfinished creation is not recorded with NICs that it lacks', async () 
 test('up applies vm_domain without a restart', async () => {
   const cli = await editedLab(manifest('vm_nics: [dmz], vm_domain: lab.test'));
   expect(await planned(cli)).toMatchObject({ next: 'paddock up meta', effects: { restarts: false } });
-  await succeed(cli, 'up');
+  expect((await succeed(cli, 'up')).nodes).toMatchObject([{ action: 'updated' }]);
+  expect((await succeed(cli, 'up')).nodes).toMatchObject([{ action: 'none' }]);
   expect(await planned(cli)).toMatchObject({ settled: true });
 });

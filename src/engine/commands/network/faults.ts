@@ -81,7 +81,8 @@ function planFaults(ports: EnginePorts, state: LabState | null, change: FaultCha
   if (nodes.length === 0) return invalid(`${names.join(', ')}: no NIC on ${where}, which has ${attached.join(', ')}`);
   const scope = network === undefined ? {} : { network };
   if (change.kind === 'partition') {
-    return nodes.length === attached.length
+    const hasHost = lab.hostLink === true && (network ?? inventoryNetwork) === inventoryNetwork;
+    return nodes.length === attached.length && !hasHost
       ? invalid(`the partition contains every node of ${where}; name only the nodes to cut off`)
       : ok(addFault(faults, { kind: 'partition', nodes, ...scope }, members));
   }

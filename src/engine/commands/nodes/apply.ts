@@ -187,7 +187,11 @@ function suggestStart(
   state: LabState | null,
 ): readonly Failure[] {
   const records = nodes.flatMap(({ name, committed }) => (committed === null ? [] : (state?.nodes[name] ?? [])));
-  const stopped = records.filter((record) => record.phase === 'committed' && recordedPower(record) === 'stopped');
+  // A failure already suggests `resume` for these.
+  const resumed = failures.flatMap((each) => ('suspended' in each ? each.suspended : []));
+  const stopped = records.filter(
+    (record) => record.phase === 'committed' && recordedPower(record) === 'stopped' && !resumed.includes(record.name),
+  );
   if (stopped.length === 0) return failures;
   const isWholeLab = scope === null && stopped.length === records.length;
   const start = ['start', ...(isWholeLab ? [] : stopped.map(({ name }) => name))];

@@ -51,6 +51,14 @@ test.each([
   expect(cli.state()).toBe(before);
 });
 
+test('a partition of all nodes needs a connected host', async () => {
+  const { cli, faultsAfter } = await runningLab();
+  expect((await cli.run('network partition all')).answer.reason).toBe('usage_error');
+  const state = cli.state();
+  await cli.store.commit(state, { ...state, version: state.version + 1, lab: { ...state.lab, hostLink: true } });
+  expect(await faultsAfter('network partition all')).toEqual([partition('meta', 'node-1', 'node-2')]);
+});
+
 test('faults need a lab', async () => {
   const cli = modelCli();
   expect((await cli.run('network heal')).answer.reason).toBe('no_deployment');

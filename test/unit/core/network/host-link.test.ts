@@ -1,4 +1,7 @@
 import { expect, test } from 'vitest';
+import { failure } from '../../../../src/core/errors/result.ts';
+import { describeFailure } from '../../../../src/core/errors/catalog.ts';
+import { formatCommand } from '../../../../src/ui/errors.ts';
 import { type Link, planInstall } from '../../../../src/core/network/bridge.ts';
 import { hostDeviceState, planHostDevice, planHostDeviceRemoval } from '../../../../src/core/network/host-link.ts';
 
@@ -38,6 +41,14 @@ test("another lab's device is neither used nor deleted", () => {
   const other = host({ ...tap, mac: '02:00:00:00:00:02', alias: 'paddock:/other' });
   expect(planHostDevice(other, subnet).failures).toMatchObject([{ reason: 'subnet_connected', lab: '/other' }]);
   expect([hostDeviceState(other, subnet), planHostDeviceRemoval(other)]).toEqual(['missing', []]);
+});
+
+test.each([
+  [{ labName: 'first' }, 'paddock network disconnect --lab first'],
+  [{}, 'paddock network disconnect --home /other'],
+])('the command that frees a subnet selects the other lab: %j', (name, line) => {
+  const { next } = describeFailure(failure('subnet_connected', { subnet, device: tap.name, lab: '/other', ...name }));
+  expect(next.map((command) => formatCommand(command, { file: null, home: '/own' }))).toEqual([line]);
 });
 
 test('a bridge and a host link exclude each other', () => {
