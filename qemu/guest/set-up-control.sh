@@ -6,7 +6,7 @@
 #   private BASE64                  on the control node: its private key
 #   peer NAMES TYPE KEY             on the control node: a peer's host key
 #   self TYPE KEY NAMES TYPE KEY    on the control node: the control key, then its own names and host key
-# Any other authorized key marked `paddock-control` is removed.
+# An earlier control key is replaced in every account, or removed if there is no new key.
 stage_control() {
   local user="$1" accepted_key='' private_key='' known_hosts='' host_names='' keyword value host owner home ssh_dir
   while read -r keyword value; do
@@ -34,6 +34,9 @@ stage_control() {
   if [ ! -d "$ssh_dir" ]; then
     mkdir -m 700 "$ssh_dir" && chown "$owner" "$ssh_dir"
   fi
+  if [ -n "$private_key" ]; then private_key=$(printf '%s\n' "$private_key" | base64 -d)$NL || return 1; fi
+  renew_control_copies "$user" "$ssh_dir" "$accepted_key" "$private_key" "$known_hosts" ||
+    warn 'the earlier control key cannot be replaced in every account'
   update_authorized_keys "$ssh_dir/authorized_keys" "$owner" "$accepted_key" || warn "$ssh_dir/authorized_keys cannot be written"
   if [ -z "$private_key" ]; then
     remove_control_key "$ssh_dir" "$owner" || warn "the earlier control key cannot be removed from $ssh_dir"
@@ -65,10 +68,59 @@ update_authorized_keys() {
 }
 
 install_control_key() {
-  local ssh_dir="$1" owner="$2" key_base64="$3" known_hosts="$4" key
-  key=$(printf '%s\n' "$key_base64" | base64 -d) || return 1
-  write_file "$ssh_dir/paddock_control" 600 "$owner" "$key$NL" || return 1
+  local ssh_dir="$1" owner="$2" private_key="$3" known_hosts="$4"
+  write_file "$ssh_dir/paddock_control" 600 "$owner" "$private_key" || return 1
   write_file "$ssh_dir/paddock_known_hosts" 600 "$owner" "$known_hosts"
+}
+
+# renew_control_copies USER SSH_DIR ACCEPTED_LINE PRIVATE_KEY KNOWN_HOSTS: updates the copies that steps have made of the
+# files in SSH_DIR. Those files identify the earlier key, so call this before they change.
+renew_control_copies() {
+  local user="$1" ssh_dir="$2" new_key="${3#* }" private_key="$4" known_hosts="$5" old_keys='' line key
+  new_key=${new_key%% *}
+  if [ -f "$ssh_dir/authorized_keys" ]; then
+    while IFS= read -r line || [ -n "$line" ]; do
+      if find_old_key "${line%"$CR"}" '' paddock-control && [ "$REPLY" != "$new_key" ]; then old_keys=$old_keys$REPLY$NL; fi
+    done <"$ssh_dir/authorized_keys"
+  fi
+  # A playbook may have replaced authorized_keys.
+  if [ -z "$old_keys" ] && [ -f "$ssh_dir/paddock_control" ] && ! has_text "$ssh_dir/paddock_control" "$private_key"; then
+    key=$(public_key_of <"$ssh_dir/paddock_control")
+    [ -z "$key" ] || [ "$key" = "$new_key" ] || old_keys=$key$NL
+  fi
+  edit_ssh_files "$user" renew_control_copy "$ssh_dir" "$old_keys" "$new_key" "$private_key" "$known_hosts"
+}
+
+# An editor for edit_ssh_files.
+renew_control_copy() {
+  local ssh_dir="$1" old_keys="$2" new_key="$3" private_key="$4" known_hosts="$5" file="$6" key
+  case $file in
+    "$ssh_dir/paddock_control" | "$ssh_dir/paddock_known_hosts") return 1 ;;
+    */authorized_keys | */authorized_keys2 | *.pub) substitute_keys "$old_keys" "$new_key" paddock-control "$file" ;;
+    *known_hosts)
+      REPLY=$known_hosts
+      file=$ssh_dir/paddock_known_hosts
+      [ -n "$known_hosts" ] && [ -f "$file" ] && ! has_text "$file" "$known_hosts" &&
+        [ "$(sha256sum)" = "$(sha256sum <"$file")" ]
+      ;;
+    *)
+      [ -n "$old_keys" ] && key=$(public_key_of) && [ -n "$key" ] || return 1
+      case $NL$old_keys in *"$NL$key$NL"*) ;; *) return 1 ;; esac
+      REPLY=$private_key
+      # Only the control node receives the private key.
+      [ -z "$private_key" ] || return 0
+      warn_about_key_file "$file" 'is an earlier control key, which the nodes no longer accept. Copy the key again'
+      return 1
+      ;;
+  esac
+}
+
+# Prints the base64 field of the public key for the private key on stdin, because not every guest has ssh-keygen. In an
+# unencrypted Ed25519 key of OpenSSH, it is the 51 bytes after the first 43, within the first two lines of base64.
+public_key_of() {
+  local header first second
+  read -r header && [ "$header" = '-----BEGIN OPENSSH PRIVATE KEY-----' ] && read -r first && read -r second || return 0
+  printf '%.128s\n' "$first$second" | base64 -d 2>/dev/null | tail -c +44 | head -c 51 | base64
 }
 
 # install_client_config SSH_DIR OWNER USER HOST_NAMES: a comma follows each of the host names.

@@ -14,23 +14,8 @@ replace_keys() {
       revoked) revoked_keys=$revoked_keys${value#* }$NL ;;
     esac
   done
-  replace_host_key "${host_key%% *}" "${host_key#* }" && replace_login_key "$user" "$login_key" "$revoked_keys"
-}
-
-replace_login_key() {
-  local user="$1" login_key="$2" revoked_keys="$3" owner file other_keys='' line word
-  find_account "$user"
-  owner=${REPLY%% *} file=${REPLY#* }/.ssh/authorized_keys
-  [ -f "$file" ] || return 1
-  while IFS= read -r line || [ -n "$line" ]; do
-    set -f
-    for word in ${line%"$CR"}; do
-      case $NL$revoked_keys${login_key#* }$NL in *"$NL$word$NL"*) line='' ;; esac
-    done
-    set +f
-    [ -z "$line" ] || other_keys=$other_keys$line$NL
-  done <"$file"
-  write_file "$file" 600 "$owner" "$login_key$NL$other_keys"
+  replace_host_key "${host_key%% *}" "${host_key#* }" >/dev/null &&
+    replace_login_key "$user" "$login_key" "$revoked_keys"
 }
 
 # replace_host_key PRIVATE_BASE64 PUBLIC_KEY. A guest that has booted from its own seed has the key already.

@@ -1,12 +1,54 @@
 # shellcheck shell=dash
 # Setup stages for the host name, /etc/hosts, the addresses and the clock.
 
+# Runs once for each instance. From then on, the name belongs to the user.
 stage_hostname() {
   local wanted current
   read -r _ wanted
   read -r current </proc/sys/kernel/hostname
   [ "$current" = "$wanted" ] || hostname "$wanted" || warn "the host name cannot be set to $wanted"
   write_file /etc/hostname 644 0:0 "$wanted$NL" || warn '/etc/hostname cannot be written'
+}
+
+# Makes sure that neither a boot nor the checksum of the managed files undoes a new host name. cloud-init already keeps
+# an /etc/hostname that it did not write.
+release_host_name() {
+  local stamp=/var/lib/paddock/hostname-released
+  [ ! -e $stamp ] || return 0
+  [ -d "${stamp%/*}" ] || mkdir -p "${stamp%/*}" 2>/dev/null || return 0
+  if [ -f /usr/lib/mini/identity ]; then keep_mini_host_name || return 1; fi
+  # If this fails, so does the marker, which reports the cause.
+  true 2>/dev/null >$stamp || :
+}
+
+# The mini image applies the name of its seed at every boot. Two inittab entries around its boot script save and restore
+# the name, unless the disk has passed to another instance. A saved name that is still there marks an interrupted boot.
+keep_mini_host_name() {
+  local script=/var/lib/paddock/keep-hostname boot=::sysinit:/etc/init.d/boot text='' line
+  # shellcheck disable=SC2016 # for the script
+  write_file $script 755 0:0 '#!/bin/sh
+saved=/var/lib/paddock/boot-hostname
+if [ "$1" = save ]; then
+  [ -s $saved ] || { read -r name </etc/hostname; [ -z "$name" ] || echo "$name" >$saved; } 2>/dev/null
+  exit 0
+fi
+[ -s $saved ] || exit 0
+read -r name <$saved
+read -r current </etc/hostname
+read -r id </var/lib/cloud/data/instance-id
+if [ "$name" != "$current" ] && grep -qsxF "uuid $id" /var/lib/paddock/ready; then
+  echo "$name" >/etc/hostname && hostname -F /etc/hostname && sync /etc/hostname
+fi
+: >$saved
+' || return 1
+  while IFS= read -r line || [ -n "$line" ]; do
+    case $line in
+      "::sysinit:$script "*) ;;
+      "$boot") text="$text::sysinit:$script save$NL$line$NL::sysinit:$script restore$NL" ;;
+      *) text=$text$line$NL ;;
+    esac
+  done </etc/inittab
+  write_file /etc/inittab 644 0:0 "$text"
 }
 
 # Input lines: `host ADDRESS NAME...`. They become the managed block of /etc/hosts.

@@ -7,13 +7,14 @@
 #   user NAME
 #   inherited LOGIN_KEY  optional; the root disk came from another node, whose keys and mounts are removed first
 #   sum COMMAND          prints a checksum of the managed files, given the login user's HOME
+#   list COMMAND         optional; prints `CHECKSUM FILE` for each of them, so that setup can print `rewrote FILE`
 #   seed TEXT            optional; reseeds the random number generator first, and prints `unseeded` if that fails
 #   key LINE             optional; the input of replace_keys, which runs next and prints `rekeyed` if it succeeds
 #   keep STAGE DIGEST    a completed stage, which is copied to the marker
 #   stage STAGE DIGEST   a stage to run; the lines up to the next `stage` are its input
 # Prints `warning STAGE TEXT` and `repair STAGE TEXT` during a stage, and `done STAGE ok|limited DIGEST` after it.
 # `usable MOUNT_POINT` follows a warning about a disk or share that is mounted nevertheless.
-# Global HOME: set only in the subshell that runs the `sum` command.
+# Global HOME: set only in the subshell that runs the `sum` or `list` command.
 set -u
 umask 022
 MARKER_FILE=/var/lib/paddock/ready
@@ -21,6 +22,7 @@ WORK_DIR=${0%/*}
 
 main() {
   local header keyword value uuid spec_hash user checksum_command='' seed='' kept_stages='' stage_input=/dev/null
+  local list_command='' files_before='' stage_lines
   read -r header
   [ "$header" = 'paddock-set-up 1' ] || {
     echo 'the setup input has an invalid header' >&2
@@ -34,6 +36,7 @@ main() {
       user) user=$value ;;
       inherited) disown_in_setup "$uuid" "$user" "$value" </dev/null || return 1 ;;
       sum) checksum_command=$value ;;
+      list) list_command=$value ;;
       seed) seed=$value ;;
       key) printf '%s\n' "$value" >>"$WORK_DIR/keys" ;;
       keep) kept_stages="${kept_stages}stage $value ok$NL" ;;
@@ -46,9 +49,13 @@ main() {
     esac
   done
   [ -z "$seed" ] || reseed_kernel "$seed" || echo unseeded
-  if [ -f "$WORK_DIR/keys" ] && replace_keys "$user" <"$WORK_DIR/keys" >/dev/null 2>&1; then echo rekeyed; fi
+  if [ -f "$WORK_DIR/keys" ] && replace_keys "$user" <"$WORK_DIR/keys" 2>/dev/null; then echo rekeyed; fi
+  [ -z "$list_command" ] || files_before=$(run_in_home "$user" "$list_command")
+  release_host_name || in_stage hostname warn 'a restart may reset the host name, because its boot script cannot be written'
   run_stages "$user"
-  write_marker "$uuid" "$spec_hash" "$kept_stages$REPLY" "$user" "$checksum_command" 2>"$WORK_DIR/output" || {
+  stage_lines=$REPLY
+  [ -z "$list_command" ] || run_in_home "$user" "$list_command" | print_rewritten_files "$files_before"
+  write_marker "$uuid" "$spec_hash" "$kept_stages$stage_lines" "$user" "$checksum_command" 2>"$WORK_DIR/output" || {
     echo "the marker $MARKER_FILE cannot be written ($(last_error))" >&2
     return 1
   }
@@ -81,15 +88,26 @@ in_stage() {
   "$@"
 }
 
+# run_in_home USER COMMAND: call this in a subshell.
+run_in_home() {
+  find_account "$1"
+  HOME=${REPLY#* }
+  eval "$2"
+}
+
+# print_rewritten_files LISTING: compares the listing on stdin with an earlier one.
+print_rewritten_files() {
+  local before="$1" line
+  while IFS= read -r line; do
+    case $NL$before$NL in *"$NL$line$NL"*) ;; *) printf 'rewrote %s\n' "${line#* }" ;; esac
+  done
+}
+
 # Syncs before the rename, so that after a power loss the marker never describes changes that were lost.
 write_marker() {
   local uuid="$1" spec_hash="$2" stage_lines="$3" user="$4" checksum_command="$5" checksum
   [ -d "${MARKER_FILE%/*}" ] || mkdir -p "${MARKER_FILE%/*}" || return 1
-  find_account "$user"
-  checksum=$(
-    HOME=${REPLY#* }
-    eval "$checksum_command"
-  )
+  checksum=$(run_in_home "$user" "$checksum_command")
   printf 'paddock-marker 1\nuuid %s\nspec-hash %s\n%sfiles %s\nend\n' "$uuid" "$spec_hash" "$stage_lines" "$checksum" >"$MARKER_FILE.new" || return 1
   # Sync only this file system. A global sync would hang on a share whose server has exited.
   sync -f "$MARKER_FILE.new"

@@ -35,7 +35,7 @@ export const cloneTexts = {
       ['start', f.node],
     ],
     explanation:
-      "A copied guest could not write its own host key or the login user's authorized_keys. Repair it over SSH, then start it again.",
+      "A copied guest could not write its own host key or an account's authorized_keys. Repair it over SSH, then start it again.",
     commands: ['ssh <node>', 'start <node>'],
   },
 } satisfies FailureTexts<CloneFailures>;

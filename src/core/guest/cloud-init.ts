@@ -168,6 +168,7 @@ ${createGroupCommand(login.user)}
 ${disownScript}
 disown_at_boot ${uuid} ${login.user} '${login.uid ?? ''}'
 share_taken_uid ${login.user} '${login.uid ?? ''}'
+${ownLoginKeyScript(seed)}
 )
 ${firstBootNicsScript(seed)}
 # Unlike a rename, an alternative name can be added to an interface that is up.
@@ -188,7 +189,7 @@ config=/etc/ssh/sshd_config.d/60-paddock.conf
 if [ -d "\${config%/*}" ] && [ ! -e "$config" ] && sshd -G -o PerSourcePenalties=no >/dev/null 2>&1; then
   echo 'PerSourcePenalties no' >"$config"
 fi
-${disableUpgradesScript(seed)}${ownKeysScript(seed)}exit 0
+${disableUpgradesScript(seed)}${ownHostKeyScript(seed)}exit 0
 `;
 }
 
@@ -243,7 +244,7 @@ fi
  * cloud-init installs keys only for a new instance ID. A copy keeps that of its source, and the source can import the
  * root disk of a copy.
  */
-function ownKeysScript({ login, hostKey, revokedKeys = [] }: GuestSeed): string {
+function ownHostKeyScript({ hostKey }: GuestSeed): string {
   // Keys are base64, so they need no escaping. Files are rewritten in place to keep their owners and SELinux labels.
   return `
 umask 077
@@ -251,12 +252,14 @@ key=/etc/ssh/ssh_host_ed25519_key
 if ! grep -qsF '${hostKey.publicKey}' $key.pub; then
   printf '%s' '${hostKey.privateKey}' >$key && sync $key && echo '${hostKey.publicKey}' >$key.pub
 fi
-keys=$(getent passwd ${login.user} | cut -d: -f6)/.ssh/authorized_keys
-if [ -f "$keys" ] && ! grep -qF '${login.publicKey}' "$keys"; then
-  others=$(grep -vF ${[login.publicKey, ...revokedKeys].map((key) => `-e '${key}'`).join(' ')} "$keys")
-  printf '%s\\n' '${login.publicKey}' \${others:+"$others"} >"$keys"
-fi
 `;
+}
+
+/** Like `ownHostKeyScript`, for the login key. It needs the functions of the guest script `disown`. */
+function ownLoginKeyScript({ login: { user, publicKey }, revokedKeys = [] }: GuestSeed): string {
+  const revoked = revokedKeys.map((key) => `${key.split(' ')[1] ?? key}\n`).join('');
+  return `find_account ${user}
+grep -qsF '${publicKey}' "\${REPLY#* }/.ssh/authorized_keys" || replace_login_key ${user} '${publicKey}' '${revoked}'`;
 }
 
 /** Creates a group unless it exists. cloud-init's `groups` key would report a degraded boot for an existing group. */

@@ -7,19 +7,42 @@ import { guestPath, remoteCommand } from './ssh.ts';
 /** The marker file, in which the guest records its completed setup stages. */
 const markerFile = '/var/lib/paddock/ready';
 
+const mountHelper = '/sbin/mount.paddock';
+const controlFiles = '~/.ssh/paddock_control ~/.ssh/paddock_known_hosts';
+/** Setup manages only its own lines in these files. */
+const sharedFiles =
+  '/etc/hosts /etc/fstab ~/.ssh/authorized_keys ~/.ssh/config /etc/ssh/ssh_config /etc/ssh/ssh_config.d/60-paddock.conf';
+/** With or without a carriage return. */
+const printManagedLines = String.raw`sed -n -e '/^# paddock[ shares]* begin.\{0,1\}$/,/^# paddock[ shares]* end.\{0,1\}$/p' -e '/ paddock-control.\{0,1\}$/p'`;
+/** ssh ignores these files if others have access to them. */
+const privateFiles = '~/.ssh/paddock_control ~/.ssh/config';
+const printAccess = "stat -Lc '%a %u'";
+
 /**
- * Prints a checksum of everything that setup manages: the host name, Paddock's blocks in shared files, the mount
- * helper, and the keys with their permissions. Setup stores the checksum in the marker to detect later edits.
+ * Prints a checksum of everything that setup manages: Paddock's blocks in shared files, the mount helper, and the keys
+ * with their permissions. Setup stores the checksum in the marker to detect later edits.
  */
 export const filesChecksumCommand = [
-  '{ cat /proc/sys/kernel/hostname /etc/hostname /sbin/mount.paddock',
-  // With or without a carriage return.
-  String.raw`sed -n -e '/^# paddock[ shares]* begin.\{0,1\}$/,/^# paddock[ shares]* end.\{0,1\}$/p' -e '/ paddock-control.\{0,1\}$/p' /etc/hosts /etc/fstab ~/.ssh/authorized_keys ~/.ssh/config /etc/ssh/ssh_config /etc/ssh/ssh_config.d/60-paddock.conf`,
-  `if [ -e ~/.ssh/paddock_control ]; then cat ~/.ssh/paddock_control ~/.ssh/paddock_known_hosts`,
-  `stat -Lc '%a %u' ~/.ssh/paddock_control ~/.ssh/config`,
+  // The marker of a guest that Paddock 0.4 or earlier set up also covers the host name.
+  '{ [ -e /var/lib/paddock/hostname-released ] || cat /proc/sys/kernel/hostname /etc/hostname',
+  `[ ! -e ${mountHelper} ] || cat ${mountHelper}`,
+  `${printManagedLines} ${sharedFiles}`,
+  `if [ -e ~/.ssh/paddock_control ]; then cat ${controlFiles}`,
+  `${printAccess} ${privateFiles}`,
   'fi',
   '} 2>/dev/null | sha256sum',
 ].join('; ');
+
+/** Prints `CHECKSUM FILE` for each part of `filesChecksumCommand`. It starts many programs, so only a repair uses it. */
+export const filesListCommand = (
+  [
+    [printManagedLines, sharedFiles],
+    ['cat', `${mountHelper} ${controlFiles}`],
+    [printAccess, privateFiles],
+  ] as const
+)
+  .map(([print, files]) => `for f in ${files}; do s=$(${print} "$f" 2>/dev/null | sha256sum); echo "\${s%% *} $f"; done`)
+  .join('; ');
 
 const checksumPrefix = 'paddock-files ';
 
@@ -184,6 +207,7 @@ export const guestScripts = {
     'set-up-names',
     'boot-nics',
     'set-up-nics',
+    'set-up-accounts',
     'set-up-control',
     'set-up-keys',
     'set-up-disown',
@@ -197,7 +221,7 @@ export const guestScripts = {
     'set-up',
   ],
   // Only functions, for the boot hook.
-  disown: ['set-up-report', 'set-up-control', 'set-up-disown'],
+  disown: ['set-up-report', 'set-up-accounts', 'set-up-control', 'set-up-disown'],
   nics: ['set-up-report', 'boot-nics', 'set-up-nics'],
   'reset-disk': ['set-up-report', 'set-up-look', 'set-up-mount', 'set-up-check', 'set-up-disks', 'reset-disk'],
 } as const satisfies { readonly [script: string]: readonly string[] };

@@ -132,6 +132,8 @@ export interface SetupResult extends Pick<ObservedGuest, 'interfaces'> {
   readonly stages: { readonly [S in GuestStage]?: 'ok' | 'limited' };
   readonly warnings: readonly StageNote[];
   readonly repairs: readonly StageNote[];
+  /** The managed files that the stages changed. Present only if the input asked for them and there are any. */
+  readonly rewritten?: readonly string[];
   /** Data disks with a damaged file system. `proof` is a fingerprint of the checker's result. */
   readonly damaged: readonly { readonly serial: string; readonly proof: string }[];
   /** The serials of correctly mounted data disks. */
@@ -168,6 +170,9 @@ export function parseSetupResult(stdout: string): SetupResult {
   );
   const mounted = lines.flatMap(([keyword, serial]) => (keyword === 'mounted' && serial !== undefined ? [serial] : []));
   const usable = lines.filter(([keyword]) => keyword === 'usable').map(([, ...words]) => words.join(' '));
+  const rewritten = lines.flatMap(([keyword, ...words]) =>
+    keyword === 'rewrote' ? sanitizeGuestMessage(words.join(' ')) : [],
+  );
   return {
     stages: Object.fromEntries(done),
     warnings: notes('warning'),
@@ -175,6 +180,7 @@ export function parseSetupResult(stdout: string): SetupResult {
     damaged,
     mounted,
     usable,
+    ...(rewritten.length > 0 && { rewritten: [...new Set(rewritten)] }),
     ...parseInterfaces(stdout),
     ...(lines.some(([keyword]) => keyword === 'unseeded') && { unseeded: true }),
     ...(lines.some(([keyword]) => keyword === 'rekeyed') && { rekeyed: true }),

@@ -22,7 +22,7 @@ import { type GuestRecord, type GuestStage, guestStages, type NodeRecord, type L
 import { instanceIdOf } from '../state/origin.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
-import { filesChecksumCommand } from './commands.ts';
+import { filesChecksumCommand, filesListCommand } from './commands.ts';
 import { nicLines } from './nics.ts';
 import { peerKeyTag } from './pending.ts';
 import { isClockOff, type ObservedGuest } from './results.ts';
@@ -154,9 +154,9 @@ export function guestSpecHash(
 }
 
 /** Stages whose files the checksum covers. Each repairs only its own part of those files. */
-const checksummedStages: readonly GuestStage[] = ['hostname', 'names', 'control', 'disks', 'shares'];
+const checksummedStages: readonly GuestStage[] = ['names', 'control', 'disks', 'shares'];
 /** Stages that do nothing but write files, so that success means the files were correct. */
-export const fileOnlyStages: readonly GuestStage[] = ['hostname', 'names', 'control'];
+const fileOnlyStages: readonly GuestStage[] = ['names', 'control'];
 
 /** The stages that have to run, in order: those that the marker lacks, and those whose result has drifted. */
 export function unfinishedStages(desired: DesiredSetup, observed: ObservedGuest): readonly GuestStage[] {
@@ -226,6 +226,8 @@ interface RuntimeInputs {
   readonly blankDisks: readonly string[];
   /** Set if the root disk came from another node: the only login key that the guest keeps. */
   readonly loginKey?: string | undefined;
+  /** Makes the guest report which managed files the stages have changed. */
+  readonly listsFiles?: boolean;
   /** Fresh entropy for the guest's kernel, if it needs a reseed. */
   readonly seed?: string | undefined;
   /** Set if the guest is a copy that needs its own keys. */
@@ -253,6 +255,7 @@ export function renderSetupInput(desired: DesiredSetup, stages: StageSelection, 
     `user ${inputs.user}`,
     ...(inputs.loginKey === undefined ? [] : [`inherited ${inputs.loginKey}`]),
     `sum ${filesChecksumCommand}`,
+    ...(inputs.listsFiles === true ? [`list ${filesListCommand}`] : []),
     ...(inputs.seed === undefined ? [] : [`seed ${inputs.seed}`]),
     ...(inputs.keys === undefined ? [] : keyLines(inputs.keys)),
     ...stages.keep.map((stage) => `keep ${stage} ${desired.stages[stage].digest}`),

@@ -13,7 +13,7 @@ export const guestWarningTexts = {
   mount_missing: (f: OnNode & { path: string }, run: CommandFormatter) =>
     `${f.path} is not mounted. To mount it or see the cause, run ${run(['up', f.node])}`,
   guest_files_modified: (f: OnNode, run: CommandFormatter) =>
-    `its host name, mount or SSH configuration was modified. To repair it, run ${run(['up', f.node])}`,
+    `Paddock's entries in its hosts file, mounts or SSH configuration were modified. To repair them, run ${run(['up', f.node])}`,
 
   console_silent: (f: OnNode & { silenceMs: number; lastLine: string | null }, run: CommandFormatter) =>
     `its console has shown nothing for ${formatSeconds(f.silenceMs)}${f.lastLine === null ? '' : ` after "${f.lastLine}"`}. The guest may be slow or stuck, or may not use the serial port. The wait continues; to inspect the guest, run ${run(['console', f.node])}`,

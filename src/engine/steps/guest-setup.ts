@@ -18,7 +18,6 @@ import {
   renderSetupInput,
   setupOutputs,
   unfinishedStages,
-  fileOnlyStages,
   type OwnKeys,
 } from '../../core/guest/setup.ts';
 import { ignoreKeptClock, isReseedDue, keptClockOutputs } from '../../core/guest/wake.ts';
@@ -51,9 +50,6 @@ const peerStages: readonly GuestStage[] = ['names', 'control'];
 const controlLoginTimeoutMs = 30_000;
 /** These failures abort the step. Any other script failure is a warning. */
 const fatalReasons: ReadonlySet<Failure['reason']> = new Set(['interrupted', 'guest_identity', 'fenced']);
-
-const rewrittenFilesNote =
-  "names: rewrote modified settings (the host name, Paddock's lines in /etc/hosts or /etc/fstab, or the control SSH files)";
 
 const unseededWarning = storedWarning(
   'reseed',
@@ -247,6 +243,7 @@ async function prepareSetup(
       seed,
       keys,
       loginKey: loginKey.value,
+      listsFiles: hasEditedFiles(desired, guestInfo),
       clockAheadSeconds: observed.clockAheadSeconds,
       controlKey: key.kind === 'loaded' ? encodeKey(key.key) : null,
       blankDisks: run.includes('disks') ? await findBlankDisks(context) : [],
@@ -254,7 +251,7 @@ async function prepareSetup(
   );
   const timeoutMs = scriptTimeoutMs(context);
   context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'guest setup', timeoutMs });
-  return { input, baseline: { ...unchanged, repairs: hasEditedFiles(desired, guestInfo) ? [rewrittenFilesNote] : [] } };
+  return { input, baseline: unchanged };
 }
 
 function scriptTimeoutMs(context: NodeContext): number {
@@ -293,7 +290,7 @@ async function findBlankDisks(context: NodeContext): Promise<readonly string[]> 
 async function parseOutcome(
   context: NodeContext,
   result: Result<ScriptResult>,
-  { stages: completedStages, repairs: expectedRepairs }: SetupOutcome,
+  { stages: completedStages }: SetupOutcome,
 ): Promise<Result<SetupOutcome>> {
   if (!result.ok) {
     const fatal = result.failures.filter(({ reason }) => fatalReasons.has(reason));
@@ -307,11 +304,11 @@ async function parseOutcome(
     });
   }
   const output = parseSetupResult(result.value.stdout);
-  const { stages, warnings, repairs } = output;
+  const { stages, warnings, repairs, rewritten } = output;
   const { exitStatus, stderr } = result.value;
   const exitWarnings =
     exitStatus === 0 ? [] : [`setup failed with exit status ${exitStatus}: ${sanitizeGuestMessage(stderr)}`];
-  const filesRewritten = fileOnlyStages.every((stage) => stages[stage] === 'ok');
+  const rewrites = rewritten === undefined ? [] : [`names: rewrote modified settings (${rewritten.join(', ')})`];
   return ok({
     stages: { ...completedStages, ...stages },
     markerWritten: exitStatus === 0,
@@ -323,7 +320,7 @@ async function parseOutcome(
     usable: output.usable,
     interfaces: output.interfaces,
     rekeyed: output.rekeyed === true,
-    repairs: [...(filesRewritten ? expectedRepairs : []), ...repairs.map(({ stage, text }) => `${stage}: ${text}`)],
+    repairs: [...rewrites, ...repairs.map(({ stage, text }) => `${stage}: ${text}`)],
     disks: stages.disks === undefined ? null : await evaluateGuestDisks(context, output),
   });
 }

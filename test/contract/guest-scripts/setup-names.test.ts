@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import {
   existsSync,
   mkdirSync,
@@ -12,7 +13,7 @@ import {
 import { hostname, tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { filesChecksumCommand, guestScripts } from '../../../src/core/guest/commands.ts';
+import { filesChecksumCommand, filesListCommand, guestScripts } from '../../../src/core/guest/commands.ts';
 
 const shippedPath = join(process.cwd(), 'qemu/guest');
 const linux = process.platform === 'linux';
@@ -32,7 +33,11 @@ afterEach(() => {
   rmSync(root, { recursive: true, force: true });
 });
 
-const inRoot = (text: string) => text.replaceAll('/etc/', `${root}/etc/`);
+const inRoot = (text: string) =>
+  text
+    .replaceAll('/etc/', `${root}/etc/`)
+    .replaceAll('/var/lib/', `${root}/var/`)
+    .replaceAll('/usr/lib/mini/', `${root}/work/`);
 
 /** The checksum that the guest reports for the managed files. */
 function currentChecksum(): string {
@@ -42,7 +47,7 @@ function currentChecksum(): string {
 
 function setUp(...lines: readonly string[]): readonly string[] {
   const text = guestScripts['set-up'].map((name) => readFileSync(join(shippedPath, `${name}.sh`), 'utf8')).join('\n');
-  const moved = inRoot(text).replaceAll('/var/lib/paddock', `${root}/var/paddock`);
+  const moved = inRoot(text);
   writeFileSync(join(root, 'work/script'), moved.replaceAll(' 0:0', ` ${ids}`));
   const input = [
     'paddock-set-up 1',
@@ -222,7 +227,6 @@ describe.skipIf(!linux)('the control role', () => {
 
   const changes: readonly (readonly [what: string, script: string])[] = [
     ['other addresses of the lab', 'sed -i s/10.10.10.11/10.99.99.11/ etc/hosts'],
-    ['another name after the next boot', 'echo other >etc/hostname'],
     ['names that are gone', 'echo 127.0.0.1 localhost >etc/hosts'],
     ['the block of another lab', 'sed -i s/node-1/web-1/ home/.ssh/config'],
     ['markers without a block', 'printf "# paddock end\\n# paddock begin\\n" >home/.ssh/config'],
@@ -254,9 +258,40 @@ describe.skipIf(!linux)('the control role', () => {
     expect(file('var/paddock/ready')).toContain(`\nfiles ${before}\n`);
     inGuest(script);
     expect(currentChecksum()).not.toBe(before);
-    setUp(...all);
+    const rewritten = setUp(`list ${inRoot(filesListCommand)}`, ...all).filter((line) => line.startsWith('rewrote '));
+    expect([...new Set(rewritten)]).toEqual([`rewrote ${root}/${script.split(/[ >]/u).at(-1)}`]);
     expect(currentChecksum()).toBe(before);
     expect(statSync(join(root, 'home/.ssh/config')).mode & 0o777).toBe(0o600);
+  });
+
+  it('leaves the host name out of the checksum, except for a marker of an earlier release', () => {
+    writeFileSync(join(root, 'etc/hostname'), 'meta\n');
+    const released = createHash('sha256').update(`${hostname()}\nmeta\n`).digest('hex');
+    expect(currentChecksum()).toBe(`${released}  -`);
+    setUp();
+    inGuest('echo db1.corp >etc/hostname');
+    expect(file('var/paddock/ready')).toContain(`\nfiles ${currentChecksum()}\n`);
+  });
+
+  it.each([
+    ['u', 'db1.corp\n'],
+    ['another-instance', 'meta\n'],
+  ])('makes the boot of the mini image as %s end with the host name %j', (instance, expected) => {
+    const boot = `mkdir -p var/cloud/data; echo ${instance} >var/cloud/data/instance-id; echo meta >etc/hostname`;
+    mkdirSync(join(root, 'etc/init.d'));
+    writeFileSync(join(root, 'etc/init.d/boot'), boot, { mode: 0o755 });
+    writeFileSync(join(root, 'etc/inittab'), inRoot('::sysinit:/etc/init.d/boot\n::once:true\n'));
+    writeFileSync(join(root, 'work/identity'), '');
+    // The real program would rename this host.
+    writeFileSync(join(root, 'work/hostname'), '#!/bin/sh\ncat "$2" >applied\n', { mode: 0o755 });
+    setUp();
+    const entries = file('etc/inittab').match(/(?<=^::sysinit:).*/gmu);
+    inGuest('echo db1.corp >etc/hostname');
+    // The first boot is interrupted before its last entry.
+    for (const commands of [entries.slice(0, -1), entries, entries])
+      inGuest(`PATH=${root}/work:$PATH; ${commands.join('; ')}`);
+    expect(file('etc/hostname')).toBe(expected);
+    expect(existsSync(join(root, 'applied'))).toBe(instance === 'u');
   });
 
   it('ignores user content in the same files', () => {

@@ -94,7 +94,7 @@ describe.skipIf(!present)('guest setup on two nodes', () => {
     expect((await inGuest('node-1', read)).stdout).toBe('secret');
   });
 
-  it('adds a new alias and restores a changed host name', async () => {
+  it('adds a new alias and keeps a changed host name', async () => {
     const before = lab.vms().map(({ pid }) => pid);
     await inGuest(
       'node-1',
@@ -103,8 +103,9 @@ describe.skipIf(!present)('guest setup on two nodes', () => {
     await inGuest('meta', 'echo "Host mine" >~/.ssh/config');
     await up(manifest({ alias: 'pg' }));
     expect((await inGuest('meta', 'ssh -n -o BatchMode=yes pg hostname; grep -c db /etc/hosts')).stdout).toBe(
-      'node-1\n0',
+      'other\n0',
     );
+    await inGuest('node-1', 'sudo sh -c "hostname node-1; echo node-1 >/etc/hostname"');
     expect(lab.vms().map(({ pid }) => pid)).toEqual(before);
   });
 
@@ -116,8 +117,9 @@ describe.skipIf(!present)('guest setup on two nodes', () => {
     expect((await inGuest('meta', 'sudo sed -i "/virtio-own/d" /etc/fstab; grep -c own /etc/fstab')).stdout).toBe('0');
     await inGuest('node-1', 'sed -i "s/ AAAA[^ ]* paddock-control/ AAAA paddock-control/" ~/.ssh/authorized_keys');
     expect((await inGuest('meta', 'ssh -n -o BatchMode=yes -o ConnectTimeout=5 node-1 true')).exit).toBe(255);
-    const changed = [expect.stringMatching(/^names: rewrote modified settings \(.*\)$/u)];
-    expect((await up(manifest({ alias: 'pg' }))).nodes.map(({ repairs }) => repairs)).toEqual([changed, changed]);
+    const { nodes } = await up(manifest({ alias: 'pg' }));
+    const rewritten = nodes.map(({ repairs }) => repairs.map((text) => text.match(/(?<=\/)[\w]+(?=[,)])/gu)));
+    expect(rewritten).toEqual([[['hosts', 'fstab', 'config', 'paddock_control']], [['authorized_keys']]]);
     expect((await inGuest('meta', reach('node-1', 'pg', '10.10.10.11'))).stdout).toBe('node-1\nnode-1\nnode-1');
     expect((await inGuest('meta', 'grep -c virtio-own /etc/fstab')).stdout).toBe('1');
     const again = await up(manifest({ alias: 'pg' }));

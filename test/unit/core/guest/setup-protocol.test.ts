@@ -75,7 +75,7 @@ describe('guest setup marker', () => {
     expect(unfinishedStages(desired, { ...seen, mounts: { ...rest, '/real/b': share } })).toEqual([]);
     expect(unfinishedStages(desired, { ...seen, mounts: rest })).toEqual(['shares']);
     for (const files of ['11 23', '']) {
-      const written = ['hostname', 'names', 'control', 'disks', 'shares'];
+      const written = ['names', 'control', 'disks', 'shares'];
       expect(unfinishedStages(desired, { ...seen, files }).toSorted()).toEqual(written.toSorted());
       expect(hasEditedFiles(desired, { ...seen, files })).toBe(true);
     }
