@@ -72,11 +72,6 @@ test('a clone and an archive carry the image, and a lab without a manifest can r
     rmSync(recipient.manifest);
     await recipient.check(['import', archive]);
     expect(await recipient.guest('meta', 'cat marker')).toBe('kept\n');
-    const refused = await recipient.runJson('recreate --yes');
-    expect(refused.json).toMatchObject({ reason: 'image_unknown' });
-    const file = join(recipient.home, 'bases', `${checksumOf(mini).replace(':', '-')}.qcow2`);
-    expect(refused.stdout).toContain(`image import ${file} --name ${checksumOf(mini)}`);
-    await recipient.check(['image', 'import', file, '--name', checksumOf(mini)]);
     await recipient.check('recreate --yes --no-wait');
   } finally {
     await recipient.close();
@@ -104,3 +99,27 @@ test('another checksum needs a recreate, which erases nothing if the file does n
   await lab.check('recreate --yes --no-wait');
   expect(lab.state().nodes['meta'].image.digest).toBe(checksumOf(newer));
 });
+
+test('an imported lab is recreated from its converted copy of a raw image whose URL fails', async () => {
+  const file = join(scratch, 'golden.raw');
+  writeFileSync(join(scratch, 'mini.qcow2'), mini);
+  execFileSync('qemu-img', ['convert', '-O', 'raw', join(scratch, 'mini.qcow2'), file]);
+  const raw = readFileSync(file);
+  server.files.set('/golden.raw', raw);
+  writeFileSync(lab.manifest, manifest('/golden.raw', raw));
+  await lab.check('recreate --yes');
+  await lab.guest('meta', 'echo old > marker');
+  await lab.check('export raw.tar.gz');
+  server.files.delete('/golden.raw');
+
+  const cache = join(scratch, 'offline');
+  const recipient = openLab({ manifest: manifest('/golden.raw', raw), cache }).with({ timeoutMs: 280_000 });
+  try {
+    await recipient.check(['import', join(lab.folder, 'raw.tar.gz'), '--no-start']);
+    expect((await recipient.check('recreate meta --yes')).stderr).toContain("the lab's own copy");
+    expect(await recipient.guest('meta', 'hostname; ls')).toBe('meta\n');
+    expect((await recipient.json('image list')).images).toEqual([]);
+  } finally {
+    await recipient.close();
+  }
+}, 900_000);

@@ -10,12 +10,7 @@ export interface ForeignArch {
 }
 
 export interface ImageFailures {
-  image_unknown: {
-    readonly selector: string;
-    readonly nearest: string | null;
-    /** The base image of a node that was made from an image of this name. */
-    readonly labCopy?: { readonly file: string; readonly arch: 'amd64' | 'arm64'; readonly boot: 'bios' | 'uefi' };
-  };
+  image_unknown: { readonly selector: string; readonly nearest: string | null };
   image_absent: ForeignArch & { readonly selector: string; readonly recipe: string | null };
   /** A catalog image that has not been pulled. */
   image_not_local: ForeignArch & { readonly selector: string };
@@ -57,16 +52,10 @@ export const imageTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
-      f.labCopy !== undefined
-        ? `${f.selector}: not in the image cache; import the lab's own copy`
-        : f.selector.startsWith('sha256:')
-          ? `${f.selector}: no single cached image has this checksum, and no manifest gives its URL. Set vm_image: { url: URL, sha256: DIGEST }`
-          : `${f.selector.replace(/:stable$/, '').replace(':stable~', '@')}: ${boxAdvice(f.selector) ?? `no such image${didYouMean(f.nearest)}`}`,
-    next: ({ selector, labCopy }) => {
-      if (labCopy === undefined) return [['image', 'list']];
-      const { file, arch, boot } = labCopy;
-      return [['image', 'import', file, '--name', selector.replace(/^local-/, ''), '--arch', arch, '--boot', boot]];
-    },
+      f.selector.startsWith('sha256:')
+        ? `${f.selector}: no single cached image has this checksum, and no manifest gives its URL. Set vm_image: { url: URL, sha256: DIGEST }`
+        : `${f.selector.replace(/:stable$/, '').replace(':stable~', '@')}: ${boxAdvice(f.selector) ?? `no such image${didYouMean(f.nearest)}`}`,
+    next: () => [['image', 'list']],
     explanation: 'No catalog, local or self-hosted image matches the name.',
     commands: ['image list'],
   },

@@ -1,6 +1,7 @@
 // Warnings about the lab as a whole: its selection, its state, its operations and the host.
 import { displaySize } from '../base/text.ts';
 import type { CommandFormatter, NextCommand } from '../errors/classes.ts';
+import { shortImageName } from '../image/selector.ts';
 import { describeKvmProblem } from '../spec/vm.ts';
 import { describeFault, type NetworkFault } from '../state/network-faults.ts';
 import { type Caused, describeCauses, type OnNode } from './fields.ts';
@@ -20,6 +21,8 @@ export const labWarningTexts = {
   operation_not_archived: () => 'could not archive the finished operation',
   base_image_not_stored: (f: Caused & { image: string }) =>
     `the lab has no copy of its base image ${f.image}: ${describeCauses(f)}`,
+  lab_image_used: (f: Caused & { image: string }) =>
+    `using the lab's own copy of ${shortImageName(f.image)}: ${f.causes.length === 0 ? 'it is not in the image cache' : describeCauses(f)}`,
   template_not_saved: (f: { problem: string }) => `the lab was not saved as a template: ${f.problem}`,
   snapshot_lost_nodes: (f: { snapshot: string; nodes: readonly string[] }) =>
     `snapshot ${f.snapshot} can no longer restore ${f.nodes.join(', ')}`,

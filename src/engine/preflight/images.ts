@@ -12,7 +12,7 @@ import type { LabState } from '../../core/state/model.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { findBaseImage } from '../steps/base-images.ts';
 import type { PreflightResult, PreflightRequest } from './findings.ts';
-import { type LabImagePorts, withLabCopy } from './lab-images.ts';
+import { findLabImage, type LabImagePorts } from './lab-images.ts';
 
 /** Verifies the cached image of every node to create, and lists the images to download or build. */
 export async function findImages(
@@ -35,10 +35,7 @@ export async function findImages(
   const missingImages = [...bySelector]
     .filter(([, found]) => found.ok && found.value === null)
     .map(([selector]) => ({ selector, arch: needs.arch }));
-  if (failures.length === 0) return ok({ images, missingImages });
-  const read = await ports.store.read();
-  const state = read.ok ? read.value : null;
-  return fail(...(await Promise.all(failures.map((cause) => withLabCopy(ports, state, needs.arch, cause)))));
+  return failures.length === 0 ? ok({ images, missingImages }) : fail(...failures);
 }
 
 /** Returns null for an image that must first be downloaded or built. */
@@ -129,14 +126,20 @@ export async function checkPlanImages(
     .filter(({ outcome, committed }) => committed === null || outcome === 'recreate' || outcome === 'envelope-drift')
     .flatMap(({ desired }) => desired?.spec ?? []);
   const arch = plan.envelope.arch === 'native' ? lookup.resources.arch() : plan.envelope.arch;
-  const { missingImages, refusals } = await findMissingImages(lookup, specs, arch);
+  const missing = await findMissingImages(lookup, specs, arch);
+  const inLab = new Set<string>();
+  for (const { image, status } of missing.missingImages)
+    if (status === 'unknown' && (await findLabImage(lookup, state, image, arch)) !== null) inLab.add(image);
+  const missingImages = missing.missingImages.filter(({ image }) => !inLab.has(image));
+  const refusals = missing.refusals.filter(
+    ({ cause }) => cause.reason !== 'image_unknown' || !inLab.has(cause.selector),
+  );
   const refused = new Set(refusals.flatMap(({ nodes }) => nodes));
   const blocked = plan.blocked.map((block): Plan['blocked'][number] => ({
     ...block,
     next: block.next.filter((next) => !recreatesAny(next, refused)),
   }));
-  for (const { nodes, cause } of refusals)
-    blocked.push({ ...blockedBy(await withLabCopy(lookup, state, arch, cause)), nodes });
+  for (const { nodes, cause } of refusals) blocked.push({ ...blockedBy(cause), nodes });
   const nodes = plan.nodes.map((node) => (refused.has(node.name) ? { ...node, next: null } : node));
   return { plan: { ...plan, nodes, blocked }, missingImages };
 }

@@ -1,30 +1,75 @@
-// An imported lab has base images that the image cache never had.
-import type { Failure } from '../../core/errors/result.ts';
-import { isChecksum } from '../../core/image/selector.ts';
+// An imported lab has base images that the image cache never had. They stand in for an image that cannot be obtained.
+// An archive is untrusted and a converted image has lost its checksum, so such a copy comes last, and stays in its lab.
+import { type Failure, ok } from '../../core/errors/result.ts';
+import type { StoredImage } from '../../core/image/records.ts';
 import type { LabState } from '../../core/state/model.ts';
-import { labPaths } from '../../core/state/paths.ts';
+import { warning } from '../../core/warnings/catalog.ts';
+import type { ImageStore } from '../../ports/images.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { baseImagePath } from '../steps/base-images.ts';
 
 export interface LabImagePorts extends Pick<EnginePorts, 'layout'> {
   readonly nodeFiles: Pick<EnginePorts['nodeFiles'], 'missing'>;
 }
 
-/** Adds the lab's own copy of an unknown image to the failure, so that it can suggest an import. */
-export async function withLabCopy(
+type Arch = StoredImage['arch'];
+type LabImage = Omit<StoredImage, 'virtualSizeBytes'>;
+
+/** The image store for one command. It answers with the lab's copy once an image is unknown or could not be fetched. */
+export function withLabImages(ports: EnginePorts, state: LabState | null): ImageStore {
+  const { images, hypervisor, events } = ports;
+  const copies = new Map<string, StoredImage>();
+  const substitute = async (selector: string, arch: Arch, causes: readonly Failure[]): Promise<StoredImage | null> => {
+    const copy = await findLabImage(ports, state, selector, arch);
+    if (copy === null || !(await images.verify(copy)).ok) return null;
+    const info = await hypervisor.inspectImage(copy.file);
+    if (!info.ok) return null;
+    // Preflight checks run in parallel.
+    if (!copies.has(selector))
+      events.emit({ kind: 'warning', node: null, warning: warning('lab_image_used', { image: selector, causes }) });
+    const image = { ...copy, virtualSizeBytes: info.value.virtualSizeBytes };
+    copies.set(selector, image);
+    return image;
+  };
+  const availability: ImageStore['availability'] = async (selector, arch) => {
+    const found = await images.availability(selector, arch);
+    const isUnknown = found.ok && found.value.kind === 'unknown';
+    const image = copies.get(selector) ?? (isUnknown ? await substitute(selector, arch, []) : null);
+    return image === null ? found : ok({ kind: 'cached', image });
+  };
+  return {
+    ...images,
+    availability,
+    async resolve(selector, arch) {
+      const found = await images.resolve(selector, arch);
+      if (found.ok) return found;
+      await availability(selector, arch);
+      const image = copies.get(selector);
+      return image === undefined ? found : ok(image);
+    },
+    async ensure(selector, arch, request) {
+      const fetched = await images.ensure(selector, arch, request);
+      if (fetched.ok || request.signal.aborted) return fetched;
+      const image = await substitute(selector, arch, fetched.failures);
+      return image === null ? fetched : ok(image);
+    },
+  };
+}
+
+/** Finds the base image of a node that was made from an image of this name. Does not read the file. */
+export async function findLabImage(
   ports: LabImagePorts,
   state: LabState | null,
-  arch: 'amd64' | 'arm64',
-  cause: Failure,
-): Promise<Failure> {
-  if (cause.reason !== 'image_unknown' || !(cause.selector.startsWith('local-') || isChecksum(cause.selector)))
-    return cause;
-  for (const { spec, image, machine } of Object.values(state?.nodes ?? {})) {
-    if (spec.image !== cause.selector || image === null || machine?.arch !== arch) continue;
-    // The copy of a raw image was converted, so it no longer has the checksum.
-    if (isChecksum(spec.image) && image.digest !== spec.image) continue;
-    const file = ports.layout.absolute(labPaths.baseImage(image.digest));
+  selector: string,
+  arch: Arch,
+): Promise<LabImage | null> {
+  for (const { name, spec, image, machine, createdAt } of Object.values(state?.nodes ?? {})) {
+    if (spec.image !== selector || image === null || machine?.arch !== arch) continue;
+    const file = baseImagePath(ports, image.digest);
     const missing = await ports.nodeFiles.missing([file]);
-    if (missing.ok && missing.value.length === 0) return { ...cause, labCopy: { file, arch, boot: machine.firmware } };
+    if (!missing.ok || missing.value.length > 0) continue;
+    const description = { origin: `the base image of ${name}`, addedAt: createdAt, shareTransports: null };
+    return { alias: selector, arch, file, digest: image.digest, boot: machine.firmware, ...description };
   }
-  return cause;
+  return null;
 }

@@ -47,20 +47,17 @@ test('an adoption lists the files of a lost snapshot and suspension, which no cl
   await lab.json('up');
 });
 
-test("an imported lab whose image is not cached suggests the import of the lab's copy", async () => {
+test('an imported lab whose image is not cached uses its own copy', async () => {
   await lab.json('image commit meta golden');
   writeFileSync(lab.manifest, manifest('local-golden'));
   for (const command of ['recreate --yes', 'export lab.tar.gz', 'purge --yes']) await lab.json(command);
   rmSync(join(lab.cache, 'images'), { recursive: true });
   await lab.json('import lab.tar.gz --no-start');
 
-  const { reason, next } = await lab.json('recreate meta --yes', { exit: 2 });
-  expect([reason, next]).toEqual(['image_unknown', [expect.stringContaining('image import')]]);
-  appendFileSync(lab.manifest, '    10.10.10.11: { nodename: added }\n');
-  expect((await lab.json('plan')).blocked).toMatchObject([{ reason, next }]);
-  expect(await lab.json('up added', { exit: 2 })).toMatchObject({ reason, next });
-
-  await lab.json(next[0].replace(/^paddock /u, ''));
   await lab.json('recreate meta --yes');
+  appendFileSync(lab.manifest, '    10.10.10.11: { nodename: added }\n');
+  expect((await lab.json('plan')).blocked).toEqual([]);
+  await lab.json('up added');
+  expect(await lab.json('exec added -- readlink marker')).toMatchObject({ stdout: 'kept\n' });
   expect(await lab.json('exec meta -- readlink marker')).toMatchObject({ stdout: 'kept\n' });
 });

@@ -32,6 +32,7 @@ import { requestedOptions } from '../../runtime/context.ts';
 import type { NodeRun } from '../../runtime/effects.ts';
 import type { StateSession } from '../../runtime/state-session.ts';
 import { isIdle, type Mutation, runMutation, verifyState } from '../../runtime/mutation.ts';
+import { withLabImages } from '../../preflight/lab-images.ts';
 import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
 import { warnAboutAffectedNodes } from '../../runtime/report.ts';
 import { withSwitchRepair } from '../network/faults.ts';
@@ -46,13 +47,14 @@ type PreparedPlan = ReviewedPlan & Assessment;
 
 /** Plans the change, checks it against the VMs and the host, fetches missing images, applies it under the lock, and provisions. */
 export async function converge(
-  ports: EnginePorts,
+  labPorts: EnginePorts,
   request: PlannedRequest,
   prefetched?: Prefetch,
 ): Promise<Result<OperationReport>> {
-  const { state: stored, probes } = prefetched ?? (await startPrefetch(ports, request));
-  const state = await verifyState(ports, stored);
+  const { state: stored, probes } = prefetched ?? (await startPrefetch(labPorts, request));
+  const state = await verifyState(labPorts, stored);
   if (!state.ok) return state;
+  const ports = { ...labPorts, images: withLabImages(labPorts, state.value) };
   const { command, signal } = request;
   const mutation: Mutation<ReviewedPlan, PreparedPlan, LabState | null> = {
     command,

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
 import { converge, computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
 import { checkPlanImages } from '../../../../src/engine/preflight/images.ts';
+import { baseImagePath } from '../../../../src/engine/steps/base-images.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
 import { bringUp, lab, oneNode, reasonsOf, twoNodes, upRequest, valueOf } from '../lab.ts';
 
@@ -44,6 +45,35 @@ test('a failed download leaves the lab and its state unchanged', async () => {
   expect(reasonsOf(await converge(fixture.ports, recreate()))).toEqual(['file_error']);
   expect(fixture.host.effects).toEqual([]);
   expect(await fixture.store.read()).toEqual(before);
+});
+
+test.each([
+  ['cannot be downloaded', { kind: 'download', alias: 'local-mini', title: '' }],
+  ['is unknown', { kind: 'unknown', nearest: null }],
+])("recreate uses the lab's copy of an image that %s, if that copy is intact", async (_name, availability) => {
+  const { ports, store, host } = await watchedLab(twoNodes);
+  const before = valueOf(await store.read());
+  host.files.set(baseImagePath(ports, before.nodes.meta.image.digest), JSON.stringify({ virtualSizeBytes: 2 ** 29 }));
+  const problem = { reason: 'file_error', path: '/cache', doing: 'write it', code: 'EIO' };
+  const images = {
+    ...ports.images,
+    availability: async () => ok(availability),
+    resolve: async () => fail({ reason: 'image_unknown', selector: 'local-mini', nearest: null }),
+    ensure: async () => fail(problem),
+  };
+  const request = upRequest(twoNodes, { command: 'recreate' });
+  const damaged = { ...images, verify: async () => fail(problem) };
+  expect((await converge({ ...ports, images: damaged }, request)).ok).toBe(false);
+  expect(valueOf(await store.read())).toEqual(before);
+
+  expect(valueOf(await converge({ ...ports, images }, request)).status).toBe('complete');
+  const { meta } = valueOf(await store.read()).nodes;
+  expect(meta.uuid).not.toBe(before.nodes.meta.uuid);
+  expect(meta.image).toMatchObject({
+    digest: before.nodes.meta.image.digest,
+    path: expect.stringContaining('/bases/'),
+  });
+  expect(ports.seen.filter((event) => event.warning?.reason === 'lab_image_used')).toHaveLength(1);
 });
 
 test.each([
