@@ -49,6 +49,7 @@ export function networkStatusOutput(
   const rows = status.nodes.map(({ name, address, link, device }) => [name, address, link, device ?? '-']);
   const networks = status.networks.map(({ name, nodes }) => [name, nodes.join(', ')]);
   const isUnused = status.bridges.length > 0 && status.nodes.every(({ device }) => device === null);
+  const canConnect = status.transport === 'switch' && status.nodes.length > 0;
   const lines = [
     `transport: ${status.transport}`,
     ...(status.transport === 'switch' || status.switch !== null ? [`switch:    ${switchState(status.switch)}`] : []),
@@ -66,6 +67,7 @@ export function networkStatusOutput(
       : []),
     ...status.unusedDevices.flatMap((device) => [
       `note: the lab does not use its tap device ${device}`,
+      ...(canConnect ? [`  next: ${formatCommand(['network', 'connect'], options)}`] : []),
       `  next: ${formatCommand(['network', 'disconnect'], options)}`,
     ]),
   ];

@@ -63,7 +63,7 @@ export async function executeAssessment(
     ...planPhases(ports, { ...assessment, state }, instances.value, command),
     header: { ...command.header, scope: needs.map(({ name }) => name) },
     inputs: { ...assessment.inputs, lab },
-    additions: additionsOf(ports, assessment, instances.value),
+    additions: await additionsOf(ports, assessment, instances.value),
   };
   return executeOperation(ports, session, operation, command);
 }

@@ -11,6 +11,7 @@ import type { NodeRecord, LabState, ReplacementInstance, LabRecord } from '../..
 import { newNodeRecord } from '../../core/state/nodes.ts';
 import type { Additions } from '../../core/state/operations.ts';
 import { reservedPorts } from '../../core/state/queries.ts';
+import { withEarlierHostLink } from '../inspect/network.ts';
 import type { PreflightResult } from '../preflight/findings.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import type { Assessment } from './host.ts';
@@ -69,11 +70,11 @@ function pinnedMachine(image: StoredImage, { host }: PreflightResult) {
 }
 
 /** The lab and the instances to record together with the operation. */
-export function additionsOf(
+export async function additionsOf(
   ports: EnginePorts,
   { state, plan, needs }: Assessment,
   instances: NewInstances,
-): Additions {
+): Promise<Additions> {
   const created: NodeRecord[] = [];
   const replacements: ReplacementInstance[] = [];
   for (const { name, need, desired } of needs) {
@@ -82,7 +83,11 @@ export function additionsOf(
     if (need === 'replace') replacements.push({ record, applied: appliedNode(desired) });
     else created.push(record);
   }
-  return { lab: state?.lab ?? (plan && newLab(ports, plan)), created, replacements };
+  return {
+    lab: state?.lab ?? (plan && (await withEarlierHostLink(ports, newLab(ports, plan), null))),
+    created,
+    replacements,
+  };
 }
 
 function newLab(ports: EnginePorts, plan: Plan): LabRecord {

@@ -38,6 +38,21 @@ async function inspectHostLink(
   return { ...device, link: observed === null ? 'ready' : 'disconnected' };
 }
 
+/**
+ * Connects a new lab to the host if its directory was connected before. Only `network disconnect` deletes the tap
+ * device, so the device shows that even after a purge.
+ */
+export async function withEarlierHostLink(
+  { hostNetwork }: Pick<EnginePorts, 'hostNetwork'>,
+  lab: LabRecord,
+  earlier: LabRecord | null,
+): Promise<LabRecord> {
+  if (lab.runtime.network === 'bridge') return lab;
+  if (earlier?.hostLink === true) return { ...lab, hostLink: true };
+  const host = await hostNetwork.inspect();
+  return host.ok && hostDeviceState(host.value, lab.envelope.subnet) !== 'missing' ? { ...lab, hostLink: true } : lab;
+}
+
 export function labTransport(ports: EnginePorts, { id, runtime }: LabRecord): PrivateTransport['transport'] {
   return runtime.network === 'bridge' ? 'bridge' : selectTransport(ports, id);
 }

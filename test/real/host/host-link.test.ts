@@ -115,6 +115,21 @@ withRealQemu(() => {
     expectPages();
   });
 
+  test('a lab that is rebuilt in the same directory is connected again', { timeout: 900_000 }, async () => {
+    const env = { PADDOCK_CHECKPOINT_BUDGET: '0' };
+    for (const [command, result] of [
+      ['purge', 'miss'],
+      ['destroy', 'hit'],
+    ]) {
+      await lab.check(`${command} --yes`);
+      expect((await lab.json('up --cache', { env })).cache).toMatchObject({ result });
+      for (const node of ['meta', 'node-1'])
+        await lab.guest(node, `mkdir /www; echo ${node} >/www/page; httpd -p 8080 -h /www`);
+      await lab.guest('node-1', `ip address add ${floating}/24 dev private0`);
+      expectPages();
+    }
+  });
+
   test('disconnect restores the host, and the link ends with the last VM', async () => {
     expect(await sudo('network disconnect --yes')).toMatchObject({ status: 'changed' });
     expect([hostNetwork(), links()]).toEqual([untouched, []]);

@@ -12,6 +12,7 @@ import { type OperationReport, type NodeFailure } from '../../../core/report/rep
 import type { AppliedNode, LabRecord, LabState, NodeRecord } from '../../../core/state/model.ts';
 import { markStopped, updateNode } from '../../../core/state/nodes.ts';
 import { reassignHostPorts } from '../../assess/host-ports.ts';
+import { withEarlierHostLink } from '../../inspect/network.ts';
 import { requireDisksRegistered, requireRegistered } from '../../inspect/orphans.ts';
 import type { StateSession } from '../../runtime/state-session.ts';
 import { runMutation, verifyState } from '../../runtime/mutation.ts';
@@ -138,7 +139,8 @@ async function execute(
   }
   const allocated = await allocate(ports, request);
   if (!allocated.ok) return markNothingChanged(allocated);
-  const { lab, created } = allocated.value;
+  const { created } = allocated.value;
+  const lab = await withEarlierHostLink(ports, allocated.value.lab, session.state.lab);
   const { create, undo } = copyActions(grant, created);
   const scope = created.map(({ name }) => name);
   // Protection applies only to a whole copy, so that it cannot prevent the rollback of an interrupted one.
