@@ -132,15 +132,22 @@ export async function operationOutcome(
   }
   if (status === 'complete') return success(output);
   // Unfinished nodes are pending rather than failed, so an interrupted command may have no other failure.
+  const isReported = failures.some((each) => each.reason === 'interrupted' && each.command === command);
   const all =
-    status === 'cancelled' ? [...failures, failure('interrupted', { command, leaves: 'machines' })] : failures;
+    status === 'cancelled' && !isReported
+      ? [...failures, failure('interrupted', { command, leaves: 'machines' })]
+      : failures;
   // A retry would fail in the same way until the user has repaired the node.
   const retryArgs =
     failures.length > 0 && failures.every(needsManualRepair) ? null : retryCommand(command, report, context);
   const retry =
     retryArgs === null ? null : formatCommand(retryArgs, { ...context.commandOptions, file: retryManifest(context) });
   const failureNodes = report.failures.map(({ node }) => node);
-  return { kind: 'failed', failures: all, report: { ...output, status, retry, failureNodes } };
+  return {
+    kind: 'failed',
+    failures: all,
+    report: { ...output, status, retry, failureNodes },
+  };
 }
 
 export function repeatedFlags(options: RetryOptions): readonly string[] {
@@ -160,7 +167,9 @@ export function retryCommand(
   { arguments: names, options }: Repeated,
 ): NextCommand | null {
   if (report.status === 'complete') return null;
-  const args = [...command.split(' '), ...repeatedFlags(options)];
+  // The cache serves only an empty lab.
+  const cache = options.cache === true && report.nodes.every(({ state }) => state === 'destroyed');
+  const args = [...command.split(' '), ...repeatedFlags({ ...options, cache })];
   // These cannot be combined with node names.
   if (command === 'purge' || options.deletePersistent === true) return args;
   // The nodes of a snapshot succeed or fail together.

@@ -8,11 +8,18 @@ export function publicLoginKey({ home }: Lab) {
   return readFileSync(join(home, 'keys', 'login.pub'), 'utf8').trim();
 }
 
-/** True if the first node of `target` accepts the login key of `owner`. */
-export async function acceptsKeyOf(target: Lab, owner: Lab) {
+/** True if the first node of `target` accepts the login key of `owner`, by default for the login user. */
+export async function acceptsKeyOf(target: Lab, owner: Lab, user?: string) {
   const [host] = Object.values((await target.json('inventory')).all.hosts) as Record<string, string>[];
   const options = ['StrictHostKeyChecking=no', 'UserKnownHostsFile=/dev/null', 'IdentitiesOnly=yes', 'BatchMode=yes'];
-  const login = ['-i', join(owner.home, 'keys', 'login'), '-p', String(host.ansible_port), '-l', host.ansible_user];
+  const login = [
+    '-i',
+    join(owner.home, 'keys', 'login'),
+    '-p',
+    String(host.ansible_port),
+    '-l',
+    user ?? host.ansible_user,
+  ];
   const ssh = ['ssh', '-F', 'none', ...options.flatMap((option) => ['-o', option]), ...login, '127.0.0.1', 'true'];
   const [program, ...args] = [...target.enterNetwork, ...ssh];
   try {

@@ -73,7 +73,7 @@ interface Digests {
 export const nodeListInput = 'the list of nodes';
 
 /** Raise it when the templates of earlier builds may differ from a fresh lab although their keys match. */
-const templateFormat = '2';
+const templateFormat = '3';
 
 export function templateKey(source: KeySource, { sha256, digestSecret }: Digests): WantedKey {
   const { envelope, runtime, groups, host } = source;

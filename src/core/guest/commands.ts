@@ -41,7 +41,9 @@ export const filesListCommand = (
     [printAccess, privateFiles],
   ] as const
 )
-  .map(([print, files]) => `for f in ${files}; do s=$(${print} "$f" 2>/dev/null | sha256sum); echo "\${s%% *} $f"; done`)
+  .map(
+    ([print, files]) => `for f in ${files}; do s=$(${print} "$f" 2>/dev/null | sha256sum); echo "\${s%% *} $f"; done`,
+  )
   .join('; ');
 
 const checksumPrefix = 'paddock-files ';

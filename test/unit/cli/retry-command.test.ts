@@ -56,3 +56,11 @@ test('adds no node names to a lab-wide command', () => {
   ]);
   expect(retryCommand('purge', partial, typed([]))).toEqual(['purge']);
 });
+
+test('repeats --cache only for a lab that is still empty', () => {
+  const cached = typed([], { cache: true });
+  expect(retryCommand('up', report('error', ['running', 'running']), cached)).toEqual(['up']);
+  expect(retryCommand('up', report('cancelled', ['running', 'pending']), cached)).toEqual(['up', 'b']);
+  expect(retryCommand('up', report('error', ['destroyed']), cached)).toEqual(['up', '--cache']);
+  expect(retryCommand('up', report('error', []), cached)).toEqual(['up', '--cache']);
+});

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { acceptsKeyOf } from '../../lab/clones.ts';
 import { rootShell } from '../../lab/commands.ts';
 import { debianSkipReason, prepareDebianImage } from '../../lab/debian-image.ts';
-import { openLab } from '../../lab/open-lab.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { stockImage } from '../../lab/stock-image.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -19,6 +19,7 @@ const userData = `#cloud-config
 bootcmd: ["echo boot >>/var/boots"]
 runcmd: ["echo first >>/var/firsts"]
 `;
+const noRewrite = expect.not.arrayContaining([expect.stringMatching(/^names:/u)]);
 
 withRealQemu(() => {
   if (debianSkipReason !== null) {
@@ -28,7 +29,7 @@ withRealQemu(() => {
 
   // Debian 13's SSH server has to be told about a new host key.
   test.each(['local-debian', 'local-stock'])(
-    'clones of %s get their own keys, and cloud-init repeats no first boot',
+    'clones of %s get their own keys in all accounts, keep their host name, and cloud-init repeats no first boot',
     { timeout },
     async (image) => {
       const lab = openLab({ manifest: manifest(image), cache: prepareDebianImage(), isolateNetwork: true });
@@ -41,7 +42,16 @@ withRealQemu(() => {
         await source.check(['image', 'import', stockImage(), '--name', 'stock', '--boot', 'uefi']);
       await source.check('up');
       await source.guest('meta', 'echo kept >/data/kept');
-      const facts = 'cloud-init status --wait >/dev/null; cat /data/kept /var/firsts; wc -l </var/boots';
+      await source.guest(
+        'meta',
+        `cloud-init status --wait >/dev/null; hostnamectl set-hostname db1.corp
+        useradd -m -p '*' app && cp -r ~dba/.ssh ~app/ && chown -R app: ~app/.ssh`,
+      );
+      const facts = 'cloud-init status --wait >/dev/null; hostname; cat /data/kept /var/firsts; wc -l </var/boots';
+      const expectOwnKeys = async (copy: Lab, origin: Lab) => {
+        for (const user of ['dba', 'app'])
+          expect([await acceptsKeyOf(copy, copy, user), await acceptsKeyOf(copy, origin, user)]).toEqual([true, false]);
+      };
       const hostKey = 'ssh-keygen -y -f /etc/ssh/ssh_host_ed25519_key';
       const hostKeys = [await source.guest('meta', hostKey)];
 
@@ -49,18 +59,18 @@ withRealQemu(() => {
       await source.check('stop');
       const { nodes } = await source.json('clone warm --snapshot ready');
       expect(nodes).toMatchObject([{ ready: true, warnings: [] }]);
-      expect(await warm.guest('meta', facts)).toBe('kept\nfirst\n1');
-      expect(await acceptsKeyOf(warm, source)).toBe(false);
-      await warm.check('restart');
-      expect(await warm.guest('meta', facts)).toBe('kept\nfirst\n2');
-      expect(await acceptsKeyOf(warm, source)).toBe(false);
+      expect(await warm.guest('meta', facts)).toBe('db1.corp\nkept\nfirst\n1');
+      await expectOwnKeys(warm, source);
+      expect((await warm.json('restart')).nodes).toMatchObject([{ repairs: noRewrite }]);
+      expect(await warm.guest('meta', facts)).toBe('db1.corp\nkept\nfirst\n2');
+      await expectOwnKeys(warm, source);
       hostKeys.push(await warm.guest('meta', hostKey));
 
       await warm.check('stop');
       await warm.check('clone cold');
-      expect((await cold.json('up')).nodes).toMatchObject([{ ready: true, warnings: [] }]);
-      expect(await cold.guest('meta', facts)).toBe('kept\nfirst\n3');
-      expect(await acceptsKeyOf(cold, warm)).toBe(false);
+      expect((await cold.json('up')).nodes).toMatchObject([{ ready: true, warnings: [], repairs: noRewrite }]);
+      expect(await cold.guest('meta', facts)).toBe('db1.corp\nkept\nfirst\n3');
+      await expectOwnKeys(cold, warm);
       expect(new Set([...hostKeys, await cold.guest('meta', hostKey)]).size).toBe(3);
     },
   );

@@ -88,8 +88,9 @@ export async function convergeWithCache(
   if (finished.status !== 'complete') saving = { saved: null, notSaved: 'up_failed' };
   else if (!hasCreatedAll(finished)) saving = { saved: null, notSaved: 'lab_changed' };
   else if (lookup.result !== 'hit') saving = await saver.saveFinishedLab();
-  if (finished.status !== 'complete' && (lookup.result === 'prefix' || saver.checkpoints.length > 0)) {
-    const text = 'note: the next up continues this lab without the cache. To rebuild it from the cache, purge it first';
+  if (finished.status !== 'complete' && (lookup.template !== null || saver.checkpoints.length > 0)) {
+    const text =
+      'note: up continues this lab without the cache. To rebuild it from the cache, run purge, then up --cache';
     ports.events.emit({ kind: 'note', text });
   }
   return withCache(ok(finished), { ...lookup, ...saving, checkpoints: saver.checkpoints });

@@ -5,6 +5,7 @@ import { isDescribedBy, templateId, type TemplateKey, type WantedKey } from '../
 import type { TemplateRecord } from '../../../core/copy/templates.ts';
 import { describeFailure } from '../../../core/errors/catalog.ts';
 import type { Failure } from '../../../core/errors/result.ts';
+import { isRunning } from '../../../core/provision/progress.ts';
 import type { CacheReport } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
@@ -93,7 +94,7 @@ export class TemplateSaver {
     const { events } = this.#ports;
     const { key, request } = this.#build;
     const where = steps === 0 ? 'the boot' : `step ${key.steps[steps - 1]?.name ?? ''}`;
-    const saved = (await this.#findObstacle(state)) ?? (await this.#save(steps, 'checkpoint'));
+    const saved = (await this.#checkSpace(state)) ?? (await this.#save(steps, 'checkpoint'));
     if (typeof saved === 'string') {
       this.checkpoints.push({ id: saved, steps });
       events.emit({ kind: 'note', text: `saved checkpoint ${saved} after ${where}` });
@@ -105,9 +106,9 @@ export class TemplateSaver {
     return false;
   }
 
-  async #findObstacle(state: LabState): Promise<Refusal | null> {
+  async #checkSpace(state: LabState): Promise<Refusal | null> {
     const { layout, resources } = this.#ports;
-    const { budgetBytes, request } = this.#build;
+    const { budgetBytes } = this.#build;
     const refuse = (problem: string): Refusal => ({ reason: 'save_failed', problem });
     if (this.#lastBytes > budgetBytes) return refuse(`it would exceed the budget of ${displaySize(budgetBytes)}`);
     const running = Object.values(state.nodes);
@@ -117,19 +118,31 @@ export class TemplateSaver {
       const { freeBytes, mountPoint } = space.value;
       if (freeBytes < spaceForCheckpoint(running, this.#lastBytes)) return refuse(`${mountPoint} is low on free space`);
     }
-    // Guest setup reverts such changes in a lab that starts from the checkpoint, so its next step would miss them.
-    const answers = await probeGuests(this.#ports, { state, running, signal: request.signal });
-    const changed = running.find(({ uuid }) => (answers.get(uuid)?.undone.length ?? 0) > 0);
-    if (changed === undefined) return null;
-    return refuse(`a step has changed the host name, a mount or Paddock's own entries on ${changed.name}`);
+    return null;
+  }
+
+  /** Guest setup reverts some changes in a lab that starts from a template, which then differs from a fresh build. */
+  async #checkGuests(): Promise<Refusal | null> {
+    const state = await this.#ports.store.read();
+    if (!state.ok) return { reason: 'save_failed', problem: describeFailures(state.failures) };
+    const running = Object.values(state.value?.nodes ?? {}).filter(isRunning);
+    const answers = await probeGuests(this.#ports, { state: state.value, running, signal: this.#build.request.signal });
+    for (const { name, uuid } of running) {
+      const { problem = null, undone: [change] = [] } = answers.get(uuid) ?? {};
+      if (problem !== null) return { reason: 'save_failed', problem: `${name} cannot be checked: ${problem}` };
+      if (change === undefined) continue;
+      const what = change.reason === 'mount_missing' ? `unmounted ${change.path}` : "edited Paddock's own entries";
+      return { reason: 'guest_modified', problem: `a step has ${what} on ${name}, which a copy would undo` };
+    }
+    return null;
   }
 
   /** Saves the lab as a template of its first `steps` steps, and returns the ID. */
   async #save(steps: number, kind: 'checkpoint' | 'finished'): Promise<string | Refusal> {
     const { clock, identifiers, templates } = this.#ports;
     const key = { inputs: this.#build.key.inputs, steps: this.#build.key.steps.slice(0, steps) };
-    const outdated = await this.#checkInputs(key);
-    if (outdated !== null) return outdated;
+    const refusal = (await this.#checkInputs(key)) ?? (await this.#checkGuests());
+    if (refusal !== null) return refusal;
     const failed = (failures: readonly Failure[]): Refusal => ({
       reason: 'save_failed',
       problem: describeFailures(failures),

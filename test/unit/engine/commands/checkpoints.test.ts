@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
-import { failure, ok } from '../../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { planCache } from '../../../../src/engine/commands/copies/cache-plan.ts';
 import { computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
+import { failedOutcomeJson, operationOutcome } from '../../../../src/ui/outcomes.ts';
 import { modelBudgetFile, modelTemplateBytes } from '../../../fakes/model-templates.ts';
 import { cachedUp, labWithCacheOf, withTimes } from '../cached-lab.ts';
 import { lab, upRequest, valueOf } from '../lab.ts';
@@ -134,15 +135,63 @@ test('low free space skips the checkpoints', async () => {
   expect([report.status, savedSteps(report)]).toEqual(['complete', []]);
 });
 
-test('a change that guest setup would revert prevents a checkpoint', async () => {
+test.each([
+  [
+    'an edited file',
+    (info) => ok({ ...info, files: 'new', marker: { ...info.marker, files: 'old' } }),
+    'guest_modified',
+  ],
+  ['an unmounted disk', (info) => ok({ ...info, mounts: {} }), 'guest_modified'],
+  [
+    'a failed check',
+    () => fail(failure('guest_identity', { node: 'meta', detail: '', differs: 'host key' })),
+    'save_failed',
+  ],
+])('after %s, neither a checkpoint nor the finished lab is saved', async (_name, answer, notSaved) => {
   const it = lab();
-  const check = async (...args) => {
-    const info = valueOf(await it.ports.guest.check(...args));
-    return ok(
-      it.host.steps.runs.length === 0 ? info : { ...info, files: 'edited', marker: { ...info.marker, files: 'old' } },
-    );
+  // The wait for cloud-init passes a signal, and is not under test.
+  const check = async (target, signal) => {
+    const info = await it.ports.guest.check(target);
+    return it.host.steps.runs.length === 0 || signal !== undefined ? info : answer(valueOf(info));
   };
-  expect(savedSteps(await build(it, manifest, { ...it.ports, guest: { ...it.ports.guest, check } }))).toEqual([0]);
+  const report = await build(it, manifest, { ...it.ports, guest: { ...it.ports.guest, check } });
+  expect(report).toMatchObject({ status: 'complete', cache: { saved: null, notSaved } });
+  expect(await stored(it)).toEqual([0]);
+  const next = labWithCacheOf(it);
+  await build(next);
+  expect(runsOnMeta(next)).toEqual(names);
+});
+
+test('an interrupt during a checkpoint is reported once, with a command that continues the lab', async () => {
+  const it = lab();
+  const interrupt = new AbortController();
+  const saveVm = (...args) => {
+    interrupt.abort();
+    return it.ports.hypervisor.saveVm(...args);
+  };
+  const ports = { ...it.ports, hypervisor: { ...it.ports.hypervisor, saveVm } };
+  const report = valueOf(await cachedUp(ports, manifest, { signal: interrupt.signal }));
+  const commandOptions = { file: null, home: null };
+  const context = { commandOptions, arguments: [], options: { cache: true }, savedManifest: null };
+  const { failures, next } = failedOutcomeJson(await operationOutcome('up', report, context), commandOptions);
+  expect([failures.map(({ reason }) => reason), next]).toEqual([['interrupted'], ['paddock up']]);
+});
+
+test.each([
+  ['a cache miss', async () => lab(), false],
+  ['a cache hit', afterFirstBuild, true],
+])('%s connects a new lab to the tap device that its directory owns', async (_name, open, isCached) => {
+  for (const [mac, hostLink] of [
+    ['02:00:00:00:01:f5', true],
+    ['02:00:00:00:00:07', undefined],
+  ]) {
+    const it = await open();
+    const tap = { name: 'pdh0a0a0a', kind: 'tun', mac, up: true, carrier: false, addresses: ['10.10.10.1/24'] };
+    const host = valueOf(await it.ports.hostNetwork.inspect());
+    const ports = { ...it.ports, hostNetwork: { inspect: async () => ok({ ...host, links: [tap] }) } };
+    expect((await build(it, manifest, ports)).cache.result).toBe(isCached ? 'hit' : 'miss');
+    expect(valueOf(await it.store.read()).lab.hostLink).toBe(hostLink);
+  }
 });
 
 test('the least recently used checkpoints go first, and the finished lab stays', async () => {
