@@ -5,13 +5,23 @@
 NICS_FILE=/etc/paddock/nics
 NICS_SCRIPT=/etc/paddock/nics.sh
 NICS_UNIT=paddock-nics.service
+# Changes together with nicFilesRevision in src/core/guest/nics.ts, which makes existing nodes run this script again.
+NICS_REVISION='revision 2'
+NETPLAN_FILE=/etc/netplan/60-paddock.yaml
+UNMANAGED_PREFIX=/etc/systemd/network/zz-paddock-
+# No NIC can have a multicast address.
+UNUSED_MAC=01:00:00:00:00:00
 
 # configure_nics LINES: takes the new contents of NICS_FILE, and removes the configuration if they are empty. Safe to
-# repeat. NICS_FILE.done holds the last contents that were applied completely.
+# repeat. NICS_FILE.done holds the revision and the last contents that were applied completely.
 configure_nics() {
-  local lines="$1" old='' manager
+  local lines="$1" applied="$NICS_REVISION$NL$1" old='' manager
   [ -n "$lines" ] || [ -e "$NICS_FILE" ] || return 0
-  if [ -f "$NICS_FILE.done" ] && has_text "$NICS_FILE.done" "$lines" && has_all_addresses; then return 0; fi
+  if [ -f "$NICS_FILE.done" ] && has_text "$NICS_FILE.done" "$applied" && has_all_addresses; then return 0; fi
+  if [ -f "$NICS_FILE.done" ] && has_text "$NICS_FILE.done" "$lines"; then
+    upgrade_first_revision && reset_failed_waits && write_file "$NICS_FILE.done" 644 0:0 "$applied"
+    return
+  fi
   [ ! -f "$NICS_FILE" ] || old=$(cat "$NICS_FILE")$NL
   find_network_manager
   manager=$REPLY
@@ -22,11 +32,31 @@ configure_nics() {
   if [ -z "$lines" ]; then
     # cloud-init's configuration keeps the inventory address, which is in the first line.
     remove_old_addresses "${old#*"$NL"}"
-    rm -f "$NICS_FILE"
+    rm -f "$UNMANAGED_PREFIX"*.network "$NICS_FILE"
     return
   fi
   remove_old_addresses "$old"
-  wait_for_addresses && write_file "$NICS_FILE.done" 644 0:0 "$lines"
+  wait_for_addresses && reset_failed_waits && write_file "$NICS_FILE.done" 644 0:0 "$applied"
+}
+
+# Corrects the files for the next boot. The NICs did not change, so the running network and the user's edits are kept.
+upgrade_first_revision() {
+  local text
+  find_network_manager
+  case $REPLY in
+    netplan)
+      text=$(print_netplan_entries '')
+      if [ -f "$NETPLAN_FILE" ] && has_text "$NETPLAN_FILE" "$text$NL"; then write_netplan_file || return 1; fi
+      write_unmanaged_files
+      ;;
+    networkd) write_unmanaged_files ;;
+  esac
+}
+
+# A boot that precedes the configuration can wait in vain, for a DHCP lease on an added NIC or for an old name.
+reset_failed_waits() {
+  [ -d /run/systemd/system ] || return 0
+  systemctl reset-failed NetworkManager-wait-online.service systemd-networkd-wait-online.service 2>/dev/null || :
 }
 
 # Sets $REPLY to the suffix of a configure_* function.
@@ -81,24 +111,56 @@ WantedBy=multi-user.target
 
 configure_unmanaged() { nics_add_addresses; }
 
-# `critical` keeps the user's routes and floating addresses when the configuration is reloaded.
 configure_netplan() {
-  local file=/etc/netplan/60-paddock.yaml text='' mac name addresses address
-  while read -r _ mac name addresses; do
-    [ -n "$addresses" ] || continue
-    # With the interface name as its ID, the entry merges with the user's own netplan files.
-    [ "$name" != - ] || name=nic-$(echo "$mac" | tr -d :)
-    text="$text    \"$name\":$NL      match: {macaddress: \"$mac\"}$NL      critical: true$NL      addresses:$NL"
-    for address in $addresses; do text="$text        - \"$address\"$NL"; done
-  done <"$NICS_FILE"
-  if [ -z "$text" ]; then
-    rm -f "$file"
-  else
-    write_file "$file" 600 0:0 "network:$NL  version: 2$NL  ethernets:$NL$text" || return 1
-  fi
-  netplan generate || return 1
+  write_netplan_file && write_unmanaged_files && netplan generate || return 1
   if systemctl -q is-active NetworkManager; then nmcli connection reload; fi
   reload_networkd
+}
+
+# netplan collects the names to wait for before the NICs are renamed, so every entry is optional.
+write_netplan_file() {
+  local text
+  if ! grep -q '^nic [^ ]* [^ ]* .' "$NICS_FILE"; then
+    rm -f "$NETPLAN_FILE"
+    return
+  fi
+  text=$(print_netplan_entries "      optional: true$NL")$NL
+  # cloud-init's entry for the inventory NIC would win over every ID that sorts after it, so it must match nothing.
+  case $text in
+    *'"private0":'*) ;;
+    *) text="$text    private0:$NL      match: {macaddress: \"$UNUSED_MAC\"}$NL      optional: true$NL" ;;
+  esac
+  write_file "$NETPLAN_FILE" 600 0:0 "$text"
+}
+
+# print_netplan_entries SETTINGS: adds SETTINGS to each entry. Without them, this is the file of the first revision.
+# `critical` keeps the user's routes and floating addresses when the configuration is reloaded.
+print_netplan_entries() {
+  local settings="$1" number=0 mac name addresses address
+  printf '%s\n' network: '  version: 2' '  ethernets:'
+  while read -r _ mac name addresses; do
+    number=$((number + 1))
+    [ -n "$addresses" ] || continue
+    # With the interface name as its ID, the entry merges with the user's own netplan files. Only the first NIC may
+    # merge with cloud-init's entry, which has the inventory address.
+    if [ "$name" = - ] || { [ "$name" = private0 ] && [ "$number" -gt 1 ]; }; then name=nic-$(echo "$mac" | tr -d :); fi
+    printf '    "%s":\n      match: {macaddress: "%s"}\n      critical: true\n%s      addresses:\n' "$name" "$mac" "$settings"
+    for address in $addresses; do printf '        - "%s"\n' "$address"; done
+  done <"$NICS_FILE"
+}
+
+# dracut can leave zzzz-dracut-default.network, which runs DHCP on every NIC without a file. These files sort before
+# that one, and after the user's.
+write_unmanaged_files() {
+  local files='' file mac addresses
+  mkdir -p "${UNMANAGED_PREFIX%/*}" || return 1
+  while read -r _ mac _ addresses; do
+    [ -z "$addresses" ] || continue
+    file=$UNMANAGED_PREFIX$(echo "$mac" | tr -d :).network
+    write_file "$file" 644 0:0 "[Match]${NL}MACAddress=$mac${NL}Driver=virtio_net$NL${NL}[Link]${NL}Unmanaged=yes$NL" || return 1
+    files="$files $file"
+  done <"$NICS_FILE"
+  remove_other_files "$files" "$UNMANAGED_PREFIX"*.network
 }
 
 configure_networkd() {
@@ -112,7 +174,7 @@ configure_networkd() {
     files="$files $file"
   done <"$NICS_FILE"
   remove_other_files "$files" "$prefix"*.network
-  reload_networkd
+  write_unmanaged_files && reload_networkd
 }
 
 # networkctl needs D-Bus, which may start after the boot hook. Waiting for a job there could deadlock the boot.

@@ -45,7 +45,7 @@ export interface GuestSeed {
   readonly disownScript: string;
   readonly managementMac: string;
   readonly privateNetwork: { readonly mac: string; readonly address: string };
-  /** Set if the node has added NICs or a named interface: the guest script `nics` and its input. */
+  /** The guest script `nics` and its input, which is empty without added NICs or a named interface. */
   readonly nics?: { readonly script: string; readonly lines: readonly string[] };
   /** The contents of the `vm_user_data` file, if any. */
   readonly userData: Uint8Array | null;
@@ -193,13 +193,16 @@ ${disableUpgradesScript(seed)}${ownHostKeyScript(seed)}exit 0
 `;
 }
 
-/** Configures the NICs before user data runs. Guest setup makes all later changes, which the seed does not describe. */
+/**
+ * Configures the NICs before user data runs, or removes the configuration that the root disk has from another node. Guest
+ * setup makes all later changes, which the seed does not describe.
+ */
 function firstBootNicsScript({ uuid, nics }: GuestSeed): string {
   if (nics === undefined) return '';
   return `
 grep -qsxF 'uuid ${uuid}' /var/lib/paddock/ready || (
 ${nics.script}
-configure_nics '${joinLines(nics.lines)}'
+configure_nics '${nics.lines.map((line) => `${line}\n`).join('')}'
 )
 `;
 }

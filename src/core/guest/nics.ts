@@ -3,6 +3,12 @@ import type { Sha256, Uuid } from '../base/primitives.ts';
 import { addedNics, nodeMac } from '../spec/devices.ts';
 import type { NodeRecord } from '../state/model.ts';
 
+/**
+ * Part of the digest of the address stage, so that a node whose files an earlier release wrote runs the stage once more.
+ * Changes together with NICS_REVISION in the script.
+ */
+export const nicFilesRevision = 'revision 2';
+
 /** One line per NIC except the management NIC. Empty if cloud-init's own configuration is sufficient. */
 export function nicLines(
   record: NodeRecord,

@@ -23,7 +23,7 @@ import { instanceIdOf } from '../state/origin.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import { filesChecksumCommand, filesListCommand } from './commands.ts';
-import { nicLines } from './nics.ts';
+import { nicFilesRevision, nicLines } from './nics.ts';
 import { peerKeyTag } from './pending.ts';
 import { isClockOff, type ObservedGuest } from './results.ts';
 
@@ -60,10 +60,11 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
   const { lab, sha256 } = context;
   const spec = lab.specs[record.name] ?? record.spec;
   const node = isResizeOpen(record) ? withSizes(spec, sizesOf(requestedSpec(record))) : spec;
+  const nics = nicLines(record, { labId: context.state.lab?.id, sha256 });
   const lines: { readonly [S in GuestStage]: readonly string[] } = {
     hostname: [`hostname ${record.name}`],
     names: labMembers(context).map(hostLine),
-    address: [`address ${record.address}`, ...nicLines(record, { labId: context.state.lab?.id, sha256 })],
+    address: [`address ${record.address}`, ...nics],
     time: [],
     control: controlLines(record, context),
     // Sorting by path mounts parents before nested mount points.
@@ -74,7 +75,8 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
     shares: record.spec.shares.map((share, index) => shareLine(share, (record.firstShareTag ?? 0) + index)),
     user_data: record.spec.userDataSha256 === null ? [] : [`user-data ${record.spec.userDataSha256}`],
   };
-  const stages = guestStages.map((stage) => [stage, { lines: lines[stage], digest: digest(lines[stage], sha256) }]);
+  const hashed = { ...lines, address: nics.length === 0 ? lines.address : [...lines.address, nicFilesRevision] };
+  const stages = guestStages.map((stage) => [stage, { lines: lines[stage], digest: digest(hashed[stage], sha256) }]);
   return {
     uuid: instanceIdOf(record),
     specHash: guestSpecHash({ envelope: lab.envelope, node }, sha256),

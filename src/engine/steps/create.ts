@@ -100,7 +100,7 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
     managementMac: macOf(context, record, 'management'),
     userData: userData.value,
     privateNetwork: { mac: macOf(context, record, 'private'), address: record.address },
-    ...(lines.length > 0 && { nics: { script: await guest.readScript('nics'), lines } }),
+    nics: { script: await guest.readScript('nics'), lines },
     ...(origin && { revokedKeys: origin.revokedKeys }),
   });
 }

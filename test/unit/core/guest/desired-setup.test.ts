@@ -45,6 +45,18 @@ function linesOf(name: string, given: SetupContext): ReturnType<typeof desiredSe
 }
 
 describe('desired guest setup', () => {
+  it('repeats the address stage of release 0.4 only for a node that has NIC files', () => {
+    const hasReleasedDigest = (state: LabState) => {
+      const { lines, digest } = linesOf('node-1', facts(state)).address;
+      return digest === sha256(lines.join('\n')).slice(0, 16);
+    };
+    const rename = updateNode('node-1' as NodeName, (record) => ({
+      ...record,
+      spec: { ...record.spec, interface: 'eth1' },
+    }));
+    expect([lab(), rename(lab())].map(hasReleasedDigest)).toEqual([true, false]);
+  });
+
   it('includes the host name and every node with its aliases, by address', () => {
     const before = facts(lab());
     const spec = node(before.state, 'node-2').spec;

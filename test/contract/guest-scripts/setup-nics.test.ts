@@ -1,0 +1,176 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { guestScripts } from '../../../src/core/guest/commands.ts';
+import { nicFilesRevision } from '../../../src/core/guest/nics.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { shippedScripts } from './script-fixture.ts';
+
+const macs = ['52:54:00:00:00:01', '52:54:00:00:00:02', '52:54:00:00:00:03'] as const;
+const nics = [`${macs[0]} wan0 10.10.10.10/24`, `${macs[1]} - 192.168.1.1/28`, `${macs[2]} swp1`];
+const linesOf = (all: readonly string[]) => all.map((nic) => `nic ${nic}\n`).join('');
+
+const netplanFile = 'etc/netplan/60-paddock.yaml';
+const unmanagedFile = 'etc/systemd/network/zz-paddock-525400000003.network';
+const profileFile = 'etc/NetworkManager/system-connections/paddock-525400000001.nmconnection';
+const reset = 'systemctl reset-failed NetworkManager-wait-online.service systemd-networkd-wait-online.service';
+
+/** The netplan file that release 0.4 wrote for `nics`. */
+const releasedNetplan = `network:
+  version: 2
+  ethernets:
+    "wan0":
+      match: {macaddress: "${macs[0]}"}
+      critical: true
+      addresses:
+        - "10.10.10.10/24"
+    "nic-525400000002":
+      match: {macaddress: "${macs[1]}"}
+      critical: true
+      addresses:
+        - "192.168.1.1/28"
+`;
+
+/** A directory that simulates a guest with three NICs. Its programs record the calls that change something. */
+function openGuest(manager: 'netplan' | 'systemd-networkd' | 'NetworkManager') {
+  const root = temporaryDirectory('paddock-nics-');
+  const write = (path: string, text: string) => {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), text, { mode: path.startsWith('bin/') ? 0o755 : 0o644 });
+  };
+  const read = (path: string) => readFileSync(join(root, path), 'utf8');
+  for (const path of ['run/systemd/system', 'etc/systemd/system/multi-user.target.wants', 'etc/systemd/network'])
+    mkdirSync(join(root, path), { recursive: true });
+  for (const path of ['conf.d', 'system-connections'])
+    mkdirSync(join(root, 'etc/NetworkManager', path), { recursive: true });
+  if (manager === 'netplan') write('etc/netplan/50-cloud-init.yaml', '');
+  for (const [index, mac] of macs.entries()) {
+    for (const [file, text] of Object.entries({ address: mac, device: '', flags: '0x1002' }))
+      write(`sys/class/net/ens${index}/${file}`, `${text}\n`);
+  }
+  write('addresses', ' 10.10.10.10/24 192.168.1.1/28 \n');
+  const record = `echo "\${0##*/} $*" >>${root}/calls`;
+  const active = manager === 'netplan' ? 'systemd-networkd' : manager;
+  const programs = {
+    netplan: record,
+    networkctl: record,
+    nmcli: record,
+    systemctl: `[ "$1" = -q ] || { ${record}; exit; }\n[ "$3" = ${active} ] || [ "$3" = dbus ]`,
+    ip: `[ "$1" != -o ] || exec cat ${root}/addresses\n${record}\ncd ${root}/sys/class/net\n[ "$5" != name ] || mv "$4" "$6"`,
+  };
+  for (const [name, body] of Object.entries(programs)) write(`bin/${name}`, `#!/bin/sh\n${body}\n`);
+  const script = guestScripts.nics
+    .map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'))
+    .join('')
+    .replaceAll(/\/(?:etc|run|sys)\//gu, `${root}$&`)
+    .replaceAll(' 0:0', ` ${process.getuid()}:${process.getgid()}`);
+  write('script', `set -u\n${script}\nconfigure_nics "$1"\n`);
+  return {
+    write,
+    read,
+    has: (path: string) => existsSync(join(root, path)),
+    list: (path: string) => readdirSync(join(root, path)),
+    remove: (path: string) => rmSync(join(root, path)),
+    ethernets: () => parse(read(netplanFile)).network.ethernets,
+    /** Returns the calls. */
+    configure(all: readonly string[]) {
+      write('calls', '');
+      const env = { PATH: `${root}/bin:${process.env['PATH']}` };
+      execFileSync('sh', [join(root, 'script'), linesOf(all)], { env, timeout: 60_000 });
+      return read('calls').split('\n').slice(0, -1);
+    },
+  };
+}
+
+/** A guest whose NICs release 0.4 has configured, and whose user has since moved the addresses elsewhere. */
+function openReleasedGuest(manager: Parameters<typeof openGuest>[0]) {
+  const guest = openGuest(manager);
+  for (const path of ['etc/paddock/nics', 'etc/paddock/nics.done']) guest.write(path, linesOf(nics));
+  if (manager === 'netplan') guest.write(netplanFile, releasedNetplan);
+  guest.write('addresses', '');
+  return guest;
+}
+
+describe.skipIf(process.platform !== 'linux')('the setup of NICs', () => {
+  it('lets netplan wait for no NIC that can be renamed, and gives the inventory NIC one entry', () => {
+    const guest = openGuest('netplan');
+    guest.configure(nics);
+    const common = { critical: true, optional: true };
+    expect(guest.ethernets()).toEqual({
+      wan0: { ...common, match: { macaddress: macs[0] }, addresses: ['10.10.10.10/24'] },
+      'nic-525400000002': { ...common, match: { macaddress: macs[1] }, addresses: ['192.168.1.1/28'] },
+      private0: { optional: true, match: { macaddress: '01:00:00:00:00:00' } },
+    });
+  });
+
+  it.each([
+    ['the inventory NIC', ['private0', '-'], macs[0]],
+    ['another NIC', ['-', 'private0'], '01:00:00:00:00:00'],
+  ])("keeps cloud-init's address off other NICs if %s is named private0", (_, [first, second], macaddress) => {
+    const guest = openGuest('netplan');
+    guest.configure([`${macs[0]} ${first} 10.10.10.10/24`, `${macs[1]} ${second} 192.168.1.1/28`]);
+    expect(guest.ethernets()).toMatchObject({
+      private0: { optional: true, match: { macaddress } },
+      'nic-525400000002': { addresses: ['192.168.1.1/28'] },
+    });
+  });
+
+  it.each(['netplan', 'systemd-networkd'] as const)('keeps DHCP off a NIC while it has no address: %s', (manager) => {
+    const guest = openGuest(manager);
+    const fallbacks = () => guest.list('etc/systemd/network').filter((name) => name.startsWith('zz'));
+    expect(guest.configure(nics)).toContain('networkctl reload');
+    expect(fallbacks()).toEqual(['zz-paddock-525400000003.network']);
+    expect(guest.read(unmanagedFile)).toBe(
+      `[Match]\nMACAddress=${macs[2]}\nDriver=virtio_net\n\n[Link]\nUnmanaged=yes\n`,
+    );
+    guest.configure([nics[0], `${macs[1]} -`, `${macs[2]} swp1 192.168.1.1/28`]);
+    expect(fallbacks()).toEqual(['zz-paddock-525400000002.network']);
+  });
+
+  it.each(['netplan', 'systemd-networkd'] as const)('removes all of its files with the last NIC: %s', (manager) => {
+    const guest = openGuest(manager);
+    guest.configure(nics);
+    guest.configure([]);
+    expect([...guest.list('etc/systemd/network'), ...guest.list('etc/paddock')]).toEqual([]);
+    expect(guest.has(netplanFile)).toBe(false);
+  });
+
+  it('resets a failed wait for the network only when it has changed the configuration', () => {
+    const guest = openGuest('NetworkManager');
+    expect(guest.configure(nics).at(-1)).toBe(reset);
+    expect(guest.configure(nics)).toEqual([]);
+  });
+
+  describe('in a node of release 0.4', () => {
+    it('writes the files of a new node, and leaves the running network alone', () => {
+      const [fresh, released] = [openGuest('netplan'), openReleasedGuest('netplan')];
+      fresh.configure(nics);
+      expect(released.configure(nics)).toEqual([reset]);
+      for (const path of [netplanFile, unmanagedFile]) expect(released.read(path)).toBe(fresh.read(path));
+      expect(released.read('etc/paddock/nics.done')).toBe(`${nicFilesRevision}\n${linesOf(nics)}`);
+    });
+
+    it('keeps an edited netplan file', () => {
+      const guest = openReleasedGuest('netplan');
+      guest.write(netplanFile, `${releasedNetplan}      mtu: 9000\n`);
+      guest.configure(nics);
+      expect(guest.read(netplanFile)).toBe(`${releasedNetplan}      mtu: 9000\n`);
+    });
+
+    it('does not bring back a deleted netplan file', () => {
+      const guest = openReleasedGuest('netplan');
+      guest.remove(netplanFile);
+      guest.configure(nics);
+      expect(guest.has(netplanFile)).toBe(false);
+    });
+
+    it('keeps a modified NetworkManager profile', () => {
+      const guest = openReleasedGuest('NetworkManager');
+      guest.write(profileFile, 'modified\n');
+      expect(guest.configure(nics)).toEqual([reset]);
+      expect(guest.read(profileFile)).toBe('modified\n');
+    });
+  });
+});
