@@ -10,6 +10,51 @@ stage_disks() {
     prepare_disk "$serial" "$wanted_type" "$path" "$history" </dev/null
   done
   persist_mounts || warn 'data disks will not be mounted after a reboot: /etc/fstab or /sbin/mount.paddock cannot be written'
+  warn_about_repeated_ids
+}
+
+# The boot index steers only the firmware. The guest mounts whichever device it finds with a label or UUID.
+warn_about_repeated_ids() {
+  local id devices
+  list_boot_ids >"$WORK_DIR/ids"
+  [ -s "$WORK_DIR/ids" ] || return 0
+  blkid -c /dev/null -o export /dev/vd* >"$WORK_DIR/found" 2>/dev/null
+  while read -r id; do
+    devices=$(list_devices_with_id "$id" <"$WORK_DIR/found")
+    case $devices in
+      *' '*) warn "$id is on several devices ($devices), so a restart can mount the wrong one. Change or erase it on the data disk" ;;
+    esac
+  done <"$WORK_DIR/ids"
+}
+
+# Prints the labels and UUIDs in fstab and in the kernel's root=, each once and in the form LABEL=VALUE.
+list_boot_ids() {
+  { cat /proc/cmdline /etc/fstab; } 2>/dev/null | awk '
+    function show(id, parts) {
+      if (split(id, parts, "/") == 5 && sub(/^by-/, "", parts[4])) id = toupper(parts[4]) "=" parts[5]
+      gsub(/"/, "", id)
+      gsub(/\\(040|x20)/, " ", id)
+      if (id ~ /^(PART)?(LABEL|UUID)=./ && !seen[id]++) print id
+    }
+    NR == 1 { for (i = 1; i <= NF; i++) if ($i ~ /^root=/) show(substr($i, 6)) }
+    NR > 1 { show($1) }'
+}
+
+# list_devices_with_id ID: reads the output of blkid. The members of one RAID or btrfs volume count as one device: they
+# share a UUID and differ in UUID_SUB.
+list_devices_with_id() {
+  ID=$1 awk -v RS= -F '\n' '{
+    has_id = 0; uuid = ""; member = ""
+    gsub(/\\/, "")
+    for (i = 1; i <= NF; i++) {
+      if ($i == ENVIRON["ID"]) has_id = 1
+      if ($i ~ /^UUID=/) uuid = $i
+      if ($i ~ /^UUID_SUB=/) member = $i
+    }
+    if (!has_id) next
+    if (member == "" || !(uuid in volumes) || member in members) printf "%s%s", count++ ? " " : "", substr($1, 9)
+    volumes[uuid]; members[member]
+  }'
 }
 
 prepare_disk() {

@@ -56,6 +56,13 @@ const printDiskSerials =
 const printRealMountPoints =
   '{ while read -r d p _; do case $d in /dev/disk/by-id/virtio-*) cd -P "${p%/*}/" && echo "paddock-place ${PWD%/}/${p##*/} $p" ;; esac; done </etc/fstab; cd; } 2>/dev/null';
 
+/**
+ * udev keeps a directory for each link in /dev/disk, with an entry for each device that claims the link. This is only a
+ * hint that needs no root and normally starts no program. The disks stage probes the devices.
+ */
+const printRepeatedDiskId =
+  'for d in /run/udev/links/*by-*uuid* /run/udev/links/*by-*label*; do set -- "$d"/*; n=${d##*x2f}; if [ $# -gt 1 ] && grep -qsE "(LABEL=|UUID=|label/|uuid/).?${n%%[!A-Za-z0-9_.-]*}" /etc/fstab /proc/cmdline; then echo paddock-repeated-id; fi; done';
+
 /** The CPU numbers that the kernel reserved at boot, such as `0` or `0-3`. */
 const printCpuRange = '{ read -r c </sys/devices/system/cpu/possible && echo "paddock-cpus $c"; } 2>/dev/null';
 
@@ -89,7 +96,7 @@ const printCloudInit =
 const printChecksum = `if [ -e ${markerFile} ]; then printf %s '${checksumPrefix}'; ${filesChecksumCommand} || echo; fi`;
 
 /** Starts few programs, because every `up` runs this and they are slow in an emulated guest. */
-const printSetup = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printBootId}; ${printCloudInit}; cat /proc/mounts ${markerFile} 2>/dev/null`;
+const printSetup = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printRepeatedDiskId}; ${printBootId}; ${printCloudInit}; cat /proc/mounts ${markerFile} 2>/dev/null`;
 
 /** The facts that setup records in the state. */
 const printSystem = `${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printInterfaces}`;
@@ -140,6 +147,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
     ...(memoryDriver === undefined ? {} : { hasMemoryDriver: memoryDriver === 'yes' }),
     ...(bootId === undefined ? {} : { bootId }),
     ...(infoLines.includes('paddock-cloud-init') && { isCloudInitRunning: true }),
+    ...(infoLines.includes('paddock-repeated-id') && { hasRepeatedDiskId: true }),
     ...parseInterfaces(stdout),
   };
 }

@@ -46,6 +46,8 @@ export interface ObservedGuest {
   readonly bootId?: string;
   /** Present until cloud-init has finished its work for this boot. */
   readonly isCloudInitRunning?: true;
+  /** Present if several devices have a label or UUID by which the guest mounts a file system. */
+  readonly hasRepeatedDiskId?: true;
   /** The primary name of each network device, by lower-case MAC address. */
   readonly interfaces?: { readonly [mac: string]: string };
 }

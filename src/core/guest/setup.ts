@@ -166,6 +166,7 @@ export function unfinishedStages(desired: DesiredSetup, observed: ObservedGuest)
   return guestStages.filter((stage) => {
     if (stage === 'time' && isClockOff(observed)) return true;
     if (isChanged && checksummedStages.includes(stage)) return true;
+    if (stage === 'disks' && observed.hasRepeatedDiskId === true) return true;
     const isMounting = stage === 'disks' || stage === 'shares';
     if (isMounting && missingMounts(desired.stages[stage].lines, observed).length > 0) return true;
     return !isStageCurrent(stage, desired, observed);

@@ -79,6 +79,7 @@ describe('guest setup marker', () => {
       expect(unfinishedStages(desired, { ...seen, files }).toSorted()).toEqual(written.toSorted());
       expect(hasEditedFiles(desired, { ...seen, files })).toBe(true);
     }
+    expect(unfinishedStages(desired, { ...seen, hasRepeatedDiskId: true })).toEqual(['disks']);
     expect(unfinishedStages(desired, { ...seen, clockAheadSeconds: -4 })).toEqual(['time']);
     expect(unfinishedStages(desired, { ...seen, clockAheadSeconds: 3 })).toEqual([]);
   });
