@@ -49,6 +49,7 @@ function bootText({ passed, image, guest, steps, console }: Omit<BootReport, 'do
       ? []
       : ["the end of meta's console:", ...console.slice(-maxConsoleLines).map((line) => `  ${oneLine(line)}`)]),
     ...(guest === null ? [] : [oneLine(`guest: ${guest.system}, Linux ${guest.kernel}${selinux}`)]),
+    ...(guest?.failedUnits ?? []).map((unit) => oneLine(`guest: the unit ${unit} has failed`)),
     ...(passed ? [`this host runs labs of ${image.name}`] : []),
   ]
     .join('\n')

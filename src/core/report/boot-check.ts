@@ -19,6 +19,8 @@ export interface BootReport {
 export interface GuestFacts {
   readonly system: string;
   readonly kernel: string;
+  /** The systemd units that have failed in any of the guests. */
+  readonly failedUnits: readonly string[];
   readonly selinux: 'enforcing' | 'permissive' | 'disabled';
   readonly denials: readonly string[];
 }
@@ -36,18 +38,20 @@ export interface BootStep {
 /** Prints the lines that `parseGuestFacts` reads. Run it as root. */
 export const guestFactsScript = `(. /etc/os-release && echo "$PRETTY_NAME") 2>/dev/null || echo unknown
   uname -r
+  echo failed $(systemctl --failed --plain --no-legend 2>/dev/null | cut -d ' ' -f 1)
   cat /sys/fs/selinux/enforce 2>/dev/null || exit 0
   echo
   { cat /var/log/audit/audit.log; dmesg; journalctl -q -o cat _TRANSPORT=audit; } 2>/dev/null |
     sed -n 's/ pid=[0-9]*//; s/ ino=[0-9]*//; s/.*avc: *denied *//p' | sort -u | head -n 50`;
 
-/** Keeps the denials of `earlier`. */
+/** Keeps the failed units and the denials of `earlier`. */
 export function parseGuestFacts(output: string, earlier: GuestFacts | null): GuestFacts {
-  const [system = '', kernel = '', enforce, ...denials] = output.split('\n');
+  const [system = '', kernel = '', failed = '', enforce, ...denials] = output.split('\n');
   const mode = enforce === '1' ? 'enforcing' : 'permissive';
   return {
     system,
     kernel,
+    failedUnits: [...new Set([...(earlier?.failedUnits ?? []), ...failed.split(' ').slice(1)])],
     selinux: enforce === undefined ? 'disabled' : mode,
     denials: [...new Set([...(earlier?.denials ?? []), ...denials])],
   };
