@@ -32,18 +32,23 @@ export type Commands = ReturnType<typeof commandsOf>;
 
 /**
  * The ways to run the CLI. `run`, `runJson` and `runGuest` accept any exit status; `check`, `output`, `json` and `guest`
- * throw on an unexpected status. `diagnose` adds text to the error of a timeout.
+ * throw on an unexpected status. `diagnose` adds text to the error of a timeout, and `afterSuccess` can fail a command
+ * that exited with 0.
  */
 export function commandsOf(
   spawn: (args: readonly string[], options: CommandOptions) => RunningCommand,
   defaults: CommandOptions = {},
   diagnose = () => '',
+  afterSuccess?: (args: readonly string[], options: CommandOptions) => Promise<void>,
 ) {
   const start = (line: CommandLine, options?: CommandOptions) => spawn(argsOf(line), mergeOptions(defaults, options));
-  const run = (line: CommandLine, options?: CommandOptions) =>
-    start(line, options).finished.catch((error: unknown) => {
+  const run = async (line: CommandLine, options?: CommandOptions) => {
+    const result = await start(line, options).finished.catch((error: unknown) => {
       throw new Error(`${String(error)}\n${diagnose()}`, { cause: error });
     });
+    if (result.exit === 0) await afterSuccess?.(argsOf(line), mergeOptions(defaults, options));
+    return result;
+  };
   const check = async (line: CommandLine, options?: CommandOptions) =>
     checkExit(line, await run(line, options), options?.exit ?? defaults.exit);
   const output = async (line: CommandLine, options?: CommandOptions) => {

@@ -5,6 +5,7 @@ import type { LabState } from '../../src/core/state/model.ts';
 import { labPaths } from '../../src/core/state/paths.ts';
 import { type CommandOptions, type Commands, commandsOf, mergeOptions } from './commands.ts';
 import { recordLab } from './abandoned-labs.ts';
+import { assertNoFailedUnit, mayBoot } from './failed-units.ts';
 import { prepareMiniImage } from './mini-image.ts';
 import { openNetworkNamespace } from './network-namespace.ts';
 import { type RunningCommand, spawnCommand } from './run-command.ts';
@@ -25,6 +26,8 @@ export interface LabOptions extends HostOptions {
   readonly isolateNetwork?: boolean;
   /** Gives commands their own /dev/net/tun, and `etc-hosts` in the test directory as /etc/hosts. Needs root. */
   readonly isolateHostFiles?: boolean;
+  /** After each command that can boot a guest, waits for systemd in the lab's running guests and fails if a unit has. */
+  readonly checkUnits?: boolean;
 }
 
 export type { CommandOptions };
@@ -88,12 +91,18 @@ export function openLab(options: LabOptions): Lab {
     children.push(command);
     return command;
   };
+  const checkUnits = async (args: readonly string[], { env = {} }: CommandOptions) => {
+    if (options.checkUnits !== true || !mayBoot(args)) return;
+    const commands = commandsOf(spawn, { env });
+    const { nodes } = await commands.json('status');
+    for (const { name, observed } of nodes) if (observed === 'running') await assertNoFailedUnit(commands, name);
+  };
   const labWith = (defaults: CommandOptions): Lab => {
     const directory = defaults.env?.['PADDOCK_HOME'] ?? home;
     const withOptions = (more: CommandOptions) => labWith(mergeOptions(defaults, more));
     return {
       ...{ folder, home: directory, cache, manifest, env: usual, enterNetwork, enterHost, uid },
-      ...commandsOf(spawn, defaults, () => consoleTails(directory)),
+      ...commandsOf(spawn, defaults, () => consoleTails(directory), checkUnits),
       with: withOptions,
       named: (name) => withOptions({ env: { PADDOCK_HOME: join(folder, '.paddock-labs', name) } }),
       documents: () => documentFiles(join(directory, 'state')).map(readDocument),

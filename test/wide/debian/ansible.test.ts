@@ -7,11 +7,12 @@ import { expect, onTestFinished, test } from 'vitest';
 import { checkout } from '../../lab/checkout.ts';
 import { openNetworkNamespace } from '../../lab/network-namespace.ts';
 import { checkExit } from '../../lab/commands.ts';
+import { unitReportScript } from '../../lab/failed-units.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { stockImage } from '../../lab/stock-image.ts';
 import { vmProcesses } from '../../lab/vm-processes.ts';
 
-const timeoutMs = 20 * 60_000;
+const timeoutMs = 40 * 60_000;
 
 const inventory = `all:
   children:
@@ -58,6 +59,7 @@ test('an ordinary user installs Paddock, boots a plain inventory and runs Ansibl
   cpSync(process.execPath, join(cwd, 'bin', 'node'));
   writeFileSync(join(cwd, 'pigsty.yml'), inventory);
   writeFileSync(join(cwd, 'site.yml'), playbook);
+  writeFileSync(join(cwd, 'units.sh'), unitReportScript);
   const isRoot = process.getuid() === 0;
   if (isRoot) execFileSync('chown', ['-R', 'nobody:', cwd]);
   const asUser = isRoot ? ['setpriv', '--reuid', 'nobody', '--regid', 'nogroup', '--clear-groups'] : [];
@@ -78,6 +80,8 @@ test('an ordinary user installs Paddock, boots a plain inventory and runs Ansibl
   await shell('npm install -g --offline --prefix . ./paddock-*.tgz');
   const up = await shell('paddock up');
   expect(up).toContain('paddock ssh pg-test-1');
+  for (const node of ['pg-test-1', 'replica'])
+    expect(await shell(`paddock exec ${node} -- sudo sh -c "$(cat units.sh)"`)).toBe('running\n');
   const [, suggested] = /^Ansible: +(.*) PLAYBOOK$/mu.exec(up);
   await shell(`${suggested} site.yml`);
   await shell('paddock inventory > connection.yml');

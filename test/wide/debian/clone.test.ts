@@ -32,7 +32,12 @@ withRealQemu(() => {
     'clones of %s get their own keys in all accounts, keep their host name, and cloud-init repeats no first boot',
     { timeout },
     async (image) => {
-      const lab = openLab({ manifest: manifest(image), cache: prepareDebianImage(), isolateNetwork: true });
+      const lab = openLab({
+        manifest: manifest(image),
+        cache: prepareDebianImage(),
+        isolateNetwork: true,
+        checkUnits: true,
+      });
       onTestFinished(() => lab.close());
       writeFileSync(join(lab.folder, 'user-data'), userData);
       const env = image === 'local-stock' ? { PADDOCK_CACHE: join(lab.folder, 'cache') } : {};

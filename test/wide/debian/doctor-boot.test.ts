@@ -14,7 +14,7 @@ import { stockImage } from '../../lab/stock-image.ts';
 import { vmProcesses } from '../../lab/vm-processes.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
-const timeoutMs = 45 * 60_000;
+const timeoutMs = 60 * 60_000;
 
 /** The denials that Debian's policy gives to Debian's own services. None involves a file or a process of Paddock. */
 const stockDenials = [
@@ -43,6 +43,7 @@ function isolatedLab(cache: string): Lab {
 async function expectBootToPass(lab: Lab, image: string, env = {}): Promise<BootReport> {
   const report: BootReport = await lab.json(['doctor', '--boot', image], { env, timeoutMs });
   expect(report.steps).toMatchObject(bootSteps.map((name) => ({ name, status: 'passed', problems: [], warnings: [] })));
+  expect(report.guest?.failedUnits).toEqual([]);
   expect(report.passed).toBe(true);
   return report;
 }

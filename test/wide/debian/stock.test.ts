@@ -1,13 +1,11 @@
 /** @module-tag root */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
-import { buildCommand } from '../../lab/build-command.ts';
+import { rootShell } from '../../lab/commands.ts';
 import { debianSkipReason } from '../../lab/debian-image.ts';
-import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { stockImage } from '../../lab/stock-image.ts';
+import type { Lab } from '../../lab/open-lab.ts';
+import { openStockLab } from '../../lab/stock-lab.ts';
 
 const timeoutMs = 30 * 60_000;
 const sizes = { cpus: 1, memoryGib: 1, rootGib: 4, spareGib: 1 };
@@ -23,7 +21,10 @@ function manifest() {
       vm_cpu: ${sizes.cpus}
       vm_mem: ${sizes.memoryGib}GiB
       vm_disk: ${sizes.rootGib}GiB
-      vm_disks: [{ path: /data, size: 1GiB }, { path: /spare, size: ${sizes.spareGib}GiB, fs: ext4 }]
+      vm_disks:
+        - { path: /data, size: 1GiB }
+        - { path: /spare, size: ${sizes.spareGib}GiB, fs: ext4 }
+        - { name: images, size: 1GiB, fs: none }
 `;
 }
 
@@ -33,7 +34,7 @@ async function resize(changes: Partial<typeof sizes>) {
   await lab.check('resize meta --yes');
 }
 
-const inGuest = (script: string) => lab.guest('meta', script, { sudo: true, errexit: true });
+const inGuest = (script: string) => lab.guest('meta', script, rootShell);
 const bootId = () => inGuest('cat /proc/sys/kernel/random/boot_id');
 const memoryMib = async () => Number(await inGuest("awk '/^MemTotal/ { print int($2 / 1024) }' /proc/meminfo"));
 const fileSystemMib = async (path: string) => Number(await inGuest(`df -m --output=size ${path} | tail -n 1`));
@@ -41,23 +42,35 @@ const fileSystemMib = async (path: string) => Number(await inGuest(`df -m --outp
 withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('an untuned Debian 13 guest', { timeout: timeoutMs }, () => {
     beforeAll(async () => {
-      buildCommand();
-      const cache = mkdtempSync(join(tmpdir(), 'paddock-stock-'));
-      lab = openLab({ manifest: manifest(), cache, isolateNetwork: true }).with({ timeoutMs, trim: true });
-      await lab.check(['image', 'import', stockImage(), '--name', 'stock', '--boot', 'uefi']);
+      lab = await openStockLab({ manifest: manifest() });
       await lab.check('up');
     }, 2 * timeoutMs);
 
-    afterAll(async () => {
-      await lab.close();
-      rmSync(lab.cache, { recursive: true });
-    });
+    afterAll(() => lab.close());
 
     test('comes up without warnings, with an existing group as the login group', async () => {
       expect(lab.state().nodes['meta']?.guest?.warnings).toEqual([]);
       expect(await inGuest('hostname; id -gn operator')).toBe('meta\noperator');
       // The exit status is 2 if cloud-init logged a warning.
       expect(await inGuest('cloud-init status --wait --long')).toContain('status: done');
+    });
+
+    test('has the disk layout and the kernel options of the genericcloud image', async () => {
+      expect(await inGuest('findmnt -no SOURCE /; findmnt -no SOURCE /boot/efi')).toBe('/dev/vda1\n/dev/vda15');
+      expect(await inGuest('cat /proc/cmdline')).toMatch(/ root=PARTUUID=\S+ ro console=tty0 console=ttyS0,115200 /u);
+    });
+
+    test('warns while a raw disk repeats the PARTUUID of the root', async () => {
+      const warningsOfUp = async () => {
+        await inGuest('udevadm settle');
+        await lab.check('up');
+        return lab.state().nodes['meta']?.guest?.warnings;
+      };
+      const uuid = await inGuest('findmnt -no PARTUUID /');
+      await inGuest(`printf '%s\\n' 'label: gpt' uuid=${uuid} | sfdisk -q /dev/vdb`);
+      expect(await warningsOfUp()).toEqual([expect.stringMatching(`PARTUUID=${uuid} .*/dev/vda1 /dev/vdb1`)]);
+      await inGuest('wipefs -qa /dev/vdb');
+      expect(await warningsOfUp()).toEqual([]);
     });
 
     test('configures its interfaces without renaming them', async () => {
