@@ -99,9 +99,14 @@ withRealQemu(() => {
     expect(await network(clone)).not.toHaveProperty('host');
     expect(await sudo('network connect --yes', clone)).toMatchObject({
       reason: 'subnet_connected',
-      next: [expect.stringMatching(/^paddock network disconnect --lab \S+$/u)],
+      next: [`paddock network disconnect --home ${lab.home}`],
     });
     expect(await sudo('network disconnect --yes', clone)).toMatchObject({ status: 'unchanged' });
+    await sudo('network disconnect --yes');
+    await sudo('network connect --yes', clone);
+    expect(await sudo('network connect --yes')).toMatchObject({ next: ['paddock network disconnect --lab copy'] });
+    await sudo('network disconnect --yes', clone);
+    await sudo('network connect --yes');
     expect((await clone.check('purge --yes')).stderr).not.toContain(device);
     expectPages();
   });
