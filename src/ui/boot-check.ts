@@ -39,13 +39,14 @@ function bootText({ passed, image, guest, steps, console }: Omit<BootReport, 'do
     ...warnings.map((text) => `${name}: warning: ${oneLine(text)}`),
     ...problems.flatMap(({ message, output }) => [`${name}: ${message}`, ...stderrLines(output)]),
   ]);
+  const isQuoted = steps.some(({ name, problems }) => name === 'boot' && problems.some(({ output }) => output !== ''));
   const selinux =
     guest?.selinux === 'disabled' ? '' : `, SELinux ${guest?.selinux ?? ''} with ${guest?.denials.length ?? 0} denials`;
   return [
     ...formatTable(['STEP', 'RESULT', 'TIME', 'DETAIL'], rows),
     '',
     ...remarks,
-    ...(console.length === 0
+    ...(console.length === 0 || isQuoted
       ? []
       : ["the end of meta's console:", ...console.slice(-maxConsoleLines).map((line) => `  ${oneLine(line)}`)]),
     ...(guest === null ? [] : [oneLine(`guest: ${guest.system}, Linux ${guest.kernel}${selinux}`)]),

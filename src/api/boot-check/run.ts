@@ -1,9 +1,9 @@
 // `doctor --boot`: creates, tests and destroys a temporary lab, and reports each step.
 import { release } from 'node:os';
 import { basename } from 'node:path';
-import { stripVTControlCharacters } from 'node:util';
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { all, fail, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { consoleLines } from '../../core/guest/boot-console.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import {
   type BootReport,
@@ -33,7 +33,7 @@ export interface BootRequest {
   readonly bootTimeoutSeconds: number | null;
 }
 
-const consoleLines = 40;
+const maxConsoleLines = 40;
 
 /** A mistake in the image's name is an error of the command, not a failed step. */
 export async function runBootCheck(
@@ -125,9 +125,8 @@ async function runSteps(
     const booted = await boot(trial(), timeoutSeconds);
     const log = booted.ok
       ? null
-      : await readNodeLog({ node: 'meta', source: 'serial', lines: consoleLines }, lab.context());
-    const text = log?.ok === true ? stripVTControlCharacters(log.value.text) : '';
-    facts.console = text.split(/[\r\n]+/u).filter((line) => line !== '');
+      : await readNodeLog({ node: 'meta', source: 'serial', lines: maxConsoleLines }, lab.context());
+    facts.console = consoleLines(log?.ok === true ? log.value.text : '');
     return booted;
   });
   for (const [name, step] of labSteps) {
@@ -192,6 +191,7 @@ class StepRecorder {
 
 function describeProblem(each: Failure): BootStep['problems'][number] {
   const { reason, message } = describeFailure(each);
+  if ('console' in each) return { reason, message, output: each.console.join('\n') };
   const output = 'command' in each && typeof each.command === 'object' ? each.command.stderr : '';
   return { reason, message, output };
 }

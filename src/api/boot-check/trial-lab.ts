@@ -5,8 +5,10 @@ import { basename, join } from 'node:path';
 import { lastLine } from '../../core/base/text.ts';
 import { describeFailure, plainCommand } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { Event } from '../../core/events.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
-import { describeWarning } from '../../core/warnings/catalog.ts';
+import { describeWarning, warning } from '../../core/warnings/catalog.ts';
+import type { EventSink } from '../../ports/host.ts';
 import { isLeftover, newScratchPath, type ScratchLocation } from '../adapters.ts';
 import type { OperationContext } from '../context.ts';
 import { labAt, type LabPorts } from '../environment.ts';
@@ -30,12 +32,16 @@ export class TrialLab {
   /** The warnings of the operations since this was last emptied. */
   readonly warnings: string[] = [];
   readonly #caller: OperationContext;
+  readonly #events: EventSink;
+  /** The nodes whose boot has been shown, and has not ended. */
+  readonly #booting = new Set<string>();
 
   #vars: Variables = {};
   readonly #hosts = new Map<string, Variables>();
 
-  constructor(directory: string, caller: OperationContext) {
+  constructor(directory: string, caller: OperationContext, events: EventSink) {
     this.directory = directory;
+    this.#events = events;
     this.manifestFile = join(directory, 'paddock.yml');
     this.#caller = caller;
     this.shareDirectory = join(tmpdir(), `paddock-${basename(directory)}`);
@@ -54,8 +60,27 @@ export class TrialLab {
   #open(lab: LabName, signal: AbortSignal): OperationContext {
     return this.#caller.contextOf(labAt(this.home(lab)), {
       signal,
-      openEvents: () => Promise.resolve({ emit: () => undefined }),
+      openEvents: () =>
+        Promise.resolve({
+          emit: (event) => {
+            this.#showBoot(event);
+          },
+        }),
     });
+  }
+
+  /** The check reports its own steps, so it shows only the progress of boots. */
+  #showBoot(event: Event): void {
+    if (event.kind === 'boot_stage' || event.kind === 'boot_output') {
+      this.#booting.add(event.node);
+      this.#events.emit(event);
+    } else if (event.kind === 'node_finished' || event.kind === 'node_failed') {
+      if (this.#booting.delete(event.node)) this.#events.emit(event);
+    } else if (event.kind === 'warning' && event.warning.reason === 'console_silent') {
+      const { silenceMs, lastLine: text } = event.warning;
+      // The suggested command would not reach this lab.
+      this.#events.emit({ ...event, warning: warning('console_silent', { node: null, silenceMs, lastLine: text }) });
+    }
   }
 
   /** Adds variables to the manifest: those of the lab, and those of hosts by address. Null removes a host. */
@@ -114,7 +139,7 @@ export class TrialLab {
 /** Chooses a directory in the cache, where base images can be hard links and which, unlike /tmp, is not in memory. */
 export async function openTrialLab(caller: OperationContext, ports: LabPorts): Promise<TrialLab> {
   await removeAbandonedTrialLabs(caller, ports);
-  return new TrialLab(newScratchPath(trialLocation(ports)), caller);
+  return new TrialLab(newScratchPath(trialLocation(ports)), caller, ports.events);
 }
 
 /** Removes the labs of killed checks. No other command shows their VMs. */
@@ -122,7 +147,7 @@ export async function removeAbandonedTrialLabs(caller: OperationContext, ports: 
   const location = trialLocation(ports);
   for (const name of await readdir(location.parent).catch(() => [])) {
     if (!isLeftover(location, name)) continue;
-    const removed = await new TrialLab(join(location.parent, name), caller).remove();
+    const removed = await new TrialLab(join(location.parent, name), caller, ports.events).remove();
     const text = removed.ok
       ? 'removed the temporary lab of an interrupted doctor --boot'
       : removed.failures.map((each) => describeFailure(each).message).join('; ');

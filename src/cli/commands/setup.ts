@@ -113,6 +113,7 @@ export const doctorCommand: Command = {
     },
   ],
   examples: ['paddock doctor', 'paddock doctor --boot', 'paddock doctor --boot el9 --json'],
+  showsProgress: true,
   async run(invocation) {
     const timeoutSeconds = timeoutOption(invocation);
     if (!timeoutSeconds.ok) return timeoutSeconds;

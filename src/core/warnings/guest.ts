@@ -15,8 +15,13 @@ export const guestWarningTexts = {
   guest_files_modified: (f: OnNode, run: CommandFormatter) =>
     `Paddock's entries in its hosts file, mounts or SSH configuration were modified. To repair them, run ${run(['up', f.node])}`,
 
-  console_silent: (f: OnNode & { silenceMs: number; lastLine: string | null }, run: CommandFormatter) =>
-    `its console has shown nothing for ${formatSeconds(f.silenceMs)}${f.lastLine === null ? '' : ` after "${f.lastLine}"`}. The guest may be slow or stuck, or may not use the serial port. The wait continues; to inspect the guest, run ${run(['console', f.node])}`,
+  /** `node` is null if the user cannot reach the lab. */
+  console_silent: (f: { node: string | null; silenceMs: number; lastLine: string | null }, run: CommandFormatter) =>
+    [
+      `its console has shown nothing for ${formatSeconds(f.silenceMs)}${f.lastLine === null ? '' : ` after "${f.lastLine}"`}`,
+      'The guest may be slow or stuck, or may not use the serial port, so the wait continues',
+      ...(f.node === null ? [] : [`To inspect it, run ${run(['console', f.node])}`]),
+    ].join('. '),
 
   hosts_file_outdated: (f: OnNode, run: CommandFormatter) =>
     `hosts file update pending: the guest has outdated node names. To update them, run ${run(['up', f.node])}`,
