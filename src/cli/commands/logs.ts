@@ -79,7 +79,7 @@ async function fileLog(
   if (follow) return followLog(invocation, (context) => operations['follow node log'](request, context));
   const log = await operations['node log'](request, invocation);
   if (!log.ok) return log;
-  const text = stripCarriageReturns(log.value.text).replace(/\n$/, '');
+  const text = stripLayout(log.value.text).replace(/\n$/, '');
   return success({
     json: { node: log.value.node, source, lines: text.split('\n') },
     text,
@@ -107,12 +107,10 @@ async function followLog(
 }
 
 function logText(addition: LogAddition): string {
-  return 'text' in addition
-    ? stripCarriageReturns(addition.text)
-    : `${recordedEventLines(addition.events).join('\n')}\n`;
+  return 'text' in addition ? stripLayout(addition.text) : `${recordedEventLines(addition.events).join('\n')}\n`;
 }
 
-/** A serial console ends its lines with CRLF. */
-function stripCarriageReturns(text: string): string {
-  return text.replaceAll('\r', '');
+/** A serial console ends its lines with CRLF, and firmware and boot loaders reset the screen and move the cursor. */
+function stripLayout(text: string): string {
+  return text.replaceAll(/\r|\u{1b}(?:c|\[[\d;=?]*[A-HJKhl])/gu, '');
 }

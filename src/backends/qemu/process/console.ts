@@ -9,10 +9,12 @@ import { hasClient } from '../monitor/replies.ts';
 const timeoutMs = 3_000;
 /** How long to keep showing output after the input ends, so that a piped command's response is not lost. */
 const drainMs = 300;
+/** The BIOS of a guest that reboots turns off line wrapping in the user's terminal. */
+const enableWrapping = '\u{1b}[?7h';
 
 export interface ConsoleStreams {
   readonly input: NodeJS.ReadableStream & { readonly setRawMode?: (isRaw: boolean) => unknown };
-  readonly output: NodeJS.WritableStream;
+  readonly output: NodeJS.WritableStream & { readonly isTTY?: boolean };
 }
 
 export function qemuConsole(streams: ConsoleStreams): Console {
@@ -57,6 +59,7 @@ async function relay(streams: ConsoleStreams, socket: Socket, signal: AbortSigna
   } finally {
     cleanup.abort();
     input.setRawMode?.(false);
+    if (output.isTTY === true) output.write(enableWrapping);
     input.pause();
     socket.destroy();
   }
