@@ -3,6 +3,7 @@ export const releases = {
   '0.1.0': { commit: 'd1bbcc04a93c8fc434af477add5bbd3075b5f610', fixtures: '.' },
   '0.2.0': { commit: '0d585ae043328d2db2beec15faa205ae16f7cb70', fixtures: '0.2' },
   '0.3.0': { commit: '3f5ef451fe0252204263b8e39dfbd3b53c6c60e8', fixtures: '0.3' },
+  '0.4.0': { commit: 'cbc4bea0c192c92f88997c649ef2a6bbadd7ced4', fixtures: '0.4' },
 } as const;
 
 export type Version = keyof typeof releases;
