@@ -63,7 +63,7 @@ const patterns: readonly Pattern[] = [
 
   // A user or a script has typed a command at a prompt.
   { line: /^(?:Shell>|FS\d+:\\>|grub>|grub rescue>|\(initramfs\)) \S/u, meaning: 'leaves' },
-  { line: /^Starting default\.target|Switching root/u, stage: 'services', meaning: 'leaves' },
+  { line: /^Reloading system manager|^Starting default\.target|Switching root/u, stage: 'services', meaning: 'leaves' },
   { line: /^\S+ login:|^Please press Enter to activate/u, stage: 'services', meaning: 'completes' },
 
   { line: /^BdsDxe: failed to|^Boot failed: not a|^Failed to open \\EFI|^error: /u, meaning: 'explains' },
