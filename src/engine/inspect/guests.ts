@@ -18,7 +18,7 @@ import type { GuestAnswer } from '../../core/report/reports.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
 import { allInstances, recordedState } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
-import type { GuestInfo, HostKeyEntry, GuestTarget, ScriptRequest, ScriptResult } from '../../ports/guest.ts';
+import type { GuestInfo, HostKeyEntry, ScriptRequest, ScriptResult } from '../../ports/guest.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { awaitLogin, type BootPorts } from './boot.ts';

@@ -7,7 +7,7 @@ import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
 import { haltFailure, type WaitControls, watchBoot } from '../inspect/boot.ts';
 import { hostKeyEntries, runWhenReady } from '../inspect/guests.ts';
-import { guestTarget, type NodeContext, getNodeRecord, vmTarget } from '../runtime/context.ts';
+import { type NodeContext, getNodeRecord, vmTarget } from '../runtime/context.ts';
 
 /** Also the delay before the first probe, so a guest that responds promptly is never probed. */
 const probeIntervalMs = 5_000;
