@@ -38,6 +38,8 @@ main() {
   trap 'rm -rf --one-file-system "$work"' EXIT
   trap 'exit 130' INT TERM HUP
 
+  mkdir "$work/early"
+  [ "$variant" != ubuntu ] || configure_dracut "$work/early"
   install_system "$COMMON_PACKAGES $packages"
   configure_system
   "configure_$variant"
@@ -51,12 +53,14 @@ die() {
   exit 1
 }
 
+# Copies the files of $work/early into the root before it installs the packages.
 install_system() {
   # shellcheck disable=SC2016 # apt expands the variable.
   mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Label: Debian' | head -n 1)
   [ -n "$mirror" ] || die 'apt has no Debian package lists; add a Debian source and run apt-get update'
   # The mount namespace keeps an interrupted build from leaving mounts behind.
-  unshare --mount mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io --include="$1" trixie "$root" \
+  unshare --mount mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io --include="$1" \
+    --setup-hook="sync-in '$work/early' /" trixie "$root" \
     "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main"
 }
 
@@ -107,6 +111,13 @@ configure_rocky() {
   # With the labels in place, the first boot does not relabel.
   rm -f "$root/.autorelabel"
   chroot "$root" setfiles -F /etc/selinux/default/contexts/files/file_contexts /
+}
+
+# Ubuntu's kernel has the NIC driver built in, so the NICs exist and have their names when netplan's generator runs.
+configure_dracut() {
+  mkdir -p "$1/etc/dracut.conf.d"
+  printf '%s\n' 'force_drivers+=" virtio_net "' 'install_items+=" /usr/lib/systemd/network/99-default.link "' \
+    >"$1/etc/dracut.conf.d/nics.conf"
 }
 
 configure_ubuntu() {
