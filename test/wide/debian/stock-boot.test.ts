@@ -1,14 +1,24 @@
 /** @module-tag root */
 // The lab itself asserts after each boot that no unit has failed.
+import { appendFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { rootShell } from '../../lab/commands.ts';
+import { buildRelease } from '../../lab/build-release.ts';
+import { checkExit, rootShell } from '../../lab/commands.ts';
 import { debianSkipReason } from '../../lab/debian-image.ts';
+import type { Lab } from '../../lab/open-lab.ts';
+import { spawnCommand } from '../../lab/run-command.ts';
 import { openStockLab } from '../../lab/stock-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 /** `wan0` sorts after `private0`, which is cloud-init's netplan ID for the same NIC. */
 const router = `all:
-  vars: { vm_image: local-stock, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [] }
+  vars:
+    vm_image: local-stock
+    vm_cpu: 1
+    vm_mem: 1GiB
+    vm_disk: 8GiB
+    vm_disks: []
+    vm_provision: [{ name: count, rerun: changed, run: echo ran >>/var/tmp/runs }]
   hosts:
     10.10.10.10:
       nodename: router
@@ -36,6 +46,12 @@ const networkManager = {
   inventoryConfiguration: /^paddock-/u,
 };
 
+/** A wait that timed out has another exit status, even if the unit was reset. */
+async function expectSuccessfulWait(lab: Lab, unit: string): Promise<void> {
+  const facts = await lab.guest('router', `systemctl show -p ActiveState -p ExecMainStatus ${unit}`, rootShell);
+  expect(facts.split('\n').sort()).toEqual(['ActiveState=active', 'ExecMainStatus=0']);
+}
+
 withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('a stock image', { timeout: 90 * 60_000 }, () => {
     test.each([
@@ -59,10 +75,30 @@ withRealQemu(() => {
         const times = await shell('systemd-analyze | head -n 1; systemd-analyze blame | grep wait-online || :');
         process.stdout.write(`${command} of ${variant} under ${boot}: ${times}\n`);
       }
+      await expectSuccessfulWait(lab, manager.waitUnit);
+    });
 
-      // A wait that timed out has another exit status, even if the unit was reset.
-      const wait = await shell(`systemctl show -p ActiveState -p ExecMainStatus ${manager.waitUnit}`);
-      expect(wait.split('\n').sort()).toEqual(['ActiveState=active', 'ExecMainStatus=0']);
+    test('a new NIC on which NetworkManager tried DHCP leaves no failed unit', async () => {
+      const lab = await openStockLab({ manifest: router, variant: 'rocky' });
+      onTestFinished(() => lab.close());
+      await lab.check('up');
+      appendFileSync(lab.manifest, '        - { network: spare, name: swp2 }\n');
+      expect((await lab.json('reload')).nodes).toMatchObject([{ warnings: [] }]);
+      expect(await lab.guest('router', networkManager.configurationOf('swp2'), rootShell)).toBe('');
+    });
+
+    test('a node of release 0.4 gets the current NIC files without drift', async () => {
+      const { program } = buildRelease('0.4.0');
+      const lab = await openStockLab({ manifest: router });
+      onTestFinished(() => lab.close());
+      const options = { cwd: lab.folder, env: lab.env, timeoutMs: 30 * 60_000 };
+      checkExit('up', await spawnCommand([...lab.enterNetwork, process.execPath, program, 'up'], options).finished);
+
+      expect((await lab.json('plan')).nodes).toMatchObject([{ outcome: 'unchanged', changes: [] }]);
+      expect((await lab.json('up')).nodes).toMatchObject([{ warnings: [] }]);
+      await lab.check('restart');
+      await expectSuccessfulWait(lab, networkd.waitUnit);
+      expect(await lab.guest('router', 'cat /var/tmp/runs')).toBe('ran\n');
     });
 
     test('four nodes come up with the default options', async () => {

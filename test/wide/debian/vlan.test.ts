@@ -30,7 +30,7 @@ vlan '-n far' far 10 172.16.10.2
 vlan '-n far' far 30 172.16.20.2`;
 
 test.skipIf(debianSkipReason !== null)('a network carries VLAN tags', { timeout: 30 * 60_000 }, async () => {
-  const opened = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true });
+  const opened = openLab({ manifest, cache: prepareDebianImage(), isolateNetwork: true, checkUnits: true });
   onTestFinished(() => opened.close());
   const lab = opened.with({ ...rootShell, timeoutMs: 20 * 60_000 });
   await lab.check('up');
