@@ -40,7 +40,7 @@ export async function importImage(cache: ImageCache, request: ImportRequest): Pr
     }
     const image = await validateAndConvert(cache, { file, copy: copied.value, folder });
     if (!image.ok) return image;
-    return registerImage(cache, {
+    const registered = await registerImage(cache, {
       stagedFile: image.value.file,
       alias: alias.value,
       arch: request.arch,
@@ -49,7 +49,23 @@ export async function importImage(cache: ImageCache, request: ImportRequest): Pr
       recipe: null,
       onConflict: 'refuse',
     });
+    return registered.ok ? withFirmware(cache, registered.value, request.boot) : registered;
   });
+}
+
+/** A repeated import keeps the existing record, except that it can select another firmware. */
+async function withFirmware(
+  cache: ImageCache,
+  record: ImageRecord,
+  requested: ImportRequest['boot'],
+): Promise<Result<ImageRecord>> {
+  const boot = requested ?? record.boot;
+  if (boot === record.boot) return ok(record);
+  try {
+    return await writeImageRecord(cache, { ...record, boot }, 'replace');
+  } catch (error) {
+    return fail(fileFailure(error, { path: join(cache.folder, cachePaths.images), doing: 'register the image' }));
+  }
 }
 
 /** Registers a verified download without copying it. The file must be in the cache directory. */
@@ -73,7 +89,8 @@ export async function importDownload(
     };
     // Another version of qemu-img can convert the same raw file to different bytes.
     const onConflict = isChecksum(alias) ? 'replace' : 'refuse';
-    return registerImage(cache, { ...description, stagedFile: image.value.file, onConflict });
+    const registered = await registerImage(cache, { ...description, stagedFile: image.value.file, onConflict });
+    return registered.ok ? withFirmware(cache, registered.value, boot) : registered;
   });
 }
 

@@ -55,3 +55,11 @@ it.each([
   expect(hasEfiSystemPartition(disk)).toBe(true);
   expect(hasEfiSystemPartition(damage(disk))).toBe(false);
 });
+
+it('a repeated import changes the firmware only if it names one', async () => {
+  const f = await openFixture();
+  const file = makeDisk(f, gptWithEfi, 'qcow2');
+  expect(await importedFirmware(f, file)).toBe('uefi');
+  expect(await importedFirmware(f, file, '--boot', 'bios')).toBe('bios');
+  expect(await importedFirmware(f, file)).toBe('bios');
+});
