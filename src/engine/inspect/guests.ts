@@ -32,6 +32,8 @@ const perDiskTimeoutMs = minuteMs;
 const userDataTimeoutMs = 3 * minuteMs;
 
 export interface GuestProbeOptions {
+  /** How long to wait for a guest that misses the short check. By default it counts as unreachable. */
+  readonly patienceMs?: number;
   readonly signal: AbortSignal;
 }
 
@@ -53,13 +55,21 @@ export async function probeGuests(
 async function probeGuest(
   ports: Pick<EnginePorts, 'guest' | 'identifiers'>,
   record: NodeRecord,
-  { state, signal }: GuestProbeOptions & { readonly state: LabState | null },
+  { state, signal, patienceMs }: GuestProbeOptions & { readonly state: LabState | null },
 ): Promise<GuestAnswer> {
   const { guest } = ports;
   if (state === null || state.lab === null) return unreachable([]);
   const target = guestTarget(record);
   if (!target.ok) return unreachable(target.failures);
-  const observed = await guest.check(target.value);
+  let observed = await guest.check(target.value);
+  if (
+    patienceMs !== undefined &&
+    !observed.ok &&
+    observed.failures.some(({ reason }) => reason === 'guest_not_ready')
+  ) {
+    const ready = await guest.awaitReady(target.value, { timeoutMs: patienceMs, signal });
+    observed = ready.ok ? ok(ready.value.info) : ready;
+  }
   if (!observed.ok) return unreachable(observed.failures);
   const limits = { timeoutMs: correctionTimeoutMs, signal };
   if (isReseedDue(record)) {

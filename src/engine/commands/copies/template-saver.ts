@@ -14,6 +14,9 @@ import type { BetweenSteps, EnginePorts } from '../../runtime/ports.ts';
 import { type CachedUpRequest, computeKey, type KeyedLab } from './cache-key.ts';
 import { freezeLab } from './freeze.ts';
 
+/** A login to an emulated guest on a busy host can take over a minute, and a lost template costs more. */
+const patienceMs = 180_000;
+
 export type Saving = Pick<CacheReport, 'saved' | 'notSaved'>;
 
 interface Refusal {
@@ -126,7 +129,8 @@ export class TemplateSaver {
     const state = await this.#ports.store.read();
     if (!state.ok) return { reason: 'save_failed', problem: describeFailures(state.failures) };
     const running = Object.values(state.value?.nodes ?? {}).filter(isRunning);
-    const answers = await probeGuests(this.#ports, { state: state.value, running, signal: this.#build.request.signal });
+    const { signal } = this.#build.request;
+    const answers = await probeGuests(this.#ports, { state: state.value, running, signal, patienceMs });
     for (const { name, uuid } of running) {
       const { problem = null, undone: [change] = [] } = answers.get(uuid) ?? {};
       if (problem !== null) return { reason: 'save_failed', problem: `${name} cannot be checked: ${problem}` };

@@ -162,6 +162,14 @@ test.each([
   expect(runsOnMeta(next)).toEqual(names);
 });
 
+test('a guest that misses the short check is waited for, and the lab is saved', async () => {
+  const it = lab();
+  const slow = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 10_000, lastError: 'too slow' }));
+  const check = () => Promise.resolve(slow);
+  const report = await build(it, manifest, { ...it.ports, guest: { ...it.ports.guest, check } });
+  expect(report).toMatchObject({ status: 'complete', cache: { saved: expect.any(String) } });
+});
+
 test('an interrupt during a checkpoint is reported once, with a command that continues the lab', async () => {
   const it = lab();
   const interrupt = new AbortController();
