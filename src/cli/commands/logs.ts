@@ -79,7 +79,7 @@ async function fileLog(
   if (follow) return followLog(invocation, (context) => operations['follow node log'](request, context));
   const log = await operations['node log'](request, invocation);
   if (!log.ok) return log;
-  const text = stripLayout(log.value.text).replace(/\n$/, '');
+  const text = stripControls(log.value.text, { keepsColor: invocation.color }).replace(/\n$/, '');
   return success({
     json: { node: log.value.node, source, lines: text.split('\n') },
     text,
@@ -107,10 +107,13 @@ async function followLog(
 }
 
 function logText(addition: LogAddition): string {
-  return 'text' in addition ? stripLayout(addition.text) : `${recordedEventLines(addition.events).join('\n')}\n`;
+  return 'text' in addition
+    ? stripControls(addition.text, { keepsColor: false })
+    : `${recordedEventLines(addition.events).join('\n')}\n`;
 }
 
 /** A serial console ends its lines with CRLF, and firmware and boot loaders reset the screen and move the cursor. */
-function stripLayout(text: string): string {
-  return text.replaceAll(/\r|\u{1b}(?:c|\[[\d;=?]*[A-HJKhl])/gu, '');
+function stripControls(text: string, { keepsColor }: { readonly keepsColor: boolean }): string {
+  const plain = text.replaceAll(/\r|\u{1b}(?:c|\[[\d;=?]*[A-HJKhl])/gu, '');
+  return keepsColor ? plain : plain.replaceAll(/\u{1b}\[[\d;:]*m/gu, '');
 }
