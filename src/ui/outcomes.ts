@@ -1,5 +1,5 @@
 // The outcome of a call in the forms that the CLI and the library present, with the commands to suggest next.
-import { needsAnotherImage } from '../core/errors/boot.ts';
+import { needsAnotherDisk } from '../core/errors/boot.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { failure, type Failure, type Reason } from '../core/errors/result.ts';
@@ -212,7 +212,7 @@ function suggestedByFailures(failures: readonly Failure[]): readonly NextCommand
 }
 
 function needsManualRepair(failure: Failure): boolean {
-  if ('deadEnd' in failure) return needsAnotherImage(failure.deadEnd);
+  if ('deadEnd' in failure) return needsAnotherDisk(failure.deadEnd);
   return manualRepairReasons.has(failure.reason) || ('remedy' in failure && failure.remedy === null);
 }
 

@@ -20,7 +20,8 @@ const manifestOf = (firmware: string) => `all:
     10.10.10.11: { nodename: suspended, vm_nics: [{ network: back, address: 10.9.0.2/24 }] }
 `;
 
-const listDevices = 'for at in /sys/bus/pci/devices/*; do echo "${at##*/} $(cat "$at/vendor" "$at/device" | xargs)"; done';
+const listDevices =
+  'for at in /sys/bus/pci/devices/*; do echo "${at##*/} $(cat "$at/vendor" "$at/device" | xargs)"; done';
 
 test.each(['bios', 'uefi'])(
   'running, suspended and snapshotted nodes of 0.4 under %s work, and repeat no step',

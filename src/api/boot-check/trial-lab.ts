@@ -7,7 +7,7 @@ import { describeFailure, plainCommand } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Event } from '../../core/events.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
-import { describeWarning, warning } from '../../core/warnings/catalog.ts';
+import { describeWarning } from '../../core/warnings/catalog.ts';
 import type { EventSink } from '../../ports/host.ts';
 import { isLeftover, newScratchPath, type ScratchLocation } from '../adapters.ts';
 import type { OperationContext } from '../context.ts';
@@ -77,9 +77,8 @@ export class TrialLab {
     } else if (event.kind === 'node_finished' || event.kind === 'node_failed') {
       if (this.#booting.delete(event.node)) this.#events.emit(event);
     } else if (event.kind === 'warning' && event.warning.reason === 'console_silent') {
-      const { silenceMs, lastLine: text } = event.warning;
       // The suggested command would not reach this lab.
-      this.#events.emit({ ...event, warning: warning('console_silent', { node: null, silenceMs, lastLine: text }) });
+      this.#events.emit({ ...event, warning: { ...event.warning, node: null } });
     }
   }
 

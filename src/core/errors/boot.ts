@@ -31,8 +31,10 @@ function advice({ kind, isFirstBoot, firmware }: StoppedBoot): string {
     case 'uefi_shell':
     case 'no_bootable_device':
     case 'grub_prompt':
+      if (!isFirstBoot && kind === 'no_bootable_device')
+        return `The root disk has lost its boot loader, so ${lastResort}`;
       if (!isFirstBoot) return `Repair the boot loader on the console, or ${lastResort}`;
-      return `The image does not boot under ${firmware.toUpperCase()}. Import it with another value of --boot or ${otherImage}`;
+      return `The image does not boot under ${firmware.toUpperCase()}. Import it again with another value of --boot or ${otherImage}`;
     case 'initramfs_shell':
       if (!isFirstBoot) return `Repair the root file system on the console, or ${lastResort}`;
       return `The image may lack the virtio drivers. Repair it or ${otherImage}`;
@@ -43,14 +45,14 @@ function advice({ kind, isFirstBoot, firmware }: StoppedBoot): string {
   }
 }
 
-/** True if booting the same image again would stop in the same place. */
-export function needsAnotherImage({ kind, isFirstBoot }: StoppedBoot): boolean {
-  return isFirstBoot && kind !== 'kernel_panic' && kind !== 'emergency_mode';
+/** True if neither another boot nor the console can help. */
+export function needsAnotherDisk({ kind, isFirstBoot }: StoppedBoot): boolean {
+  return isFirstBoot ? kind !== 'kernel_panic' && kind !== 'emergency_mode' : kind === 'no_bootable_device';
 }
 
 /** A guest at a dead end ignores a request to shut down, so only `stop --force` ends it without a long wait. */
 export function stoppedBootCommands(node: string, boot: StoppedBoot): readonly NextCommand[] {
   const stop = ['stop', '--force', node];
-  if (needsAnotherImage(boot)) return [stop, ['recreate', node]];
+  if (needsAnotherDisk(boot)) return boot.isFirstBoot ? [stop, ['recreate', node]] : [['snapshot', 'list']];
   return boot.kind === 'kernel_panic' || boot.isFirstBoot ? [stop] : [['console', node], stop];
 }

@@ -41,8 +41,9 @@ interface Pattern {
    * - `leaves`: the guest is no longer at a dead end.
    * - `completes`: the guest offers a login.
    * - `explains`: the line is quoted with a dead end that follows it.
+   * - `panics`: like `explains`. The guest may reboot, so only a series of panics is a dead end.
    */
-  readonly meaning?: DeadEnd | 'begins' | 'resets' | 'leaves' | 'completes' | 'explains';
+  readonly meaning?: DeadEnd | 'begins' | 'resets' | 'leaves' | 'completes' | 'explains' | 'panics';
 }
 
 /** The first matching row decides, so specific rows precede general ones. */
@@ -68,7 +69,8 @@ const patterns: readonly Pattern[] = [
 
   { line: /^BdsDxe: failed to|^Boot failed: not a|^Failed to open \\EFI|^error: /u, meaning: 'explains' },
   { line: /^ALERT! |^Gave up waiting|^Warning: .* does not exist|^mini: no disk/u, meaning: 'explains' },
-  { line: /\bVFS: Cannot open root|Kernel panic - not syncing/u, stage: 'kernel', meaning: 'explains' },
+  { line: /\bVFS: Cannot open root/u, stage: 'kernel', meaning: 'explains' },
+  { line: /Kernel panic - not syncing/u, stage: 'kernel', meaning: 'panics' },
   { line: /^\[(?: TIME |DEPEND|FAILED)\]/u, stage: 'services', meaning: 'explains' },
 
   { line: /^BdsDxe: starting (?!.* from Fv\()/u, stage: 'boot loader', meaning: 'begins' },
@@ -80,6 +82,8 @@ const patterns: readonly Pattern[] = [
   { line: /^\[ *\d+\.\d+\] |^EFI stub: |^Loading, please wait/u, stage: 'kernel' },
 ];
 
+/** Some images reboot after a panic to try another kernel, or one with an initramfs. */
+const loopingPanics = 3;
 const maxQuotedLines = 8;
 /** The number of lines that are quoted with a dead end that no line explains. */
 const contextLines = 4;
@@ -88,14 +92,20 @@ const maxLineLength = 200;
 /** `log` is the end of the console's log, which can span several boots. */
 export function readBootProgress(log: string): BootProgress {
   let boot = new Boot();
+  let panics: string[] = [];
   for (const line of consoleLines(log)) {
     const pattern = patterns.find((each) =>
       typeof each.line === 'string' ? each.line === line : each.line.test(line),
     );
     if (pattern !== undefined && boot.isEndedBy(pattern)) boot = new Boot();
-    if (pattern?.meaning !== 'resets') boot.add(line.slice(0, maxLineLength), pattern);
+    const shortened = line.slice(0, maxLineLength);
+    if (pattern?.meaning !== 'resets') boot.add(shortened, pattern);
+    if (pattern?.meaning === 'panics') panics.push(shortened);
+    if (line === relaunchLine || pattern?.meaning === 'completes') panics = [];
   }
-  const { stage, hasLoginPrompt, deadEnd, lines } = boot;
+  const { stage, hasLoginPrompt, lines } = boot;
+  const isLooping = panics.length >= loopingPanics;
+  const deadEnd = isLooping ? { kind: 'kernel_panic' as const, lines: panics.slice(-loopingPanics) } : boot.deadEnd;
   return { stage, hasLoginPrompt, deadEnd, lastLines: lines.slice(-maxQuotedLines) };
 }
 
@@ -134,6 +144,7 @@ class Boot {
         this.hasLoginPrompt = true;
         return;
       case 'explains':
+      case 'panics':
         this.#causes.add(line);
         return;
       default:

@@ -16,10 +16,16 @@ export const guestWarningTexts = {
     `Paddock's entries in its hosts file, mounts or SSH configuration were modified. To repair them, run ${run(['up', f.node])}`,
 
   /** `node` is null if the user cannot reach the lab. */
-  console_silent: (f: { node: string | null; silenceMs: number; lastLine: string | null }, run: CommandFormatter) =>
+  console_silent: (
+    f: { node: string | null; silenceMs: number; lastLine: string | null; isInFirmware: boolean },
+    run: CommandFormatter,
+  ) =>
     [
       `its console has shown nothing for ${formatSeconds(f.silenceMs)}${f.lastLine === null ? '' : ` after "${f.lastLine}"`}`,
-      'The guest may be slow or stuck, or may not use the serial port, so the wait continues',
+      f.isInFirmware
+        ? 'The image may have no boot loader for this firmware, which image import --boot selects'
+        : 'The guest may be slow or stuck',
+      'It may also not use the serial port, so the wait continues',
       ...(f.node === null ? [] : [`To inspect it, run ${run(['console', f.node])}`]),
     ].join('. '),
 

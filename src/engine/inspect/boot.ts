@@ -1,6 +1,7 @@
 // Watches the console of a guest while a command waits for its login.
 import { fail, type Failure, failure, type Result } from '../../core/errors/result.ts';
 import { type BootProgress, type BootStage, readBootProgress } from '../../core/guest/boot-console.ts';
+import { isReseedDue } from '../../core/guest/wake.ts';
 import type { Halt } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { warning } from '../../core/warnings/catalog.ts';
@@ -27,6 +28,8 @@ interface LoginWait {
 /** The console can mislead, so a login during this time overrules it. */
 const deadEndGraceMs = 30_000;
 const silenceMs = 60_000;
+/** Output that precedes the wait is shown after this time, because a guest that is up would have answered. */
+const earlierOutputMs = 5_000;
 const userDataHint = '; its user data may have prevented cloud-init from creating the login user';
 
 /**
@@ -93,11 +96,14 @@ class BootWatch {
   #progress = readBootProgress('');
   #outputAtMs = 0;
   #deadEndAtMs = 0;
-  #hasWarned = false;
+  #hasReported = false;
+  #mayWarn: boolean;
 
-  constructor(ports: BootPorts, { name }: NodeRecord) {
+  constructor(ports: BootPorts, record: NodeRecord) {
     this.#ports = ports;
-    this.#node = name;
+    this.#node = record.name;
+    // A guest that continues from memory has no reason to write to its console.
+    this.#mayWarn = !isReseedDue(record);
   }
 
   update(log: string): 'booting' | 'stuck' {
@@ -106,13 +112,18 @@ class BootWatch {
       const progress = readBootProgress(log);
       // Earlier output may come from a boot that ended long ago.
       if (this.#log !== null) this.#report(progress);
+      this.#hasReported = this.#log !== null;
       if (progress.deadEnd?.kind !== this.#progress.deadEnd?.kind) this.#deadEndAtMs = nowMs;
       this.#log = log;
       this.#progress = progress;
       this.#outputAtMs = nowMs;
     }
+    if (!this.#hasReported && nowMs - this.#outputAtMs >= earlierOutputMs && !this.#progress.hasLoginPrompt) {
+      this.#hasReported = true;
+      this.#report(this.#progress);
+    }
     if (this.#progress.deadEnd !== null) return nowMs - this.#deadEndAtMs >= deadEndGraceMs ? 'stuck' : 'booting';
-    if (!this.#hasWarned && nowMs - this.#outputAtMs >= silenceMs) this.#warnAboutSilence();
+    if (this.#mayWarn && nowMs - this.#outputAtMs >= silenceMs) this.#warnAboutSilence();
     return 'booting';
   }
 
@@ -132,11 +143,16 @@ class BootWatch {
   #warnAboutSilence(): void {
     const node = this.#node;
     const lastLine = this.#progress.lastLines.at(-1) ?? null;
-    this.#hasWarned = true;
+    this.#mayWarn = false;
     this.#ports.events.emit({
       kind: 'warning',
       node,
-      warning: warning('console_silent', { node, silenceMs, lastLine }),
+      warning: warning('console_silent', {
+        node,
+        silenceMs,
+        lastLine,
+        isInFirmware: this.#progress.stage === 'firmware',
+      }),
     });
   }
 }

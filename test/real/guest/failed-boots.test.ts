@@ -50,7 +50,7 @@ withRealQemu(() => {
       const lab = await openLabWithoutLoader('uefi');
       const { next } = await expectFailedBoot(lab, 'up', /^Shell>/u);
       expect(next).toEqual(['paddock logs meta', 'paddock stop --force meta', 'paddock recreate meta']);
-      expect(await lab.output('logs meta')).toContain('UEFI Interactive Shell');
+      expect(await lab.output('logs meta')).toMatch(/^Shell> $/mu);
       replaceManifest(lab, 'local-empty', 'local-mini');
       await lab.check('stop --force meta');
       await lab.check('recreate meta --yes');

@@ -18,6 +18,6 @@ test('the client sees the stages of a boot on a server, and the console of one t
   await guest('meta', 'dd if=/dev/zero of=/dev/vda bs=512 count=1 conv=fsync', { sudo: true });
   const { stderr } = await check('restart', { exit: 1, timeoutMs: 200_000 });
   expect(stderr).toContain('  | No bootable device.\n');
-  expect(stderr).toMatch(/^next: paddock console meta$/mu);
+  expect(stderr).toMatch(/^next: paddock snapshot list$/mu);
   expect(hosts.vms()).toHaveLength(1);
 });

@@ -73,6 +73,20 @@ test.each([
   expect(readBootProgress(log(...lines)).deadEnd).toBeNull();
 });
 
+test('the third panic without a login is a dead end, although the guest reboots', () => {
+  const crash = [
+    bios,
+    grub,
+    '[ 3.1] Kernel panic - not syncing: No working init found',
+    '[ 3.2] Rebooting in 10 seconds..',
+  ];
+  const kindAfter = (...lines: string[]) => readBootProgress(log(...lines)).deadEnd?.kind;
+  expect(kindAfter(...crash, ...crash, bios)).toBeUndefined();
+  expect(kindAfter(...crash, ...crash, ...crash, bios, grub)).toBe('kernel_panic');
+  expect(kindAfter(...crash, ...crash, 'meta login: ', ...crash)).toBeUndefined();
+  expect(kindAfter(...crash, ...crash, relaunchLine, ...crash)).toBeUndefined();
+});
+
 test('a dead end is quoted with the errors of its own boot, however much follows them', () => {
   const earlierBoot = [kernel, '[FAILED] Failed to start old.service.', relaunchLine];
   const { deadEnd } = readBootProgress(log(...earlierBoot, kernel, timedOut, ...Array(50).fill(service), emergency));

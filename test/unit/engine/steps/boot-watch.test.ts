@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { relaunchLine } from '../../../../src/core/guest/boot-console.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { restart } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { restart, resume, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { failedOutcomeJson, operationOutcome } from '../../../../src/ui/outcomes.ts';
 import { bringUp, type Lab, lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
 
@@ -105,6 +105,24 @@ test('a silent console gets one warning, and the wait continues', async () => {
   const { ports } = booting(fixture, { output: { 1: bios }, loginAt: 600 });
   expect(valueOf(await converge(ports, upRequest(oneNode))).status).toBe('complete');
   expect(eventsOf(fixture, 'warning')).toMatchObject([{ warning: { reason: 'console_silent', lastLine: bios } }]);
+});
+
+test('a boot that has stalled before the wait began is shown', async () => {
+  const fixture = lab();
+  valueOf(await converge(booting(fixture, { output: { 0: bios }, loginAt: 70 }).ports, upRequest(oneNode)));
+  expect(eventsOf(fixture, 'boot_stage')).toMatchObject([{ stage: 'firmware' }]);
+  expect(eventsOf(fixture, 'boot_output')).toMatchObject([{ text: bios }]);
+  expect(eventsOf(fixture, 'warning')).toMatchObject([{ warning: { isInFirmware: true } }]);
+});
+
+test('a guest that continues from memory may be silent', async () => {
+  const fixture = lab();
+  await bringUp(fixture, oneNode);
+  valueOf(await suspend(fixture.ports, stateRequest()));
+  const { ports, seconds } = booting(fixture, { output: {}, loginAt: 90 });
+  valueOf(await resume(ports, stateRequest()));
+  expect(seconds()).toBeGreaterThanOrEqual(90);
+  expect(eventsOf(fixture, 'warning')).toEqual([]);
 });
 
 test('a timeout quotes the last lines', async () => {
