@@ -19,7 +19,10 @@ test('a released remote.json reaches its lab, and remote commands keep their JSO
   installServer();
   const { lines, observe } = observeCommands(run);
   await observe('no lab', [`plan --remote ${server}`, `up --remote ${server}`]);
-  for (const { text } of await fixtures('remote.json', () => readFileSync(record, 'utf8'))) {
+  const { labId } = JSON.parse(readFileSync(record, 'utf8'));
+  for (const fixture of await fixtures('remote.json', () => readFileSync(record, 'utf8'))) {
+    // Every run creates a lab with another ID.
+    const text = fixture.text.replace(/(?<="labId":")[^"]+/u, labId);
     writeFileSync(record, text, { mode: 0o600 });
     expect(readdirSync(join(serverHome, '.paddock-remote'))).toEqual([JSON.parse(text).name]);
     expect(await json('status')).toMatchObject({ server, nodes: [{ observed: 'running' }, { observed: 'running' }] });
