@@ -49,7 +49,7 @@ export function checkBoot(
 export function setUp(request: SetupRequest, context: OperationContext): Promise<Result<SetUpHostReport>> {
   return withPorts(context, async (ports) => {
     const arch = request.arch ?? (await manifestArch(ports, context.cwd));
-    const { setUpHost } = await import('../../engine/commands/doctor.ts');
+    const { setUpHost } = await import('../../engine/commands/host-setup.ts');
     return setUpHost(ports, {
       everything: request.all,
       ...(arch !== 'native' && { arch }),

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import { setUpHost, type HostSetupRequest } from '../../../../src/engine/commands/doctor.ts';
+import { setUpHost, type HostSetupRequest } from '../../../../src/engine/commands/host-setup.ts';
 import type { Answer } from '../../../../src/ports/host.ts';
 import { type ModelPackages, modelPackages } from '../../../fakes/model-packages.ts';
 import { lab, reasonsOf, valueOf } from '../lab.ts';

@@ -1,0 +1,68 @@
+// `setup` installs the packages that this host lacks.
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { SetUpHostReport } from '../../core/report/reports.ts';
+import { type NeededTool, neededTools, toolPurposes } from '../../core/spec/host-tools.ts';
+import type { HostPackages } from '../../ports/host.ts';
+import { requireConfirmation } from '../runtime/confirmation.ts';
+import type { EnginePorts } from '../runtime/ports.ts';
+
+interface SetupPorts extends EnginePorts {
+  readonly packages: HostPackages;
+}
+
+export interface HostSetupRequest {
+  /** Also install the tools that only `image build debian` needs. */
+  readonly everything: boolean;
+  /** Also install the emulator and firmware for these guests. */
+  readonly arch?: 'amd64' | 'arm64';
+  readonly dryRun: boolean;
+  readonly confirmed: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** Installs the missing packages after confirmation, then verifies that their programs are present. */
+export async function setUpHost(ports: SetupPorts, request: HostSetupRequest): Promise<Result<SetUpHostReport>> {
+  const needed = neededTools(ports.packages.host(), ports.packages.user, request.arch).filter(
+    ({ purpose }) => request.everything || purpose !== 'debian',
+  );
+  const missing = ports.packages.missing(needed);
+  if (missing.length === 0) return ok({ status: 'nothing_missing', missing, packages: [], command: null });
+  const plan = await ports.packages.plan(missing);
+  if (!plan.ok) return plan;
+  const { packages, command } = plan.value;
+  if (request.dryRun) return ok({ status: 'planned', missing, packages, command });
+  const confirmation = request.confirmed ? ok(undefined) : await confirmInstall(ports, request, missing, command);
+  if (!confirmation.ok) return confirmation;
+  const { signal } = request;
+  ports.events.emit({ kind: 'note', text: command });
+  const onLine = (text: string): void => {
+    // Each package manager prints one of these lines for a package that it installs.
+    if (/^(?:Setting up|==> Pouring) |\b[Ii]nstalling /u.test(text)) ports.events.emit({ kind: 'note', text });
+  };
+  const installed = await ports.packages.install(missing, { onLine, signal });
+  if (!installed.ok) return installed;
+  const stillMissing = ports.packages.missing(needed);
+  if (stillMissing.length > 0)
+    return fail(failure('packages_incomplete', { tools: stillMissing.map(({ tool }) => tool) }));
+  return ok({ status: 'installed', missing, packages, command });
+}
+
+function confirmInstall(
+  ports: SetupPorts,
+  request: HostSetupRequest,
+  missing: readonly NeededTool[],
+  command: string,
+): Promise<Result<void>> {
+  const lines = missing.map(({ tool, purpose }) => `missing: ${tool}, for ${toolPurposes[purpose].description}`);
+  return requireConfirmation(ports, {
+    lines: [...lines, `will run: ${command}`],
+    expected: 'yes',
+    command: 'setup',
+    nonInteractiveCommand: [
+      'setup',
+      ...(request.everything ? ['--all'] : []),
+      ...(request.arch === undefined ? [] : ['--arch', request.arch]),
+      '--yes',
+    ],
+  });
+}
