@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
+  chownSync,
   closeSync,
   existsSync,
   mkdirSync,
@@ -12,6 +13,7 @@ import {
   readSync,
   realpathSync,
   rmSync,
+  statSync,
   symlinkSync,
   truncateSync,
   writeFileSync,
@@ -79,6 +81,19 @@ function isAt(device: string, path: string): boolean {
   return stdout.split('\n').includes(existsSync(path) ? realpathSync(path) : path);
 }
 
+/**
+ * A mount namespace that a parallel test creates keeps a copy of the mount, and the kernel writes the superblock when
+ * that namespace ends. Deleting the mount point ends the copies at once.
+ */
+function unmountEverywhere(path: string): void {
+  if (spawnSync('umount', [path]).status !== 0) return;
+  const { mode, uid, gid } = statSync(path);
+  if (spawnSync('rmdir', [path]).status !== 0) return;
+  mkdirSync(path);
+  chownSync(path, uid, gid);
+  chmodSync(path, mode);
+}
+
 /** Creates a disk for the guest scripts. Loop devices have no serial, so the scripts find it in a lookup table. */
 export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } = {}): DiskFixture {
   const root = mkdtempSync(join(tmpdir(), 'paddock-disk-'));
@@ -104,7 +119,7 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
   // A label is a file in its directory, so it stays with the file system, as an extended attribute does.
   wrap('restorecon', '[ $# = 1 ] && [ -d "$1" ] && printf %s "policy:$1" >"$1/.label"');
   wrap('chcon', 'mv "${1#--reference=}/.label" "$2/.label"');
-  const unmount = () => void spawnSync('umount', [path]);
+  const unmount = () => unmountEverywhere(path);
   let system = '/usr/sbin:/usr/bin:/sbin:/bin';
   const run = (args: readonly string[], input: string) => {
     const env = { PATH: `${join(root, 'bin')}:${system}`, LC_ALL: 'C' };
