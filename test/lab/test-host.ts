@@ -1,4 +1,4 @@
-// Runs commands as an ordinary user, on Debian 13 with QEMU 10, or both. Bind mounts in a private mount namespace
+// Runs commands as an ordinary user, on Debian 13 with a newer QEMU, or both. Bind mounts in a private mount namespace
 // provide the account and the programs, so the real host is not changed. Needs root.
 import { execFileSync } from 'node:child_process';
 import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -13,6 +13,8 @@ export interface HostOptions {
   readonly userId?: number;
   /** Replaces /usr and /etc with those of Debian 13, which has QEMU 10 and virtiofsd 1.13. */
   readonly qemu10?: boolean;
+  /** Like `qemu10`, with QEMU 11.1 from the backports, also for arm64 guests. */
+  readonly qemu11?: boolean;
 }
 
 const defaultUserId = 1700;
@@ -29,15 +31,16 @@ export function asUser(userId: number) {
 
 /** Prepares the host in the test directory. `enter` is the command prefix that runs a program on it. */
 export function prepareTestHost(folder: string, cache: string, options: HostOptions) {
-  const { ordinaryUser = false, userId = defaultUserId, qemu10 = false } = options;
+  const { ordinaryUser = false, userId = defaultUserId, qemu10 = false, qemu11 = false } = options;
+  const isDebian13 = qemu10 || qemu11;
   const current = { enter: [] as string[], node: process.execPath, checkout, cache, uid: process.getuid?.() ?? 0 };
-  if (!ordinaryUser && !qemu10) return current;
+  if (!ordinaryUser && !isDebian13) return current;
   const directory = join(folder, '.host');
   const node = join(directory, 'node');
   mkdirSync(directory);
   writeFileSync(node, '');
-  const root = qemu10 ? qemu10Root() : '/';
-  const mounts = [process.execPath, node, ...(qemu10 ? [`${root}/usr`, '/usr', `${root}/etc`, '/etc'] : [])];
+  const root = isDebian13 ? qemuRoot(qemu11 ? 11 : 10) : '/';
+  const mounts = [process.execPath, node, ...(isDebian13 ? [`${root}/usr`, '/usr', `${root}/etc`, '/etc'] : [])];
   if (!ordinaryUser) return { ...current, node, enter: withMounts(mounts) };
 
   for (const [name, line] of Object.entries(accountFiles)) {
@@ -69,12 +72,13 @@ function withMounts(mounts: readonly string[]) {
   return ['unshare', '--mount', 'sh', '-c', script, 'sh', ...mounts, '--'];
 }
 
-function qemu10Root() {
-  const root = join(dirname(imageCache), 'qemu10', 'root');
+function qemuRoot(version: 10 | 11) {
+  const root = join(dirname(imageCache), `qemu${version}`, 'root');
   if (!existsSync(root)) {
     mkdirSync(dirname(root), { recursive: true });
-    const script = join(import.meta.dirname, 'build-qemu10-root.sh');
-    execFileSync('flock', [`${root}.lock`, 'sh', script, root], { stdio: 'inherit', timeout: 15 * 60_000 });
+    const script = join(import.meta.dirname, 'build-qemu-root.sh');
+    const args = [`${root}.lock`, 'sh', script, root, String(version)];
+    execFileSync('flock', args, { stdio: 'inherit', timeout: 15 * 60_000 });
   }
   return root;
 }
