@@ -20,7 +20,6 @@ export interface ConversionRequest {
   /** These paths are absolute. */
   readonly vagrantfile: string;
   readonly manifest: string;
-  readonly schema: string;
   readonly provider: Provider | null;
   /** The variables that the file receives. */
   readonly env: Readonly<Record<string, string>>;
@@ -65,7 +64,7 @@ export function convertVagrantfile(caller: Caller, request: ConversionRequest): 
       mapsShareOwners: process.platform !== 'darwin',
       inspect: inspectPath,
     };
-    const translation = translate(recording.value, project, request.overrides, request.schema);
+    const translation = translate(recording.value, project, request.overrides);
     if (!translation.ok) return translation;
     const variables = recording.value.variables.map(({ name, at }) => ({
       name,

@@ -10,10 +10,10 @@ import { type Invocation, usageError } from './command.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
 import { listOption, resolvePath, textOption } from './options.ts';
 
-/** `manifest` and `schema` are absolute paths. */
+/** `manifest` is an absolute path. */
 export async function convertedManifest(
   invocation: Invocation,
-  { from, manifest, schema }: Readonly<Record<'from' | 'manifest' | 'schema', string>>,
+  { from, manifest }: Readonly<Record<'from' | 'manifest', string>>,
 ): Promise<Result<NewManifest>> {
   if (isBoxFile(from)) return usageError(`--from ${from}: ${boxFileRefusal}. To convert a lab, name its Vagrantfile`);
   if (invocation.arguments.length > 0) return usageError('--from cannot be combined with a preset');
@@ -37,7 +37,6 @@ export async function convertedManifest(
   const converted = await convertVagrantfile(invocation.environment, {
     vagrantfile,
     manifest,
-    schema,
     provider,
     env: env.value,
     overrides,

@@ -24,7 +24,7 @@ export interface NewManifest {
 }
 
 /** The manifest of a preset, with defaults that fit the image. */
-export async function manifestOfPreset(invocation: Invocation, schema: string): Promise<Result<NewManifest>> {
+export async function manifestOfPreset(invocation: Invocation): Promise<Result<NewManifest>> {
   const [preset = 'single'] = invocation.arguments;
   const name = presetNames.find((each) => each === preset);
   if (name === undefined)
@@ -40,7 +40,7 @@ export async function manifestOfPreset(invocation: Invocation, schema: string): 
   const sizes = sizeOptions(invocation);
   if (!sizes.ok) return sizes;
   const defaults = settingsFor(image, imageBytes.value);
-  const text = presetManifest(name, schema, {
+  const text = presetManifest(name, {
     ...defaults,
     cpus: sizes.value.cpus ?? defaults.cpus,
     memoryBytes: sizes.value.memoryBytes ?? defaults.memoryBytes,

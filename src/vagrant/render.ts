@@ -54,13 +54,12 @@ function fitsOnOneLine(collection: Node): boolean {
   return values.every(isSimple) && JSON.stringify(collection).length <= maxInlineLength;
 }
 
-export function renderHeader(source: string, schema: string, findings: readonly Finding[]): string {
+export function renderHeader(source: string, findings: readonly Finding[]): string {
   const section = (title: string, level: Finding['level']): readonly string[] => {
     const lines = describeFindings(findings.filter((finding) => finding.level === level));
     return lines.length === 0 ? [] : ['', title, ...lines.flatMap((line) => wrap(`- ${oneLine(line)}`))];
   };
   const lines = [
-    `yaml-language-server: $schema=${schema}`,
     `Converted from ${oneLine(source)}. After a change, run: paddock plan`,
     ...section('These differences change the behavior of the lab:', 'behavior'),
     ...section('Notes:', 'note'),

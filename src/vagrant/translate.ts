@@ -33,13 +33,7 @@ export interface Translation {
   readonly findings: readonly Finding[];
 }
 
-/** `schema` is the path of the JSON Schema, for editors. */
-export function translate(
-  recorded: Recording,
-  project: Project,
-  overrides: Overrides,
-  schema: string,
-): Result<Translation> {
+export function translate(recorded: Recording, project: Project, overrides: Overrides): Result<Translation> {
   const recording = withoutPrivateKeys(recorded);
   const findings = new Findings();
   const merged = recording.machines.map(mergeMachine);
@@ -73,7 +67,7 @@ export function translate(
     at: { ...finding.at, file: posix.relative(directory, finding.at.file) },
   }));
   return ok({
-    text: renderHeader(posix.relative(directory, project.vagrantfile), schema, listed) + body,
+    text: renderHeader(posix.relative(directory, project.vagrantfile), listed) + body,
     machines: lab.hosts.map(({ machine, node, variables }) => ({
       name: machine,
       node,

@@ -1,6 +1,4 @@
 // `init`, `doctor`, `setup`, `explain`, `version` and `completion`.
-import { join } from 'node:path';
-import { packageRoot } from '../../api/environment.ts';
 import { initProject, rememberServerOf } from '../../api/lab-choice.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
@@ -60,12 +58,11 @@ export const initCommand: Command = {
     if (file === '-') return usageError('init cannot write to stdout; specify a file, for example -f lab.yml');
     const path = resolvePath(invocation, file);
     if (!path.ok) return path;
-    const schema = join(packageRoot(), 'schemas', 'manifest.schema.json');
     const from = textOption(invocation, 'from');
     const manifest =
       from === null
-        ? await (await import('../init-settings.ts')).manifestOfPreset(invocation, schema)
-        : await (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path.value, schema });
+        ? await (await import('../init-settings.ts')).manifestOfPreset(invocation)
+        : await (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path.value });
     if (!manifest.ok) return manifest;
     const { text, origin, exit, json, lines } = manifest.value;
     const location = {

@@ -21,13 +21,9 @@ export interface PresetSettings {
 }
 export const miniImage = 'local-mini';
 
-/** The manifest that `init` writes. `schema` is the path of the JSON Schema, which editors use for completion. */
-export function presetManifest(
-  name: PresetName,
-  schema: string,
-  settings: PresetSettings = settingsFor(miniImage),
-): string {
-  return `# yaml-language-server: $schema=${schema}\n${presets[name](settings)}`;
+/** The manifest that `init` writes. */
+export function presetManifest(name: PresetName, settings: PresetSettings = settingsFor(miniImage)): string {
+  return presets[name](settings);
 }
 
 /** Sizes that fit an image. Disks are sparse, so a generous size takes no space on the host. */

@@ -33,7 +33,6 @@ export async function evaluate(files, options = {}) {
     {
       vagrantfile: join(root, 'Vagrantfile'),
       manifest: join(root, 'paddock.yml'),
-      schema: 'schema.json',
       provider: null,
       env: {},
       overrides: { images: new Map(), cpus: null, memoryBytes: null, network: null },

@@ -185,7 +185,7 @@ describe('init', () => {
   it.each(['single', 'dual', 'trio', 'full'])('writes a manifest that validates: %s', async (template) => {
     expect((await runInProcess(['init', template], home)).exit).toBe(0);
     expect((await runInProcess(['validate'], home)).exit).toBe(0);
-    expect(readFileSync(join(home, 'paddock.yml'), 'utf8')).toMatch(/^# yaml-language-server: \$schema=\/.*manifest/);
+    expect(readFileSync(join(home, 'paddock.yml'), 'utf8')).not.toContain(process.cwd());
   });
 
   it.each(['file', 'folder', 'dangling link'])('does not overwrite an existing file: %s', async (kind) => {

@@ -33,7 +33,7 @@ function accepts(text: string): boolean {
 }
 
 test.each(presetNames)('it accepts what init writes: %s', (name) => {
-  expect(accepts(presetManifest(name, 'x'))).toBe(true);
+  expect(accepts(presetManifest(name))).toBe(true);
 });
 
 const agreed = [

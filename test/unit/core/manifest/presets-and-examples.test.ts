@@ -18,7 +18,7 @@ const manifests = readdirSync(examples).flatMap((folder) =>
 
 const texts = [
   ...manifests.map((name) => ({ name, text: readFileSync(new URL(name, examples), 'utf8') })),
-  ...presetNames.map((name) => ({ name: `init ${name}`, text: presetManifest(name, './manifest.schema.json') })),
+  ...presetNames.map((name) => ({ name: `init ${name}`, text: presetManifest(name) })),
 ];
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
@@ -42,12 +42,6 @@ describe.each(texts)('$name', ({ text }) => {
     expect(hashes(again)).toEqual(hashes(desired));
     expect(withoutPositions(again)).toEqual(withoutPositions(desired));
   });
-});
-
-test('the first line of a preset names the schema for editors', () => {
-  for (const name of presetNames) {
-    expect(presetManifest(name, '/opt/schema.json')).toMatch(/^# yaml-language-server: \$schema=\/opt\/schema\.json\n/);
-  }
 });
 
 test('the quickstart matches the demo lab', () => {
