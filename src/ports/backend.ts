@@ -274,6 +274,8 @@ export interface HostFeatures {
   readonly freePageReporting: boolean;
   /** Whether monitors can be created with `-object`. */
   readonly monitorObjects: boolean;
+  /** Whether QMP has `human-monitor-command`, the only way to list or change the forwards of a running VM. */
+  readonly humanMonitor: boolean;
   /** The installed UEFI firmware. New nodes use the first. */
   readonly firmwares: readonly FirmwareFiles[];
   readonly firmwarePackage: PackageAdvice;

@@ -19,6 +19,7 @@ export const modelFeatures: HostFeatures = {
   virtioMem: true,
   nineP: true,
   networkUser: true,
+  humanMonitor: true,
   freePageReporting: false,
   firmwares: [],
   firmwarePackage: { packages: 'ovmf' },

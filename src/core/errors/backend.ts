@@ -57,6 +57,8 @@ export interface QemuFailures {
   switch_left: { readonly pid: number };
   /** Guests use `server`, which is null if the host has no IPv4 name server. The host falls back to `working`. */
   name_server_unusable: { readonly server: string | null; readonly working: string };
+  /** `node` is the node whose forwards need the monitor. */
+  human_monitor_missing: { readonly node?: string };
   relay_left: { readonly node: string; readonly pid: number };
   faults_need_switch: { readonly transport: 'multicast' | 'bridge' };
   switch_required: { readonly command: string; readonly transport: 'multicast' | 'bridge' };
@@ -207,6 +209,15 @@ export const qemuTexts = {
         f.server === null ? 'there is none' : `${f.server} does not answer`
       }. The host falls back to ${f.working}. List a working IPv4 server first, or use a local resolver such as systemd-resolved`,
     explanation: "Guests use only the host's first IPv4 name server, which is absent or does not answer.",
+  },
+  human_monitor_missing: {
+    class: 'capability',
+    left: 'nothing',
+    message: (f) =>
+      `${f.node === undefined ? '' : `node ${f.node}: `}QEMU is built without its human monitor, so it cannot forward TCP ports or change the forwards of a running node. Install a QEMU with that monitor${f.node === undefined ? '' : ', or remove the TCP ports from vm_ports and restart the node'}`,
+    explanation:
+      'QEMU offers port forwards at run time only through human-monitor-command, which this build lacks. SSH still works, and so do the UDP forwards that a node starts with.',
+    commands: ['doctor'],
   },
   relay_left: {
     class: 'runtime',

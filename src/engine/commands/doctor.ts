@@ -63,16 +63,20 @@ const hostChecks: readonly HostCheck[] = [
   { name: 'images', needs: 'undamaged images in the cache', required: false, run: checkImages },
 ];
 
-async function checkQemu({ hypervisor }: DoctorPorts, arch: Arch): Promise<Result<string>> {
+async function checkQemu({ hypervisor }: DoctorPorts, arch: Arch): Promise<CheckResult> {
   const features = await hypervisor.features(arch);
   if (!features.ok) return features;
-  const { version, emulator, networkUser, biosProblem: problem } = features.value;
+  const { version, emulator, networkUser, humanMonitor, biosProblem: problem } = features.value;
   const failures: Failure[] = [];
   if (!networkUser) {
     failures.push(failure('tool_missing', { tool: 'QEMU user networking', packages: 'qemu-system with slirp' }));
   }
   if (problem !== null) failures.push(failure('bios_missing', { problem }));
-  return failures.length > 0 ? fail(...failures) : ok(`${version}, ${emulator}`);
+  if (failures.length > 0) return fail(...failures);
+  return {
+    ...ok(`${version}, ${emulator}`),
+    ...(!humanMonitor && { warning: failure('human_monitor_missing', {}) }),
+  };
 }
 
 /** Software emulation passes this check: it is slow, but it runs guests. */

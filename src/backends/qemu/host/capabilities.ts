@@ -59,6 +59,7 @@ const featureCacheSchema = z.lazy(() =>
     nineP: z.boolean(),
     freePageReporting: z.boolean(),
     monitorObjects: z.boolean(),
+    humanMonitor: z.boolean(),
     networkUser: z.boolean(),
     dataFolders: z.array(z.string()),
   }),

@@ -46,6 +46,7 @@ export interface QmpFeatures {
   readonly nineP: boolean;
   readonly freePageReporting: boolean;
   readonly monitorObjects: boolean;
+  readonly humanMonitor: boolean;
 }
 
 /** The stdin for `qemu -M none -qmp stdio`. Replies are matched by `id`. */
@@ -58,6 +59,7 @@ export const featureQueries: string = [
   { execute: 'qom-list-types', arguments: { implements: 'virtio-9p-pci', abstract: false }, id: 'nineP' },
   { execute: 'qom-list-types', arguments: { implements: 'monitor-qmp', abstract: false }, id: 'monitors' },
   { execute: 'device-list-properties', arguments: { typename: 'virtio-balloon-pci' }, id: 'balloon' },
+  { execute: 'query-commands', id: 'commands' },
   { execute: 'quit', id: 'quit' },
 ]
   .map((query) => `${JSON.stringify(query)}\n`)
@@ -81,6 +83,7 @@ export function parseFeatureReplies(transcript: string, machineFamily: string): 
   const nineP = nameListReply.safeParse(replies.get('nineP')).data ?? [];
   const monitors = nameListReply.safeParse(replies.get('monitors')).data ?? [];
   const balloon = nameListReply.safeParse(replies.get('balloon')).data ?? [];
+  const commands = nameListReply.safeParse(replies.get('commands')).data;
   const supported = (['kvm', 'hvf', 'tcg'] as const).filter((name) =>
     accelerators.some((type) => type.name === `${name}-accel`),
   );
@@ -92,6 +95,8 @@ export function parseFeatureReplies(transcript: string, machineFamily: string): 
     nineP: nineP.some((type) => type.name.startsWith('virtio-9p-pci')),
     freePageReporting: balloon.some(({ name }) => name === 'free-page-reporting'),
     monitorObjects: monitors.some(({ name }) => name === 'monitor-qmp'),
+    // Only a list that lacks the command proves its absence.
+    humanMonitor: commands?.some(({ name }) => name === 'human-monitor-command') ?? true,
   };
 }
 

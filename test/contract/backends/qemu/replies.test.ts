@@ -11,10 +11,11 @@ const replies: Record<string, unknown> = {
   virtioMem: [{ name: 'virtio-mem-pci' }],
   balloon: [{ name: 'free-page-reporting' }],
   nineP: [{ name: 'virtio-9p-pci' }],
+  commands: [{ name: 'quit' }, { name: 'human-monitor-command' }],
 };
 
-function conversation(without?: string): string {
-  const said = Object.entries(replies)
+function conversation(without?: string, changes = {}): string {
+  const said = Object.entries({ ...replies, ...changes })
     .filter(([id]) => id !== without)
     .map(([id, value]) => JSON.stringify({ return: value, id }));
   return ['{"QMP":{}}', '{"return":{},"id":"hello"}', ...said, '{"event":"SHUTDOWN"}'].join('\r\n');
@@ -25,6 +26,7 @@ test('features: versions compare as numbers, aliases and other families are left
     version: '10.0.3',
     machines: ['pc-q35-10.0', 'pc-q35-rhel9.6.0', 'pc-q35-9.2'],
     monitorObjects: false,
+    humanMonitor: true,
     accelerators: ['kvm', 'tcg'],
     virtioMem: true,
     nineP: true,
@@ -43,6 +45,11 @@ test.each([
 test('features: detects a QEMU without virtio-mem', () => {
   expect(parseFeatureReplies(conversation('virtioMem'), 'pc-q35-')).toMatchObject({ virtioMem: false });
   expect(parseFeatureReplies(conversation('nineP'), 'pc-q35-')).toMatchObject({ nineP: false });
+});
+
+test('features: detects a QEMU without the human monitor', () => {
+  const transcript = conversation(undefined, { commands: [{ name: 'quit' }] });
+  expect(parseFeatureReplies(transcript, 'pc-q35-')).toMatchObject({ humanMonitor: false });
 });
 
 test('features: queries are one JSON object per line and end with quit', () => {

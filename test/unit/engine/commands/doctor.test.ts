@@ -84,6 +84,14 @@ test('a QEMU without its BIOS cannot run labs, and both diagnostics are reported
   ]);
 });
 
+test('a QEMU without the human monitor can run labs, with a warning', async () => {
+  const report = await look([], ({ hypervisor }) => ({
+    hypervisor: { ...hypervisor, features: () => Promise.resolve(ok({ ...modelFeatures, humanMonitor: false })) },
+  }));
+  expect(report.ready).toBe(true);
+  expect(report.findings[0]).toMatchObject({ state: 'limited', failures: [{ reason: 'human_monitor_missing' }] });
+});
+
 test('a full disk, unreadable state and a damaged image are reported', async () => {
   const damage = fail(failure('interrupted', { command: 'read' }));
   const report = await look([], ({ resources, store, images }) => ({
