@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: setup.sh [--no-image | --tests | --full-tests]
 # Installs missing system and npm packages, then builds Paddock and the mini image. Needs sh and node. Safe to repeat.
-# --tests adds the tools of the tests, and --full-tests also adds tshark and Vagrant, and builds the debian image.
+# --tests adds the tools of the tests, and --full-tests also adds those of the full tier, and builds the debian image.
 # Without apt, it only checks the system packages and builds no image.
 set -eu
 root=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
@@ -78,6 +78,10 @@ need_test_packages() {
 
 need_full_test_packages() {
   need tshark tshark
+  need dpkg-dev dpkg-shlibdeps
+  need lintian lintian
+  need rpm rpmbuild
+  need zsh zsh
   # The tests load Vagrant as a library of Debian's Ruby.
   need vagrant /usr/bin/vagrant
 }

@@ -129,7 +129,8 @@ ${commandCases(table).replaceAll(" words='", " words_='")}
   compadd -- \${=words_}
   [[ -z $files ]] || _files
 }
-compdef _paddock paddock`;
+# As a file in $fpath, this script is the body of the function, and must complete on its first call.
+if [[ \${funcstack[1]} == _paddock ]]; then _paddock "$@"; else compdef _paddock paddock; fi`;
 }
 
 /** Generates the loop body that finds the command before the cursor, skipping options and their values. */
