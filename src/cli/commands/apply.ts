@@ -169,7 +169,7 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
 function accessHints(
   { nodes }: OperationReport,
   source: PlanSource,
-  { commandOptions, cwd, remote }: Invocation,
+  { commandOptions, cwd, env, remote }: Invocation,
 ): readonly string[] {
   const node = nodes.find(({ state }) => state === 'running');
   if (node === undefined) return [];
@@ -177,5 +177,5 @@ function accessHints(
   if (remote !== undefined && nodes.some(({ ports }) => ports !== undefined))
     shell.push(`Ports:    ${formatCommand(['tunnel'], commandOptions)}`);
   if (source.kind !== 'file') return shell;
-  return [...shell, `Ansible:  ${playbookCommand(source.path, { commandOptions, cwd })}`];
+  return [...shell, `Ansible:  ${playbookCommand(source.path, { commandOptions, cwd, env })}`];
 }

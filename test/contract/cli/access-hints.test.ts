@@ -9,7 +9,7 @@ test('up and recreate print the commands for accessing the nodes', { timeout: 12
     const { exit, stdout } = await run(...args);
     expect(exit).toBe(0);
     expect(stdout).toMatch(
-      /^Shell: +paddock ssh .*\nAnsible: +ansible-playbook -i paddock\.yml -i \S+inventory\.cjs PLAYBOOK$/m,
+      /^Shell: +paddock ssh .*\nAnsible: +ansible-playbook -i paddock\.yml -i .*paddock-inventory\S* PLAYBOOK$/m,
     );
   }
 });
