@@ -63,7 +63,10 @@ module.exports = {
       name: 'main-imports-cli',
       severity: 'error',
       from: { path: '^src/[^/]+\\.ts$' },
-      to: { path: '^src/', pathNot: '^src/(cli/|worker/|api/version\\.ts$|[^/]+\\.ts$)' },
+      to: {
+        path: '^src/',
+        pathNot: '^src/(cli/|worker/|(api/version|core/spec/node-version|core/guest/ansible-routes|[^/]+)\\.ts$)',
+      },
     },
     {
       name: 'compose-alone-builds',
@@ -74,9 +77,9 @@ module.exports = {
     {
       name: 'library-imports-types',
       severity: 'error',
-      comment: "the library runs in the user's process, so it loads only itself and Node.js modules",
+      comment: "the library runs in the user's process, so it loads only itself, the version check and Node.js modules",
       from: { path: '^src/library/' },
-      to: { pathNot: '^src/library/', dependencyTypesNot: ['type-only', 'core'] },
+      to: { pathNot: '^src/(library/|core/spec/node-version\\.ts$)', dependencyTypesNot: ['type-only', 'core'] },
     },
     {
       name: 'ui-imports-api-types',

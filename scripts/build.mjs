@@ -140,6 +140,8 @@ async function build() {
   };
   // CommonJS, because node starts it measurably faster than an ES module of the same size.
   const commonjs = { ...common, format: 'cjs' };
+  // An old Node.js must be able to parse an entry point, which then explains that the version is too old.
+  const entryPoint = { ...commonjs, target: 'node10', supported: { 'dynamic-import': true } };
   const define = { ...common.define, 'import.meta.url': '__moduleUrl', 'import.meta.dirname': '__dirname' };
   const moduleUrl = "var __moduleUrl='file://'+__filename.split('/').map(encodeURIComponent).join('/');";
   rmSync(join(root, 'dist'), { recursive: true, force: true });
@@ -147,7 +149,7 @@ async function build() {
   const bundles = await Promise.all([
     ...executables.map(({ entry, name }) =>
       bundle({
-        ...commonjs,
+        ...entryPoint,
         entryPoints: [entry],
         outfile: `dist/${name}.cjs`,
         define,
@@ -158,14 +160,14 @@ async function build() {
     bundle({ ...commonjs, entryPoints: ['src/backends/relay/main.ts'], outfile: 'dist/relay.cjs' }),
     // One CommonJS file serves both `import` and `require`, so there is only one PaddockError class.
     bundle({
-      ...commonjs,
+      ...entryPoint,
       entryPoints: ['src/library/open-lab.ts'],
       outfile: 'dist/library.cjs',
       define,
       minify: false,
     }),
-    bundle({ ...commonjs, entryPoints: ['src/worker.ts'], outfile: 'dist/worker.cjs', define }),
-    bundle({ ...commonjs, entryPoints: ['src/remote-worker.ts'], outfile: 'dist/remote-worker.cjs', define }),
+    bundle({ ...entryPoint, entryPoints: ['src/worker.ts'], outfile: 'dist/worker.cjs', define }),
+    bundle({ ...entryPoint, entryPoints: ['src/remote-worker.ts'], outfile: 'dist/remote-worker.cjs', define }),
     bundle({ ...commonjs, entryPoints: ['src/load-program.ts'], outfile: loader, define }),
     bundle({
       ...commonjs,

@@ -2,7 +2,9 @@
 import { renameSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { exitAfter, type LoadedProgram, loadProgram } from './load-program.ts';
+import { requireSupportedNode } from './require-node.ts';
 
+requireSupportedNode();
 const program = loadProgram(import.meta.dirname);
 const status = program.runRemoteWorker().then(() => {
   maintainBuild(program);

@@ -1,5 +1,7 @@
 // The entry point of dist/worker.cjs, which the library starts for each call.
 import { exitAfter, loadProgram } from './load-program.ts';
+import { requireSupportedNode } from './require-node.ts';
 
+requireSupportedNode();
 const served = loadProgram(import.meta.dirname).runWorker();
 void exitAfter(served.then(() => 0));

@@ -3,9 +3,11 @@ import type { RequestOf, ResultOf } from '../api/operations.ts';
 import type { WorkerOperation } from '../api/worker-protocol.ts';
 import type { ConnectionInventory } from '../core/guest/ansible.ts';
 import type { OperationReport, StatusReport, WithWarningText } from '../core/report/reports.ts';
+import { describeOldNode } from '../core/spec/node-version.ts';
 import type { NameWith } from '../core/traits.ts';
 import type { planJson } from '../ui/plan.ts';
 import { type ArgumentName, checked, checkOptions } from './arguments.ts';
+import { localError } from './error.ts';
 import { type Call, openSession, type Session } from './session.ts';
 import type * as Public from './public-api.ts';
 
@@ -62,6 +64,8 @@ type JsonOf<Name extends WorkerOperation> = Name extends keyof Rendered
 type ContextOptions = Pick<Call, 'signal' | 'onEvent' | 'approve' | 'input'>;
 
 export async function openLab(openOptions: Public.OpenOptions = {}): ReturnType<typeof Public.openLab> {
+  const problem = describeOldNode(process.version);
+  if (problem !== null) throw localError('tool_missing', problem);
   return labMethods(await openSession(openOptions));
 }
 

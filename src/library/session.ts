@@ -1,6 +1,7 @@
 // An open lab: its selection, the order of its calls, and its disposal.
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
+// Node.js 12 has no `fs/promises`, and must be able to load the library to learn that it is too old.
+import { promises as fs } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { SelectedLab } from '../api/environment.ts';
@@ -168,9 +169,13 @@ function enqueue(home: string, signal: AbortSignal, run: () => Promise<unknown>)
 
 function createDirectory(cwd: string, env: NodeJS.ProcessEnv): Promise<string> {
   const parent = resolve(cwd, env['TMPDIR'] || tmpdir());
-  return attempt('path_unusable', 'cannot create a temporary lab', () => mkdtemp(join(parent, 'paddock-temporary-')));
+  return attempt('path_unusable', 'cannot create a temporary lab', () =>
+    fs.mkdtemp(join(parent, 'paddock-temporary-')),
+  );
 }
 
 function removeDirectory(path: string): Promise<void> {
-  return attempt('path_unusable', 'cannot delete the temporary lab', () => rm(path, { recursive: true, force: true }));
+  return attempt('path_unusable', 'cannot delete the temporary lab', () =>
+    fs.rm(path, { recursive: true, force: true }),
+  );
 }

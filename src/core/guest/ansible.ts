@@ -1,5 +1,6 @@
 // Generates Ansible's inventories, which route each managed host to its node, and the play that precedes a playbook step.
 import { Document, Scalar, visit } from 'yaml';
+import { blockedByDefault, blockedRoute, loopbackRoute } from './ansible-routes.ts';
 import { type SshConnection, type SshFiles, sshOptions } from './ssh.ts';
 
 /** A host of the user's inventory that Paddock manages. */
@@ -155,21 +156,6 @@ function markUnsafe(variables: Variables): object {
 function mayBeTemplate(value: unknown): boolean {
   return typeof value === 'string' && value.includes('{');
 }
-
-const loopbackRoute = {
-  ansible_connection: 'ssh',
-  ansible_ssh_host: '127.0.0.1',
-  // These clear a jump host or a password that is meant for the real machines.
-  ansible_ssh_common_args: '',
-  ansible_ssh_extra_args: '',
-  ansible_ssh_pass: '',
-  ansible_ssh_password: '',
-};
-
-const blockedRoute = { ...loopbackRoute, ansible_ssh_args: '-F /dev/null -o ProxyCommand=false' };
-
-/** Any group or host can override a variable of `all`. ssh also refuses port 0, so one override is not enough. */
-const blockedByDefault = { ...blockedRoute, ansible_ssh_port: 0 };
 
 /**
  * Ansible's SSH plugin prefers each `ansible_ssh_*` variable to its short form. Setting the long forms therefore also

@@ -1,0 +1,51 @@
+// Every entry point explains an old Node.js. The default tier only simulates one, by changing `process.version`.
+import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { checkout } from '../../lab/checkout.ts';
+import { prepareCondaPackage } from '../../lab/conda-package.ts';
+import { sampleRows } from '../../setup/tiers.ts';
+
+const dist = (name) => join(checkout, 'dist', name);
+const simulated = (version) => () => [
+  process.execPath,
+  '--import',
+  `data:text/javascript,Object.defineProperty(process, 'version', { value: 'v${version}' })`,
+];
+const installed = (major) => () => [join(prepareCondaPackage('nodejs', major), 'node')];
+
+describe.each(
+  sampleRows(1, [
+    ['22.2', simulated('22.2.0')],
+    ['18', installed('18')],
+    ['12', installed('12')],
+  ]),
+)('on Node.js %s', { timeout: 15 * 60_000 }, (version, prepare) => {
+  const sentence = `Paddock cannot run on Node.js ${version}[.\\d]+: install Node.js 20.19 .*, or .* package.*`;
+  const error = expect.stringMatching(new RegExp(`^error: ${sentence}\\n$`, 'u'));
+  const node = (...args) => {
+    const [program, ...options] = prepare();
+    return spawnSync(program, [...options, ...args], { encoding: 'utf8', cwd: '/', env: {} });
+  };
+
+  test.each([
+    ['paddock.cjs', '--version'],
+    ['paddock.cjs', 'plan'],
+    ['paddock-inventory.cjs', '--help'],
+    ['worker.cjs', ''],
+    ['remote-worker.cjs', ''],
+  ])('%s %s prints one sentence', (name, argument) => {
+    expect(node(dist(name), argument)).toMatchObject({ status: 3, stdout: '', stderr: error });
+  });
+
+  test('the inventory script keeps Ansible from dialing the inventory addresses', () => {
+    const { status, stdout, stderr } = node(dist('paddock-inventory.cjs'), '--list');
+    expect({ status, stderr }).toEqual({ status: 0, stderr: error });
+    expect(JSON.parse(stdout).all.vars).toMatchObject({ ansible_ssh_host: '127.0.0.1', ansible_ssh_port: 0 });
+  });
+
+  test('the library loads, and openLab rejects', () => {
+    const script = 'require(process.argv[1]).openLab().catch((error) => console.log(error.reason, error.message))';
+    expect(node('-e', script, dist('library.cjs')).stdout).toMatch(new RegExp(`^tool_missing ${sentence}\\n$`, 'u'));
+  });
+});
