@@ -47,10 +47,10 @@ export function accessTo(
   { env, signal, streams }: Pick<Environment, 'env' | 'signal' | 'streams'>,
 ): ServerAccess {
   const socket = clientSocket(createIdentifiers().sha256(server).slice(0, 16));
-  const onLoginMessage = (text: string): void => {
+  const onSlowStart = (text: string): void => {
     if (streams.stderr.isTTY === true) streams.stderr.write(text);
   };
-  return { server, socket, env, signal, onLoginMessage };
+  return { server, socket, env, signal, onSlowStart };
 }
 
 /** Creates the directory of the control sockets, and fails if another user could have planted one. */

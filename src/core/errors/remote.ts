@@ -7,7 +7,7 @@ export interface RemoteFailures {
   remote_login_refused: { readonly server: string; readonly detail: string };
   remote_host_key: { readonly server: string; readonly hasChanged: boolean };
   /** `found` is the version of Node.js, or null if there is none. */
-  remote_node_unusable: { readonly server: string; readonly found: string | null };
+  remote_node_unusable: { readonly server: string; readonly found: string | null; readonly detail: string };
   remote_start_failed: { readonly server: string; readonly detail: string };
   remote_connection_lost: { readonly server: string; readonly command: string };
   remote_unsupported: { readonly server: string; readonly command?: string };
@@ -69,14 +69,15 @@ export const remoteTexts = {
     class: 'capability',
     left: 'nothing',
     message: (f) =>
-      `${f.server} has ${f.found === null ? 'no Node.js on the PATH of SSH commands' : `Node.js ${f.found}`}. Install an LTS release there, 20.19 or later, or link one to ~/.local/bin/node`,
-    explanation: 'The server needs Node.js 20.19 or later, in ~/.local/bin or on the PATH that SSH commands get.',
+      `${f.server} has ${f.found === null ? 'no Node.js on the PATH of SSH commands' : `Node.js ${f.found}`}, and ${f.detail}. Install an LTS release there, 20.19 or later, or link one to ~/.local/bin/node`,
+    explanation:
+      'The server needs Node.js 20.19 or later, in ~/.local/bin or on the PATH that SSH commands get. A packaged Paddock sends its own to a server of the same platform.',
   },
   remote_start_failed: {
     class: 'runtime',
     left: 'nothing',
     message: (f) =>
-      `cannot start Paddock on ${f.server}: ${f.detail}. The account needs sh, tar, gzip and free space in ~/.cache`,
+      `cannot start Paddock on ${f.server}: ${f.detail}. The account needs sh, tar, gzip, sha256sum and free space in ~/.cache`,
     explanation: 'Paddock logged in to the server, but could not install or start its own build there.',
   },
   remote_connection_lost: {

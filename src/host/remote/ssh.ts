@@ -5,14 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
-import {
-  buildAbsentStatus,
-  installScript,
-  nodeVersionScript,
-  parseNodeVersion,
-  readyLine,
-  startScript,
-} from '../../core/remote/scripts.ts';
+import { absentStatus, readyLine, startScript } from '../../core/remote/scripts.ts';
 import {
   classifyLoginFailure,
   type ConnectionUse,
@@ -23,12 +16,13 @@ import {
 } from '../../core/remote/server.ts';
 import { addAbortListener, isInstalled, searchPath } from '../system/exec.ts';
 import type { Build } from './build.ts';
+import { installBuild, type ServerShell, type SessionEnd } from './install.ts';
 
 export interface ServerAccess extends ServerRoute {
   readonly env: { readonly [name: string]: string | undefined };
   readonly signal: AbortSignal;
-  /** Receives the messages of a slow login, which may ask the user to approve it elsewhere. */
-  readonly onLoginMessage: (text: string) => void;
+  /** Receives the messages of an upload and of a slow login, which may ask the user to approve it elsewhere. */
+  readonly onSlowStart: (text: string) => void;
 }
 
 export interface WorkerStreams {
@@ -36,15 +30,10 @@ export interface WorkerStreams {
   readonly output: Writable;
 }
 
-interface SessionEnd {
-  /** That of ssh's own errors, if it was killed. */
-  readonly status: number;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-/** Leaves time for a password or a hardware key. Also limits the upload of the build. */
+/** Leaves time for a password or a hardware key. */
 const sessionTimeoutMs = 5 * 60_000;
+/** An upload extends the limit by its duration at this rate. */
+const slowestBytesPerMs = 50;
 const slowLoginMs = 3000;
 /** The shared connection can keep the pipes of the session that opened it. */
 const outputGraceMs = 200;
@@ -60,7 +49,11 @@ export async function startWorker(access: ServerAccess, build: Build): Promise<R
     started = await tryStart(access, 'any', build);
   }
   if ('status' in started && started.status !== sshErrorStatus) {
-    const installed = await install(access, build, started.status === buildAbsentStatus ? 'keep' : 'replace');
+    const installed = await installBuild(
+      openShell(access),
+      build,
+      started.status === absentStatus ? 'keep' : 'replace',
+    );
     if (!installed.ok) return installed;
     started = await tryStart(access, 'any', build);
   }
@@ -94,12 +87,12 @@ async function logIn(access: ServerAccess): Promise<SessionEnd> {
   child.stdin.end();
   const session = watch(child, access);
   const slow = setTimeout(() => {
-    access.onLoginMessage(session.output.stderr);
-    child.stderr.on('data', access.onLoginMessage);
+    access.onSlowStart(session.output.stderr);
+    child.stderr.on('data', access.onSlowStart);
   }, slowLoginMs);
   const end = await session.end;
   clearTimeout(slow);
-  child.stderr.off('data', access.onLoginMessage);
+  child.stderr.off('data', access.onSlowStart);
   // Ctrl-C at a prompt also ends ssh, whose exit can be reported before this process handles the same signal.
   if (end.status !== 0) await sleep(signalGraceMs);
   return end;
@@ -120,18 +113,17 @@ async function tryStart(access: ServerAccess, use: ConnectionUse, build: Build):
   return Promise.race([ready, session.end]);
 }
 
-async function install(access: ServerAccess, build: Build, existing: 'keep' | 'replace'): Promise<Result<void>> {
-  const run = (script: string, input?: Uint8Array): Promise<SessionEnd> => {
-    const child = spawnSsh(access, serverSessionArgv(access, 'any', script));
-    child.stdin.end(input);
-    return watch(child, access).end;
+function openShell(access: ServerAccess): ServerShell {
+  return {
+    server: access.server,
+    run(script, input) {
+      const child = spawnSsh(access, serverSessionArgv(access, 'any', script));
+      child.stdin.end(input);
+      return watch(child, access, sessionTimeoutMs + (input?.length ?? 0) / slowestBytesPerMs).end;
+    },
+    explain: (end) => explain(access, end),
+    notify: access.onSlowStart,
   };
-  const [checked, archive] = await Promise.all([run(nodeVersionScript), build.pack()]);
-  const node = parseNodeVersion(checked.stdout);
-  if (node === null) return explain(access, checked);
-  if (!node.isSupported) return fail(failure('remote_node_unusable', { server: access.server, found: node.version }));
-  const installed = await run(installScript(build.digest, existing), archive);
-  return installed.status === 0 ? ok(undefined) : explain(access, installed);
 }
 
 function explain({ server, signal }: ServerAccess, { status, stdout, stderr }: SessionEnd): Failed {
@@ -155,7 +147,7 @@ function spawnQuietly(
 }
 
 /** Collects a session's output, and kills it after an abort or the time limit, until `release` is called. */
-function watch(child: ChildProcessWithoutNullStreams, { signal }: ServerAccess) {
+function watch(child: ChildProcessWithoutNullStreams, { signal }: ServerAccess, timeoutMs = sessionTimeoutMs) {
   const output = { stdout: '', stderr: '' };
   const onStdout = (chunk: Buffer): void => {
     output.stdout = (output.stdout + chunk.toString()).slice(-maxOutputCharacters);
@@ -169,7 +161,7 @@ function watch(child: ChildProcessWithoutNullStreams, { signal }: ServerAccess) 
     child.kill('SIGTERM');
     setTimeout(() => child.kill('SIGKILL'), outputGraceMs).unref();
   };
-  const cancelTimeout = startActiveTimeout(sessionTimeoutMs, globalThis, () => {
+  const cancelTimeout = startActiveTimeout(timeoutMs, globalThis, () => {
     output.stderr += '\nthe server did not answer in time';
     kill();
   });

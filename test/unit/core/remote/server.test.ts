@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest';
 import {
+  checkRuntimeScript,
+  installRuntimeScript,
   installScript,
-  nodeVersionScript,
-  parseNodeVersion,
+  parseProbe,
+  probeScript,
   startScript,
 } from '../../../../src/core/remote/scripts.ts';
 import { classifyLoginFailure, parseServer, proxyCommand } from '../../../../src/core/remote/server.ts';
@@ -63,18 +65,28 @@ test.each([
   ['v24.0.0', true],
   ['', false],
 ])('Node.js %j is supported: %s', (version, isSupported) => {
-  expect(parseNodeVersion(`Welcome v1.0.0 paddock found node <${version}>\n`)).toEqual({
-    version: version.slice(1) || null,
-    isSupported,
+  expect(parseProbe(`Welcome v1.0.0 paddock found node <${version}> on <Linux x86_64>\n`)).toMatchObject({
+    nodeVersion: version.slice(1) || null,
+    hasUsableNode: isSupported,
   });
+});
+
+test.each([
+  ['Linux x86_64', 'linux-x64'],
+  ['Linux aarch64', 'linux-arm64'],
+  ['Darwin arm64', 'darwin-arm64'],
+])('a server that reports %s is %s', (system, platform) => {
+  expect(parseProbe(`paddock found node <> on <${system}>`)).toMatchObject({ platform });
 });
 
 test('no script has a character that csh or fish reads inside single quotes', () => {
   for (const script of [
     startScript('0a'),
-    installScript('0a', 'keep'),
-    installScript('0a', 'replace'),
-    nodeVersionScript,
+    installScript('0a', 'keep', null),
+    installScript('0a', 'replace', '0b'),
+    checkRuntimeScript('0b'),
+    installRuntimeScript('0b'),
+    probeScript,
   ])
     expect(script).not.toMatch(/['\\!\n]/u);
 });
