@@ -28,9 +28,10 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   hotplugLimits(request: HotplugRequest): HotplugLimits;
   /**
    * Returns the host's name server that guests use, or null if there is none. Fails with `name_server_unusable` if only
-   * another of the host's servers answers. Takes at most a few seconds.
+   * another of the host's servers answers. Takes at most a few seconds. A `quick` check takes at most one second, and
+   * its result is reused.
    */
-  checkNameServer(): Promise<Result<string | null>>;
+  checkNameServer(pace?: 'quick'): Promise<Result<string | null>>;
   /** The VMs of all labs on this host. Omits processes that cannot be read. */
   listVms(): readonly ListedVm[];
   /** Reads an image's metadata without locking it. */
@@ -293,6 +294,8 @@ export interface FirmwareFiles {
 }
 
 export interface SelectedAccelerator extends AcceleratorReport {
+  /** `auto` found no working hardware accelerator. */
+  readonly isFallback?: true;
   /** Present if this QEMU could run the guest with KVM, but the host prevents it. */
   readonly kvmProblem?: KvmProblem;
 }

@@ -1,5 +1,6 @@
-// Usage: name-server.program.ts ADDRESS
+// Usage: name-server.program.ts SILENT_ADDRESS ADDRESS
 // A name server on ADDRESS that knows only the address of db.corp.test. Prints a line once it listens.
+// Queries to SILENT_ADDRESS get neither an answer nor a refusal.
 import { createSocket } from 'node:dgram';
 
 const headerBytes = 12;
@@ -13,4 +14,5 @@ socket.on('message', (query, client) => {
   const header = Buffer.from([...query.subarray(0, 2), 0x81, 0x80, 0, 1, 0, answers.length, 0, 0, 0, 0]);
   socket.send(Buffer.concat([header, question, ...answers]), client.port, client.address);
 });
+createSocket('udp4').bind(53, process.argv.at(-2));
 socket.bind(53, process.argv.at(-1), () => process.stdout.write('listening\n'));

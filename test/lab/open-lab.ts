@@ -28,6 +28,8 @@ export interface LabOptions extends HostOptions {
   readonly isolateHostFiles?: boolean;
   /** After each command that can boot a guest, waits for systemd in the lab's running guests and fails if a unit has. */
   readonly checkUnits?: boolean;
+  /** Keeps the warnings about KVM and DNS in stderr. They depend on the machine that runs the test. */
+  readonly showsHostWarnings?: boolean;
 }
 
 export type { CommandOptions };
@@ -89,7 +91,7 @@ export function openLab(options: LabOptions): Lab {
     ];
     const command = spawnCommand([first ?? process.execPath, ...rest], { ...how, cwd: how.cwd ?? folder, env });
     children.push(command);
-    return command;
+    return options.showsHostWarnings === true ? command : withoutHostWarnings(command);
   };
   const checkUnits = async (args: readonly string[], { env = {} }: CommandOptions) => {
     if (options.checkUnits !== true || !mayBoot(args)) return;
@@ -114,6 +116,16 @@ export function openLab(options: LabOptions): Lab {
   return labWith({});
 }
 
+function withoutHostWarnings(command: RunningCommand): RunningCommand {
+  const strip = (text: string) =>
+    text.replace(/^warning: guests (?:use slow software emulation|have no DNS).*\n/gmu, '');
+  return {
+    ...command,
+    stderr: () => strip(command.stderr()),
+    finished: command.finished.then((result) => ({ ...result, stderr: strip(result.stderr) })),
+  };
+}
+
 /** The lab is deleted after the test, so a timeout must show where its guests stopped. */
 function consoleTails(home: string): string {
   const nodes = join(home, 'nodes');
@@ -132,6 +144,7 @@ function labEnvironment(lab: Pick<Lab, 'folder' | 'home' | 'cache'>): NodeJS.Pro
     XDG_RUNTIME_DIR: join(lab.folder, 'run'),
     PADDOCK_HOME: lab.home,
     PADDOCK_CACHE: lab.cache,
+    PADDOCK_DNS_CHECK: 'off',
     PADDOCK_MIRROR: process.env['PADDOCK_MIRROR'],
   };
 }

@@ -5,6 +5,8 @@ import { removeTemporaryDirectories } from '../fakes/temporary-directory.ts';
 import { seed } from './sampling.ts';
 
 fc.configureGlobal({ seed });
+// No test may query the name servers of the host.
+process.env['PADDOCK_DNS_CHECK'] = 'off';
 
 afterAll(() => {
   vi.useRealTimers();

@@ -10,7 +10,7 @@ import { importImage } from './storage/import.ts';
 import { watchConsole } from './process/console-log.ts';
 import { discardVm } from './process/launch.ts';
 import { launchWithRelay, stopWithRelay } from './process/life-cycle.ts';
-import { checkNameServer, readResolverConfig } from './network/name-servers.ts';
+import { createNameServerCheck } from './network/name-servers.ts';
 import { inspectVm, observeVm, findReplacedDisks, readVmExit } from './process/observe.ts';
 import { listVms } from './process/process-table.ts';
 import { savedVmMethods } from './storage/saved-vms.ts';
@@ -37,7 +37,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     probeAccelerator: (request) => probeAccelerator(request, host),
     cachedAccelerator: (arch) => readCachedAccelerator(arch, host),
     hotplugLimits,
-    checkNameServer: () => checkNameServer(readResolverConfig()),
+    checkNameServer: createNameServerCheck(),
     listVms: () => listVms(host.processes),
     inspectImage: (file) => inspectImage(file, host),
     isBlank: isBlankImage,

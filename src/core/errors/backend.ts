@@ -1,5 +1,5 @@
 // Errors from QEMU and qemu-img: the fields and the message of each reason code.
-import { stallCause, describeStall, describeHalt, type Halt } from '../spec/vm.ts';
+import { stallCause, describeStall, describeHalt, type Halt, type KvmProblem, kvmRemedies } from '../spec/vm.ts';
 import type { UnfinishedChange } from '../plan/model.ts';
 import type { RegistrationStatus } from '../state/model.ts';
 import type { FailedCommand } from '../state/step-status.ts';
@@ -15,7 +15,7 @@ import {
 export interface QemuFailures {
   /** QEMU is installed, but its BIOS firmware is not. */
   bios_missing: { readonly problem: string };
-  accelerator_unavailable: { readonly accelerator: string; readonly detail: string };
+  accelerator_unavailable: { readonly accelerator: string; readonly detail: string; readonly kvmProblem?: KvmProblem };
   firmware_mismatch: { readonly node: string; readonly file: string; readonly varsBytes: number };
   qemu_exited: { readonly node: string; readonly command: FailedCommand };
   command_failed: { readonly command: FailedCommand };
@@ -82,7 +82,7 @@ export const qemuTexts = {
     class: 'capability',
     left: 'nothing',
     message: (f) =>
-      `vm_accel = ${f.accelerator}: does not work on this host (${f.detail}). Set vm_accel: auto to select a working accelerator`,
+      `vm_accel = ${f.accelerator}: does not work on this host (${f.detail}). ${f.kvmProblem === undefined ? 'Set' : `${kvmRemedies[f.kvmProblem]}. Otherwise, set`} vm_accel: auto to select a working accelerator`,
     explanation: 'The requested accelerator does not work on this host. Set vm_accel: auto.',
   },
   qemu_exited: {

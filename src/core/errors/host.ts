@@ -1,13 +1,14 @@
 // Errors about the host's files, ports and installed tools.
 import { type NodeName, unreachable } from '../base/primitives.ts';
 import { neededTools, type PackageAdvice } from '../spec/host-tools.ts';
-import { describeKvmProblem, type KvmProblem } from '../spec/vm.ts';
+import { describeEmulation, type KvmProblem } from '../spec/vm.ts';
 import type { FailureTexts, NextCommand } from './classes.ts';
 import { describeProgram, type PortHolder } from './hints.ts';
 
 /** Why a path cannot be used as the lab directory. */
 export type LabDirectoryProblem =
   | { readonly kind: 'not_a_directory' | 'dangling_link' | 'symlink_loop' | 'virtual_file_system' | 'no_access' }
+  | { readonly kind: 'windows_drive' }
   | { readonly kind: 'wrong_owner'; readonly uid: number }
   | { readonly kind: 'too_long'; readonly what: 'path' | 'name'; readonly bytes: number; readonly limit: number }
   | { readonly kind: 'not_writable'; readonly code: string };
@@ -147,7 +148,7 @@ export const hostTexts = {
   kvm_unusable: {
     class: 'capability',
     left: 'nothing',
-    message: (f) => describeKvmProblem(f.problem, f.detail),
+    message: (f) => describeEmulation(f.problem, f.detail),
     explanation: 'KVM is absent, inaccessible or not working, so guests use slow software emulation.',
     commands: ['doctor'],
   },
@@ -215,6 +216,8 @@ function describeDirectoryProblem(problem: LabDirectoryProblem): string {
       return 'is a symlink loop';
     case 'virtual_file_system':
       return 'is on a virtual file system';
+    case 'windows_drive':
+      return 'is on a Windows drive instead of a Linux file system';
     case 'no_access':
       return 'is not accessible';
     case 'wrong_owner':

@@ -63,6 +63,7 @@ function assignControl(
       removesProtection: node.removesProtection,
       ports: node.ports,
       userDataFile: node.userDataFile,
+      ...(node.settings?.dns !== undefined && { hasOwnDns: true as const }),
       order,
     };
   });

@@ -61,6 +61,8 @@ export interface DesiredNode {
   readonly removesProtection: boolean;
   readonly ports: readonly PortForward[];
   readonly userDataFile: string | null;
+  /** The manifest sets `vm_dns`, so the guest does not depend on the host's name server. */
+  readonly hasOwnDns?: true;
   /** Zero-based position in the manifest. Not hashed, so that inserting a host causes no drift. */
   readonly order: number;
 }

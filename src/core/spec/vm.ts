@@ -34,16 +34,24 @@ export interface AcceleratorReport {
   readonly reason: string;
 }
 
-export type KvmProblem = 'absent' | 'denied' | 'probe_failed';
+export type KvmProblem = keyof typeof kvmRemedies;
 
-const kvmRemedies = {
+export const kvmRemedies = {
   absent: 'Enable virtualization in the firmware settings, or nested virtualization if this host is a VM',
+  nested: 'Enable nested virtualization for this VM in its hypervisor',
+  wsl: 'On Windows 11, set nestedVirtualization=true under [wsl2] in .wslconfig, then run wsl --shutdown',
+  blacklisted: 'Remove that entry and reboot. VirtualBox may then be unable to run its VMs',
+  virtualbox: "Stop VirtualBox's VMs, then run paddock doctor",
+  not_loaded: 'Load it with sudo modprobe. If that fails, enable virtualization in the firmware settings',
+  not_passed: 'If this is a container, start it with --device /dev/kvm',
   denied: 'Run sudo usermod -aG kvm $USER, then log in again',
+  no_group: 'Run sudo chgrp kvm /dev/kvm && sudo chmod g+rw /dev/kvm && sudo usermod -aG kvm $USER, then log in again',
   probe_failed: 'Stop other hypervisors, and run paddock doctor again when the host is idle',
-} as const satisfies Record<KvmProblem, string>;
+} as const;
 
-export function describeKvmProblem(problem: KvmProblem, detail: string): string {
-  return `guests use slow software emulation: ${detail}. ${kvmRemedies[problem]}`;
+/** `problem` is null if no change to the host's KVM would help. */
+export function describeEmulation(problem: KvmProblem | null, detail: string): string {
+  return `guests use slow software emulation: ${detail}${problem === null ? '' : `. ${kvmRemedies[problem]}`}`;
 }
 
 /** Why a guest has stopped for good while its QEMU process lives on: `halt`, a kernel panic or a failure of KVM or HVF. */

@@ -2,7 +2,7 @@
 import { displaySize } from '../base/text.ts';
 import type { CommandFormatter, NextCommand } from '../errors/classes.ts';
 import { shortImageName } from '../image/selector.ts';
-import { describeKvmProblem } from '../spec/vm.ts';
+import { describeEmulation, type KvmProblem } from '../spec/vm.ts';
 import { describeFault, type NetworkFault } from '../state/network-faults.ts';
 import { type Caused, describeCauses, type OnNode } from './fields.ts';
 
@@ -42,7 +42,10 @@ export const labWarningTexts = {
   size_not_applied: (f: OnNode, run: CommandFormatter) =>
     `its size was not changed. To apply the manifest, run ${run(['resize', f.node])}`,
 
-  kvm_denied: (f: { detail: string }) => describeKvmProblem('denied', f.detail),
+  kvm_denied: (f: { problem: 'denied' | 'no_group'; detail: string }) => describeEmulation(f.problem, f.detail),
+  guests_emulated: (f: { problem: KvmProblem | null; detail: string }) => describeEmulation(f.problem, f.detail),
+  guests_without_dns: (f: { server: string | null }) =>
+    `guests have no DNS unless they set vm_dns: they use only the first IPv4 name server in /etc/resolv.conf, and ${f.server === null ? 'there is none' : `${f.server} does not answer`}. List a working IPv4 server first`,
   memory_overcommitted: (f: { addedBytes: number; availableBytes: number }) =>
     `the guests may use ${displaySize(f.addedBytes)} more memory, but only ${displaySize(f.availableBytes)} is available`,
   disk_space_overcommitted: (f: { mountPoint: string }) =>

@@ -124,6 +124,7 @@ function preflightRequest(
     labId: state?.lab?.id ?? null,
     runtime,
     loginUid: plan?.envelope.uid,
+    withOwnDns: needs.filter(({ desired }) => desired?.hasOwnDns === true).map(({ name }) => name),
     sharesByNode: specs.map(({ name, shares }) => ({ node: name, shares })),
   };
 }

@@ -17,6 +17,8 @@ export interface PreflightRequest {
   readonly runtime: RuntimePolicy;
   /** The `node_admin_uid` of new nodes. */
   readonly loginUid?: Envelope['uid'];
+  /** The nodes that the manifest gives `vm_dns`. Empty for a command that reads no manifest. */
+  readonly withOwnDns?: readonly NodeName[];
   /** New nodes and replacement instances that have no files yet. */
   readonly creates: readonly NodeSpec[];
   /** The instances that entries of `creates` will replace. */

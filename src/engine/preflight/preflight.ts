@@ -8,7 +8,8 @@ import type { NodeSpec } from '../../core/spec/spec.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { observedSpec, requestedSpec } from '../../core/state/resize.ts';
-import { warning } from '../../core/warnings/catalog.ts';
+import { type Warning, warning } from '../../core/warnings/catalog.ts';
+import type { SelectedAccelerator } from '../../ports/backend.ts';
 import { firmwareMissing, selectFirmware } from '../inspect/firmware.ts';
 import { selectTransport } from '../inspect/network.ts';
 import { identifyShareSource, type SourcePorts } from '../inspect/shares.ts';
@@ -59,14 +60,8 @@ async function probeHost(ports: EnginePorts, needs: PreflightRequest): Promise<R
   });
   if (!accelerator.ok) return fail(...network, ...accelerator.failures);
   if (network.length > 0) return fail(...network);
-  // The other causes may be permanent, so only doctor warns about them.
-  if (accelerator.value.kvmProblem === 'denied' && specsToLaunch(needs).length > 0) {
-    ports.events.emit({
-      kind: 'warning',
-      node: null,
-      warning: warning('kvm_denied', { detail: accelerator.value.reason }),
-    });
-  }
+  const emulation = specsToLaunch(needs).length > 0 ? emulationWarning(accelerator.value) : null;
+  if (emulation !== null) ports.events.emit({ kind: 'warning', node: null, warning: emulation });
   const shareSources = await findShareSources(ports, needs);
   return ok({
     features: features.value,
@@ -74,6 +69,11 @@ async function probeHost(ports: EnginePorts, needs: PreflightRequest): Promise<R
     transport: selectTransport(ports, needs.labId),
     shareSources,
   });
+}
+
+function emulationWarning({ isFallback, kvmProblem: problem, reason: detail }: SelectedAccelerator): Warning | null {
+  if (problem === 'denied' || problem === 'no_group') return warning('kvm_denied', { problem, detail });
+  return isFallback === true ? warning('guests_emulated', { problem: problem ?? null, detail }) : null;
 }
 
 /** Notes the identity of each share's source directory, so that the start can detect a replaced directory. */
@@ -120,6 +120,21 @@ const checkMemory: Check = {
     return Promise.resolve(
       tooLarge.map(({ name: node, memoryBytes }) => failure('memory_short', { node, memoryBytes, totalBytes })),
     );
+  },
+};
+
+/** Only warns, because many labs need no DNS. */
+const checkNameServer: Check = {
+  name: 'DNS',
+  needs: 'a name server for the guests',
+  run: async ({ hypervisor, events }, needs) => {
+    if (specsToLaunch(needs).every(({ name }) => needs.withOwnDns?.includes(name) === true)) return [];
+    const checked = await hypervisor.checkNameServer('quick');
+    if (checked.ok && checked.value !== null) return [];
+    const unusable = checked.ok ? undefined : checked.failures.find((each) => each.reason === 'name_server_unusable');
+    const server = unusable?.server ?? null;
+    events.emit({ kind: 'warning', node: null, warning: warning('guests_without_dns', { server }) });
+    return [];
   },
 };
 
@@ -276,6 +291,7 @@ const checkHostBridge: Check = {
 const checks: readonly Check[] = [
   checkSpace,
   checkMemory,
+  checkNameServer,
   checkPorts,
   checkPrivateNetwork,
   checkHostBridge,

@@ -1,11 +1,12 @@
 // Chooses the lab, cache and socket directories, and checks that the lab directory is usable. Creates nothing.
 import { createHash } from 'node:crypto';
-import { accessSync, constants, lstatSync, statfsSync, type Stats, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, lstatSync, statfsSync, type Stats, statSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import type { LabDirectoryProblem } from '../../core/errors/host.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { defaultLabName, isLabName } from '../../core/state/paths.ts';
+import { remoteRecordName } from '../../core/remote/record.ts';
+import { defaultLabName, isLabName, labDirectories } from '../../core/state/paths.ts';
 import type { Layout } from '../../ports/state.ts';
 import { errorCode, realPath } from '../files/fs.ts';
 import { system } from '../system/platform.ts';
@@ -124,7 +125,13 @@ export function checkLabDirectory(home: string, uid: number): Result<void> {
     path = dirname(path);
     problem = checkDirectory(path, null);
   }
+  if (problem === null && system.isOnWindowsDrive(realPath(path)) && !hasLab(home)) problem = { kind: 'windows_drive' };
   return problem === null ? ok(undefined) : fail(failure('home_unusable', { home, part: path, problem }));
+}
+
+/** An existing lab must stay reachable, so that it can be exported or purged. */
+function hasLab(home: string): boolean {
+  return [labDirectories.state, labDirectories.nodes, remoteRecordName].some((name) => existsSync(join(home, name)));
 }
 
 function checkLength(path: string): LabDirectoryProblem | null {

@@ -15,6 +15,7 @@ export const linux: SystemAdapter = {
   createProcesses,
   availableMemoryBytes,
   cpuFeatureDigest: () => digestCpuFeatures(readText('/proc/cpuinfo') ?? ''),
+  isOnWindowsDrive,
   rawCommandLine: () => readBytes('/proc/self/cmdline') ?? Buffer.alloc(0),
 };
 
@@ -283,4 +284,23 @@ function readToEnd(descriptor: number): Buffer {
     chunks.push(Buffer.from(readBuffer.subarray(0, length)));
   }
   return Buffer.concat(chunks);
+}
+
+/** WSL uses these file system types only for the directories of Windows. */
+const windowsMountTypes = ['9p', 'drvfs', 'virtiofs'];
+
+export function isOnWindowsDrive(path: string, proc = '/proc'): boolean {
+  if (!/microsoft/iu.test(readText(`${proc}/sys/kernel/osrelease`) ?? '')) return false;
+  let type = '';
+  let longest = 0;
+  for (const line of (readText(`${proc}/self/mounts`) ?? '').split('\n')) {
+    const [, escaped = '', mountType = ''] = line.split(' ');
+    const point = escaped.replace(/\\([0-7]{3})/gu, (_, octal: string) =>
+      String.fromCodePoint(Number.parseInt(octal, 8)),
+    );
+    // A later mount hides an earlier one at the same place.
+    if (point.length < longest || !`${path}/`.startsWith(point === '/' ? point : `${point}/`)) continue;
+    [type, longest] = [mountType, point.length];
+  }
+  return windowsMountTypes.includes(type);
 }

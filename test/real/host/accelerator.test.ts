@@ -70,10 +70,9 @@ withRealQemu(() => {
     const auto = must(await bench.hypervisor.probeAccelerator({ arch: 'amd64', requested: 'auto', features }));
     const asked = await bench.hypervisor.probeAccelerator({ arch: 'amd64', requested: 'kvm', features });
     expect(asked.ok).toBe(auto.accelerator === 'kvm');
-    expect(await bench.hypervisor.cachedAccelerator('amd64')).toEqual({
-      accelerator: auto.accelerator,
-      reason: auto.reason,
-    });
+    const cached = await bench.hypervisor.cachedAccelerator('amd64');
+    expect(cached?.accelerator).toBe(auto.accelerator);
+    expect(auto.reason).toContain(cached?.reason);
     const argv = probeArgv({ ...amd64, accelerator: 'kvm', image: realModeImage() });
     const wrong = await runAcceleratorProbe('qemu-system-x86_64', argv, 3_000);
     // A real-mode probe would accept a KVM that is broken only in protected mode.

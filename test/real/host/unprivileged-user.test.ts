@@ -38,6 +38,7 @@ withRealQemu(() => {
       PATH: `${folder}/bin:${path}`,
       HOME: `${folder}/home`,
       LANG: 'C.UTF-8',
+      PADDOCK_DNS_CHECK: 'off',
       PADDOCK_MIRROR: process.env['PADDOCK_MIRROR'],
     };
     return spawnSync('setpriv', [...drop, '--', 'paddock', ...words], {

@@ -9,12 +9,12 @@ function filesMatching(pattern: RegExp) {
   return sources.filter((path) => pattern.test(readFileSync(join(root, path), 'utf8'))).sort();
 }
 
-test('only the Linux adapter mentions /proc on the host', () => {
+test('only the Linux modules mention /proc on the host', () => {
   // Guests always run Linux.
   const aboutGuests = /^(core\/guest\/|core\/manifest\/value-readers\.ts$|api\/boot-check\/steps\.ts$)/u;
   const inAdvice = ['core/errors/state.ts', 'engine/commands/state/adopt.ts'];
   const others = filesMatching(/\/proc\b/u).filter((path) => !aboutGuests.test(path) && !inAdvice.includes(path));
-  expect(others).toEqual(['backends/qemu/host/linux.ts', 'host/system/linux.ts']);
+  expect(others).toEqual(['backends/qemu/host/kvm.ts', 'backends/qemu/host/linux.ts', 'host/system/linux.ts']);
   expect(filesMatching(/\(Linux only\)/u)).toEqual(expect.arrayContaining(inAdvice));
 });
 

@@ -16,7 +16,7 @@ import {
   packageAdvice,
   type ToolHost,
 } from '../../../core/spec/host-tools.ts';
-import type { AcceleratorReport, KvmProblem } from '../../../core/spec/vm.ts';
+import type { AcceleratorReport } from '../../../core/spec/vm.ts';
 import type { AcceleratorRequest, HostFeatures, SelectedAccelerator } from '../../../ports/backend.ts';
 import {
   acceleratorProbes,
@@ -32,6 +32,7 @@ import {
 } from './features.ts';
 import { errorCodeOrText, isReadable, type QemuHost, readCacheFile, writeCacheFile } from '../files.ts';
 import { findFirmwares } from './firmware.ts';
+import { diagnoseKvm, kvmAccessError } from './kvm.ts';
 
 type Arch = QemuHost['arch'];
 type SearchHost = Pick<QemuHost, 'searchPath' | 'fallbackDirectories' | 'platform' | 'arch'>;
@@ -163,12 +164,13 @@ export async function probeAccelerator(
   const accelerator = requested === 'auto' ? nativeAccelerator(host) : requested;
   const problem = await checkAccelerator(accelerator, request, host);
   if (problem === null) return ok(acceleratorReport(accelerator, null));
-  if (requested === 'auto') {
-    const expectsKvm =
-      accelerator === 'kvm' && request.arch === host.arch && request.features.accelerators.includes('kvm');
-    return ok({ ...acceleratorReport(accelerator, problem), ...(expectsKvm && { kvmProblem: classifyKvmProblem() }) });
-  }
-  return fail(failure('accelerator_unavailable', { accelerator, detail: problem }));
+  const expectsKvm =
+    accelerator === 'kvm' && request.arch === host.arch && request.features.accelerators.includes('kvm');
+  const diagnosis = expectsKvm ? diagnoseKvm(problem) : null;
+  const detail = diagnosis?.detail ?? problem;
+  const cause = diagnosis === null ? {} : { kvmProblem: diagnosis.problem };
+  if (requested === 'auto') return ok({ ...acceleratorReport(accelerator, detail), isFallback: true, ...cause });
+  return fail(failure('accelerator_unavailable', { accelerator, detail, ...cause }));
 }
 
 /** The cached result for `auto`. Null if this QEMU build has not been probed since the host booted. */
@@ -238,21 +240,6 @@ function findBlocker(accelerator: HardwareAccelerator, features: HostFeatures): 
   const code = accelerator === 'kvm' ? kvmAccessError() : null;
   if (code === null) return null;
   return code === 'ENOENT' ? 'there is no /dev/kvm' : `/dev/kvm cannot be opened (${code})`;
-}
-
-function classifyKvmProblem(): KvmProblem {
-  const code = kvmAccessError();
-  if (code === null) return 'probe_failed';
-  return code === 'ENOENT' ? 'absent' : 'denied';
-}
-
-function kvmAccessError(): string | null {
-  try {
-    accessSync('/dev/kvm', constants.R_OK | constants.W_OK);
-    return null;
-  } catch (error) {
-    return errorCodeOrText(error);
-  }
 }
 
 async function runProbeGuest(

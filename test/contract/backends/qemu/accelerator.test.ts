@@ -23,7 +23,10 @@ function request(features: HostFeatures, requested: 'auto' | 'kvm' | 'hvf' | 'tc
 
 test('explicit software emulation needs no probe', async () => {
   const { bench, features } = await prepare();
-  expect(must(await bench.hypervisor.probeAccelerator(request(features, 'tcg')))).toMatchObject({ accelerator: 'tcg' });
+  expect(must(await bench.hypervisor.probeAccelerator(request(features, 'tcg')))).toEqual({
+    accelerator: 'tcg',
+    reason: expect.any(String),
+  });
   expect(await bench.hypervisor.cachedAccelerator('amd64')).toBeNull();
 });
 
@@ -34,14 +37,20 @@ test('rejects an unavailable accelerator by name, while auto falls back', async 
     failures: [{ reason: 'accelerator_unavailable', accelerator: 'hvf' }],
   });
   const report = { accelerator: 'tcg', reason: 'this QEMU is built without kvm' };
-  expect(must(await bench.hypervisor.probeAccelerator(request(without, 'auto')))).toEqual(report);
+  expect(must(await bench.hypervisor.probeAccelerator(request(without, 'auto')))).toEqual({
+    ...report,
+    isFallback: true,
+  });
   expect(await bench.hypervisor.cachedAccelerator('amd64')).toEqual(report);
 });
 
 test('guests of another architecture are emulated, without a probe', async () => {
   const { bench, features } = await prepare();
   const foreign = { ...request(features, 'auto'), arch: 'arm64' } as const;
-  expect(must(await bench.hypervisor.probeAccelerator(foreign))).toMatchObject({ accelerator: 'tcg' });
+  expect(must(await bench.hypervisor.probeAccelerator(foreign))).toMatchObject({
+    accelerator: 'tcg',
+    isFallback: true,
+  });
   const kvm = { ...foreign, requested: 'kvm' } as const;
   expect(await bench.hypervisor.probeAccelerator(kvm)).toMatchObject({
     failures: [{ reason: 'accelerator_unavailable' }],

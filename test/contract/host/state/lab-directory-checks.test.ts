@@ -1,8 +1,9 @@
 import { chmodSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { checkLabDirectory } from '../../../../src/host/state/layout.ts';
+import { system } from '../../../../src/host/system/platform.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 
 const uid = process.getuid?.() ?? 0;
@@ -30,6 +31,18 @@ describe('the lab directory', () => {
     for (const home of [base, join(base, 'new'), join(base, 'new', 'deep'), join(base, 'link'), join(base, 'link/x')]) {
       expect(fault(home)).toBeNull();
     }
+  });
+
+  it('must not be new on a Windows drive, also through a symlink', () => {
+    const [drive, linux] = [directory(), directory()];
+    const spy = vi.spyOn(system, 'isOnWindowsDrive').mockImplementation((path) => path.startsWith(drive));
+    onTestFinished(() => spy.mockRestore());
+    symlinkSync(drive, join(linux, 'link'));
+    mkdirSync(join(drive, 'old', 'state'), { recursive: true });
+    expect(fault(drive)).toEqual(['windows_drive', drive]);
+    expect(fault(join(drive, 'new', 'lab'))).toEqual(['windows_drive', drive]);
+    expect(fault(join(linux, 'link', 'lab'))).toEqual(['windows_drive', join(linux, 'link')]);
+    expect([fault(join(drive, 'old')), fault(join(linux, 'lab'))]).toEqual([null, null]);
   });
 
   it('must not be a file or lie under a file', () => {
