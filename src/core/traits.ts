@@ -147,7 +147,7 @@ export const traits = {
 
   doctor: { ...hostQuery, runsOn: 'both' },
   'doctor --boot': hostChange,
-  setup: hostChange,
+  setup: { ...hostChange, manifest: 'definitions' },
 
   // Commands without an operation of the same name.
   init: { ...clientChange, lab: 'unused' },

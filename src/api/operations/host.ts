@@ -1,14 +1,20 @@
 // Operations that check and prepare the host.
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
+import type { LoadedManifest, ManifestLocation } from '../../core/manifest/loaded.ts';
 import type { BootReport } from '../../core/report/boot-check.ts';
 import type { DoctorReport, SetUpHostReport } from '../../core/report/reports.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { defaultImage } from '../default-image.ts';
 import type { LabPorts } from '../environment.ts';
-import { loadManifest } from '../manifest.ts';
+import { isAbsentManifest, loadManifest } from '../manifest.ts';
 import type { EmptyRequest } from './nodes.ts';
 
 interface SetupRequest {
+  /** The manifest, or null to search for it. */
+  readonly file: string | null;
   /** Null uses the architecture of the manifest. */
   readonly arch: 'amd64' | 'arm64' | null;
   /** Also installs the tools that build images. */
@@ -48,16 +54,43 @@ export function checkBoot(
 
 export function setUp(request: SetupRequest, context: OperationContext): Promise<Result<SetUpHostReport>> {
   return withPorts(context, async (ports) => {
-    const arch = request.arch ?? (await manifestArch(ports, context.cwd));
-    const { setUpHost } = await import('../../engine/commands/host-setup.ts');
+    const { purposesOf, setUpHost } = await import('../../engine/commands/host-setup.ts');
+    const manifest = await manifestForSetup(ports, { file: request.file, cwd: context.cwd });
+    const arch = request.arch ?? manifest?.desired.envelope.arch ?? 'native';
+    const implied = manifest === null ? [] : purposesOf(manifest.desired);
+    // A server has no project files, and its client runs the playbooks.
+    const isServer = ports.client !== undefined;
+    if (isServer && implied.includes('playbooks'))
+      ports.events.emit({ kind: 'note', text: 'note: playbooks run on the client, so install Ansible there' });
+    const directories = isServer ? [] : [context.cwd, manifest?.inventory.directory, context.selected?.project];
+    const purposes = implied.filter((purpose) => !isServer || purpose !== 'playbooks');
+    if (directories.some(hasVagrantfile)) purposes.push('vagrantfile');
     return setUpHost(ports, {
       everything: request.all,
+      purposes,
       ...(arch !== 'native' && { arch }),
       dryRun: request.dryRun,
       confirmed: request.yes,
       signal: context.signal,
     });
   });
+}
+
+/** A host can be set up without a valid manifest. */
+async function manifestForSetup(ports: LabPorts, location: ManifestLocation): Promise<LoadedManifest | null> {
+  const manifest = await loadManifest(ports, location);
+  if (manifest.ok) return manifest.value;
+  if (location.file !== null || !manifest.failures.every(isAbsentManifest)) {
+    const causes = manifest.failures.slice(0, 1);
+    ports.events.emit({ kind: 'warning', node: null, warning: warning('project_tools_unknown', { causes }) });
+  }
+  return null;
+}
+
+function hasVagrantfile(directory: string | null | undefined): boolean {
+  return (
+    typeof directory === 'string' && ['Vagrantfile', 'vagrantfile'].some((name) => existsSync(join(directory, name)))
+  );
 }
 
 /** The `vm_arch` of the project's manifest, or `native` if there is no valid manifest. */

@@ -8,7 +8,7 @@ import { formatCommand } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, usageError } from '../command.ts';
-import { flag, requestedArch, resolvePath, textOption, yesOption, timeoutOption } from '../options.ts';
+import { fileOption, flag, requestedArch, resolvePath, textOption, yesOption, timeoutOption } from '../options.ts';
 
 const defaultFile = 'paddock.yml';
 
@@ -139,9 +139,10 @@ export const setupCommand: Command = {
   name: 'setup',
   summary: 'Install missing host packages',
   details:
-    'Asks for confirmation, then runs apt, dnf, pacman or Homebrew, with sudo if needed. If that is not possible, prints the command to run.',
+    'Includes the tools that the project needs, such as Ansible for a playbook step and Ruby for a Vagrantfile. Asks for confirmation, then runs apt, dnf, pacman or Homebrew, with sudo if needed. If that is not possible, prints the command to run.',
   arguments: [],
   options: [
+    fileOption,
     yesOption,
     { flags: '--dry-run', description: 'Show the missing tools and the install command' },
     {
@@ -155,6 +156,7 @@ export const setupCommand: Command = {
     const arch = requestedArch(invocation);
     if (!arch.ok) return arch;
     const request = {
+      file: textOption(invocation, 'file'),
       arch: arch.value,
       all: flag(invocation, 'all'),
       dryRun: flag(invocation, 'dryRun'),

@@ -8,8 +8,7 @@ interface SourceLine {
 }
 
 export interface VagrantFailures {
-  /** `install` is a command line. */
-  ruby_missing: { readonly install: string };
+  ruby_missing: object;
   vagrantfile_failed: SourceLine & {
     readonly problem: string;
     /** The variables that the file read and did not get. */
@@ -33,7 +32,9 @@ export const vagrantTexts = {
   ruby_missing: {
     class: 'capability',
     left: 'nothing',
-    message: (f) => `a Vagrantfile is a Ruby program, but neither Ruby nor Vagrant is installed. Run: ${f.install}`,
+    message: () =>
+      "a Vagrantfile is a Ruby program, but neither Ruby nor Vagrant is installed. Install Ruby, or run setup in the Vagrantfile's directory",
+    next: () => [['setup']],
     explanation:
       'Converting a Vagrantfile needs Ruby on PATH, or the Ruby that Vagrant bundles. No other command does.',
   },

@@ -25,7 +25,15 @@ export interface NeededTool {
   readonly purpose: ToolPurpose;
 }
 
-export type ToolPurpose = 'machines' | 'shares' | 'firmware' | 'mini' | 'debian';
+export type ToolPurpose =
+  | 'machines'
+  | 'shares'
+  | 'firmware'
+  | 'mini'
+  | 'debian'
+  | 'playbooks'
+  | 'vagrantfile'
+  | 'network';
 
 export const toolPurposes = {
   machines: { description: 'VMs and SSH access', required: true },
@@ -33,7 +41,16 @@ export const toolPurposes = {
   shares: { description: 'vm_shares', required: false },
   mini: { description: 'image build mini', required: false },
   debian: { description: 'image build debian', required: false },
+  playbooks: { description: 'playbook steps', required: false },
+  vagrantfile: { description: 'init --from Vagrantfile', required: false },
+  network: { description: 'network connect and vm_network: bridge', required: false },
 } as const satisfies { readonly [P in ToolPurpose]: { readonly description: string; readonly required: boolean } };
+
+/** `setup` installs the tools of these purposes only for a project that needs them. */
+export const projectPurposes: readonly ToolPurpose[] = ['debian', 'playbooks', 'vagrantfile'];
+
+/** Any of these runs a Vagrantfile. */
+export const rubies = ['ruby', '/opt/vagrant/embedded/bin/ruby'];
 
 const openssh = { apt: ['openssh-client'], dnf: ['openssh-clients'], pacman: ['openssh'], brew: ['openssh'] } as const;
 
@@ -57,6 +74,9 @@ const programPackages = {
   // Packaged separately since QEMU 8.
   virtiofsd: { apt: ['virtiofsd', 'qemu-system-common'], dnf: ['virtiofsd'], pacman: ['virtiofsd'] },
   newuidmap: { apt: ['uidmap'], dnf: ['shadow-utils'], pacman: ['shadow'] },
+  'ansible-playbook': { apt: ['ansible-core'], dnf: ['ansible-core'], pacman: ['ansible-core'], brew: ['ansible'] },
+  ruby: { apt: ['ruby'], dnf: ['ruby'], pacman: ['ruby'], brew: ['ruby'] },
+  ip: { apt: ['iproute2'], dnf: ['iproute'], pacman: ['iproute2'] },
 } as const;
 
 const firmwarePackages = {
@@ -106,7 +126,9 @@ export function neededTools(
     ]),
     ...recipes.filter(({ purpose }) => purpose !== 'debian' || host.arch === 'amd64'),
     ...(['qemu-img', 'ssh', 'ssh-keygen', 'scp'] as const).map((tool) => need(tool, 'machines')),
-    ...(host.platform === 'darwin' || host.manager === 'brew' ? [] : shares),
+    ...(host.platform === 'darwin' || host.manager === 'brew' ? [] : [...shares, need('ip', 'network')]),
+    need('ansible-playbook', 'playbooks'),
+    need('ruby', 'vagrantfile'),
   ];
 }
 

@@ -42,6 +42,7 @@ export const labWarningTexts = {
   size_not_applied: (f: OnNode, run: CommandFormatter) =>
     `its size was not changed. To apply the manifest, run ${run(['resize', f.node])}`,
 
+  project_tools_unknown: (f: Caused) => `skipping the tools that the manifest may need: ${describeCauses(f)}`,
   kvm_denied: (f: { problem: 'denied' | 'no_group'; detail: string }) => describeEmulation(f.problem, f.detail),
   guests_emulated: (f: { problem: KvmProblem | null; detail: string }) => describeEmulation(f.problem, f.detail),
   guests_without_dns: (f: { server: string | null }) =>

@@ -1,7 +1,14 @@
 // `setup` installs the packages that this host lacks.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
-import { type NeededTool, neededTools, toolPurposes } from '../../core/spec/host-tools.ts';
+import {
+  type NeededTool,
+  neededTools,
+  projectPurposes,
+  type ToolPurpose,
+  toolPurposes,
+} from '../../core/spec/host-tools.ts';
 import type { HostPackages } from '../../ports/host.ts';
 import { requireConfirmation } from '../runtime/confirmation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -13,6 +20,8 @@ interface SetupPorts extends EnginePorts {
 export interface HostSetupRequest {
   /** Also install the tools that only `image build debian` needs. */
   readonly everything: boolean;
+  /** The `projectPurposes` that this project has. */
+  readonly purposes?: readonly ToolPurpose[];
   /** Also install the emulator and firmware for these guests. */
   readonly arch?: 'amd64' | 'arm64';
   readonly dryRun: boolean;
@@ -22,8 +31,9 @@ export interface HostSetupRequest {
 
 /** Installs the missing packages after confirmation, then verifies that their programs are present. */
 export async function setUpHost(ports: SetupPorts, request: HostSetupRequest): Promise<Result<SetUpHostReport>> {
+  const wanted = [...(request.purposes ?? []), ...(request.everything ? ['debian'] : [])];
   const needed = neededTools(ports.packages.host(), ports.packages.user, request.arch).filter(
-    ({ purpose }) => request.everything || purpose !== 'debian',
+    ({ purpose }) => wanted.includes(purpose) || !projectPurposes.includes(purpose),
   );
   const missing = ports.packages.missing(needed);
   if (missing.length === 0) return ok({ status: 'nothing_missing', missing, packages: [], command: null });
@@ -45,6 +55,14 @@ export async function setUpHost(ports: SetupPorts, request: HostSetupRequest): P
   if (stillMissing.length > 0)
     return fail(failure('packages_incomplete', { tools: stillMissing.map(({ tool }) => tool) }));
   return ok({ status: 'installed', missing, packages, command });
+}
+
+/** The `projectPurposes` that a manifest implies. */
+export function purposesOf({ nodes, steps = [] }: ResolvedLab): readonly ToolPurpose[] {
+  const purposes: ToolPurpose[] = [];
+  if (nodes.some(({ spec }) => spec.image === 'local-debian')) purposes.push('debian');
+  if (steps.some(({ action }) => action.kind === 'playbook' && action.runOn === 'host')) purposes.push('playbooks');
+  return purposes;
 }
 
 function confirmInstall(

@@ -3,20 +3,13 @@ import { mkdtempSync, readFileSync, realpathSync, rmSync, statSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fail, failure, type Result } from '../../core/errors/result.ts';
-import { detectPackageManager } from '../../core/spec/host-tools.ts';
+import { rubies } from '../../core/spec/host-tools.ts';
 import type { ProgramOutput } from '../../ports/host.ts';
 import { anyExitStatus, createPrograms, isInstalled, searchPath } from '../system/exec.ts';
 
 type Environment = { readonly [name: string]: string | undefined };
 
-const rubies = ['ruby', '/opt/vagrant/embedded/bin/ruby'];
 const maxInspectedBytes = 4 << 20;
-const installCommands = {
-  apt: 'sudo apt-get install ruby',
-  dnf: 'sudo dnf install ruby',
-  pacman: 'sudo pacman -S ruby',
-  brew: 'brew install ruby',
-};
 
 interface RubyRun {
   readonly script: string;
@@ -28,13 +21,7 @@ interface RubyRun {
 /** Ruby starts with the user's home directory, which version managers need. The recorder then clears its environment. */
 export async function runRuby(env: Environment, { script, ...request }: RubyRun): Promise<Result<ProgramOutput>> {
   const executable = rubies.find((ruby) => isInstalled(env, ruby));
-  if (executable === undefined) {
-    const platform = process.platform === 'darwin' ? 'darwin' : 'linux';
-    const manager = detectPackageManager(platform, (name) => isInstalled(env, name));
-    return fail(
-      failure('ruby_missing', { install: installCommands[manager ?? (platform === 'darwin' ? 'brew' : 'apt')] }),
-    );
-  }
+  if (executable === undefined) return fail(failure('ruby_missing', {}));
   return createPrograms().run({
     ...request,
     executable,

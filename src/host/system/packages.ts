@@ -8,6 +8,7 @@ import {
   emulatorName,
   type NeededTool,
   type PackageManager,
+  rubies,
 } from '../../core/spec/host-tools.ts';
 import type { HostPackages, InstallPlan, Programs } from '../../ports/host.ts';
 import { isExecutable } from './exec.ts';
@@ -113,6 +114,7 @@ function asRoot(argv: readonly string[], host: PackageHost) {
 function isInstalled({ tool, arch }: NeededTool, host: PackageHost): boolean {
   if (isAbsolute(tool)) return isReadable(tool);
   if (tool === 'UEFI firmware') return host.hasFirmware(arch ?? host.arch);
+  if (tool === 'ruby') return rubies.some((ruby) => (isAbsolute(ruby) ? isExecutable(ruby) : hasProgram(ruby, host)));
   return hasProgram(tool, host);
 }
 

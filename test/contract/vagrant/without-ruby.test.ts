@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import { basename } from 'node:path';
 import { expect, test } from 'vitest';
+import { describeFailure } from '../../../src/core/errors/catalog.ts';
 import { replaceBuiltin } from '../../fakes/replace-builtin.ts';
 import { evaluate, vagrantfile } from './convert.ts';
 
@@ -13,7 +14,6 @@ replaceBuiltin([fs, { accessSync: accessWithoutRuby }]);
 
 test('without Ruby, the error names the command that installs it', async () => {
   const { result } = await evaluate({ Vagrantfile: vagrantfile('') });
-  expect(result.failures).toEqual([
-    { reason: 'ruby_missing', install: expect.stringMatching(/(?:install|-S) ruby$/u) },
-  ]);
+  expect(result.failures).toEqual([{ reason: 'ruby_missing' }]);
+  expect(describeFailure(result.failures[0]).next).toEqual([['setup']]);
 });

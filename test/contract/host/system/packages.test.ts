@@ -85,9 +85,17 @@ describe('host packages', () => {
   });
 
   it.each([
-    ['dnf', 'sudo ', 'install -y qemu-system-aarch64-core edk2-aarch64 qemu-img openssh-clients virtiofsd'],
-    ['pacman', 'sudo ', '-S --needed --noconfirm qemu-system-aarch64 edk2-aarch64 qemu-img openssh virtiofsd'],
-    ['brew', '', 'install qemu openssh'],
+    [
+      'dnf',
+      'sudo ',
+      'install -y qemu-system-aarch64-core edk2-aarch64 qemu-img openssh-clients virtiofsd iproute ansible-core ruby',
+    ],
+    [
+      'pacman',
+      'sudo ',
+      '-S --needed --noconfirm qemu-system-aarch64 edk2-aarch64 qemu-img openssh virtiofsd iproute2 ansible-core ruby',
+    ],
+    ['brew', '', 'install qemu openssh ansible ruby'],
   ])('for arm64 guests are installed with %s', async (manager, prefix, words) => {
     program(manager, `echo "$*" >>'${directory}/log'`);
     program('sudo', 'shift; "$@"');
