@@ -66,7 +66,7 @@ export async function launchHostLink({
   try {
     const output = (await poll(hasSwitch, launchTimeoutMs, () => child.exit() === null))
       ? await runInMonitor(monitor, [
-          `netdev_add tap,id=tap,ifname=${device},script=no,downscript=no,vnet_hdr=off`,
+          `netdev_add tap,id=tap,ifname=${device},script=,downscript=,vnet_hdr=off`,
           'netdev_add hubport,id=hub-tap,hubid=0,netdev=tap',
         ])
       : null;

@@ -253,14 +253,15 @@ function networkArgv(config: VmConfig, searchDomains: readonly string[]): readon
   ];
 }
 
-/** Running VMs are recognized by the JSON text of these values, so the order of the keys must not change. */
+/** Running VMs on a switch or in a multicast group are recognized by this JSON text, so the keys must keep their order. */
 export function privateNetdev(network: PrivateTransport, id = 'private'): object {
   switch (network.transport) {
     case 'switch':
       // QEMU listens, so that a new switch can connect to a running VM.
       return { type: 'stream', id, server: true, addr: { type: 'unix', path: network.socket } };
     case 'bridge':
-      return { type: 'tap', id, ifname: network.tap, script: 'no', downscript: 'no' };
+      // An empty name runs no script. QEMU is going to read `no` as the name of a file.
+      return { type: 'tap', id, ifname: network.tap, script: '', downscript: '' };
     case 'multicast':
       return {
         type: 'socket',
