@@ -92,7 +92,7 @@ test('builds the exact arguments for an arm64 node with AAVMF and memory headroo
     '-blockdev {"driver":"raw","node-name":"firmware-vars","file":{"driver":"file","filename":"/lab/nodes/node-1-8f14e45f/firmware-vars","locking":"on"}}',
     '-machine virt-7.2,gic-version=max,pflash0=firmware-code,pflash1=firmware-vars',
     '-accel tcg',
-    '-cpu max,pauth-impdef=on',
+    '-cpu max,pauth-impdef=on,lpa2=off',
     '-smp cpus=2,maxcpus=2,sockets=1,cores=2,threads=1',
     '-m size=1024M,maxmem=3072M',
     '-object {"qom-type":"memory-backend-ram","id":"growth","size":2147483648,"reserve":false}',
@@ -240,4 +240,15 @@ test.each([
 ])('memory under %s with the recorded CPU model %s loads with %s', (accelerator, savedCpuModel, expected) => {
   const vm = { ...sampleVm, machine: { ...sampleVm.machine, accelerator }, awaitsMemory: true, savedCpuModel };
   expect(lines(vmProcess(vm).argv)).toContain(`-cpu ${expected}`);
+});
+
+test('arm64 memory without a recorded CPU model loads with LPA2, which its guest may use', () => {
+  expect(lines(vmProcess({ ...arm64Vm, awaitsMemory: true }).argv)).toContain('-cpu max,pauth-impdef=on');
+});
+
+test('a tap device runs no script', () => {
+  const nics = [{ ...sampleVm.nics[0], transport: 'bridge', tap: 'tap0' }];
+  expect(lines(vmProcess({ ...sampleVm, nics }).argv)).toContain(
+    '-netdev {"type":"tap","id":"private","ifname":"tap0","script":"","downscript":""}',
+  );
 });
