@@ -41,6 +41,7 @@ export class PortRelay {
   /** By forward rule. */
   readonly #listeners = new Map<string, Listener>();
   readonly #enqueue = pLimit(1);
+  readonly #logged = new Set<string>();
 
   constructor(monitor: QmpClient) {
     this.#monitor = monitor;
@@ -148,7 +149,10 @@ export class PortRelay {
   async #openQemuPort(forward: PortForward): Promise<number | null> {
     const existing = await this.#findQemuPort(forward);
     if (existing !== null) return existing;
-    await this.#runHmp(`hostfwd_add management ${forwardRule({ ...forward, hostAddress: loopback, hostPort: 0 })}`);
+    const rule = forwardRule({ ...forward, hostAddress: loopback, hostPort: 0 });
+    // hostfwd_add prints nothing on success.
+    const problem = (await this.#runHmp(`hostfwd_add management ${rule}`)).trim();
+    if (problem !== '') this.#log(problem);
     return this.#findQemuPort(forward);
   }
 
@@ -160,7 +164,15 @@ export class PortRelay {
   async #runHmp(line: string): Promise<string> {
     const request = { arguments: { 'command-line': line }, timeoutMs: qemuTimeoutMs };
     const reply = await this.#monitor.execute('human-monitor-command', request);
-    return reply.ok && typeof reply.value === 'string' ? reply.value : '';
+    if (reply.ok) return typeof reply.value === 'string' ? reply.value : '';
+    this.#log(`QEMU did not run "${line}" (${reply.error.detail})`);
+    return '';
+  }
+
+  /** A client sees only a reset, so the cause goes to QEMU's log. Each text goes there once, which limits the log. */
+  #log(problem: string): void {
+    if (!this.#logged.has(problem)) process.stderr.write(`port relay: ${problem}\n`);
+    this.#logged.add(problem);
   }
 }
 

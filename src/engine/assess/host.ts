@@ -8,7 +8,7 @@ import { withShares } from '../../core/state/nodes.ts';
 import { hostPortKey, formatForward, activeForwards } from '../../core/state/queries.ts';
 import { isStartDue } from '../../core/state/resize.ts';
 import type { PreflightRequest, PreflightResult, PlannedReplacement, DiskToReattach } from '../preflight/findings.ts';
-import { findPortConflicts, type ForwardRequest } from '../preflight/forwards.ts';
+import { checkHumanMonitor, findPortConflicts, type ForwardRequest } from '../preflight/forwards.ts';
 import { preflight } from '../preflight/preflight.ts';
 import { disksToReattach } from '../preflight/storage.ts';
 import type { StepInputs } from '../runtime/context.ts';
@@ -50,7 +50,8 @@ export async function assessHost(ports: EnginePorts, request: HostRequest): Prom
     const failures = [...(tools.ok ? [] : tools.failures), ...fatal];
     return failures.length > 0 ? fail(...failures) : ok({ findings: null, inputs });
   }
-  const findings = await preflight(ports, { ...required, userData, portConflicts: fatal });
+  const unsupported = await checkHumanMonitor(ports, required.arch, needs.filter(mayLaunch));
+  const findings = await preflight(ports, { ...required, userData, portConflicts: [...fatal, ...unsupported] });
   return findings.ok ? ok({ findings: findings.value, inputs: { ...inputs, host: findings.value.host } }) : findings;
 }
 
@@ -100,6 +101,12 @@ function opensPorts(node: HostNeed): boolean {
   if (launched === 'other') return false;
   if (need === 'create' || need === 'start') return launched === 'none';
   return need === 'restart' || need === 'replace' || mayRestart(node) || node.changesForwards === true;
+}
+
+function mayLaunch(node: HostNeed): boolean {
+  const { need, launched } = node;
+  if (need === 'create' || need === 'start') return launched !== 'own';
+  return need === 'restart' || need === 'replace' || mayRestart(node);
 }
 
 function mayRestart({ need, grant }: HostNeed): boolean {

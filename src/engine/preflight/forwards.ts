@@ -4,6 +4,7 @@ import { failure, type Failure } from '../../core/errors/result.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
 import { type PortOwnerPorts, portOwnerLookup } from '../inspect/port-owners.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import type { PreflightRequest } from './findings.ts';
 
 type ForwardPorts = PortOwnerPorts & Pick<EnginePorts, 'resources'>;
 
@@ -43,6 +44,18 @@ export async function findPortConflicts(
   // The other nodes proceed, so these failures must not report that nothing was changed.
   const markChangesMade = (each: Failure): Failure => ({ ...each, left: 'known' });
   return { fatal: [], byNode: new Map(blocked.map(({ node, failures }) => [node, failures.map(markChangesMade)])) };
+}
+
+/** Refuses to launch nodes with TCP forwards on a QEMU that cannot open them. Preflight reports a missing QEMU. */
+export async function checkHumanMonitor(
+  { hypervisor }: Pick<EnginePorts, 'hypervisor'>,
+  arch: PreflightRequest['arch'],
+  launches: readonly { readonly name: NodeName; readonly forwards: readonly PortForward[] }[],
+): Promise<readonly Failure[]> {
+  const nodes = launches.filter(({ forwards }) => forwards.some(({ protocol }) => protocol !== 'udp'));
+  const features = nodes.length === 0 ? null : await hypervisor.features(arch);
+  if (features?.ok !== true || features.value.humanMonitor) return [];
+  return nodes.map(({ name }) => failure('human_monitor_missing', { node: name }));
 }
 
 /** Finding the process that holds a port scans every process, and a busy range can have thousands of ports. */

@@ -40,6 +40,8 @@ export class Machine {
         return { status: this.#status, singlestep: false, running: this.#status === 'running' };
       case 'query-version':
         return { qemu: { micro: 0, minor: 2, major: 8 }, package: 'fake' };
+      case 'query-commands':
+        return [{ name: 'quit' }];
       case 'query-chardev':
         return [this.#consoleFacts()];
       case 'cont':

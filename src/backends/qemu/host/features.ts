@@ -7,7 +7,7 @@ import arm64 from '../../../../qemu/accelerator-probe/arm64.json' with { type: '
 import amd64Profile from '../../../../qemu/machine-profiles/amd64.json' with { type: 'json' };
 import arm64Profile from '../../../../qemu/machine-profiles/arm64.json' with { type: 'json' };
 import type { MachineRecord } from '../../../core/state/model.ts';
-import { readQmpMessage } from '../monitor/replies.ts';
+import { hasHumanMonitor, readQmpMessage } from '../monitor/replies.ts';
 
 type Accelerator = MachineRecord['accelerator'];
 type PerAccelerator = Readonly<Record<Accelerator, string>>;
@@ -83,7 +83,6 @@ export function parseFeatureReplies(transcript: string, machineFamily: string): 
   const nineP = nameListReply.safeParse(replies.get('nineP')).data ?? [];
   const monitors = nameListReply.safeParse(replies.get('monitors')).data ?? [];
   const balloon = nameListReply.safeParse(replies.get('balloon')).data ?? [];
-  const commands = nameListReply.safeParse(replies.get('commands')).data;
   const supported = (['kvm', 'hvf', 'tcg'] as const).filter((name) =>
     accelerators.some((type) => type.name === `${name}-accel`),
   );
@@ -95,8 +94,7 @@ export function parseFeatureReplies(transcript: string, machineFamily: string): 
     nineP: nineP.some((type) => type.name.startsWith('virtio-9p-pci')),
     freePageReporting: balloon.some(({ name }) => name === 'free-page-reporting'),
     monitorObjects: monitors.some(({ name }) => name === 'monitor-qmp'),
-    // Only a list that lacks the command proves its absence.
-    humanMonitor: commands?.some(({ name }) => name === 'human-monitor-command') ?? true,
+    humanMonitor: hasHumanMonitor(replies.get('commands')),
   };
 }
 

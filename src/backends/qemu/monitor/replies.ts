@@ -74,6 +74,13 @@ export function readStatus(reply: unknown): { readonly status: string; readonly 
   return statusReply.safeParse(reply).data ?? null;
 }
 
+const commandsReply = z.lazy(() => z.array(z.object({ name: z.string() })));
+
+/** Parses `query-commands`. Only a list that lacks the command proves its absence. */
+export function hasHumanMonitor(reply: unknown): boolean {
+  return commandsReply.safeParse(reply).data?.some(({ name }) => name === 'human-monitor-command') ?? true;
+}
+
 /** Parses `query-cpus-fast`. */
 export function readCpuCount(reply: unknown): number | null {
   return cpusReply.safeParse(reply).data?.length ?? null;

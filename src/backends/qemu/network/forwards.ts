@@ -12,6 +12,7 @@ import {
   forwardRule,
   guestEndpoint,
   hasChardev,
+  hasHumanMonitor,
   hostEndpoint,
   isTcp,
   readForwards,
@@ -128,5 +129,10 @@ function without(forwards: readonly PortForward[], excluded: readonly PortForwar
 /** Port forwards have no QMP commands, so they go through the human monitor. */
 async function runHmpCommand(monitor: Monitor, line: string): Promise<Result<string>> {
   const reply = await monitor.run('human-monitor-command', { 'command-line': line });
-  return reply.ok ? ok(typeof reply.value === 'string' ? reply.value : '') : reply;
+  if (reply.ok) return ok(typeof reply.value === 'string' ? reply.value : '');
+  // The installed QEMU may be another build than the one that runs this VM.
+  const isRefused = reply.failures.some(({ reason }) => reason === 'vm_refused');
+  const commands = isRefused ? await monitor.run('query-commands') : reply;
+  const isMissing = commands.ok && !hasHumanMonitor(commands.value);
+  return isMissing ? fail(failure('human_monitor_missing', { node: monitor.node })) : reply;
 }
