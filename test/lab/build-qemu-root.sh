@@ -16,7 +16,7 @@ case $version in
   10) set -- "$source trixie main" ;;
   11)
     packages="$packages qemu-system-arm qemu-efi-aarch64"
-    pin='Package: src:qemu src:seabios src:edk2\nPin: release n=trixie-backports\nPin-Priority: 990\n'
+    pin='Package: src:qemu src:seabios\nPin: release n=trixie-backports\nPin-Priority: 990\n'
     set -- --setup-hook="printf '$pin' >\"\$1/etc/apt/preferences.d/qemu\"" \
       "$source trixie main" "$source trixie-backports main"
     ;;
