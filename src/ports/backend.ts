@@ -172,8 +172,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   ): Promise<Result<void>>;
   /** Queries the working port forwards of a running VM, except the one for SSH. */
   listForwards(target: VmTarget, sshPort: number): Promise<Result<readonly PortForward[]>>;
-  /** Determines whether a VM is running. Takes at most 10 s and does not block other commands. */
-  observe(target: VmTarget): Promise<Evidence>;
+  /** Determines whether a VM is running. Does not block other commands, and by default takes at most 10 s. */
+  observe(target: VmTarget, options?: { readonly monitorTimeoutMs: number }): Promise<Evidence>;
   /** Queries the run state and current size of a running VM. */
   inspectVm(target: VmTarget): Promise<Result<VmInfo>>;
   /**

@@ -67,7 +67,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     stop: (permit, target, options) => stopWithRelay(target, { ...permit, ...options }, host),
     forwardPorts: (permit, target, forwards) =>
       runIfLockHeld(permit, () => forwardPorts(target, forwards, permit, host)),
-    observe: (target) => observeVm(target, host),
+    observe: (target, options) => observeVm(target, { ...host, ...options }),
     inspectVm,
     watchConsole,
     listForwards,

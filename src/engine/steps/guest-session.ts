@@ -7,12 +7,15 @@ import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
 import { haltFailure, type WaitControls, watchBoot } from '../inspect/boot.ts';
 import { hostKeyEntries, runWhenReady } from '../inspect/guests.ts';
+import { warnIfMonitorUnavailable } from '../inspect/vms.ts';
 import { type NodeContext, getNodeRecord, vmTarget } from '../runtime/context.ts';
 
 /** Also the delay before the first probe, so a guest that responds promptly is never probed. */
 const probeIntervalMs = 5_000;
 /** Consecutive probes. Each takes several seconds, which gives a busy host about half a minute. */
 const maxUnansweredProbes = 4;
+/** A QEMU that is merely slow can miss the short timeout of every probe. */
+const confirmationTimeoutMs = 20_000;
 /** Consecutive probes. The user may free space and resume the VM in between. */
 const maxStalledProbes = 2;
 
@@ -57,7 +60,8 @@ export async function waitForGuestWithWatchdog(
 
 /**
  * Runs `work` under the watchdog. Fails with `vm_hangs` if QEMU responds on neither monitor, since it then delivers no
- * packets to the guest either. Fails with `vm_disk_stalled` if a disk write error has paused the VM, with
+ * packets to the guest either. QEMU may only be blocked by a slow disk or share server, so the node's boot timeout, if
+ * set, extends that limit. Fails with `vm_disk_stalled` if a disk write error has paused the VM, with
  * `guest_not_ready` after a kernel panic, and with `vm_halted` after any other halt.
  */
 export async function withVmWatchdog<T>(
@@ -66,7 +70,8 @@ export async function withVmWatchdog<T>(
 ): Promise<Result<T>> {
   const watchdog = new AbortController();
   const vmFailed = new AbortController();
-  const watching = watchVm(context, AbortSignal.any([context.signal, watchdog.signal])).then((problem) => {
+  const silence: Silence = { hang: null };
+  const watching = watchVm(context, silence, AbortSignal.any([context.signal, watchdog.signal])).then((problem) => {
     if (problem !== null) vmFailed.abort();
     return problem;
   });
@@ -76,16 +81,26 @@ export async function withVmWatchdog<T>(
       watchdog.abort();
     },
   });
+  const hang = watchdog.signal.aborted ? null : silence.hang;
   watchdog.abort();
-  if (result.ok || !vmFailed.signal.aborted || context.signal.aborted) return result;
-  const problem = await watching;
-  return problem === null ? result : fail(problem);
+  if (result.ok || context.signal.aborted) return result;
+  if (vmFailed.signal.aborted) {
+    const problem = await watching;
+    return problem === null ? result : fail(problem);
+  }
+  return hang !== null && result.failures.some(({ reason }) => reason === 'guest_not_ready') ? fail(hang) : result;
+}
+
+interface Silence {
+  /** Set while QEMU is confirmed not to respond. It explains a wait for the guest that times out first. */
+  hang: Failure | null;
 }
 
 /** Probes the VM until it hangs, stalls or halts. Returns null if aborted. */
-async function watchVm(context: NodeContext, signal: AbortSignal): Promise<Failure | null> {
+async function watchVm(context: NodeContext, silence: Silence, signal: AbortSignal): Promise<Failure | null> {
   const { clock, hypervisor, layout } = context.ports;
-  const target = vmTarget(layout, getNodeRecord(context));
+  const record = getNodeRecord(context);
+  const target = vmTarget(layout, record);
   for (let unanswered = 0, stalled = 0, sinceMs = clock.monotonicMs(); ; ) {
     await clock.sleep(probeIntervalMs, signal);
     if (signal.aborted) return null;
@@ -93,22 +108,42 @@ async function watchVm(context: NodeContext, signal: AbortSignal): Promise<Failu
     const evidence = await hypervisor.observe(target);
     if (evidence.kind === 'running' && evidence.halt !== undefined) return haltFailure(context.name, evidence.halt);
     unanswered = isUnresponsive(evidence) ? unanswered + 1 : 0;
+    if (unanswered === 0) silence.hang = null;
     const stall = evidence.kind === 'running' && evidence.paused ? await findDiskStall(context, target) : null;
     stalled = stall === null ? 0 : stalled + 1;
     if (stall !== null && stalled >= maxStalledProbes) return stall;
     if (unanswered < maxUnansweredProbes || !isUnresponsive(evidence)) continue;
-    // A monitor serves one client at a time, so the probe monitor may just be busy. Confirm on the command monitor.
-    const sockets = { ...target.sockets, probe: target.sockets.monitor };
-    const confirmation = await hypervisor.observe({ ...target, sockets });
-    if (isUnresponsive(confirmation)) {
-      const silentMs = Math.round(clock.monotonicMs() - sinceMs);
-      return failure('vm_hangs', { node: context.name, pid: confirmation.pid, silentMs });
+    const confirmation = await confirmSilence(context, target, signal);
+    if (confirmation === null) {
+      unanswered = 0;
+      silence.hang = null;
+      continue;
     }
-    unanswered = 0;
+    const silentMs = Math.round(clock.monotonicMs() - sinceMs);
+    const hang = failure('vm_hangs', { node: context.name, pid: confirmation.pid, silentMs });
+    if (silentMs >= (record.bootTimeoutSeconds ?? 0) * 1000) return hang;
+    if (silence.hang === null) warnIfMonitorUnavailable(context.ports, context.name, confirmation);
+    silence.hang = hang;
   }
 }
 
-function isUnresponsive(evidence: Evidence): evidence is Extract<Evidence, { kind: 'running' }> {
+/**
+ * A monitor serves one client at a time, so the probe monitor may just be busy. This asks on the command monitor, and
+ * returns null if QEMU answers or the watch has ended.
+ */
+async function confirmSilence(
+  { ports }: NodeContext,
+  target: VmTarget,
+  signal: AbortSignal,
+): Promise<RunningVm | null> {
+  const sockets = { ...target.sockets, probe: target.sockets.monitor };
+  const evidence = await ports.hypervisor.observe({ ...target, sockets }, { monitorTimeoutMs: confirmationTimeoutMs });
+  return isUnresponsive(evidence) && !signal.aborted ? evidence : null;
+}
+
+type RunningVm = Extract<Evidence, { kind: 'running' }>;
+
+function isUnresponsive(evidence: Evidence): evidence is RunningVm {
   return evidence.kind === 'running' && evidence.qmp === 'silent';
 }
 

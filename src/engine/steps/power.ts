@@ -184,7 +184,10 @@ async function discardLaunched(
   await hypervisor.discard(permit, { ...vmTarget(layout, getNodeRecord(context)), process });
 }
 
-/** Sends `cont`. An unresponsive QEMU may only be busy, so this retries until it responds or the watchdog fires. */
+/**
+ * Sends `cont`. An unresponsive QEMU may only be busy, so this retries until it responds or the watchdog fires. A second
+ * `cont` does no harm if the first took effect.
+ */
 async function resumeVm(
   context: NodeContext,
   permit: Running<ActionOf<'start_vm'>>,
@@ -192,19 +195,20 @@ async function resumeVm(
 ): Promise<Result<void>> {
   const { clock, hypervisor } = context.ports;
   const first = await hypervisor.cont(permit, target, context.together);
-  if (!isUnreachable(first)) return first;
+  if (!isUnanswered(first)) return first;
   return withVmWatchdog(context, async ({ signal }) => {
     for (let attempt = 2; ; attempt += 1) {
       await clock.sleep(resumeRetryMs, signal);
-      if (signal.aborted) return first;
+      if (signal.aborted || (await hypervisor.observe(target)).kind === 'not_running') return first;
       const result = await hypervisor.cont(permit, target);
-      if (!isUnreachable(result) || attempt === maxResumeAttempts) return result;
+      if (!isUnanswered(result) || attempt === maxResumeAttempts) return result;
     }
   });
 }
 
-function isUnreachable(result: Result<void>): boolean {
-  return !result.ok && result.failures.some(({ reason }) => reason === 'vm_unreachable');
+function isUnanswered(result: Result<void>): boolean {
+  const reasons = result.ok ? [] : result.failures.map(({ reason }) => reason);
+  return reasons.includes('vm_unreachable') || reasons.includes('vm_outcome_unknown');
 }
 
 function markCommitted(accelerator: AcceleratorReport | undefined): (record: NodeRecord) => NodeRecord {

@@ -1,7 +1,10 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
+import { until } from '../../lab/until.ts';
 
 /** The timeout is over 30 seconds, so only a full run tests it. */
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
@@ -39,5 +42,30 @@ withRealQemu(() => {
       expect(ended.exit, ended.stderr).toBe(0);
     }
     expect(lab.vms().map((vm) => vm.pid)).not.toContain(pid);
+  });
+
+  /** Reloads the node, and blocks its QEMU early in the boot. */
+  async function reloadWithPause(pauseMs: number) {
+    const reload = lab.start('reload', { timeoutMs: 480_000 });
+    await until('the boot to begin', () => reload.stderr().includes('waiting for ssh'), 180_000);
+    const [{ pid }] = lab.vms();
+    process.kill(pid, 'SIGSTOP');
+    await sleep(pauseMs);
+    process.kill(pid, 'SIGCONT');
+    const { exit, stderr } = await reload.finished;
+    expect(exit, stderr).toBe(0);
+    return stderr;
+  }
+
+  test('a boot survives a QEMU that misses every short probe', async () => {
+    expect(await reloadWithPause(42_000)).not.toContain('its monitor does not answer');
+  });
+
+  test('with vm_boot_timeout, a boot survives a QEMU that is blocked for 70 s', async () => {
+    writeFileSync(
+      lab.manifest,
+      readFileSync(lab.manifest, 'utf8').replace('vm_image', 'vm_boot_timeout: 15m, vm_image'),
+    );
+    expect(await reloadWithPause(70_000)).toContain('its monitor does not answer');
   });
 });

@@ -311,6 +311,71 @@ describe('while waiting for a guest', () => {
     },
   );
 
+  /** Runs `up` while `isSilent` decides on each probe. SSH answers, or its wait times out, after `waitMs`. */
+  async function upWithSlowQemu({ bootTimeout = null, isSilent, waitMs, hasLogin = true }) {
+    const fixture = lab();
+    const { hypervisor, guest } = fixture.ports;
+    const clock = createManualClock();
+    const observe = async (target, options) => {
+      const seen = await hypervisor.observe(target);
+      const isLate = seen.kind === 'running' && isSilent(clock.monotonicMs(), options?.monitorTimeoutMs ?? 3_000);
+      return isLate ? { ...seen, qmp: 'silent' } : seen;
+    };
+    const awaitReady = async (target, wait, work) => {
+      while (clock.monotonicMs() < waitMs && !wait.signal.aborted) await new Promise(setImmediate);
+      if (wait.signal.aborted) return fail(failure('interrupted', { command: 'waiting for the guest' }));
+      return (hasLogin ? guest : hangingGuest(fixture)).awaitReady(target, wait, work);
+    };
+    const ports = { ...fixture.ports, clock, hypervisor: { ...hypervisor, observe }, guest: { ...guest, awaitReady } };
+    const manifest = bootTimeout ? oneNode.replace('vm_cpu: 1', `vm_cpu: 1, vm_boot_timeout: ${bootTimeout}`) : oneNode;
+    const { failures } = valueOf(await converge(ports, upRequest(manifest)));
+    const warnings = ports.seen.filter(({ kind }) => kind === 'warning').map(({ warning }) => warning.reason);
+    return { failures: failures.map((each) => each.failure), warnings };
+  }
+
+  test('a QEMU that needs 10 s for each answer is not hung', async () => {
+    const isSilent = (_, timeoutMs) => timeoutMs < 10_000;
+    expect(await upWithSlowQemu({ isSilent, waitMs: 200_000 })).toEqual({ failures: [], warnings: [] });
+  });
+
+  test('QEMU may be silent for as long as vm_boot_timeout, with one warning', async () => {
+    const isSilent = (nowMs) => nowMs < 800_000;
+    expect(await upWithSlowQemu({ bootTimeout: '15m', isSilent, waitMs: 850_000 })).toEqual({
+      failures: [],
+      warnings: ['monitor_unavailable'],
+    });
+    const { failures } = await upWithSlowQemu({ bootTimeout: '10m', isSilent, waitMs: 850_000 });
+    expect(failures).toMatchObject([{ reason: 'vm_hangs', silentMs: 600_000 }]);
+  });
+
+  test.each([
+    ['vm_hangs', Infinity],
+    ['guest_not_ready', 800_000],
+  ])('a wait that times out fails with %s if QEMU is silent until %d ms', async (reason, untilMs) => {
+    const isSilent = (nowMs) => nowMs > 400_000 && nowMs < untilMs;
+    const { failures } = await upWithSlowQemu({ bootTimeout: '15m', isSilent, waitMs: 900_000, hasLogin: false });
+    expect(failures).toMatchObject([{ reason }]);
+  });
+
+  test.each([
+    ['is slow', []],
+    ['has exited', ['vm_outcome_unknown']],
+  ])('cont gets no reply from a QEMU that %s', async (state, reasons) => {
+    const fixture = lab();
+    const { hypervisor } = fixture.ports;
+    let attempts = 0;
+    const cont = async (...args) => {
+      const result = await hypervisor.cont(...args);
+      if (state === 'has exited') fixture.host.vms.clear();
+      attempts += 1;
+      return attempts > 1 ? result : fail(failure('vm_outcome_unknown', { node: 'meta', command: 'cont', detail: '' }));
+    };
+    const ports = { ...fixture.ports, clock: createManualClock(), hypervisor: { ...hypervisor, cont } };
+    const { failures } = valueOf(await converge(ports, upRequest(oneNode)));
+    expect(failures.map((each) => each.failure.reason)).toEqual(reasons);
+    expect(attempts).toBe(2 - reasons.length);
+  });
+
   test('a responding guest is set up regardless of its monitors', async () => {
     const fixture = lab();
     await bringUp(fixture, oneNode);
