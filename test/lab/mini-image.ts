@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { buildCommand } from './build-command.ts';
 import { checkout, program } from './checkout.ts';
 
@@ -21,6 +21,18 @@ export function prepareMiniImage(): string {
   }
   prepared = true;
   return imageCache;
+}
+
+/** Returns a separate image cache with the mini image for arm64, which it builds if necessary. */
+export function prepareArm64Image(): string {
+  const cache = join(dirname(imageCache), 'arm64');
+  buildCommand();
+  mkdirSync(cache, { recursive: true });
+  if (!existsSync(join(cache, 'images', 'local-mini.arm64.json'))) {
+    const options = { env: { ...process.env, PADDOCK_CACHE: cache }, timeout: 15 * 60_000 };
+    execFileSync(process.execPath, [program, 'image', 'build', 'mini', '--arch', 'arm64', '--json'], options);
+  }
+  return cache;
 }
 
 export function copyMiniImages(fromCache: string, toCache: string) {

@@ -27,6 +27,8 @@ import { openTrialLab, type TrialLab } from './trial-lab.ts';
 
 export interface BootRequest {
   readonly selector: string;
+  /** The architecture of the guests, or null for that of the host. */
+  readonly arch: 'amd64' | 'arm64' | null;
   /** The time limit of the whole first `up`, if any. */
   readonly timeoutSeconds: number | null;
   /** The lab's `vm_boot_timeout`, or null for the default. */
@@ -42,7 +44,7 @@ export async function runBootCheck(
   context: OperationContext,
 ): Promise<Result<BootReport>> {
   const { selector } = request;
-  const described = await describeImage({ selector, arch: null }, context);
+  const described = await describeImage({ selector, arch: request.arch }, context);
   if (!described.ok && described.failures.some(({ reason }) => reason === 'image_unknown')) return described;
   const lab = await openTrialLab(context, ports);
   const recorder = new StepRecorder(lab, ports.events, context.signal);
@@ -86,20 +88,20 @@ interface Check extends BootRequest {
 }
 
 async function runSteps(
-  { selector, timeoutSeconds, bootTimeoutSeconds, lab, recorder, ports }: Check,
+  { selector, arch, timeoutSeconds, bootTimeoutSeconds, lab, recorder, ports }: Check,
   facts: Facts,
   context: OperationContext,
 ): Promise<void> {
   const finding = (name: string) => facts.doctor.findings.find((each) => each.name === name);
   await recorder.require('host', async () => {
-    facts.doctor = await doctor(ports);
+    facts.doctor = await doctor(ports, arch ?? undefined);
     const missing = facts.doctor.findings
       .filter(({ state }) => state === 'missing')
       .flatMap(({ failures }) => failures);
     return missing.length > 0 ? fail(...missing) : ok(`QEMU ${finding('QEMU')?.saw?.split(',')[0] ?? ''}`);
   });
   await recorder.require('image', async () => {
-    const results = await pullImages({ selectors: [selector], arch: null }, context);
+    const results = await pullImages({ selectors: [selector], arch }, context);
     const pulled = results.ok ? all(results.value) : results;
     if (!pulled.ok) return pulled;
     facts.image = pulled.value[0]?.image ?? null;
@@ -121,6 +123,7 @@ async function runSteps(
     return { lab, selector, image: facts.image, hasVirtiofs, observe };
   };
   await recorder.require('boot', async () => {
+    if (arch !== null) await lab.edit({ vm_arch: arch });
     if (bootTimeoutSeconds !== null) await lab.edit({ vm_boot_timeout: bootTimeoutSeconds });
     const booted = await boot(trial(), timeoutSeconds);
     const log = booted.ok

@@ -48,7 +48,10 @@ export function checkBoot(
     if (!selector.ok) return selector;
     const { runBootCheck } = await import('../boot-check/run.ts');
     const bootTimeoutSeconds = timeoutSeconds ?? node?.bootTimeoutSeconds ?? null;
-    return runBootCheck({ selector: selector.value.toLowerCase(), timeoutSeconds, bootTimeoutSeconds }, ports, context);
+    const requested = manifest.ok ? manifest.value.desired.envelope.arch : 'native';
+    const arch = requested === 'native' ? null : requested;
+    const request = { selector: selector.value.toLowerCase(), arch, timeoutSeconds, bootTimeoutSeconds };
+    return runBootCheck(request, ports, context);
   });
 }
 
