@@ -11,8 +11,10 @@ import { spawnCommand } from './run-command.ts';
 
 const timeoutMs = 10 * 60_000;
 
+type UpgradeOptions = Pick<LabOptions, 'isolateNetwork' | 'qemu11'>;
+
 /** Opens a lab with the mini image of a release. `released` and `current` run a command that must succeed. */
-export function openUpgradeLab(version: Version, manifest: string, options: Pick<LabOptions, 'isolateNetwork'> = {}) {
+export function openUpgradeLab(version: Version, manifest: string, options: UpgradeOptions = {}) {
   const release = buildRelease(version);
   buildCommand();
   const cache = temporaryDirectory('paddock-upgrade-');
@@ -20,7 +22,8 @@ export function openUpgradeLab(version: Version, manifest: string, options: Pick
   const lab = openLab({ ...options, manifest, cache });
   onTestFinished(() => lab.close());
   const runRelease = (...args: string[]) => {
-    const argv = [...lab.enterNetwork, process.execPath, release.program, ...args];
+    const node = options.qemu11 === true ? join(lab.folder, '.host/node') : process.execPath;
+    const argv = [...lab.enterNetwork, ...lab.enterHost, node, release.program, ...args];
     return spawnCommand(argv, { cwd: lab.folder, env: lab.env, timeoutMs }).finished;
   };
   const released = async (...args: string[]) => checkExit(args, await runRelease(...args)).stdout;
