@@ -4,6 +4,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { recordLab } from './abandoned-labs.ts';
+import { unpackPackage } from './built-package.ts';
 import { checkout } from './checkout.ts';
 import { copyMiniImages, imageCache, prepareMiniImage } from './mini-image.ts';
 import { spawnCommand } from './run-command.ts';
@@ -29,7 +30,8 @@ Host *
 
 export type RemoteHosts = Awaited<ReturnType<typeof openRemoteHosts>>;
 
-export async function openRemoteHosts() {
+/** With `packaged`, the client runs the unpacked archive of `npm run package`, and the server has no Node.js. */
+export async function openRemoteHosts({ packaged = false } = {}) {
   const cache = prepareMiniImage();
   // Each side gets its own /tmp and /run, which may hide the checkout. Everything that a side runs is copied here.
   const folder = fs.mkdtempSync('/var/tmp/paddock-remote-');
@@ -43,12 +45,11 @@ export async function openRemoteHosts() {
   fs.cpSync(unpackSshd(), sshdRoot, { recursive: true, verbatimSymlinks: true });
   fs.mkdirSync(bin);
   fs.writeFileSync(node, '');
-  for (const part of ['dist', 'qemu', 'package.json'])
-    fs.cpSync(join(checkout, part), join(folder, 'paddock', part), { recursive: true });
-  fs.symlinkSync('../paddock/dist/paddock.cjs', join(bin, 'paddock'));
-  fs.symlinkSync('../paddock/dist/paddock-inventory.cjs', join(bin, 'paddock-inventory'));
+  const executable = packaged ? installPackage(folder) : installCheckout(folder);
+  for (const name of ['paddock', 'paddock-inventory']) fs.symlinkSync(executable(name), join(bin, name));
   writeAccounts(folder, homes);
-  writeHomes({ homes, hostKey, node });
+  writeHomes({ homes, hostKey });
+  if (!packaged) fs.symlinkSync(node, join(homes.server, '.local/bin/node'));
   copyMiniImages(cache, join(homes.server, '.cache', 'paddock'));
   for (const side of ['client', 'server']) {
     execFileSync('chown', ['-R', `${userIds[side]}:${userIds[side]}`, homes[side]]);
@@ -138,6 +139,17 @@ export async function openRemoteHosts() {
   return hosts;
 }
 
+function installCheckout(folder) {
+  for (const part of ['dist', 'qemu', 'package.json'])
+    fs.cpSync(join(checkout, part), join(folder, 'paddock', part), { recursive: true });
+  return (name) => `../paddock/dist/${name}.cjs`;
+}
+
+function installPackage(folder) {
+  const { prefix } = unpackPackage(join(folder, 'my tools'));
+  return (name) => join(prefix, 'bin', name);
+}
+
 function unpackSshd() {
   const root = join(dirname(imageCache), 'sshd');
   const script = join(import.meta.dirname, '..', 'lab', 'unpack-sshd.sh');
@@ -174,10 +186,9 @@ function writeAccounts(folder, homes) {
     fs.writeFileSync(join(folder, name), `${added.join('\n')}\n${fs.readFileSync(`/etc/${name}`, 'utf8')}`);
 }
 
-function writeHomes({ homes, hostKey, node }) {
+function writeHomes({ homes, hostKey }) {
   for (const directory of [join(homes.client, '.ssh'), join(homes.server, '.ssh'), join(homes.server, '.local/bin')])
     fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
-  fs.symlinkSync(node, join(homes.server, '.local/bin/node'));
   fs.writeFileSync(join(homes.server, '.ssh/authorized_keys'), createKey(join(homes.client, '.ssh/id_ed25519')));
   fs.writeFileSync(join(homes.client, '.ssh/known_hosts'), `the-server ${createKey(hostKey)}`);
   fs.writeFileSync(join(homes.client, '.ssh/config'), sshConfig, { mode: 0o600 });

@@ -25,12 +25,15 @@ function runtimeDirectory(sha256: string): string {
   return `$builds/node-${sha256.slice(0, 32)}`;
 }
 
-/** A build that contains a runtime uses it, and any other uses the server's Node.js. */
+/**
+ * A build that contains a runtime uses it, and any other uses the server's Node.js. The runtime is tried first, because
+ * ssh would report its crash as a failed connection.
+ */
 export function startScript(digest: string): string {
   return [
     locateBuild(digest),
     `test -d "$build" || exit ${absentStatus}`,
-    'node="$build/node"; test -f "$node" || node=node',
+    'node=node; if test -f "$build/node"; then node="$build/node"; "$node" --version >/dev/null || exit 1; fi',
     'exec "$node" "$build/dist/remote-worker.cjs"',
   ].join('; ');
 }
@@ -65,7 +68,7 @@ export function checkRuntimeScript(sha256: string): string {
     `runtime="${runtimeDirectory(sha256)}"`,
     `test -f "$runtime/node" && ${hasChecksum('$runtime/node', sha256)} || exit ${absentStatus}`,
     'touch "$runtime"',
-    '"$runtime/node" --version',
+    '"$runtime/node" --version || exit 1',
   ].join('; ');
 }
 
