@@ -2,6 +2,7 @@
 import { join, relative } from 'node:path';
 import { listVms } from '../backends/qemu/process/process-table.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import type { ShareServer } from '../core/spec/shares.ts';
 import type { SshConfigPorts } from '../engine/commands/guests/access.ts';
 import type { ImageLookup } from '../engine/preflight/images.ts';
 import type { TransportPorts } from '../engine/preflight/share-transport.ts';
@@ -223,7 +224,13 @@ function lazyHypervisor(
   };
 }
 
-function hostInfo({ env }: Environment): HostInfo {
+/** Finds virtiofsd for a command that has no lab. */
+export async function probeShareServer(environment: Pick<Environment, 'env'>): Promise<Result<ShareServer>> {
+  const { findShareServer } = await import('../backends/qemu/shares/virtiofsd-probe.ts');
+  return findShareServer({ ...hostInfo(environment), programs: createPrograms() });
+}
+
+function hostInfo({ env }: Pick<Environment, 'env'>): HostInfo {
   return {
     searchPath: searchPath(env['PATH']),
     platform: process.platform === 'darwin' ? 'darwin' : 'linux',

@@ -4,12 +4,13 @@ import { parseJson } from '../core/base/schema.ts';
 import { lastLine } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { maxManagedHosts } from '../core/manifest/validate.ts';
+import { needsHostIds } from '../core/spec/share-access.ts';
 import type { Overrides } from '../vagrant/project.ts';
 import { answerSchema, type Provider, type RecorderRequest, type Recording } from '../vagrant/recording.ts';
 import { withoutPrivateKeys } from '../vagrant/secrets.ts';
 import { translate, type Translation } from '../vagrant/translate.ts';
 import { inspectPath, runRuby, withEmptyDirectory } from './adapters.ts';
-import { userHome } from './compose.ts';
+import { probeShareServer, userHome } from './compose.ts';
 import { type Environment, packageRoot } from './environment.ts';
 
 const defaultTimeoutSeconds = 10;
@@ -56,12 +57,13 @@ export function convertVagrantfile(caller: Caller, request: ConversionRequest): 
       maxMachines: maxManagedHosts,
     });
     if (!recording.ok) return recording;
+    const server = await probeShareServer(caller);
     const project = {
       vagrantfile,
       manifest,
       recordedHome: home,
       userHome: userHome(caller.env),
-      mapsShareOwners: process.platform !== 'darwin',
+      mapsShareOwners: server.ok ? !needsHostIds(server.value) : process.platform !== 'darwin',
       inspect: inspectPath,
     };
     const translation = translate(recording.value, project, request.overrides);

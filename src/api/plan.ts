@@ -9,7 +9,8 @@ import type { Plan } from '../core/plan/model.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { isOutdatedState } from '../core/recovery/adopt.ts';
 import { operationNote } from '../core/report/history.ts';
-import { cacheNotices, lockNotices, type SharingNode } from '../core/spec/share-semantics.ts';
+import { hasWritableShare } from '../core/spec/share-access.ts';
+import { cacheNotices, lockNotices, sandboxNotices, type SharingNode } from '../core/spec/share-semantics.ts';
 import type { CachePlan } from '../core/report/reports.ts';
 import type { LabState } from '../core/state/model.ts';
 import { describeWarning } from '../core/warnings/catalog.ts';
@@ -41,6 +42,9 @@ export interface CheckedPlan extends Awaited<ReturnType<typeof checkPlanImages>>
 }
 
 type SharePorts = TransportPorts & Pick<ImageLookup, 'resources'>;
+
+/** Asking QEMU would write to the cache, so the plan assumes a build with 9p. */
+const assumedFeatures = { nineP: true };
 
 /** Compares a manifest with the lab, without locking or changing anything. */
 export async function planLab(
@@ -90,19 +94,11 @@ export async function planLab(
   const blocked = [...checked.blocked, ...[...shares.failures, ...bridge].map(blockedBy)];
   const lookup = withImageUrls(await ports.inspection(), desired?.imageUrls);
   const withImages = await checkPlanImages(lookup, { ...checked, blocked }, labState);
-  const at = desired?.nodes.find(({ spec }) => spec.shares.some(({ readonly }) => !readonly))?.at;
-  const warnings = shares.warnings.flatMap((each): Notice[] =>
-    at === undefined
-      ? []
-      : [
-          {
-            level: 'warning',
-            reason: 'share_needs_host_uid',
-            at,
-            message: describeWarning(each, plainCommand).message,
-          },
-        ],
-  );
+  const at = desired?.nodes.find(({ spec }) => hasWritableShare(spec))?.at;
+  const warnings = shares.warnings.flatMap((each): Notice[] => {
+    const { reason, message } = describeWarning(each, plainCommand);
+    return at === undefined ? [] : [{ level: 'warning', reason, at, message }];
+  });
   const limits = await shareLimitNotices(inspection, desired?.nodes ?? [], checked, labState);
   const notices = [...(desired?.notices ?? []), ...warnings, ...limits];
   const result = { ...withImages, note: operationNote(labState, ports.processes), notices };
@@ -140,9 +136,13 @@ async function shareLimitNotices(
       record: replaced.has(spec.name) ? null : (state?.nodes[spec.name] ?? null),
     }));
   if (nodes.length === 0) return [];
-  const transport = selectShareTransport(await hypervisor.shareServer(), null, null);
-  const server = transport.ok && transport.value.kind === 'virtiofs' ? transport.value.server : null;
-  return [...lockNotices(nodes), ...(server === null ? [] : cacheNotices(nodes, server))];
+  const server = await hypervisor.shareServer();
+  if (!server.ok) return lockNotices(nodes);
+  const served = nodes.filter((node) => {
+    const transport = selectShareTransport(server, assumedFeatures, node);
+    return transport.ok && transport.value.kind === 'virtiofs';
+  });
+  return [...sandboxNotices(served, server.value), ...lockNotices(nodes), ...cacheNotices(served, server.value)];
 }
 
 async function checkPlannedBridge(ports: ReadOnlyPorts, { runtime, nodes }: Plan): Promise<readonly Failure[]> {
@@ -160,9 +160,8 @@ async function checkPlannedShares(
 ): ReturnType<typeof checkShareTransport> {
   return checkShareTransport(inspection, {
     arch: envelope.arch === 'native' ? inspection.resources.arch() : envelope.arch,
-    // Asking QEMU would write to the cache, so the plan assumes a build with 9p.
-    features: { nineP: true },
-    loginUid: envelope.uid,
+    features: assumedFeatures,
+    login: envelope,
     creates: nodes
       .filter(({ outcome }) => outcome === 'create' || outcome === 'recreate')
       .flatMap(({ desired }) => desired?.spec ?? []),

@@ -16,7 +16,7 @@ export interface Project {
   /** The empty home directory that the file saw. */
   readonly recordedHome: string;
   readonly userHome: string;
-  /** False if the host has only 9p, which shows the host's uids in the guest. */
+  /** False if shares show the host's uids in the guest: with 9p, or with a virtiofsd that cannot map them. */
   readonly mapsShareOwners: boolean;
   /** Null if nothing is at that absolute path. */
   readonly inspect: (path: string) => ProjectFile | null;

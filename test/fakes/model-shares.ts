@@ -30,7 +30,9 @@ export function modelShares(
           supportsFileHandles: false,
           supportsMigration: false,
           asRoot: true,
+          user: { uid: 0, gid: 0 },
           mapping: { kind: 'translate' },
+          sandbox: { kind: 'own' },
         } as const),
       ),
     launchShare: (_running, share) => {

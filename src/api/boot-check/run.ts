@@ -15,6 +15,7 @@ import {
 } from '../../core/report/boot-check.ts';
 import type { DoctorReport } from '../../core/report/reports.ts';
 import { remoteCommand } from '../../core/guest/ssh.ts';
+import { needsHostIds } from '../../core/spec/share-access.ts';
 import { doctor } from '../../engine/commands/doctor.ts';
 import type { EventSink } from '../../ports/host.ts';
 import { userHome } from '../compose.ts';
@@ -108,7 +109,9 @@ async function runSteps(
     return ok(facts.image?.alias ?? selector);
   });
 
-  const hasVirtiofs = finding('shares')?.state === 'ok';
+  const server = await ports.hypervisor.shareServer();
+  const takesHostUid = server.ok && needsHostIds(server.value);
+  const hasVirtiofs = server.ok && (takesHostUid || server.value.mapping.kind !== 'none');
   const observe: Trial['observe'] = async (node, labName) => {
     const output = await lab.run(
       node,
@@ -125,6 +128,7 @@ async function runSteps(
   await recorder.require('boot', async () => {
     if (arch !== null) await lab.edit({ vm_arch: arch });
     if (bootTimeoutSeconds !== null) await lab.edit({ vm_boot_timeout: bootTimeoutSeconds });
+    if (takesHostUid) await lab.edit({ node_admin_uid: 'host' });
     const booted = await boot(trial(), timeoutSeconds);
     const log = booted.ok
       ? null

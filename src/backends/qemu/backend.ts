@@ -15,7 +15,8 @@ import { inspectVm, observeVm, findReplacedDisks, readVmExit } from './process/o
 import { listVms } from './process/process-table.ts';
 import { savedVmMethods } from './storage/saved-vms.ts';
 import { deleteSnapshot, exportImage, restoreSnapshot, takeSnapshot } from './storage/snapshots.ts';
-import { findShareProcesses, findShareServer, launchShareServer, stopShareServers } from './shares/virtiofsd.ts';
+import { findShareProcesses, launchShareServer, stopShareServers } from './shares/virtiofsd.ts';
+import { findShareServer } from './shares/virtiofsd-probe.ts';
 import {
   convertImage,
   createImage,

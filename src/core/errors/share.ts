@@ -5,6 +5,25 @@ import type { FailureTexts, NextCommand } from './classes.ts';
 export interface ShareFailures {
   /** `problem` says why virtiofsd cannot run in a user namespace. `appArmor` means that AppArmor restricts them. */
   share_needs_root: { readonly server: string; readonly problem: string; readonly appArmor?: boolean };
+  share_no_sandbox: { readonly server: string; readonly appArmor: boolean };
+  /** `guest` is the mount point of a read-only share. */
+  share_readonly_unsupported: { readonly server: string; readonly guest: string };
+  /** `uid` is the login user's. `isDefault` means that the manifest does not set it. */
+  share_uid_differs: {
+    readonly node: NodeName;
+    readonly server: string;
+    readonly uid: number;
+    readonly hostUid: number;
+    readonly isDefault: boolean;
+  };
+  /** `next` comes before the `up` that mounts the share. */
+  share_not_mounted: {
+    readonly node: NodeName;
+    readonly step: string;
+    readonly guest: string;
+    readonly problem: string | null;
+    readonly next: readonly NextCommand[];
+  };
   /** Neither share transport is available. `next` installs virtiofsd. */
   share_no_way: {
     readonly node: NodeName;
@@ -33,7 +52,44 @@ export const shareTexts = {
     message: (f) =>
       `vm_shares: ${f.server} needs a user namespace to map IDs, but none is available: ${f.problem}${f.appArmor === true ? appArmorRemedy : ''}`,
     explanation:
-      'Without root, virtiofsd needs user namespaces, which AppArmor can deny on Ubuntu. Before version 1.13 it also needs subordinate IDs: see usermod --add-subuids and --add-subgids.',
+      "Without root, virtiofsd before version 1.13 needs user namespaces to map IDs, and QEMU 7's cannot run without them. AppArmor can deny them on Ubuntu. It also needs subordinate IDs: see usermod --add-subuids and --add-subgids.",
+  },
+  share_no_sandbox: {
+    class: 'capability',
+    left: 'nothing',
+    message: (f) =>
+      `${f.server} runs without its sandbox, because this host denies it a user namespace. It has all of your rights, so share directories only with guests that you trust${f.appArmor ? appArmorRemedy : ''}`,
+    explanation:
+      'User namespaces are denied, so virtiofsd runs without its sandbox. Shares work, but a hostile guest kernel could reach your other files.',
+    commands: ['doctor'],
+  },
+  share_readonly_unsupported: {
+    class: 'capability',
+    left: 'nothing',
+    message: (f) =>
+      `${f.server} cannot keep the share ${f.guest} read-only on this host. Set readonly: false, or use virtiofsd 1.13 or newer`,
+    explanation:
+      'Before version 1.13, virtiofsd needs a user namespace and subordinate IDs to enforce a read-only share. Paddock uses 9p instead if it can.',
+    commands: ['doctor'],
+  },
+  share_uid_differs: {
+    class: 'capability',
+    left: 'nothing',
+    message: (f) =>
+      `node ${f.node}: vm_shares: ${f.server} cannot map IDs on this host, so the login user needs your uid (${f.hostUid}) to write to a share, but ${f.isDefault ? `keeps ${f.uid} because of a persistent disk` : `node_admin_uid is ${f.uid}`}. Set node_admin_uid: host`,
+    explanation:
+      'Before version 1.13, virtiofsd needs a user namespace and subordinate IDs to map IDs. Without them, only a login user with your uid can write to a share.',
+    commands: ['doctor'],
+  },
+  share_not_mounted: {
+    class: 'conflict',
+    left: 'known',
+    message: (f) =>
+      `node ${f.node}: step ${f.step} was not started, because the share ${f.guest} is not mounted${f.problem === null ? '' : ` (${f.problem})`}`,
+    next: (f) => [...f.next, ['up', f.node]],
+    explanation:
+      "Steps do not run on a node until all of its shares are mounted, because they would use the guest's own disk instead. Fix the cause and run up, or skip the steps with --no-provision.",
+    commands: ['up', 'doctor'],
   },
   share_no_way: {
     class: 'capability',

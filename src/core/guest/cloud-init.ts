@@ -32,6 +32,8 @@ export interface GuestSeed {
     readonly user: string;
     /** Null leaves the choice to the guest. */
     readonly uid: number | null;
+    /** The ID of the user's group, unless the image already has that group. */
+    readonly gid?: number;
     /** `ssh-ed25519 AAAA…` */
     readonly publicKey: string;
   };
@@ -110,7 +112,7 @@ function defaultConfig({ login }: GuestSeed): readonly string[] {
     'ssh_pwauth: false',
     // Left to create the group itself, useradd fails if the name exists (admin, staff), and may take the uid as the gid.
     // Pigsty needs gid 88 for its own admin group.
-    `bootcmd: [${quote(createGroupCommand(user))}]`,
+    `bootcmd: [${quote(createGroupCommand(login))}]`,
     'users:',
     `  - name: ${quote(user)}`,
     ...(uid === null ? [] : [`    uid: ${uid}`]),
@@ -162,7 +164,7 @@ function bootHook(seed: GuestSeed): string {
 PATH=$PATH:/usr/sbin:/sbin
 
 # Also in bootcmd: user data can disable either place, and without the group there is no login user.
-${createGroupCommand(login.user)}
+${createGroupCommand(login)}
 
 (
 ${disownScript}
@@ -266,8 +268,8 @@ grep -qsF '${publicKey}' "\${REPLY#* }/.ssh/authorized_keys" || replace_login_ke
 }
 
 /** Creates a group unless it exists. cloud-init's `groups` key would report a degraded boot for an existing group. */
-function createGroupCommand(group: string): string {
-  return `grep -q '^${group}:' /etc/group || groupadd ${group}`;
+function createGroupCommand({ user: group, gid }: GuestSeed['login']): string {
+  return `grep -q '^${group}:' /etc/group || groupadd ${gid === undefined ? '' : `-o -g ${gid} `}${group}`;
 }
 
 function quote(text: string): string {

@@ -1,4 +1,6 @@
 // Decides when a guest may cache the files of a share, and describes where shares differ from a local file system.
+import { describeFailure } from '../errors/catalog.ts';
+import { failure, type Failure } from '../errors/result.ts';
 import { findCatalogImage } from '../image/catalog.ts';
 import type { Notice } from '../manifest/diagnostics.ts';
 import type { NodeRecord } from '../state/model.ts';
@@ -57,6 +59,17 @@ export function cacheNotices(nodes: readonly SharingNode[], server: ShareServer)
   const remedy = server.supportsUncachedMmap ? 'an image with Linux 6.6 or newer' : 'a newer virtiofsd';
   const message = `for one second after a host edit, ${listNames(cached)} can read a shared file at its old length. To prevent that, use ${remedy}`;
   return [{ level: 'note', reason: 'share_cached', at: first.at, message }];
+}
+
+/** Warns if the server of these nodes' shares runs without its sandbox. */
+export function sandboxNotices([first]: readonly SharingNode[], server: ShareServer): readonly Notice[] {
+  const problem = missingSandbox(server);
+  if (first === undefined || problem === null) return [];
+  return [{ level: 'warning', reason: problem.reason, at: first.at, message: describeFailure(problem).message }];
+}
+
+export function missingSandbox({ executable: server, sandbox }: ShareServer): Failure | null {
+  return sandbox.kind === 'none' ? failure('share_no_sandbox', { server, appArmor: sandbox.appArmor }) : null;
 }
 
 function listNames(nodes: readonly SharingNode[]): string {

@@ -91,13 +91,18 @@ export interface ShareServer {
   /** Can save its state with the VM's memory, and detect replaced files when it loads that state. */
   readonly supportsMigration: boolean;
   readonly asRoot: boolean;
+  /** The host user who runs the server. */
+  readonly user: LoginIds;
   readonly mapping: IdMapping;
+  readonly sandbox: Sandbox;
 }
+
+/** The server creates the namespaces of its sandbox itself, is started inside them, or has all rights of its user. */
+type Sandbox = { readonly kind: 'own' | 'unshare' } | { readonly kind: 'none'; readonly appArmor: boolean };
 
 /** How guest IDs become host IDs: by the server's own translation, by a user namespace, or not at all. */
 type IdMapping =
-  /** With `ownNamespace`, which holds the host user's IDs, the server creates its user namespace itself. */
-  | { readonly kind: 'translate'; readonly ownNamespace?: LoginIds }
+  | { readonly kind: 'translate' }
   | { readonly kind: 'namespace'; readonly ids: HostIds }
   | { readonly kind: 'none'; readonly failures: readonly Failure[] };
 
@@ -124,7 +129,10 @@ export const firstOrdinaryIds: LoginIds = { uid: 1000, gid: 1000 };
 export function loginIds(record: NodeRecord): LoginIds {
   const reported = record.guestSetup.outputs;
   const seeded = record.seed.outputs.loginUid ?? loginUid(record.labSettings.envelope, null);
-  return { uid: reported.loginUid ?? seeded ?? firstOrdinaryIds.uid, gid: reported.loginGid ?? firstOrdinaryIds.gid };
+  return {
+    uid: reported.loginUid ?? seeded ?? firstOrdinaryIds.uid,
+    gid: reported.loginGid ?? record.seed.outputs.loginGid ?? firstOrdinaryIds.gid,
+  };
 }
 
 /** Whether the node has had virtiofs shares without ID mapping. Its files on the host then carry guest IDs. */

@@ -181,7 +181,7 @@ function notJsonError(path: readonly string[], what: string): TypeError {
 }
 
 /** Pigsty inventories, whose login user is `dba`, expect uid 88. For other users, the guest chooses. */
-export function loginUid({ user, uid }: Envelope, hostUid: number | null): number | null {
+export function loginUid({ user, uid }: Pick<Envelope, 'user' | 'uid'>, hostUid: number | null): number | null {
   if (typeof uid === 'number') return uid;
   // The login user must not become a second root.
   if (uid === 'host' && hostUid !== null && hostUid !== 0) return hostUid;

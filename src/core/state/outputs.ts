@@ -106,6 +106,8 @@ const shareOutputs = {
   uncached: flag,
   /** The servers were started with the options that make it safe to save their state. */
   savable: flag,
+  /** The servers map no IDs, so `loginUid` and `loginGid` are those of the host user. */
+  fixedIds: flag,
 };
 
 const guestOutputs = {

@@ -1,5 +1,6 @@
 // Warnings about shared directories.
 import type { CommandFormatter } from '../errors/classes.ts';
+import type { LoginIds } from '../spec/shares.ts';
 import { type Caused, describeCauses, type OnNode } from './fields.ts';
 
 interface OnShare extends OnNode {
@@ -11,6 +12,10 @@ export const shareWarningTexts = {
   /** `causes` say why virtiofs is unavailable. */
   share_needs_host_uid: (f: Caused) =>
     `shares will use 9p, which maps no user IDs. To let the login user write to your files, set node_admin_uid: host before you create the lab. virtiofs cannot be used (${describeCauses(f)})`,
+  share_takes_host_uid: (f: { nodes: readonly string[]; uid: number; hostUid: number }) =>
+    `virtiofsd cannot map IDs on this host, so the login user of ${f.nodes.join(', ')} gets your uid (${f.hostUid}) instead of ${f.uid}, to write to its shares. To give it to all nodes, set node_admin_uid: host`,
+  share_ids_differ: (f: OnNode & { login: LoginIds; host: LoginIds }) =>
+    `shares: the login user cannot create files, because it has the IDs ${f.login.uid}:${f.login.gid}, and virtiofsd cannot map them to yours (${f.host.uid}:${f.host.gid}) on this host. Use virtiofsd 1.13 or newer, or set node_admin_uid: host and recreate the lab`,
   share_ids_not_mapped: (f: OnNode & { uid: number; gid: number }, run: CommandFormatter) =>
     `shares: the login user has the IDs ${f.uid}:${f.gid}, which are not mapped to yours yet. To map them, run ${run(['restart', f.node])}`,
   share_mmap_unavailable: (f: OnNode & { kernel: string }, run: CommandFormatter) =>

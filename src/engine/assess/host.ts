@@ -130,7 +130,7 @@ function preflightRequest(
     arch: envelope.arch === 'native' ? ports.resources.arch() : envelope.arch,
     labId: state?.lab?.id ?? null,
     runtime,
-    loginUid: plan?.envelope.uid,
+    login: envelope,
     withOwnDns: needs.filter(({ desired }) => desired?.hasOwnDns === true).map(({ name }) => name),
     sharesByNode: specs.map(({ name, shares }) => ({ node: name, shares })),
   };

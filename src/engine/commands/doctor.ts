@@ -3,6 +3,8 @@ import { displaySize } from '../../core/base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { DoctorReport, HostFinding } from '../../core/report/reports.ts';
 import { neededTools, type ToolPurpose, toolPurposes } from '../../core/spec/host-tools.ts';
+import { canEnforceReadOnly } from '../../core/spec/share-access.ts';
+import { missingSandbox } from '../../core/spec/share-semantics.ts';
 import type { HostPackages } from '../../ports/host.ts';
 import { longestSocketPath } from '../preflight/preflight.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -51,7 +53,7 @@ const hostChecks: readonly HostCheck[] = [
   {
     name: 'shares',
     needs:
-      'a virtiofsd that can map user IDs, for vm_shares. The 9p fallback needs a guest kernel with 9p, and node_admin_uid: host to write',
+      'a virtiofsd with a sandbox and ID mapping, for vm_shares. The 9p fallback needs a guest kernel with 9p, and node_admin_uid: host to write',
     required: false,
     run: checkShares,
   },
@@ -97,11 +99,17 @@ async function checkAccelerator({ hypervisor }: DoctorPorts, arch: Arch): Promis
   };
 }
 
-async function checkShares({ hypervisor }: DoctorPorts): Promise<Result<string>> {
+async function checkShares({ hypervisor }: DoctorPorts): Promise<CheckResult> {
   const server = await hypervisor.shareServer();
   if (!server.ok) return server;
-  const { executable, mapping } = server.value;
-  return mapping.kind === 'none' ? fail(...mapping.failures) : ok(executable);
+  const { executable, mapping, sandbox } = server.value;
+  const limits = [
+    ...(sandbox.kind === 'none' ? ['no sandbox'] : []),
+    ...(mapping.kind === 'none' ? ['no ID mapping'] : []),
+    ...(canEnforceReadOnly(server.value) ? [] : ['9p for read-only shares']),
+  ];
+  const warning = missingSandbox(server.value) ?? (mapping.kind === 'none' ? mapping.failures[0] : undefined);
+  return { ...ok([executable, ...limits].join(', ')), ...(warning !== undefined && { warning }) };
 }
 
 async function checkNameServer({ hypervisor }: DoctorPorts): Promise<Result<string>> {

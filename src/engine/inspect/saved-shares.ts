@@ -86,7 +86,7 @@ export async function findShareLoadProblem(
 
 /** True if the servers that a start would launch can save and load their state. */
 async function canSaveShares({ hypervisor }: EnginePorts, record: NodeRecord): Promise<boolean> {
-  const transport = selectShareTransport(await hypervisor.shareServer(), null, record);
+  const transport = selectShareTransport(await hypervisor.shareServer(), null, { spec: record.spec, record });
   return transport.ok && transport.value.kind === 'virtiofs' && transport.value.server.supportsMigration;
 }
 

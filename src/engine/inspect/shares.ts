@@ -1,9 +1,9 @@
 // Read-only checks of shared directories: their transport, their sources on the host and their servers.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { canMapUncached } from '../../core/spec/share-semantics.ts';
+import { canEnforceReadOnly, lacksHostIds, needsHostIds } from '../../core/spec/share-access.ts';
+import { canMapUncached, type SharingNode } from '../../core/spec/share-semantics.ts';
 import {
-  hasUnmappedShares,
   loginIds,
   recordedServer,
   type ShareServer,
@@ -26,26 +26,44 @@ type SelectedTransport =
 export function selectShareTransport(
   found: Result<ShareServer>,
   features: Pick<HostFeatures, 'nineP'> | null,
-  record: NodeRecord | null,
+  { spec, record }: Pick<SharingNode, 'spec' | 'record'>,
 ): Result<SelectedTransport> {
-  const server = found.ok ? requireSandbox(found.value, record) : found;
-  if (server.ok) return ok({ kind: 'virtiofs', server: server.value });
-  return features?.nineP === true ? ok({ kind: '9p', virtiofsFailures: server.failures }) : server;
+  const has9p = features?.nineP === true;
+  const server = found.ok ? requireReadOnly(found.value, spec) : found;
+  if (!server.ok) return has9p ? ok({ kind: '9p', virtiofsFailures: server.failures }) : server;
+  const { mapping, user } = server.value;
+  // Unlike this server, 9p writes for a login user with another gid, or to a directory that is open to everyone.
+  const writesWith9p = has9p && record !== null && has9pMounts(record) && lacksHostIds(record, user);
+  if (writesWith9p && needsHostIds(server.value) && mapping.kind === 'none')
+    return ok({ kind: '9p', virtiofsFailures: mapping.failures });
+  return ok({ kind: 'virtiofs', server: server.value });
 }
 
-/** Without a user namespace, an ordinary user's server has no sandbox. Only nodes that already rely on it may use it. */
-function requireSandbox(server: ShareServer, record: NodeRecord | null): Result<ShareServer> {
-  if (server.asRoot || server.mapping.kind !== 'none') return ok(server);
-  return record !== null && hasUnmappedShares(record) ? ok(server) : fail(...server.mapping.failures);
+function requireReadOnly(server: ShareServer, { shares }: SharingNode['spec']): Result<ShareServer> {
+  const share = shares.find(({ readonly }) => readonly);
+  if (share === undefined || canEnforceReadOnly(server)) return ok(server);
+  return fail(failure('share_readonly_unsupported', { server: server.executable, guest: share.guest }));
+}
+
+function has9pMounts(record: NodeRecord): boolean {
+  const { spec, guest } = record;
+  return (
+    recordedShareTransport(record) === '9p' && spec.shares.some((share) => !guest?.unmounted?.includes(share.guest))
+  );
 }
 
 /** Warns if the guest reports other IDs for its login user than the running servers map. */
 export function staleMappingWarnings(record: NodeRecord): readonly Warning[] {
-  const { loginUid = null, loginGid } = record.shareServers?.outputs ?? {};
-  if (loginUid === null || record.spec.shares.length === 0 || recordedShareTransport(record) === '9p') return [];
-  const { uid, gid } = loginIds(record);
-  if (uid === loginUid && gid === loginGid) return [];
-  return [warning('share_ids_not_mapped', { node: record.name, uid, gid })];
+  const { loginUid = null, loginGid = null, fixedIds } = record.shareServers?.outputs ?? {};
+  if (loginUid === null || loginGid === null) return [];
+  if (record.spec.shares.length === 0 || recordedShareTransport(record) === '9p') return [];
+  const login = loginIds(record);
+  if (fixedIds === true) {
+    const host = { uid: loginUid, gid: loginGid };
+    return lacksHostIds(record, host) ? [warning('share_ids_differ', { node: record.name, login, host })] : [];
+  }
+  if (login.uid === loginUid && login.gid === loginGid) return [];
+  return [warning('share_ids_not_mapped', { node: record.name, ...login })];
 }
 
 /** Warns if the guest reports another kernel than the cache mode of the running servers was chosen for. */
@@ -102,7 +120,7 @@ export async function identifyShareSource(
 export function shareServerWarnings(
   { hypervisor, layout, processes }: Pick<EnginePorts, 'hypervisor' | 'layout' | 'processes'>,
   record: NodeRecord,
-): readonly Warning[] {
+): readonly Extract<Warning, { reason: 'share_server_exited' }>[] {
   const sockets = shareSockets(layout, record);
   // 9p shares have no separate server.
   if (sockets.length === 0 || recordedShareTransport(record) === '9p') return [];
@@ -114,7 +132,7 @@ export function shareServerWarnings(
   };
   return record.spec.shares
     .filter((_share, index) => !isServed(index))
-    .map(({ host, guest }) => warning('share_server_exited', { node: record.name, host, guest }));
+    .map(({ host, guest }) => ({ reason: 'share_server_exited', node: record.name, host, guest }));
 }
 
 /** Warns about each share whose source was deleted or replaced after the VM started, for example by a new checkout. */

@@ -15,8 +15,8 @@ export interface PreflightRequest {
   /** The lab ID. Null for a new lab. */
   readonly labId: Uuid | null;
   readonly runtime: RuntimePolicy;
-  /** The `node_admin_uid` of new nodes. */
-  readonly loginUid?: Envelope['uid'];
+  /** The login user of new nodes. */
+  readonly login: Pick<Envelope, 'user' | 'uid'>;
   /** The nodes that the manifest gives `vm_dns`. Empty for a command that reads no manifest. */
   readonly withOwnDns?: readonly NodeName[];
   /** New nodes and replacement instances that have no files yet. */

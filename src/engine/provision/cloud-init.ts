@@ -1,5 +1,6 @@
 // Waits for cloud-init, whose later stages install packages and run user data after the guest accepts logins.
-import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import type { Uuid } from '../../core/base/primitives.ts';
+import { all, fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
 import { storedWarning } from '../../core/guest/warnings.ts';
 import { isRunning } from '../../core/provision/progress.ts';
@@ -25,20 +26,25 @@ interface Wait {
   readonly signal: AbortSignal;
 }
 
-/** Returns no failures once cloud-init is running in none of the guests. Needs no lock. */
+/** The last answer of each guest, by instance. */
+export type BootedGuests = ReadonlyMap<Uuid, GuestInfo>;
+
+/** Succeeds once cloud-init is running in none of the guests. Needs no lock. */
 export async function waitForCloudInit(
   ports: EnginePorts,
   records: readonly NodeRecord[],
   signal: AbortSignal,
-): Promise<readonly Failure[]> {
+): Promise<Result<BootedGuests>> {
   const results = await Promise.all(
     records.map(async (record) => {
       const target = guestTarget(record);
-      return target.ok ? waitForNode(ports, { record, target: target.value, signal }) : target;
+      const info = target.ok ? await waitForNode(ports, { record, target: target.value, signal }) : target;
+      return info.ok ? ok([record.uuid, info.value] as const) : info;
     }),
   );
-  if (signal.aborted) return [failure('interrupted', { command: 'waiting for cloud-init', leaves: 'machines' })];
-  return results.flatMap((result) => (result.ok ? [] : result.failures));
+  if (signal.aborted) return fail(failure('interrupted', { command: 'waiting for cloud-init', leaves: 'machines' }));
+  const answers = all(results);
+  return answers.ok ? ok(new Map(answers.value)) : answers;
 }
 
 /** Waits for all running nodes after a complete operation. If the wait fails, so does the report. */
@@ -50,9 +56,9 @@ export async function finishCloudInit(
   if (report.status !== 'complete') return report;
   const state = await ports.store.read();
   const records = state.ok ? Object.values(state.value?.nodes ?? {}).filter(isRunning) : [];
-  const problems = state.ok ? await waitForCloudInit(ports, records, signal) : state.failures;
-  if (problems.length === 0) return report;
-  const failures = problems.map((each) => ({
+  const waited = state.ok ? await waitForCloudInit(ports, records, signal) : state;
+  if (waited.ok) return report;
+  const failures = waited.failures.map((each) => ({
     node: records.find(({ name }) => 'node' in each && each.node === name)?.name ?? null,
     stage: 'provision',
     failure: each,
@@ -60,7 +66,7 @@ export async function finishCloudInit(
   return { ...report, status: signal.aborted ? 'cancelled' : 'error', failures };
 }
 
-async function waitForNode(ports: EnginePorts, wait: Wait): Promise<Result<unknown>> {
+async function waitForNode(ports: EnginePorts, wait: Wait): Promise<Result<GuestInfo>> {
   const { clock, events } = ports;
   const { record, signal } = wait;
   const node = record.name;

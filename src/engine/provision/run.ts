@@ -19,12 +19,14 @@ import {
 } from '../../core/provision/progress.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import type { StepAttempt } from '../../core/state/step-records.ts';
+import type { GuestInfo } from '../../ports/guest.ts';
 import { withLock } from '../runtime/lock.ts';
 import { defaultParallel } from '../runtime/parallel.ts';
 import type { BetweenSteps, EnginePorts, RunOptions } from '../runtime/ports.ts';
-import { waitForCloudInit } from './cloud-init.ts';
+import { type BootedGuests, waitForCloudInit } from './cloud-init.ts';
 import { executeJob } from './job.ts';
 import type { Secrets } from './preflight.ts';
+import { findUnmountedShares } from './shares.ts';
 
 const maxParallelJobs = 32;
 const pollMs = 500;
@@ -57,15 +59,15 @@ export async function runSteps(ports: EnginePorts, initial: LabState, run: StepR
   const tally = new Tally();
   let state = initial;
   let outcomes: readonly JobOutcome[] = [];
-  const booted = new Set<Uuid>();
+  const booted = new Map<Uuid, GuestInfo>();
   let round = planRound(ports, state, { run, tally, outcomes, booted });
   if (round.kind === 'stop' && recordManifestChanges(state, run) === state)
     return { state, tally, failures: round.failures };
   for (;;) {
     if (round.kind === 'cloud_init') {
-      const failures = await waitForCloudInit(ports, round.records, run.signal);
-      if (failures.length > 0) return { state, tally, failures };
-      for (const { uuid } of round.records) booted.add(uuid);
+      const answers = await waitForCloudInit(ports, round.records, run.signal);
+      if (!answers.ok) return { state, tally, failures: answers.failures };
+      for (const [uuid, info] of answers.value) booted.set(uuid, info);
     }
     const advanced = await advance(ports, { run, tally, outcomes, booted });
     if (!advanced.ok)
@@ -112,7 +114,7 @@ interface Progress {
   /** Of the last round. */
   readonly outcomes: readonly JobOutcome[];
   /** The instances in which cloud-init is known to have finished. */
-  readonly booted: ReadonlySet<Uuid>;
+  readonly booted: BootedGuests;
 }
 
 /** Commits the outcomes, together with the attempts of the next round. */
@@ -191,6 +193,8 @@ function newJobs(
   const guests = new Set(isOnControl && control !== undefined ? [...records, control] : records);
   const booting = [...guests].filter(({ uuid }) => !booted.has(uuid));
   if (booting.length > 0) return { kind: 'cloud_init', records: booting };
+  const unmounted = [...guests].flatMap((record) => findUnmountedShares(ports, state, { step, record, booted }));
+  if (unmounted.length > 0) return { kind: 'stop', failures: unmounted };
   const groups = action.kind === 'playbook' ? [records] : records.map((record) => [record]);
   const jobs = groups.map((group): Job => {
     const [first] = group;

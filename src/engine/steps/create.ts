@@ -3,6 +3,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cloudInitFiles, type GuestSeed, seedLabel } from '../../core/guest/cloud-init.ts';
 import { buildFat12Volume } from '../../core/guest/fat12.ts';
 import { nicLines } from '../../core/guest/nics.ts';
+import { canTakeHostIds, mayTakeHostIds, needsHostIds } from '../../core/spec/share-access.ts';
 import { loginUid } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { instanceIdOf } from '../../core/state/origin.ts';
@@ -75,11 +76,13 @@ const writeSeed: Effect<'write_seed'> = async (context, permit) => {
     layout.absolute(labPaths.seed(getNodeRecord(context).folder)),
     bytes,
   );
-  return written.ok ? ok({ outputs: { sizeBytes: bytes.length, loginUid: seed.value.login.uid } }) : written;
+  if (!written.ok) return written;
+  const { uid, gid } = seed.value.login;
+  return ok({ outputs: { sizeBytes: bytes.length, loginUid: uid, ...(gid !== undefined && { loginGid: gid }) } });
 };
 
 async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
-  const { layout, nodeFiles, guest, resources } = context.ports;
+  const { layout, nodeFiles, guest } = context.ports;
   const record = getNodeRecord(context);
   const { origin } = record;
   const { envelope } = record.labSettings;
@@ -89,12 +92,12 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
   if (!hostKey.ok) return hostKey;
   const userData = await readUserData(context, record);
   if (!userData.ok) return userData;
-  const uid = origin === undefined ? loginUid(envelope, resources.uid()) : origin.loginUid;
+  const ids = origin === undefined ? await newLoginIds(context, record) : { uid: origin.loginUid };
   const lines = nicLines(record, { labId: getLab(context).id, sha256: context.ports.identifiers.sha256 });
   return ok({
     uuid: instanceIdOf(record),
     hostname: record.name,
-    login: { user: envelope.user, uid, publicKey: loginKey.value },
+    login: { user: envelope.user, ...ids, publicKey: loginKey.value },
     hostKey: hostKey.value,
     disownScript: await guest.readScript('disown'),
     managementMac: macOf(context, record, 'management'),
@@ -103,6 +106,17 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
     nics: { script: await guest.readScript('nics'), lines },
     ...(origin && { revokedKeys: origin.revokedKeys }),
   });
+}
+
+/** The login user takes the host user's IDs if it could not write to a share otherwise. */
+async function newLoginIds(
+  { ports: { hypervisor, resources } }: NodeContext,
+  { spec, labSettings: { envelope } }: NodeRecord,
+): Promise<Pick<GuestSeed['login'], 'uid' | 'gid'>> {
+  const server = mayTakeHostIds(envelope, spec) ? await hypervisor.shareServer() : null;
+  if (server?.ok === true && needsHostIds(server.value) && canTakeHostIds(envelope, spec, server.value.user))
+    return server.value.user;
+  return { uid: loginUid(envelope, resources.uid()) };
 }
 
 async function readUserData(context: NodeContext, { origin, spec }: NodeRecord): Promise<Result<Uint8Array | null>> {

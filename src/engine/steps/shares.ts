@@ -3,6 +3,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { unknownVmFailure } from '../../core/recovery/evidence.ts';
 import type { ShareTransport } from '../../core/spec/devices.ts';
+import { needsHostIds } from '../../core/spec/share-access.ts';
 import { canMapUncached } from '../../core/spec/share-semantics.ts';
 import { hasUnmappedShares, loginIds, serverOutput, type ShareServer, sourceOutput } from '../../core/spec/shares.ts';
 import type { ShareSpec } from '../../core/spec/spec.ts';
@@ -31,11 +32,8 @@ const startShares: Effect<'start_shares'> = async (context, permit, record) => {
   // Servers may be left over from an interrupted start or from a VM that has just exited.
   const serversStopped = await hypervisor.stopShares(permit, sockets);
   if (!serversStopped.ok) return serversStopped;
-  const transport = selectShareTransport(
-    await hypervisor.shareServer(),
-    context.host?.features ?? null,
-    getNodeRecord(context),
-  );
+  const node = { spec: getNodeRecord(context).spec, record: getNodeRecord(context) };
+  const transport = selectShareTransport(await hypervisor.shareServer(), context.host?.features ?? null, node);
   if (!transport.ok) return transport;
   if (transport.value.kind === '9p') return check9pSources(context, transport.value.kind);
   const started = await startShareServers(context, permit, record, transport.value.server);
@@ -76,7 +74,9 @@ async function startShareServers(
   const { spec, folder } = getNodeRecord(context);
   const sockets = shareSockets(layout, getNodeRecord(context));
   const { login, uncached } = serverSettings(getNodeRecord(context), server);
-  const mapped = login === null ? {} : { loginUid: login.uid, loginGid: login.gid };
+  const fixedIds = needsHostIds(server);
+  const owner = fixedIds ? server.user : login;
+  const mapped = owner === null ? {} : { loginUid: owner.uid, loginGid: owner.gid, fixedIds };
   for (const [index, share] of spec.shares.entries()) {
     const source = await requireSameSource(context, share, context.host?.shareSources.get(share.host));
     if (!source.ok) return source;

@@ -13,19 +13,26 @@ interface ShareCommand extends CommandLine {
  */
 const migrationOptions = ['--migration-verify-handles', '--migration-on-error=guest-error'];
 
+const noSandbox = '--sandbox=none';
+
+export const rootIds: LoginIds = { uid: 0, gid: 0 };
+
 /** Builds the server's command line. The server exits by itself when its VM does. */
 export function shareCommand(share: ShareProcess): ShareCommand {
   const { server, login, socket } = share;
-  const { executable, mapping, asRoot } = server;
+  const { executable, mapping, sandbox, asRoot, user } = server;
   const serverCommand = (options: readonly string[]): CommandLine =>
     enforceReadOnly(share, { executable, argv: serverArgv(share, socketArgument(socket), options) });
-  if (login === null || mapping.kind === 'none') return serverCommand(asRoot ? [] : ['--sandbox=none']);
+  if (login === null || mapping.kind === 'none') {
+    if (asRoot) return serverCommand([]);
+    return serverCommand(sandbox.kind === 'own' ? sandboxOptions(user, user) : [noSandbox]);
+  }
   const chroot = server.kind === 'c' ? ['-o', 'sandbox=chroot'] : ['--sandbox=chroot'];
   if (mapping.kind === 'translate') {
     const options = translateOptions(server, login);
     if (asRoot) return serverCommand(options);
-    if (mapping.ownNamespace !== undefined) return serverCommand([...sandboxOptions(mapping.ownNamespace), ...options]);
-    return asNamespaceRoot(serverCommand([...chroot, ...options]));
+    if (sandbox.kind === 'unshare') return asNamespaceRoot(serverCommand([...chroot, ...options]));
+    return serverCommand([...(sandbox.kind === 'own' ? sandboxOptions(user, rootIds) : [noSandbox]), ...options]);
   }
   // A socket created inside the namespace would belong to another user, and the C version would need to write to /run.
   const argv = [serverTitle(socket), executable, ...serverArgv(share, '--fd=3', chroot)];
@@ -48,9 +55,9 @@ export function serverTitle(socket: string): string {
   return `virtiofsd ${socketArgument(socket)}`;
 }
 
-/** Makes the server create a user namespace in which this host user is root. That needs no subordinate IDs. */
-export function sandboxOptions({ uid, gid }: LoginIds): readonly string[] {
-  return ['--sandbox=namespace', `--uid-map=:0:${uid}:1:`, `--gid-map=:0:${gid}:1:`];
+/** Makes the server create a user namespace in which the host user has the `inner` IDs. That needs no subordinate IDs. */
+export function sandboxOptions({ uid, gid }: LoginIds, inner: LoginIds): readonly string[] {
+  return ['--sandbox=namespace', `--uid-map=:${inner.uid}:${uid}:1:`, `--gid-map=:${inner.gid}:${gid}:1:`];
 }
 
 /** Locks stay inside the guest. The C server could pass them on, but it would then reject every blocking request. */
@@ -75,11 +82,12 @@ function cacheOptions({ server, uncached }: ShareProcess): readonly string[] {
   return server.supportsFileHandles && server.mapping.kind !== 'namespace' ? ['--inode-file-handles=prefer'] : [];
 }
 
-/** The server sees the host user as ID 0. An ordinary user has no other ID, so every guest user writes as that ID. */
-function translateOptions({ asRoot }: ShareServer, login: LoginIds): readonly string[] {
+/** In a sandbox, the server sees the host user as ID 0. An ordinary user has one ID, so every guest user writes as it. */
+function translateOptions({ asRoot, sandbox, user }: ShareServer, login: LoginIds): readonly string[] {
+  const own = sandbox.kind === 'none' ? user : rootIds;
   return (['uid', 'gid'] as const).flatMap((kind) => {
     const id = String(login[kind]);
-    const rules = asRoot ? [`map:${id}:0:1`] : [`squash-guest:0:0:${idCount}`, `host:0:${id}:1`];
+    const rules = asRoot ? [`map:${id}:0:1`] : [`squash-guest:0:${own[kind]}:${idCount}`, `host:${own[kind]}:${id}:1`];
     return rules.map((rule) => `--translate-${kind}=${rule}`);
   });
 }

@@ -1,16 +1,19 @@
 import { expect, it } from 'vitest';
 import { shareCommand } from '../../../../src/backends/qemu/shares/virtiofsd-args.ts';
-import { readShareServer } from '../../../../src/backends/qemu/shares/virtiofsd.ts';
+import { readShareServer } from '../../../../src/backends/qemu/shares/virtiofsd-probe.ts';
 import type { ShareProcess } from '../../../../src/core/spec/shares.ts';
 
 const inC = readShareServer(
   { executable: '/usr/lib/qemu/virtiofsd', asRoot: true },
   'usage: virtiofsd\n  -o source=PATH\n',
 );
-const inRust = readShareServer(
-  { executable: '/usr/libexec/virtiofsd', asRoot: false },
-  'Options:\n      --shared-dir <SHARED_DIR>\n      --readonly\n          Set up a read-only share\n',
-);
+const inRust = {
+  ...readShareServer(
+    { executable: '/usr/libexec/virtiofsd', asRoot: false },
+    'Options:\n      --shared-dir <SHARED_DIR>\n      --readonly\n          Set up a read-only share\n',
+  ),
+  sandbox: { kind: 'none' },
+};
 
 function share(changes: Partial<ShareProcess>): ShareProcess {
   return {

@@ -2,9 +2,11 @@ import fs, { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { shareCommand } from '../../../../src/backends/qemu/shares/virtiofsd-args.ts';
-import { findShareProcesses, findShareServer } from '../../../../src/backends/qemu/shares/virtiofsd.ts';
+import { findShareProcesses } from '../../../../src/backends/qemu/shares/virtiofsd.ts';
+import { findShareServer } from '../../../../src/backends/qemu/shares/virtiofsd-probe.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
+import { missingSandbox } from '../../../../src/core/spec/share-semantics.ts';
 import { must } from '../hypervisor/fixture.ts';
 import { fakeIdentity } from '../../../fakes/fake-processes.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
@@ -20,12 +22,14 @@ const directory = temporaryDirectory('virtiofsd-');
 const executable = join(directory, 'virtiofsd');
 writeFileSync(executable, '', { mode: 0o755 });
 
-/** Finds virtiofsd 1.13 for an ordinary user, on a host where only these programs may create a user namespace. */
-async function findServer(allowed: readonly string[]) {
+const olderHelp = '--shared-dir --allow-mmap';
+
+/** Finds virtiofsd for an ordinary user, on a host where only these programs may create a user namespace. */
+async function findServer(allowed: readonly string[], help = `${olderHelp} --readonly --translate-uid`) {
   vi.spyOn(process, 'getuid').mockReturnValue(1700);
   vi.spyOn(process, 'getgid').mockReturnValue(1800);
   const run = async ({ executable: name, arguments: argv }) => {
-    if (argv[0] === '--help') return ok({ stdout: '--shared-dir --readonly --translate-uid --allow-mmap', stderr: '' });
+    if (argv[0] === '--help') return ok({ stdout: help, stderr: '' });
     const stderr = allowed.includes(name) ? 'Waiting for vhost-user socket connection...' : 'Operation not permitted';
     if (name === executable || allowed.includes(name)) return ok({ stdout: '', stderr });
     return fail(failure('command_failed', { command: { name, argv, exitStatus: 1, stderr } }));
@@ -53,14 +57,37 @@ it('falls back to unshare if the sandbox of the server fails', async () => {
   expect(command).toMatchObject({ executable: 'unshare', argv: expect.arrayContaining(['--sandbox=chroot']) });
 });
 
+it('translates IDs without a sandbox if user namespaces are denied', async () => {
+  const command = shareCommand({ ...share, readonly: true, server: await findServer([]) });
+  expect(command.executable).toBe(executable);
+  expect(command.argv.slice(4)).toEqual([
+    '--sandbox=none',
+    '--translate-uid=squash-guest:0:1700:4294967295',
+    '--translate-uid=host:1700:88:1',
+    '--translate-gid=squash-guest:0:1800:4294967295',
+    '--translate-gid=host:1800:88:1',
+    '--readonly',
+  ]);
+});
+
+it.each([
+  [[executable], ['--sandbox=namespace', '--uid-map=:1700:1700:1:', '--gid-map=:1800:1800:1:']],
+  [[], ['--sandbox=none']],
+])('an older server that cannot map IDs keeps its sandbox if it can (%j)', async (allowed, options) => {
+  const server = await findServer(allowed, olderHelp);
+  expect(server.mapping.kind).toBe('none');
+  expect(shareCommand({ ...share, login: null, server }).argv.slice(4)).toEqual(options);
+});
+
 it.each([
   ['1', true],
   ['0', false],
 ])('names AppArmor only if it restricts user namespaces (sysctl %s)', async (value, appArmor) => {
   sysctl.value = value;
-  const { mapping } = await findServer([]);
-  expect(mapping).toMatchObject({ kind: 'none', failures: [{ reason: 'share_needs_root', appArmor }] });
-  expect(describeFailure(mapping.failures[0]).message.includes(sysctl.name)).toBe(appArmor);
+  for (const server of [await findServer([]), await findServer([], olderHelp)]) {
+    expect(server.sandbox).toEqual({ kind: 'none', appArmor });
+    expect(describeFailure(missingSandbox(server)).message.includes(sysctl.name)).toBe(appArmor);
+  }
 });
 
 it('recognizes the servers that Paddock 0.2 started, and no other program with their argument', () => {

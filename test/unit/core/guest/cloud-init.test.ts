@@ -45,6 +45,11 @@ describe('cloudInitFiles', () => {
     expect(data).toMatchObject({ ssh_pwauth: false, disable_root: true });
   });
 
+  it("creates the login user's group with a given gid, even if another group has it", () => {
+    const given = { ...seed, login: { ...seed.login, gid: 100 } };
+    for (const name of ['user-data', 'vendor-data']) expect(text(name, given)).toContain('groupadd -o -g 100 dba');
+  });
+
   it('leaves the uid to the guest when none is fixed', () => {
     const data = parse(text('user-data', { ...seed, login: { ...seed.login, user: 'ann', uid: null } })) as {
       users: readonly unknown[];

@@ -4,7 +4,7 @@ import { parseGuestCheck } from '../../../../src/core/guest/commands.ts';
 import { loginIds, type ShareProcess, type ShareServer } from '../../../../src/core/spec/shares.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { restart } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { selectShareTransport, staleMappingWarnings } from '../../../../src/engine/inspect/shares.ts';
+import { staleMappingWarnings } from '../../../../src/engine/inspect/shares.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 
@@ -76,11 +76,4 @@ it("root's unmapped shares stay unmapped", async () => {
   host.server = mapping;
   valueOf(await restart(ports, stateRequest()));
   expect(logins).toEqual([null, null]);
-});
-
-it('only a node with unmapped shares may use a server without a sandbox', async () => {
-  const records = [null, (await startLab(sharing)).record, (await startLab(sharing, unmapped)).record];
-  const server = ok({ ...unmapped, asRoot: false });
-  const ways = records.map((record) => valueOf(selectShareTransport(server, { nineP: true }, record)).kind);
-  expect(ways).toEqual(['9p', '9p', 'virtiofs']);
 });

@@ -1,6 +1,6 @@
 # Parses the subset of the cloud-init seed that the mini guest supports: block-style YAML with one value per line.
-# Writes the files instance-id, hostname, user, uid, authorized_keys, host_key and nics (MAC NAME DHCP ADDRESS per
-# line).
+# Writes the files instance-id, hostname, user, uid, login_gid, authorized_keys, host_key and nics (MAC NAME DHCP
+# ADDRESS per line).
 function value(text) {
   sub(/^[^:]*:[ \t]*/, "", text)
   return plain(text)
@@ -25,6 +25,7 @@ block && (indent($0) >= block || $0 == "") { print substr($0, block + 1) > (out 
 /^[ \t]*#/ || /^[ \t]*$/ { next }
 file == "meta-data" && /^instance-id:/ { put("instance-id", value($0)); next }
 file == "meta-data" && /^local-hostname:/ { put("hostname", value($0)); next }
+file == "user-data" && /^bootcmd:/ && match($0, /groupadd -o -g [0-9]+/) { put("login_gid", substr($0, RSTART + 15, RLENGTH - 15)) }
 file == "user-data" && /^[a-z_]+:/ { section = $1; keys = 0; if (section == "users:") users = 0; next }
 file == "user-data" && section == "users:" && /^ *- name:/ { users++; keys = 0; if (users == 1) { sub(/- /, ""); put("user", value($0)) }; next }
 file == "user-data" && section == "users:" && users == 1 && /^ +uid:/ { put("uid", value($0)); next }

@@ -1,0 +1,45 @@
+// The limits of a virtiofsd that an ordinary user runs without ID mapping, such as version 1.10 without a user namespace.
+import type { NodeRecord } from '../state/model.ts';
+import { firstOrdinaryIds, type LoginIds, loginIds, type ShareServer } from './shares.ts';
+import { type Envelope, loginUid, type NodeSpec } from './spec.ts';
+
+/** Such a server can create files only for the guest's root, and for a guest user with the host user's uid and gid. */
+export function needsHostIds({ asRoot, mapping }: ShareServer): boolean {
+  return !asRoot && mapping.kind === 'none';
+}
+
+/** A server without a read-only mode needs a read-only mount, which only the root of a user namespace can create. */
+export function canEnforceReadOnly({ supportsReadonly, asRoot, mapping }: ShareServer): boolean {
+  return supportsReadonly || asRoot || mapping.kind === 'namespace';
+}
+
+export function hasWritableShare({ shares }: Pick<NodeSpec, 'shares'>): boolean {
+  return shares.some(({ readonly }) => !readonly);
+}
+
+/** Whether the login user has other IDs than the host user, although the node has a share to write to. */
+export function lacksHostIds(record: NodeRecord, host: LoginIds): boolean {
+  const { uid, gid } = loginIds(record);
+  return hasWritableShare(record.spec) && (uid !== host.uid || gid !== host.gid);
+}
+
+type LoginSettings = Pick<Envelope, 'user' | 'uid'>;
+
+/** Whether the share server can affect the IDs of a new node. A lab with `node_admin_uid: host` may add shares later. */
+export function mayTakeHostIds({ uid }: LoginSettings, spec: Pick<NodeSpec, 'shares'>): boolean {
+  return uid === 'host' || hasWritableShare(spec);
+}
+
+/** The uid that a new node gets from its manifest alone. */
+export function expectedUid(settings: LoginSettings, host: LoginIds): number {
+  return loginUid(settings, host.uid) ?? firstOrdinaryIds.uid;
+}
+
+/**
+ * Whether the login user of a new node can have the host user's IDs. A default uid gives way, unless the node has a
+ * persistent disk, whose files would lose their owner.
+ */
+export function canTakeHostIds(settings: LoginSettings, { disks }: Pick<NodeSpec, 'disks'>, host: LoginIds): boolean {
+  if (expectedUid(settings, host) === host.uid) return true;
+  return settings.uid === undefined && !disks.some(({ persistent }) => persistent);
+}

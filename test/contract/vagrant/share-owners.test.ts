@@ -1,0 +1,22 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, expect, it, vi } from 'vitest';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { convert } from './convert.ts';
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.unstubAllEnvs();
+});
+
+it.each([
+  ['--shared-dir --translate-uid', 1000],
+  ['--shared-dir', 'host'],
+])('without user namespaces, a virtiofsd with the options %s gives the login user the uid %s', async (help, uid) => {
+  const directory = temporaryDirectory('virtiofsd-');
+  writeFileSync(join(directory, 'virtiofsd'), `#!/bin/sh\necho ${help}\n`, { mode: 0o755 });
+  writeFileSync(join(directory, 'unshare'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+  vi.stubEnv('PATH', `${directory}:${process.env.PATH}`);
+  vi.spyOn(process, 'getuid').mockReturnValue(1700);
+  expect((await convert('')).vars.node_admin_uid).toBe(uid);
+});
