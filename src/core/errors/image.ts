@@ -43,7 +43,7 @@ export interface ImageFailures {
   template_directory_unsafe: { readonly directory: string; readonly problem: 'owner' | 'mode' };
   recipe_unknown: { readonly name: string; readonly known: readonly string[] };
   /** The host lacks a build dependency. `detail` is the recipe's own explanation. */
-  recipe_needs: { readonly recipe: string; readonly detail: string };
+  recipe_needs: { readonly recipe: string; readonly detail: string; readonly lacksTools?: boolean };
   recipe_failed: { readonly recipe: string; readonly command: FailedCommand };
 }
 
@@ -188,6 +188,7 @@ export const imageTexts = {
     class: 'capability',
     left: 'nothing',
     message: (f) => `image build ${f.recipe}: ${f.detail}`,
+    next: (f) => (f.lacksTools === true ? [f.recipe === 'debian' ? ['setup', '--all'] : ['setup']] : []),
     explanation: 'The host lacks a dependency of the image recipe. Install it and build again.',
   },
   recipe_failed: {

@@ -19,6 +19,8 @@ import { registerImage, withStagingDirectory } from './import.ts';
 const buildTimeoutMs = 30 * 60_000;
 /** The exit status of build.sh when the host is missing a tool, package or permission. */
 const missingPrerequisiteStatus = 3;
+/** How build.sh begins its list of missing programs. */
+const missingToolsPrefix = 'missing host tools:';
 
 /** Builds `local-<recipe>`. Unless forced, reuses an intact image that was built from the same recipe files. */
 export async function buildImage(
@@ -80,6 +82,7 @@ function toRecipeFailure(recipe: Recipe, problem: Failure): Failure {
   if (problem.reason !== 'command_failed') return problem;
   const { command } = problem;
   const detail = lastLine(command.stderr);
-  if (command.exitStatus === missingPrerequisiteStatus) return failure('recipe_needs', { recipe: recipe.name, detail });
-  return failure('recipe_failed', { recipe: recipe.name, command });
+  if (command.exitStatus !== missingPrerequisiteStatus)
+    return failure('recipe_failed', { recipe: recipe.name, command });
+  return failure('recipe_needs', { recipe: recipe.name, detail, lacksTools: detail.startsWith(missingToolsPrefix) });
 }

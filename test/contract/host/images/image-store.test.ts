@@ -255,7 +255,7 @@ describe.skipIf(!present)('the image store', () => {
   it('reports the missing tools and errors of a recipe', async () => {
     recipe('echo "missing host tools: mtools" >&2; exit 3');
     expect(await building()).toMatchObject({
-      failures: [{ reason: 'recipe_needs', detail: 'missing host tools: mtools' }],
+      failures: [{ reason: 'recipe_needs', detail: 'missing host tools: mtools', lacksTools: true }],
     });
     recipe('echo broken >&2; exit 1');
     expect(await building()).toMatchObject({
