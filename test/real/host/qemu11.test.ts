@@ -16,10 +16,10 @@ test.each([
   const lab = openLab({ manifest, cache: prepareCache(), ordinaryUser: true, qemu11: true, isolateNetwork: true });
   onTestFinished(() => lab.close());
   const { exit, stdout } = await lab.run('doctor --boot --json', { env: { TMPDIR: lab.folder }, timeoutMs: timeout });
-  const { steps, guest, doctor } = JSON.parse(stdout);
+  const { steps, guest, checks } = JSON.parse(stdout);
   expect(steps, stdout).toMatchObject(bootSteps.map((name) => ({ name, status: 'passed' })));
   expect(steps[0].detail).toMatch(/^QEMU 11\./u);
-  expect(doctor.findings[0]).toMatchObject({ state: 'ok', saw: expect.stringContaining(emulators[arch]) });
+  expect(checks[0]).toMatchObject({ state: 'ok', saw: expect.stringContaining(emulators[arch]) });
   expect(guest.kernel).toContain(arch);
   expect([exit, lab.vms()]).toEqual([0, []]);
 });
