@@ -1,5 +1,6 @@
-// GitHub cannot run here. These tests lint the workflows, and run the action's script with a stand-in for sudo.
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+// GitHub cannot run here. These tests lint the workflows, and run their scripts with stand-ins for sudo and gh.
+import { createHash } from 'node:crypto';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
@@ -43,6 +44,38 @@ test('the action saves the cache right after its downloads, in steps that action
 test('the scheduled workflow boots every image family', () => {
   const { image } = parse(read('.github/workflows/images.yml')).jobs.boot.strategy.matrix;
   expect(image).toEqual(imageFamilies.map(({ name }) => name));
+});
+
+test('the release workflow publishes checksums, and a formula with the URL of its own repository', async () => {
+  const workspace = temporaryDirectory('paddock-runner-');
+  const release = join(workspace, 'release');
+  const archive = 'paddock-1.2.3-darwin-arm64.tar.gz';
+  mkdirSync(release);
+  symlinkSync(join(checkout, 'scripts'), join(workspace, 'scripts'));
+  for (const name of [archive, 'paddock-1.2.3-linux-arm64.tar.gz']) writeFileSync(join(release, name), name);
+  writeFileSync(join(workspace, 'gh'), '#!/bin/sh\nprintf "%s\\n" "$@"\n', { mode: 0o755 });
+  const env = {
+    PATH: `${workspace}:${process.env['PATH']}`,
+    GITHUB_SERVER_URL: 'https://git.invalid',
+    GITHUB_REPOSITORY: 'owner/fork',
+    GITHUB_REF_NAME: 'v1.2.3',
+  };
+  const { run } = parse(read('.github/workflows/release.yml')).jobs.publish.steps.at(-1);
+  const { stdout } = await execa('bash', ['-ec', run], { cwd: release, env, lines: true });
+  expect(stdout).toEqual(expect.arrayContaining(['v1.2.3', '--draft', `./${archive}`, './paddock.rb', './SHA256SUMS']));
+  expect((await execa('sha256sum', ['--check', 'SHA256SUMS'], { cwd: release, lines: true })).stdout).toHaveLength(3);
+
+  // Homebrew cannot run here either. This class prints the formula's declarations.
+  const homebrew =
+    'class Formula; def self.method_missing(name, *args) = puts("#{name} #{args.first}"); def self.test; end; end';
+  const formula = await execa('ruby', ['-e', `${homebrew}; load "./paddock.rb"`], { cwd: release, lines: true });
+  expect(formula.stdout).toEqual(
+    expect.arrayContaining([
+      `url https://git.invalid/owner/fork/releases/download/v1.2.3/${archive}`,
+      `sha256 ${createHash('sha256').update(archive).digest('hex')}`,
+      'depends_on qemu',
+    ]),
+  );
 });
 
 test("the action's script installs Paddock from a bare checkout, and names the directory that holds the images", async () => {
