@@ -37,7 +37,7 @@ async function main() {
   const work = mkdtempSync(join(tmpdir(), 'paddock-package-'));
   try {
     const tree = join(work, 'tree');
-    await stageTree(tree, { runtime, metadata });
+    await stageTree(tree, { runtime, work, metadata });
     const files = [];
     for (const format of selected) files.push(await format.build({ tree, work, metadata }));
     publish(files, output);

@@ -80,6 +80,7 @@ need_full_test_packages() {
   need tshark tshark
   need dpkg-dev dpkg-shlibdeps
   need lintian lintian
+  need man-db man
   need rpm rpmbuild
   need zsh zsh
   # The tests load Vagrant as a library of Debian's Ruby.

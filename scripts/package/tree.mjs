@@ -1,7 +1,7 @@
 // Stages the directory tree that all formats share. The system packages install it in /usr.
 import { readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { root } from '../lib/checkout.mjs';
@@ -13,18 +13,19 @@ const completionFiles = {
   zsh: 'share/zsh/site-functions/_paddock',
 };
 
-export async function stageTree(tree, { runtime, metadata }) {
+export async function stageTree(tree, { runtime, work, metadata }) {
   const home = join(tree, 'lib', 'paddock');
   runTool([process.execPath, join(root, 'scripts', 'build.mjs'), '--if-stale']);
   copyNpmPackage(home);
   writeFile(join(home, 'runtime', 'node'), readFileSync(runtime.executable), 0o755);
   writeFile(join(home, 'runtime', 'LICENSE'), readFileSync(runtime.license));
-  compileProgram(home);
+  compileProgram(home, await bundle('src/load-program.ts', { work, metadata }));
   for (const program of Object.keys(metadata.bin)) writeLauncher(tree, program);
   for (const [shell, file] of Object.entries(completionFiles)) {
     writeFile(join(tree, file), runTool([join(tree, 'bin', 'paddock'), 'completion', shell]));
   }
-  const page = await renderManualPage(metadata);
+  const renderer = await bundle('scripts/package/manual-page.ts', { work, metadata });
+  const page = createRequire(import.meta.url)(renderer).manualPage({ ...metadata, date: new Date() });
   writeFile(join(tree, 'share/man/man1/paddock.1.gz'), gzipSync(page, { level: 9 }));
   writeFile(join(tree, 'share/man/man1/paddock-inventory.1.gz'), gzipSync('.so man1/paddock.1\n', { level: 9 }));
 }
@@ -46,23 +47,22 @@ function copyNpmPackage(home) {
 }
 
 /** Another Node.js may have built dist/, and a code cache fits only the one that wrote it. */
-function compileProgram(home) {
+function compileProgram(home, loader) {
   const script = join(root, 'scripts', 'compile-program.mjs');
-  const loader = join(root, '.cache', 'build', 'load-program.cjs');
   const env = { ...process.env, NODE_OPTIONS: undefined };
   runTool([join(home, 'runtime', 'node'), script, loader, join(home, 'dist')], { env });
 }
 
-/** The command table is TypeScript, which Node.js 20 cannot import. */
-async function renderManualPage({ version, description }) {
-  const outfile = join(root, '.cache', 'build', 'manual-page.cjs');
+/** Node.js 20 cannot import TypeScript. Returns the path of a CommonJS bundle. */
+async function bundle(entry, { work, metadata }) {
+  const outfile = join(work, `${basename(entry, '.ts')}.cjs`);
   await build({
-    entryPoints: [join(root, 'scripts', 'package', 'manual-page.ts')],
+    entryPoints: [join(root, entry)],
     outfile,
     bundle: true,
     platform: 'node',
-    define: { PADDOCK_VERSION: JSON.stringify(version) },
+    define: { PADDOCK_VERSION: JSON.stringify(metadata.version) },
     logLevel: 'error',
   });
-  return createRequire(import.meta.url)(outfile).manualPage({ version, description, date: new Date() });
+  return outfile;
 }

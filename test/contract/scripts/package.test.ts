@@ -1,0 +1,93 @@
+// The parts of `npm run package` that need no build. test/real/package/ tests the packages themselves.
+import { mkdirSync, realpathSync, symlinkSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { execa } from 'execa';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { debRelations } from '../../../scripts/package/deb.mjs';
+import { rpmRelations } from '../../../scripts/package/rpm.mjs';
+import { findRuntime } from '../../../scripts/package/runtime.mjs';
+import { writeFile } from '../../../scripts/package/tools.mjs';
+import { writeLauncher } from '../../../scripts/package/tree.mjs';
+import { emulatorName, packageAdvice } from '../../../src/core/spec/host-tools.ts';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { checkout } from '../../lab/checkout.ts';
+
+describe('the launcher', () => {
+  const directory = realpathSync(temporaryDirectory('paddock-launcher-'));
+  const tree = join(directory, 'a b', '$tree *');
+
+  beforeAll(() => {
+    writeLauncher(tree, 'paddock');
+    const report = '#!/bin/sh\nprintf "%s\\n" "$@" "${NODE_OPTIONS-unset}" "$PATH"\nexit 7\n';
+    writeFile(join(tree, 'lib/paddock/runtime/node'), report, 0o755);
+    for (const each of ['file/bin', 'directory', 'chain']) mkdirSync(join(directory, each), { recursive: true });
+    symlinkSync(join(tree, 'bin/paddock'), join(directory, 'file/bin/paddock'));
+    symlinkSync(join(tree, 'bin'), join(directory, 'directory/bin'));
+    symlinkSync('../file/bin/paddock', join(directory, 'chain/renamed'));
+  });
+
+  test.for([
+    { call: 'its absolute path', path: `${tree}/bin/paddock` },
+    { call: 'a relative path', path: 'bin/paddock' },
+    { call: 'a link', path: `${directory}/file/bin/paddock` },
+    { call: 'a relative link to a link', path: `${directory}/chain/renamed` },
+    { call: 'a linked directory', path: `${directory}/directory/bin/paddock` },
+    { call: 'the parent of a linked directory', path: `${directory}/directory/bin/../bin/paddock` },
+  ])('runs its own runtime when called by $call', async ({ path }) => {
+    const env = { PATH: '/nowhere', NODE_OPTIONS: '--require=missing' };
+    const args = ['-c', 'exec "$0" "$@"', path, 'two words', '', '*'];
+    const { stdout, exitCode } = await execa('/bin/sh', args, { cwd: tree, env, reject: false });
+    const [script, ...rest] = stdout.split('\n');
+    // Node.js normalizes the path of its script without following links.
+    expect(resolve(script)).toBe(join(tree, 'lib/paddock/dist/paddock.cjs'));
+    expect(rest).toEqual(['two words', '', '*', 'unset', '/nowhere']);
+    expect(exitCode).toBe(7);
+  });
+});
+
+describe('the runtime', () => {
+  function nodeWith(variables: object, licenses: Record<string, string>) {
+    const prefix = temporaryDirectory('paddock-node-');
+    for (const [file, text] of Object.entries(licenses)) writeFile(join(prefix, file), text);
+    return { execPath: join(prefix, 'bin/node'), config: { variables }, platform: 'linux', arch: 'x64' };
+  }
+  const license = 'Node.js is licensed for use as follows:';
+
+  test("comes with its own license, not another program's", () => {
+    const node = nodeWith({ node_shared: false }, { LICENSE: 'GPL', 'share/doc/nodejs/LICENSE': license });
+    expect(findRuntime(node).license).toMatch(/share\/doc\/nodejs\/LICENSE$/u);
+    expect(() => findRuntime(nodeWith({}, { LICENSE: 'GPL' }))).toThrow('the license of');
+  });
+
+  test.for([
+    { library: 'libnode', variables: { node_shared: true } },
+    { library: 'openssl', variables: { node_shared_openssl: true } },
+    { library: 'ICU', variables: { icu_gyp_path: 'tools/icu/icu-system.gyp' } },
+  ])('is refused with a shared $library', ({ library, variables }) => {
+    expect(() => findRuntime(nodeWith(variables, { LICENSE: license }))).toThrow(`(${library})`);
+  });
+});
+
+describe.for([
+  { manager: 'apt', relations: debRelations },
+  { manager: 'dnf', relations: rpmRelations },
+] as const)('the package for $manager', ({ manager, relations }) => {
+  test.for(['amd64', 'arm64'] as const)('asks for the packages that setup installs on %s', (arch) => {
+    const advice = (tool) => packageAdvice(tool, { arch, platform: 'linux', manager }).packages;
+    const names = (relation: string) => relation.replaceAll(/ \(.*?\)/gu, '').replace('|', 'or');
+    const { depends, recommends } = relations(arch);
+    expect(depends.map(names)).toEqual([emulatorName(arch), 'qemu-img', 'UEFI firmware', 'ssh'].map(advice));
+    expect(recommends.map(names)).toEqual(['virtiofsd', 'newuidmap'].map(advice));
+  });
+});
+
+test.for([
+  { args: ['--format', 'zip'], error: 'unknown format "zip"' },
+  { args: ['--format', 'rpm'], error: 'the .rpm needs rpmbuild' },
+  { args: ['--all'], error: '--all' },
+])('the script explains $args in one line', async ({ args, error }) => {
+  const options = { cwd: checkout, env: { PATH: '/nowhere' }, reject: false };
+  const { exitCode, stderr } = await execa(process.execPath, ['scripts/package.mjs', ...args], options);
+  expect(stderr.split('\n')).toEqual([expect.stringContaining(error)]);
+  expect(exitCode).toBe(1);
+});

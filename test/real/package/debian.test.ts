@@ -1,0 +1,117 @@
+/** @module-tag root */
+// The .deb in new Debian roots that have neither Node.js nor QEMU.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { builtPackage } from '../../lab/built-package.ts';
+import { openDebianRoot } from '../../lab/debian-root.ts';
+import { prepareMiniImage } from '../../lab/mini-image.ts';
+import { commitWorkingTree } from '../../lab/source-repository.ts';
+import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
+
+const options = { timeout: 60 * 60_000 };
+
+test.for([
+  { suite: 'bookworm', shareTools: ['qemu-system-common', 'uidmap'] },
+  { suite: 'trixie', shareTools: ['virtiofsd', 'uidmap'] },
+] as const)('apt install and paddock up boot a node on $suite', options, async ({ suite, shareTools }) => {
+  const host = await openDebianRoot(suite);
+  const deb = await host.add(builtPackage('deb'));
+  await host.root.check('apt-get update');
+  const simulated = await host.root.output(['apt', 'install', '--simulate', deb]);
+  expect(simulated.match(/(?<=^Inst )\S+/gmu)).toEqual(expect.arrayContaining([...shareTools]));
+
+  await install(host, deb);
+  await prepareProject(host, oneNode);
+  expect((await host.paddock.json('up')).nodes).toMatchObject([{ name: 'meta' }]);
+  expect(await host.paddock.guest('meta', 'hostname')).toBe('meta\n');
+  expect(JSON.parse(await host.user.output('paddock-inventory --list')).all.hosts).toEqual(['10.10.10.10']);
+  expect(await host.root.run(['sh', '-c', 'command -v node || command -v nodejs'])).toMatchObject({ stdout: '' });
+  expect(await host.root.output('dpkg --verify paddock')).toBe('');
+  await host.paddock.check('purge --yes');
+});
+
+test('a lab keeps running while the package is upgraded, removed and installed again', options, async () => {
+  const newer = await buildVersion('99.0.0-rc.1');
+  const host = await openDebianRoot('bookworm');
+  const { paddock, root, user } = host;
+  await root.check('apt-get update');
+  await install(host, await host.add(builtPackage('deb')));
+  await prepareProject(host, twoNodes.replace('nodename: meta', 'nodename: meta, vm_ports: ["2200:22"]'));
+  await paddock.check('up');
+
+  const processes = async () => {
+    const script = `for p in /proc/[0-9]*; do
+      grep -aoE 'qemu-system|switch\\.cjs|relay\\.cjs' $p/cmdline 2>/dev/null | sed -n "1s|\\$| $p|p"
+    done`;
+    return (await user.output(['sh'], { stdin: script })).split('\n').filter(Boolean).sort();
+  };
+  const readForward = ['bash', '-c', 'head -c 7 </dev/tcp/127.0.0.1/2200'];
+  const started = await processes();
+  const names = started.map((line) => line.split(' ')[0]);
+  expect(names).toEqual(['qemu-system', 'qemu-system', 'relay.cjs', 'switch.cjs']);
+  const expectControl = async () => {
+    expect(await paddock.json('status')).toMatchObject({
+      nodes: [{ observed: 'running' }, { observed: 'running' }],
+      network: { switch: { state: 'running' } },
+    });
+    expect((await paddock.json('plan')).nodes).toMatchObject([{ outcome: 'unchanged' }, { outcome: 'unchanged' }]);
+    await paddock.check('up');
+    await paddock.check('network partition node-1');
+    await paddock.guest('meta', 'sudo ping -c 1 -W 2 10.10.10.11', { exit: 1 });
+    await paddock.check('network heal');
+    await paddock.guest('meta', 'sudo ping -c 1 -w 30 10.10.10.11');
+    expect(await user.output(readForward)).toBe('SSH-2.0');
+    expect(await processes()).toEqual(started);
+  };
+
+  const upgrade = await host.add(newer);
+  await install(host, upgrade);
+  expect(await paddock.output('--version')).toBe('99.0.0-rc.1\n');
+  await expectControl();
+
+  const sshConfig = await paddock.output('ssh-config');
+  await root.check('apt-get purge --yes paddock');
+  await root.check(['sh', '-c', '[ ! -e /usr/lib/paddock ] && [ ! -e /usr/bin/paddock ]']);
+  expect(await processes()).toEqual(started);
+  expect(await user.output(readForward)).toBe('SSH-2.0');
+  writeFileSync(join(host.home, 'ssh_config'), sshConfig);
+  await user.check('ssh -F ssh_config meta sudo ping -c 1 -w 30 10.10.10.11');
+
+  await install(host, upgrade);
+  await expectControl();
+  // The new relay needs the port of the old one.
+  await paddock.check('reload meta');
+  expect(await user.output(readForward)).toBe('SSH-2.0');
+  await paddock.check('purge --yes');
+  await expect.poll(processes, { timeout: 10_000 }).toEqual([]);
+  expect(existsSync(join(host.home, '.paddock', 'nodes', 'meta'))).toBe(false);
+});
+
+type Host = Awaited<ReturnType<typeof openDebianRoot>>;
+
+/** Leaves out the recommended packages, which shows that the dependencies are enough. */
+async function install(host: Host, deb: string) {
+  await host.root.check(['apt', 'install', '--yes', '--no-install-recommends', deb]);
+}
+
+async function prepareProject(host: Host, manifest: string) {
+  const images = join(prepareMiniImage(), 'images');
+  const { digest } = JSON.parse(readFileSync(join(images, 'local-mini.amd64.json'), 'utf8'));
+  const image = await host.add(join(images, `${digest.replace(':', '-')}.qcow2`));
+  await host.paddock.check(['image', 'import', image, '--name', 'guest', '--boot', 'uefi']);
+  await host.user.check('tee paddock.yml', { stdin: manifest.replace('local-mini', 'local-guest') });
+}
+
+/** Packages a fresh copy of the source under another version. */
+async function buildVersion(version: string) {
+  const source = temporaryDirectory('paddock-source-');
+  commitWorkingTree(source);
+  const npm = (...args: string[]) => execa('npm', args, { cwd: source, timeout: 20 * 60_000 });
+  await npm('version', version, '--no-git-tag-version');
+  await npm('ci', '--prefer-offline', '--include=dev');
+  await npm('run', 'package', '--', '--format', 'deb');
+  return join(source, 'release', `paddock_${version}_amd64.deb`);
+}
