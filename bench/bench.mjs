@@ -1,8 +1,8 @@
 // Measures Paddock's overhead as the median ratio to a baseline. Reports missed goals, and exits with 1 only if a result
 // breaks its limit. Usage: npm run bench [-- GROUP...]. docs/performance.md describes the groups and the variables.
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
 import { build } from 'esbuild';
 import { program, root } from '../scripts/lib/checkout.mjs';
 import { formatRow, median, ratioRow, timeRow } from './rows.mjs';
@@ -20,6 +20,7 @@ const minimumBoots = 3;
 /** The groups of one suite share their baseline or their guests. */
 const suites = [
   { groups: ['version', 'plan'], measure: startupRows },
+  { groups: ['package'], measure: packageRows },
   { groups: ['commit'], measure: commitRows },
   { groups: ['memory'], measure: memoryRows },
   { groups: ['simulation'], measure: simulationRows },
@@ -65,6 +66,36 @@ function startupRows(groups) {
     for (const { args, samples } of commands) samples.push(timeNode(args));
   }
   return commands.map(({ name, samples, target }) => ratioRow(name, { samples, baseline, target }));
+}
+
+/** Runs both installations as a shell would, so each pays for its own launcher. */
+function packageRows() {
+  const directory = join(work, 'package');
+  const find = (suffix) =>
+    join(
+      directory,
+      readdirSync(directory).find((name) => name.endsWith(suffix)),
+    );
+  runNode([join(root, 'scripts', 'package.mjs'), '--format', 'tar.gz', '--output', directory]);
+  runCommand(['tar', '-xzf', find('.tar.gz'), '-C', directory]);
+  runCommand(['npm', 'pack', '--pack-destination', directory], { cwd: root });
+  runCommand(['npm', 'install', '--global', '--prefix', join(directory, 'npm'), find('.tgz')]);
+  const packaged = join(find(process.arch), 'bin', 'paddock');
+  symlinkSync(packaged, join(directory, 'link'));
+
+  const args = ['--home', join(work, 'home'), 'plan', '-f', writeManifest(3)];
+  const env = { ...process.env, PATH: `${dirname(process.execPath)}${delimiter}${process.env.PATH}` };
+  const [baseline, direct, linked] = [[], [], []];
+  for (let round = 0; round < rounds; round += 1) {
+    baseline.push(timeCommand([join(directory, 'npm', 'bin', 'paddock'), ...args], { env }));
+    direct.push(timeCommand([packaged, ...args], { env }));
+    linked.push(timeCommand([join(directory, 'link'), ...args], { env }));
+  }
+  return [
+    ratioRow('plan from the package', { samples: direct, baseline, target: targets.packagedPlan }),
+    ratioRow('plan from the package, through a link', { samples: linked, baseline }),
+    { name: 'size of the archive', detail: `${(statSync(find('.tar.gz')).size / 2 ** 20).toFixed(1)} MiB` },
+  ];
 }
 
 async function commitRows() {
@@ -286,15 +317,23 @@ async function runProgram(name, ...args) {
 }
 
 function timeNode(args) {
+  return timeCommand([process.execPath, ...args]);
+}
+
+function timeCommand(argv, options = {}) {
   const started = performance.now();
-  runNode(args, 'ignore');
+  runCommand(argv, { ...options, stdio: ['ignore', 'ignore', 'pipe'] });
   return performance.now() - started;
 }
 
-function runNode(args, output = 'pipe') {
-  const options = { stdio: ['ignore', output, 'pipe'], encoding: 'utf8' };
-  const { status, stdout, stderr } = spawnSync(process.execPath, args, options);
-  if (status !== 0) throw new Error(`node ${args.join(' ')} exited with ${status}: ${stderr}`);
+function runNode(args) {
+  return runCommand([process.execPath, ...args]);
+}
+
+function runCommand([command, ...args], options = {}) {
+  const defaults = { stdio: ['ignore', 'pipe', 'pipe'], encoding: 'utf8' };
+  const { status, stdout, stderr } = spawnSync(command, args, { ...defaults, ...options });
+  if (status !== 0) throw new Error(`${command} ${args.join(' ')} exited with ${status}: ${stderr}`);
   return stdout;
 }
 

@@ -6,6 +6,7 @@ export const targets = {
   version: { goal: 1, limit: 1.25 },
   smallPlan: { goal: 2, limit: 4.5 },
   largePlan: { goal: 4, limit: 10 },
+  packagedPlan: { goal: 1, limit: 1.1 },
   commit: { goal: 2, limit: 10 },
   memory: { goal: 100, limit: 150, unit: 'MiB' },
   up: { goal: 1.1, limit: 1.35 },
