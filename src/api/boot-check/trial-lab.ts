@@ -21,6 +21,9 @@ type Variables = Readonly<Record<string, unknown>>;
 
 const labNames = ['lab', 'clone'] as const;
 const prefix = 'doctor-';
+/** These explain a slow boot before it begins. */
+const hostWarnings = ['kvm_denied', 'guests_emulated'];
+
 /** The guest commands are short, but an emulated guest may still be finishing its first boot. */
 const commandTimeoutMs = 5 * 60_000;
 
@@ -79,6 +82,8 @@ export class TrialLab {
     } else if (event.kind === 'warning' && event.warning.reason === 'console_silent') {
       // The suggested command would not reach this lab.
       this.#events.emit({ ...event, warning: { ...event.warning, node: null } });
+    } else if (event.kind === 'warning' && hostWarnings.includes(event.warning.reason)) {
+      this.#events.emit(event);
     }
   }
 
