@@ -25,7 +25,6 @@ test.each([
   await current('resume');
   expect(await current(...bootId)).toBe(booted);
   expect(cpuModel()).toBe('max,pauth-impdef=on');
-  await current('stop', '--force');
-  await current('start', '--no-wait');
+  await current('restart');
   expect(cpuModel()).toBe('max,pauth-impdef=on,lpa2=off');
 });
