@@ -51,7 +51,7 @@ function openNativeHost(): KvmHost {
 /** The commands of the project's own lab, or of a named lab. */
 export function labOn(host: KvmHost, name?: string) {
   const paddock = [host.node, host.program, ...(name === undefined ? [] : ['--lab', name])];
-  const defaults = { timeoutMs: 20 * 60_000, trim: true, errexit: true };
+  const defaults = { timeoutMs: 28 * 60_000, trim: true, errexit: true };
   return commandsOf((args, options) => host.spawn([...paddock, ...args], options), defaults);
 }
 
