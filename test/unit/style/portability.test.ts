@@ -14,7 +14,12 @@ test('only the Linux modules mention /proc on the host', () => {
   const aboutGuests = /^(core\/guest\/|core\/manifest\/value-readers\.ts$|api\/boot-check\/steps\.ts$)/u;
   const inAdvice = ['core/errors/state.ts', 'engine/commands/state/adopt.ts'];
   const others = filesMatching(/\/proc\b/u).filter((path) => !aboutGuests.test(path) && !inAdvice.includes(path));
-  expect(others).toEqual(['backends/qemu/host/kvm.ts', 'backends/qemu/host/linux.ts', 'host/system/linux.ts']);
+  expect(others).toEqual([
+    'backends/qemu/host/kvm.ts',
+    'backends/qemu/host/linux.ts',
+    'backends/qemu/process/scope.ts',
+    'host/system/linux.ts',
+  ]);
   expect(filesMatching(/\(Linux only\)/u)).toEqual(expect.arrayContaining(inAdvice));
 });
 

@@ -1,5 +1,5 @@
 // Launches QEMU as a detached process and verifies its identity before any guest code runs.
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { closeSync, fstatSync, readSync } from 'node:fs';
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,6 +15,7 @@ import { appendPrivateLog, ensureSocketDirectory, openPrivateLog, touchPrivateLo
 import { markRelaunch } from './console-log.ts';
 import { queryIdentity, type IdentityAnswer } from '../monitor/qmp.ts';
 import { launchMarker } from '../monitor/replies.ts';
+import { spawnInOwnScope } from './scope.ts';
 import { waitForProcessExit, signalVm } from './stop.ts';
 
 /** A launch takes about 200 ms on an idle host. */
@@ -188,7 +189,7 @@ function spawnWithPrivateUmask(spec: SpawnedProgram, log: number): ChildProcess 
   // The child inherits this umask for its sockets and logs. spawn is synchronous, so it is restored at once.
   const previousUmask = process.umask(0o077);
   try {
-    return spawn(spec.executable, [...spec.argv], {
+    return spawnInOwnScope(spec.executable, spec.argv, {
       detached: true,
       cwd: '/',
       env: { ...cleanEnvironment(), ...(spec.searchPath === undefined ? {} : { PATH: spec.searchPath }) },
