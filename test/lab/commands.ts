@@ -13,6 +13,8 @@ export interface CommandOptions {
   readonly env?: { readonly [name: string]: string | undefined };
   /** A command prefix, such as `strace -f -o FILE`. */
   readonly under?: readonly string[];
+  /** Overrides the CLI script of the lab. */
+  readonly script?: string;
   /** Stays root despite `ordinaryUser`. */
   readonly asRoot?: boolean;
   /** The exit status that `check`, `output`, `json` and `guest` require. Defaults to 0. */

@@ -28,7 +28,7 @@ export function withoutTranslation({ folder }: Lab) {
 
 /** Opens the lab of an ordinary user on Debian 13. The user owns these directories of the project. */
 export async function openLabWithoutNamespaces(directories: readonly string[]): Promise<Lab> {
-  const lab = openLab({ manifest: '', ordinaryUser: true, qemu10: true });
+  const lab = openLab({ manifest: '', ordinaryUser: true, qemu10: true, isolateNetwork: true });
   const owner = String(lab.uid);
   execFileSync('install', ['-d', '-o', owner, '-g', owner, ...directories], { cwd: lab.folder });
   // All commands share one chroot, in which the paths of their processes agree.

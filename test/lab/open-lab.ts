@@ -86,7 +86,7 @@ export function openLab(options: LabOptions): Lab {
       ...(how.asRoot === true ? enterAsRoot : enterHost),
       ...(how.under ?? []),
       host.node,
-      options.script ?? join(host.checkout, 'dist', 'paddock.cjs'),
+      how.script ?? options.script ?? join(host.checkout, 'dist', 'paddock.cjs'),
       ...words,
     ];
     const command = spawnCommand([first ?? process.execPath, ...rest], { ...how, cwd: how.cwd ?? folder, env });
