@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, readFileSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { chmod, writeFile } from 'node:fs/promises';
 import { basename, join, dirname } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { root } from './lib/checkout.mjs';
 import { renderNotices } from './lib/notices.mjs';
 
 const chunks = [
@@ -31,7 +31,6 @@ const outputs = [
   ...chunks.map(({ file }) => file),
   notices,
 ];
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
 /** Newest modification time below the given paths. */
 function newest(paths) {

@@ -111,8 +111,7 @@ install_system_packages() {
 
 check_node() {
   command -v node >/dev/null 2>&1 || die 'node is missing; install Node.js 20.19 or newer'
-  node -e 'const [a, b] = process.versions.node.split(".").map(Number); process.exit(a > 20 || (a === 20 && b >= 19) ? 0 : 1)' ||
-    die "node $(node --version) is too old; install Node.js 20.19 or newer"
+  node scripts/lib/check-node.cjs
 }
 
 install_npm_packages() {

@@ -1,3 +1,4 @@
+import './check-node.cjs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 

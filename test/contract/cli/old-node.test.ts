@@ -38,6 +38,14 @@ describe.each(
     expect(node(dist(name), argument)).toMatchObject({ status: 3, stdout: '', stderr: error });
   });
 
+  // Node.js 12 cannot parse the scripts, only the check that setup.sh runs.
+  test.each(version === '12' ? ['lib/check-node.cjs'] : ['prepare.mjs', 'demo.mjs', 'verify.mjs', 'package.mjs'])(
+    'the script %s prints the same sentence',
+    (name) => {
+      expect(node(join(checkout, 'scripts', name))).toMatchObject({ status: 3, stdout: '', stderr: error });
+    },
+  );
+
   test('the inventory script keeps Ansible from dialing the inventory addresses', () => {
     const { status, stdout, stderr } = node(dist('paddock-inventory.cjs'), '--list');
     expect({ status, stderr }).toEqual({ status: 0, stderr: error });
