@@ -110,7 +110,9 @@ export const planTexts = {
     class: 'conflict',
     left: 'nothing',
     message: describeRemovedNodes,
-    next: (f) => suggestUnlessBlocked('destroy', { nodes: withoutRenamed(f), blocked: f.blocked }),
+    // The nodes of another project are missing from this manifest for a good reason.
+    next: (f) =>
+      suggestUnlessBlocked('destroy', { nodes: f.owner === undefined ? withoutRenamed(f) : [], blocked: f.blocked }),
     explanation:
       'An existing node is missing, renamed or skipped in the manifest. Restore its entry and name, or destroy it, which deletes all but its persistent disks.',
     commands: ['destroy <node>'],
@@ -267,8 +269,7 @@ function describeRemovedNodes(f: PlanFailures['nodes_removed']): string {
   const absent = (nodes: readonly NodeName[]): string =>
     `${nodes.join(', ')}: in the lab, but missing or skipped in the manifest`;
   const blocked = f.blocked.length === 0 ? '' : `. Destroy is blocked for ${f.blocked.join(', ')}`;
-  if (f.owner !== undefined)
-    return `${absent(f.nodes)}. The lab belongs to ${f.owner}. Use --lab for a separate lab, or destroy the node${blocked}`;
+  if (f.owner !== undefined) return `${absent(f.nodes)}. The lab belongs to ${f.owner}. Use --lab for a separate lab`;
   const renamed = (f.renames ?? []).map(
     ({ node, holder, address }) =>
       `${holder}: the host ${address} is now named ${node} in the manifest. To keep the node, set nodename: ${holder} for that host`,

@@ -180,7 +180,7 @@ describe('messages', () => {
     mkdirSync(at('clone'));
     writeFileSync(at('clone/paddock.yml'), twoNodes.replace(/.*node-1.*\n/u, ''));
     const { reason, message, next } = await json('clone', 'up');
-    expect([reason, next[0]]).toEqual(['nodes_removed', 'paddock up --lab clone']);
+    expect([reason, next]).toEqual(['nodes_removed', ['paddock up --lab clone']]);
     expect(message).toContain(at('first'));
     expect((await run('clone', 'plan')).stdout.match(/^next: .*/gmu)).toEqual(['next: paddock up --lab clone']);
   });
