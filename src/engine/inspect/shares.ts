@@ -75,6 +75,20 @@ export function cacheModeWarnings(record: NodeRecord): readonly Warning[] {
   return [warning(uncached ? 'share_mmap_unavailable' : 'share_cache_unneeded', { node: record.name, kernel })];
 }
 
+/** The warnings that follow from what a guest has just reported, and that its record did not already cause. */
+export function reportedGuestWarnings(
+  record: NodeRecord,
+  reported: NodeRecord['guestSetup']['outputs'],
+): readonly Warning[] {
+  const warningsOf = (each: NodeRecord): readonly Warning[] => [
+    ...staleMappingWarnings(each),
+    ...cacheModeWarnings(each),
+  ];
+  const known = warningsOf(record).map(({ reason }) => reason);
+  const guestSetup = { ...record.guestSetup, outputs: { ...record.guestSetup.outputs, ...reported } };
+  return warningsOf({ ...record, guestSetup }).filter(({ reason }) => !known.includes(reason));
+}
+
 /** The Rust server keeps about this many descriptors for itself, and refuses the guest before it reaches its limit. */
 const reservedDescriptors = 640;
 

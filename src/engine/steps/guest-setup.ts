@@ -35,7 +35,7 @@ import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestInfo, GuestKey, GuestTarget, OnReadyScript, ReadyGuest, ScriptResult } from '../../ports/guest.ts';
 import { awaitLogin } from '../inspect/boot.ts';
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
-import { shareServerWarnings } from '../inspect/shares.ts';
+import { reportedGuestWarnings, shareServerWarnings } from '../inspect/shares.ts';
 import { observeNodes } from '../inspect/vms.ts';
 import { getLab, type Effect, guestTarget, type NodeContext, getNodeRecord, macOf } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
@@ -101,11 +101,13 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   const isSeedDelivered = isReseedDue(record) && ready.value.scriptResult?.ok === true;
   const recordOutcome = recordSetup(context, result.value);
   const { instanceId, possibleCpus, hasMemoryDriver, kernel, login } = ready.value.info;
+  const reported = { ...login, ...(kernel !== undefined && { kernel }) };
+  for (const each of reportedGuestWarnings(record, reported))
+    context.ports.events.emit({ kind: 'warning', node: context.name, warning: each });
   return ok({
     outputs: {
       instanceId,
-      ...login,
-      ...(kernel === undefined ? {} : { kernel }),
+      ...reported,
       ...(possibleCpus === undefined ? {} : { possibleCpus }),
       ...(hasMemoryDriver === undefined ? {} : { hasMemoryDriver }),
       ...interfaceOutputs(context, outcome.interfaces ?? ready.value.info.interfaces),

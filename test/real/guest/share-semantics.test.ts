@@ -75,7 +75,7 @@ withRealQemu(() => {
     beforeAll(async () => {
       lab = await openSharingLab({ qemu10: true, ordinaryUser }, 'bookworm', fileCount);
       const up = await runLimited(lab, 'up');
-      expect(up.exit, up.stderr).toBe(0);
+      expect(up).toMatchObject({ exit: 0, stderr: expect.stringContaining('shared mmap fails') });
     }, setupTimeoutMs);
     afterAll(() => lab.close());
 

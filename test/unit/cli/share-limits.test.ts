@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { canMapUncached } from '../../../src/core/spec/share-semantics.ts';
-import { cacheModeWarnings, openFileWarnings } from '../../../src/engine/inspect/shares.ts';
+import { cacheModeWarnings, openFileWarnings, reportedGuestWarnings } from '../../../src/engine/inspect/shares.ts';
 import { fakeIdentity } from '../../fakes/fake-processes.ts';
 import { modelCli } from './model-cli.ts';
 
@@ -57,6 +57,13 @@ it.each([
 ])('servers with uncached = %s and Linux %s warn with %j', async (uncached, kernel, reasons) => {
   const resources = { shareServers: { outputs: { uncached } }, guestSetup: { outputs: { kernel } } };
   expect(cacheModeWarnings({ ...(await runningNode()), ...resources }).map(({ reason }) => reason)).toEqual(reasons);
+});
+
+it('warns once when a guest first reports a kernel that needs the other cache mode', async () => {
+  const node = { ...(await runningNode()), shareServers: { outputs: { uncached: true } } };
+  const reasons = (outputs) =>
+    reportedGuestWarnings({ ...node, guestSetup: { outputs } }, { kernel: '6.1' }).map(({ reason }) => reason);
+  expect([reasons({}), reasons({ kernel: '6.1' })]).toEqual([['share_mmap_unavailable'], []]);
 });
 
 it.each([
