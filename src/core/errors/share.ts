@@ -52,7 +52,7 @@ export const shareTexts = {
     message: (f) =>
       `vm_shares: ${f.server} needs a user namespace to map IDs, but none is available: ${f.problem}${f.appArmor === true ? appArmorRemedy : ''}`,
     explanation:
-      "Without root, virtiofsd before version 1.13 needs user namespaces to map IDs, and QEMU 7's cannot run without them. AppArmor can deny them on Ubuntu. It also needs subordinate IDs: see usermod --add-subuids and --add-subgids.",
+      "Without root, virtiofsd before version 1.13 needs user namespaces and subordinate IDs (usermod --add-subuids and --add-subgids) to map IDs. QEMU 7's cannot run without user namespaces, which AppArmor can deny on Ubuntu.",
   },
   share_no_sandbox: {
     class: 'capability',
@@ -60,7 +60,7 @@ export const shareTexts = {
     message: (f) =>
       `${f.server} runs without its sandbox, because this host denies it a user namespace. It has all of your rights, so share directories only with guests that you trust${f.appArmor ? appArmorRemedy : ''}`,
     explanation:
-      'User namespaces are denied, so virtiofsd runs without its sandbox. Shares work, but a hostile guest kernel could reach your other files.',
+      'This is only a warning: user namespaces are denied, so virtiofsd runs without its sandbox. Shares work, but a hostile guest kernel could reach your other files.',
     commands: ['doctor'],
   },
   share_readonly_unsupported: {
