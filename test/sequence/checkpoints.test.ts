@@ -13,7 +13,7 @@ import { CommandFailed, World } from './world.ts';
 const rig = await openRig();
 afterAll(rig.close);
 
-const verbs = ['edit', 'insert', 'remove', 'swap', 'fail'];
+const verbs = ['edit', 'insert', 'remove', 'swap', 'fail', 'wrap', 'wrap'];
 const change = fc.record({ verb: fc.constantFrom(...verbs), at: fc.nat(), block: fc.nat(2) });
 const nodes = Object.keys(nodeDefinitions);
 
@@ -22,6 +22,7 @@ function applyChange(steps, { verb, at, block }, byte: number): string | null {
   const index = at % steps.length;
   const offset = 2 ** 23 + block * blockBytes;
   if (verb === 'insert' || steps.length < 3) steps.splice(index + 1, 0, { name: `step-${byte}`, offset, byte });
+  else if (verb === 'wrap') for (const step of steps.slice(index, index + 2)) step.isInBlock = !step.isInBlock;
   else if (verb === 'remove') steps.splice(index, 1);
   else if (verb === 'swap') steps.push(...steps.splice(index, 1));
   else steps[index].byte = byte;
@@ -36,13 +37,14 @@ async function build(world: World, lab: string, line: string, failing: string | 
     if (error instanceof CommandFailed && error.reason === 'step_failed') return null;
     throw error;
   });
-  return { report, runs: world.host.steps.runs.flatMap((run) => /^(.*) on db$/u.exec(run)?.[1] ?? []) };
+  const allRuns = [...world.host.steps.runs];
+  return { report, allRuns, runs: allRuns.flatMap((run) => /^(.*) on db$/u.exec(run)?.[1] ?? []) };
 }
 
 function expectedDisks(model, ran: readonly string[]) {
   const lab = structuredClone(model.labs.a);
-  for (const { offset, byte } of model.steps.filter(({ name }) => ran.includes(name)))
-    for (const { disks } of Object.values(lab.nodes))
+  for (const [node, { disks }] of Object.entries(lab.nodes))
+    for (const { offset, byte } of model.steps.filter(({ name }) => ran.includes(`${name} on ${node}`)))
       for (const disk of Object.values(disks)) disk.blocks[offset] = byte;
   return nodes.flatMap((node) =>
     Object.entries(lab.nodes[node].disks).map(([disk, contents]) => ({ node, disk, contents })),
@@ -60,6 +62,7 @@ test.each(isFull ? ['10G', '2M', '6M'] : ['10G'])(
     onTestFinished(() => spy.mockRestore());
     await world.paddock(null, `image import ${rig.baseImage} --name base --boot bios`);
     const model = initialModel();
+    model.steps.push(...[252, 253].map((byte) => ({ name: `step-${byte}`, offset: 2 ** 23, byte, isInBlock: true })));
     for (const node of nodes) createNode(model, model.labs.a, node, 'base');
     let savedRuns = 0;
     for (const [index, each] of fc.sample(change, { seed, numRuns: isFull ? 30 : 6 }).entries()) {
@@ -71,9 +74,13 @@ test.each(isFull ? ['10G', '2M', '6M'] : ['10G'])(
       const fresh = await build(world, 'b', 'up', failing);
       const skipped = plan.steps.filter((step) => step.cached).map(({ name }) => name);
       expect([...skipped, ...cached.runs], label).toEqual(fresh.runs);
+      const serial = model.steps.filter(({ name, isInBlock }) => isInBlock && !skipped.includes(name));
+      const serialRuns = ({ allRuns }) =>
+        allRuns.filter((run) => serial.some(({ name }) => run.startsWith(`${name} `)));
+      expect(serialRuns(cached), label).toEqual(serialRuns(fresh));
       expect(cached.report?.provisioning.steps.length, label).toBe(fresh.report?.provisioning.steps.length);
       for (const lab of ['a', 'b']) {
-        for (const { contents, ...disk } of expectedDisks(model, fresh.runs))
+        for (const { contents, ...disk } of expectedDisks(model, fresh.allRuns))
           await world.expectDisk(
             `${label}: ${disk.disk} of ${disk.node}.${lab}`,
             world.diskFile({ lab, ...disk }),

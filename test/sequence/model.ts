@@ -35,6 +35,8 @@ export interface Step {
   readonly offset: number;
   name: string;
   byte: number;
+  /** Neighbors with this mark form a serial block. */
+  isInBlock?: boolean;
 }
 
 export interface Node {
@@ -154,6 +156,10 @@ export function renderManifest(model: Model, lab: Lab): string {
     }));
     hosts[address] = { nodename, vm_image: `local-${node.image}`, vm_disk: size('/'), vm_disks };
   }
-  const vm_provision = model.steps.map(({ name, offset, byte }) => ({ name, run: `fill ${offset} ${byte}` }));
+  const vm_provision = [];
+  for (const { name, offset, byte, isInBlock } of model.steps) {
+    if (isInBlock && vm_provision.at(-1)?.steps === undefined) vm_provision.push({ serial: true, steps: [] });
+    (isInBlock ? vm_provision.at(-1).steps : vm_provision).push({ name, run: `fill ${offset} ${byte}` });
+  }
   return JSON.stringify({ all: { vars: { vm_cpu: 1, vm_mem: '256MiB', vm_provision }, hosts } });
 }

@@ -95,11 +95,14 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
   const salt = sha256(canonicalJson(inputs));
   const steps: KeyStep[] = [];
   for (const step of source.steps) {
-    const { name, reboot, serial } = step;
+    const { name, reboot, serial, serialBlock } = step;
     const nodes = [...step.digests].flatMap(([node, digest]) => (digest === noSettings ? [] : { name: node, digest }));
     if (nodes.length === 0) continue;
     const declared = source.playbooks.get(name)?.declared ?? null;
-    const extras = sha256(canonicalJson({ reboot, declared, ...(serial && { serial }) }));
+    // A step that joins a serial block changes the order of all its steps.
+    const block = serialBlock === undefined ? null : source.steps.filter((each) => each.serialBlock === serialBlock);
+    const order = { ...(serial && { serial }), ...(block && { block: block.map((each) => each.name) }) };
+    const extras = sha256(canonicalJson({ reboot, declared, ...order }));
     const secret = secretText(step, source);
     steps.push({ name, nodes, extras, secrets: secret === null ? null : digestSecret(secret, `${salt} ${name}`) });
   }

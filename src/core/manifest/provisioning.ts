@@ -2,6 +2,7 @@
 import type { NodeName } from '../base/primitives.ts';
 import { nearestName } from '../base/text.ts';
 import { failure, type Failure } from '../errors/result.ts';
+import { groupSteps } from '../provision/blocks.ts';
 import type {
   CopyOptions,
   GuestSettings,
@@ -89,7 +90,15 @@ export function writeSettings({ proxy, caCerts, dns, timezone, mtu }: GuestSetti
   return withoutUnset(vars);
 }
 
-export function writeStep(step: ResolvedStep, locate: Locate): object {
+/** The defaults of blocks are already in their steps, so only serial blocks remain. */
+export function writeSteps(steps: readonly ResolvedStep[], locate: Locate): readonly object[] {
+  return groupSteps(steps).flatMap((group) => {
+    const written = group.map((step) => writeStep(step, locate));
+    return group.length > 1 ? { serial: true, steps: written } : written;
+  });
+}
+
+function writeStep(step: ResolvedStep, locate: Locate): object {
   const { name, action, nodes, sudo, timeoutSeconds, retries, reboot, rerun, args, login, serial, manual } = step;
   return {
     name,

@@ -5,7 +5,7 @@ import { formatForward } from '../state/queries.ts';
 import { writeImage } from './image-readers.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
 import { writeNic } from './nic-readers.ts';
-import { writeEnvironment, writeStep, writeSettings } from './provisioning.ts';
+import { writeEnvironment, writeSettings, writeSteps } from './provisioning.ts';
 import { isNodeName } from './value-readers.ts';
 import { type DerivedField, specVariables, type VariableName, writeValue } from './variables.ts';
 
@@ -25,7 +25,7 @@ export function renderSavedManifest(lab: ResolvedLab, directory = '.'): string {
     vm_arch: envelope.arch,
     vm_accel: runtime.accel,
     vm_network: runtime.network,
-    ...(lab.steps && { vm_provision: lab.steps.map((step) => writeStep(step, locate)) }),
+    ...(lab.steps && { vm_provision: writeSteps(lab.steps, locate) }),
   };
   const lines = [
     '# What an operation was given, after inheritance and defaults.',

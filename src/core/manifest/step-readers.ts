@@ -2,6 +2,7 @@
 import { failure } from '../errors/result.ts';
 import {
   type CopyOptions,
+  type HostTerm,
   parseTimeout,
   type SecretSource,
   settingsStepName,
@@ -59,6 +60,9 @@ const restrictedOptions: readonly (readonly [keyof Fields, readonly StepAction['
   ['owner', ['copy'], 'only a copy has owner; use sudo to run a step as root'],
 ];
 const stepExample = '{ name: packages, run: apt-get update, sudo: true }';
+/** A block's name is only a comment. */
+const blockFields = ['steps', 'name', 'hosts', 'sudo', 'become', 'login', 'env', 'serial'] as const;
+const blockExample = `{ hosts: workers, serial: true, steps: [${stepExample}] }`;
 const defaultTimeoutSeconds = { wait: 300, other: 3600 } as const;
 export const retryRange = { min: 0, max: 100, example: '3' } as const;
 export const rerunChoices = ['never', 'changed', 'always'] as const;
@@ -67,10 +71,20 @@ const variableNamePattern = /^[A-Za-z_]\w*$/u;
 type Fields = Partial<Record<(typeof kinds)[number] | (typeof options)[number], YamlNode>>;
 type Reader<T> = (node: YamlNode, context: ReadContext) => T | undefined;
 
+/** The options of a block, which are the defaults of its steps. */
+interface Block {
+  readonly hosts?: readonly HostTerm[] | undefined;
+  readonly sudo?: boolean | undefined;
+  readonly login?: boolean | undefined;
+  readonly env?: StepEnvironment | undefined;
+  readonly serial?: boolean | undefined;
+}
+
+/** Replaces each block with its steps. */
 export function readSteps(node: YamlNode, context: ReadContext): readonly StepDefinition[] | undefined {
   const names = new Set<string>();
-  const item: Reader<StepDefinition> = (each, itemContext) => {
-    const step = readStep(each, itemContext);
+  const readUnique = (each: YamlNode, itemContext: ReadContext, block: Block): StepDefinition | undefined => {
+    const step = readStep(each, itemContext, block);
     if (step === undefined) return undefined;
     if (names.has(step.name)) {
       refuse(each, itemContext, `another step is named ${step.name}; rename one`);
@@ -79,10 +93,54 @@ export function readSteps(node: YamlNode, context: ReadContext): readonly StepDe
     names.add(step.name);
     return step;
   };
-  return readList(node, context, { example: `[${stepExample}]`, item });
+  const item: Reader<StepDefinition | readonly StepDefinition[]> = (each, itemContext) =>
+    isBlock(each, itemContext) ? readBlock(each, itemContext, readUnique) : readUnique(each, itemContext, {});
+  return readList(node, context, { example: `[${stepExample}]`, item })?.flat();
 }
 
-function readStep(node: YamlNode, outer: ReadContext): StepDefinition | undefined {
+function isBlock(node: YamlNode, { locate }: ReadContext): boolean {
+  // `readFields` reports the invalid keys.
+  return node.kind === 'map' && mergedEntries(node, { locate, report: () => undefined, keys: 'strict' }).has('steps');
+}
+
+function readBlock(
+  node: YamlNode,
+  context: ReadContext,
+  readMember: (node: YamlNode, context: ReadContext, block: Block) => StepDefinition | undefined,
+): readonly StepDefinition[] | undefined {
+  const fields = readFields(node, context, { fields: blockFields, required: ['steps'], example: blockExample });
+  if (fields?.steps === undefined) return undefined;
+  const read = <T>(field: (typeof blockFields)[number], reader: Reader<T>): T | undefined =>
+    fields[field] && reader(fields[field], childContext(context, `.${field}`));
+  const block = {
+    hosts: read('hosts', readHosts),
+    sudo: readSudo(node, context, [read('sudo', readBoolean), read('become', readBoolean)]),
+    login: read('login', readBoolean),
+    env: read('env', readEnvironment),
+    serial: read('serial', readBoolean),
+  };
+  const item: Reader<StepDefinition> = (each, itemContext) => {
+    if (!isBlock(each, itemContext)) return readMember(each, itemContext, block);
+    refuse(each, itemContext, 'a block cannot contain a block; move its steps into the outer block');
+    return undefined;
+  };
+  const steps = read('steps', (value, own) => readList(value, own, { example: `[${stepExample}]`, item }));
+  const [first, second] = steps ?? [];
+  if (block.serial !== true || first === undefined || second === undefined) return steps;
+  return steps?.map((step) => ({ ...step, serialBlock: first.name }));
+}
+
+function readSudo(
+  node: YamlNode,
+  context: ReadContext,
+  [sudo, become]: readonly (boolean | undefined)[],
+): boolean | undefined {
+  if (sudo !== undefined && become !== undefined && sudo !== become)
+    refuse(node, context, 'sudo and become are the same option, but their values differ; remove one');
+  return sudo ?? become;
+}
+
+function readStep(node: YamlNode, outer: ReadContext, block: Block): StepDefinition | undefined {
   const allowed = { fields: [...kinds, ...options], required: ['name'], example: stepExample } as const;
   const fields = readFields(node, outer, allowed);
   if (fields === undefined) return undefined;
@@ -103,21 +161,25 @@ function readStep(node: YamlNode, outer: ReadContext): StepDefinition | undefine
   const action = readAction(node, fields, context);
   const inputs = read('inputs', (value, own) => readList(value, own, { example: '[roles, files]', item: readPath }));
   const args = read('args', fields.playbook === undefined ? readArguments : readPlaybookArguments);
-  const [sudo, become] = [read('sudo', readBoolean), read('become', readBoolean)];
-  if (sudo !== undefined && become !== undefined && sudo !== become)
-    refuse(node, context, 'sudo and become are the same option, but their values differ; remove one');
+  const sudo = readSudo(node, context, [read('sudo', readBoolean), read('become', readBoolean)]) ?? block.sudo;
+  const isCopy = action?.kind === 'copy';
+  const login = read('login', readBoolean) ?? (!isCopy && action?.kind !== 'playbook' && block.login);
+  const serial = read('serial', readBoolean) ?? block.serial;
+  if (block.serial === true && serial === false)
+    refuse(node, context, 'all steps of a serial block are serial; move this step out of the block');
   const step = {
-    hosts: read('hosts', readHosts) ?? [{ name: 'all', operator: '' as const, at }],
-    sudo: sudo ?? become ?? (action?.kind === 'copy' && (isSystemPath(action.to) || action.owner !== undefined)),
-    env: read('env', readEnvironment) ?? {},
+    hosts: read('hosts', readHosts) ?? block.hosts ?? [{ name: 'all', operator: '' as const, at }],
+    sudo: sudo ?? (isCopy && (isSystemPath(action.to) || action.owner !== undefined)),
+    // A copy reads no variables.
+    env: { ...(!isCopy && block.env), ...read('env', readEnvironment) },
     timeoutSeconds: read('timeout', readTimeout) ?? defaultTimeoutSeconds[action?.kind === 'wait' ? 'wait' : 'other'],
     retries: read('retries', (value, own) => readInteger(value, own, retryRange)) ?? 0,
     reboot: read('reboot', readBoolean) ?? false,
     rerun: read('rerun', (value, own) => readChoice(value, own, rerunChoices)) ?? 'never',
     ...(inputs !== undefined && { inputs }),
     ...(args !== undefined && args.length > 0 && { args }),
-    ...(read('login', readBoolean) === true && { login: true as const }),
-    ...(read('serial', readBoolean) === true && { serial: true as const }),
+    ...(login === true && { login: true as const }),
+    ...(serial === true && { serial: true as const }),
     ...(read('manual', readBoolean) === true && { manual: true as const }),
   };
   if (step.manual === true && step.rerun !== 'never')

@@ -106,6 +106,13 @@ const step = z.strictObject({
   manual: boolean.describe('run only with provision --step; default false').optional(),
 });
 
+const block = z.strictObject({
+  steps: oneOrMany(step).describe('steps that take the other options of this block as their defaults'),
+  ...step.pick({ hosts: true, sudo: true, become: true, login: true, env: true }).shape,
+  name: scalar.describe('only a comment').optional(),
+  serial: boolean.describe('each node finishes all steps before the next node begins; default false').optional(),
+});
+
 const primitives = {
   any: z.unknown(),
   text: z.string(),
@@ -117,6 +124,17 @@ const primitives = {
 };
 
 /** The building blocks for the JSON Schema of a variable. */
-export const valueSchemas = { ...primitives, integer, choice, oneOrMany, disk, share, alias, extraHost, forward, step };
+export const valueSchemas = {
+  ...primitives,
+  integer,
+  choice,
+  oneOrMany,
+  disk,
+  share,
+  alias,
+  extraHost,
+  forward,
+  step: z.union([step, block]),
+};
 
 export type ValueSchemas = typeof valueSchemas;

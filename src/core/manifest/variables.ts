@@ -235,7 +235,7 @@ export const variables = {
   vm_provision: variable(
     valueType(readSteps, (s) => s.oneOrMany(s.step)),
     {
-      help: 'Ordered steps, each with a name and one of run, script, copy, wait and playbook. Valid only in all.vars.',
+      help: 'Ordered steps, each with a name and one of run, script, copy, wait and playbook, or blocks of steps. Valid only in all.vars.',
       example: '[{ name: packages, run: apt-get update, sudo: true }]',
       default: [],
       change: 'record',

@@ -61,6 +61,8 @@ interface StepOptions extends ShellOptions {
   readonly rerun: Rerun;
   /** Runs on one node at a time, in manifest order. */
   readonly serial?: true;
+  /** Identifies the serial block of several steps that this step is in, by the name of its first step. */
+  readonly serialBlock?: string;
   /** Runs only when the user names it. */
   readonly manual?: true;
   /** The paths that a playbook reads, as written. Only the key of a template covers them. */

@@ -6,6 +6,7 @@ import { updateInstance } from '../state/nodes.ts';
 import { recordedPower } from '../state/power.ts';
 import { withAttempt, withProject, withResult } from '../state/provisioning.ts';
 import type { StepAttempt, StepResult } from '../state/step-records.ts';
+import { listTurns } from './blocks.ts';
 import type { Provisioning, ProvisionStep } from './model.ts';
 import { planStep } from './status.ts';
 import { runsOnControl } from './trees.ts';
@@ -51,17 +52,24 @@ export class Tally {
 }
 
 export type NextStep =
-  | { readonly kind: 'run'; readonly step: ProvisionStep; readonly records: readonly NodeRecord[] }
+  | {
+      readonly kind: 'run';
+      readonly step: ProvisionStep;
+      readonly records: readonly NodeRecord[];
+      /** The step's serial block, or the step alone. */
+      readonly group: readonly ProvisionStep[];
+    }
   | { readonly kind: 'stop'; readonly failures: readonly Failure[] };
 
 /** Returns the first step that is not finished on all selected nodes. No attempt may be open on them. */
 export function findNextStep(state: LabState, selection: Selection, tally: Tally): NextStep {
-  for (const step of selection.steps) {
+  const manifestOrder = selection.provisioning.nodes.map(({ name }) => name);
+  for (const { step, nodes, group } of listTurns(selection.steps, selection.nodes, manifestOrder)) {
     const { name } = step;
     const due: NodeRecord[] = [];
     const unknown: NodeName[] = [];
     const failures: Failure[] = [];
-    for (const node of selection.nodes) {
+    for (const node of nodes) {
       const record = state.nodes[node];
       const plan = planStep(selection.provisioning, step, node, record);
       const outcomes = tally.of(name, node);
@@ -77,7 +85,7 @@ export function findNextStep(state: LabState, selection: Selection, tally: Tally
     if (unknown.length > 0) failures.push(failure('step_outcome_unknown', { step: name, nodes: unknown }));
     // The nodes of a playbook share one failure.
     if (failures.length > 0) return stop(...new Set(failures));
-    if (due.length > 0) return findObstacle(name, due) ?? { kind: 'run', step, records: nextBatch(step, due) };
+    if (due.length > 0) return findObstacle(name, due) ?? { kind: 'run', step, records: nextBatch(step, due), group };
   }
   return stop();
 }

@@ -158,8 +158,10 @@ function planRound(ports: EnginePorts, state: LabState, { run, tally, outcomes, 
   if (next?.kind === 'stop') return next;
   if (busy !== undefined) return { kind: 'wait', attempt: busy };
   if (next === null) return { kind: 'jobs', jobs: open.map((job) => ({ ...job, attempt: { ...job.attempt, owner } })) };
-  const { name } = next.step;
-  const hasBegun = run.nodes.some((node) => tally.of(name, node).length > 0);
+  // Inside a serial block, the nodes have finished different steps, so a pause can only precede it.
+  const names = next.group.filter(({ digests }) => digests.size > 0).map((step) => step.name);
+  const [name = next.step.name] = names;
+  const hasBegun = names.some((step) => run.nodes.some((node) => tally.of(step, node).length > 0));
   if (hasBegun || run.between?.wantsPause(name) !== true) return newJobs(ports, state, next, booted);
   const booting = Object.values(state.nodes).filter((record) => isRunning(record) && !booted.has(record.uuid));
   return booting.length > 0 ? { kind: 'cloud_init', records: booting } : { kind: 'pause', step: name };

@@ -117,6 +117,22 @@ test('no checkpoint falls between the nodes of a serial step, or follows a playb
   expect([savedSteps(report), report.cache.notSaved]).toEqual([[0, 1], 'undeclared_inputs']);
 });
 
+const inBlock = (...steps: readonly string[]) => `serial: true, steps: [${steps.map((step) => `{ ${step} }`).join()}]`;
+const blockSteps = ['name: slow1, run: a, hosts: db', 'name: slow2, run: b'];
+
+test('checkpoints precede and follow a serial block, also if its first node skips its first step', async () => {
+  const text = withSteps([inBlock(...blockSteps, 'name: slow3, run: c'), 'name: last, run: d']);
+  expect(savedSteps(await build(lab(), text))).toEqual([0, 3]);
+});
+
+test('a step that joins a serial block reruns the block, because its order changes', async () => {
+  const source = lab();
+  await build(source, withSteps([inBlock(...blockSteps)]));
+  const it = await labWithCacheOf(source);
+  await build(it, withSteps([inBlock(...blockSteps, 'name: last, run: c')]));
+  expect(it.host.steps.runs).toEqual(['meta slow2', 'meta last', 'db-1 slow1', 'db-1 slow2', 'db-1 last']);
+});
+
 test.each(['save db-1', 'freeze meta', 'publish template'])(
   'a full disk at "%s" costs one checkpoint',
   async (effect) => {
