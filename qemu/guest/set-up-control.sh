@@ -125,7 +125,7 @@ public_key_of() {
 
 # install_client_config SSH_DIR OWNER USER HOST_NAMES: a comma follows each of the host names.
 install_client_config() {
-  local ssh_dir="$1" owner="$2" user="$3" host_names="$4" rest="$4" host_line=Host settings
+  local ssh_dir="$1" owner="$2" user="$3" host_names="$4" rest="$4" host_line=Host settings key
   while [ -n "$rest" ]; do
     host_line="$host_line ${rest%%,*}"
     rest=${rest#*,}
@@ -136,10 +136,11 @@ install_client_config() {
   StrictHostKeyChecking yes
   UpdateHostKeys no
   User $user
-Host *
 "
-  prepend_block "$ssh_dir/config" 600 "$owner" "$host_line$NL$settings" || return 1
-  install_system_config "Match localuser $user originalhost ${host_names%,}$NL$settings"
+  prepend_block "$ssh_dir/config" 600 "$owner" "$host_line$NL${settings}Host *$NL" || return 1
+  # An IdentityFile turns off the default keys. ssh complains about a missing key only if the user's file names it.
+  for key in id_rsa id_ecdsa id_ed25519; do settings="$settings  IdentityFile ~/.ssh/$key$NL"; done
+  install_system_config "Match localuser $user originalhost ${host_names%,}$NL${settings}Host *$NL"
 }
 
 # Repeats the settings system-wide, because playbooks replace ~/.ssh/config. Prefers a drop-in file, because package

@@ -339,6 +339,18 @@ describe.skipIf(!linux)('the control role', () => {
     },
   );
 
+  it('offers the default keys of OpenSSH after the control key', () => {
+    const { username } = userInfo();
+    writeFileSync(join(root, 'etc/passwd'), `${username}:x:${ids}::${root}/home:/bin/sh\n`);
+    setUp(`user ${username}`, ...hold);
+    writeFileSync(join(root, 'both'), file('home/.ssh/config') + file('etc/ssh/ssh_config'));
+    const { stdout } = spawnSync('ssh', ['-G', '-F', join(root, 'both'), 'deploy@db'], { encoding: 'utf8' });
+    expect(stdout.match(/(?<=^identityfile ).*/gmu)).toEqual([
+      `${root}/home/.ssh/paddock_control`,
+      ...['rsa', 'ecdsa', 'ed25519'].map((type) => `~/.ssh/id_${type}`),
+    ]);
+  });
+
   it('writes a configuration that ssh can read', () => {
     setUp(...hold);
     const asked = spawnSync('ssh', ['-G', '-F', join(root, 'home/.ssh/config'), 'db'], { encoding: 'utf8' });
