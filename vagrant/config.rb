@@ -40,6 +40,9 @@ module Recorder
     # A method of a provider or a plugin can have an effect without arguments, so that call is recorded.
     def read(name)
       @values.fetch(name) do
+        # Files append to this list of the hosts-file plugins.
+        next [].tap { |list| method_missing('aliases=', list) } if name == 'aliases'
+
         record("#{@prefix}#{name}", [], nil) unless @has_namespaces || @prefix.start_with?('vm.', 'ssh.')
         @values[name] = Config.new(@calls, prefix: "#{@prefix}#{name}.")
       end
@@ -62,6 +65,10 @@ module Recorder
     PROVIDERS = %w[virtualbox libvirt].freeze
 
     class << self
+      def requested_provider
+        [Recorder.request['provider'], ENV.to_h['VAGRANT_DEFAULT_PROVIDER']].find { |name| PROVIDERS.include?(name) }
+      end
+
       def count_machine(name)
         limit = Recorder.request['maxMachines']
         (@names ||= Set.new) << name.to_s
@@ -107,8 +114,7 @@ module Recorder
 
     def choose_provider(layers)
       named = calls_named('vm.provider', layers).map { |call| call[:args].first.to_s }
-      wishes = [Recorder.request['provider'], ENV.to_h['VAGRANT_DEFAULT_PROVIDER'], *(PROVIDERS & named), PROVIDERS.first]
-      wishes.find { |name| PROVIDERS.include?(name) }
+      Environment.requested_provider || (PROVIDERS & named).first || PROVIDERS.first
     end
 
     def run_providers(layers, provider)

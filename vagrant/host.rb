@@ -5,6 +5,7 @@ module Recorder
     MAX_OUTPUT_BYTES = 1 << 20
     MAX_MEMORY_BYTES = 2 << 30
     CPU_COUNT_QUERY = /\bnproc\b|_NPROCESSORS_|hw\.(ncpu|logicalcpu|physicalcpu)|processor.*cpuinfo|cpuinfo.*processor/.freeze
+    UNAME_QUERY = %r{\A(?:/usr)?(?:/bin/)?(arch|uname(?: -[ms])?)(?: 2>\S+)?\z}.freeze
     # Files skip the creation of a disk that an earlier `vagrant up` has left.
     VAGRANT_STATE = %r{\.(vdi|vmdk|vhd)\z|/\.vagrant/machines/}.freeze
     WRITE_FLAGS = File::WRONLY | File::RDWR | File::CREAT | File::TRUNC
@@ -105,12 +106,22 @@ module Recorder
         @succeed.call
       end
 
-      # The number of CPUs is the one answer that is known without the command.
       def output_of(args)
         text = command_text(args)
-        report(text.match?(CPU_COUNT_QUERY) ? 'cpu_query' : 'query', text)
+        answer = known_answer(text.strip)
+        report(answer ? 'answered_query' : 'query', text)
         @succeed.call
-        text.match?(CPU_COUNT_QUERY) ? "#{Etc.nprocessors}\n" : +''
+        answer ? "#{answer}\n" : +''
+      end
+
+      # The number of CPUs, the architecture and the name of the kernel are known without the command.
+      def known_answer(command)
+        return Etc.nprocessors if command.match?(CPU_COUNT_QUERY)
+
+        case command[UNAME_QUERY, 1]
+        when 'arch', 'uname -m' then Etc.uname[:machine]
+        when 'uname', 'uname -s' then Etc.uname[:sysname]
+        end
       end
 
       def command_text(args)
@@ -164,7 +175,11 @@ module Recorder
         [File, FileTest, Dir].each do |type|
           replace(type.singleton_class, %i[exist? file? directory? readable?].select { |name| type.respond_to?(name) }) do |args, original|
             path = path?(args.first) ? File.expand_path(args.first) : ''
-            report('home_lookup', path) if path.start_with?("#{Recorder.request['env']['HOME']}/")
+            home = Recorder.request['env']['HOME']
+            # Files check for a key before they use it. Its contents stay masked.
+            next original.call([Recorder.request['userHome'] + path.delete_prefix(home)]) if "#{path}/".start_with?("#{home}/.ssh/")
+
+            report('home_lookup', path) if path.start_with?("#{home}/")
             !path.match?(VAGRANT_STATE) && original.call
           end
         end

@@ -82,6 +82,29 @@ module Vagrant
   end
 end
 
+# Files ask whether a provider is usable, and reopen its classes to change what Vagrant does.
+module VagrantPlugins
+  module Namespace
+    def const_missing(name)
+      const_set(name, name == :Provider ? provider_class : Module.new.extend(Namespace))
+    end
+
+    private
+
+    def provider_class
+      wanted = Recorder::Environment.requested_provider
+      usable = (wanted ? [wanted] : Recorder::Environment::PROVIDERS).any? { |each| name.downcase.end_with?(each) }
+      Class.new { %i[usable? installed?].each { |query| define_singleton_method(query) { |*| usable } } }
+    end
+  end
+  extend Namespace
+
+  TracePoint.new(:class) do |event|
+    name = Module.instance_method(:name).bind(event.self).call.to_s
+    Recorder::Host.report('plugin', name) if event.self.is_a?(Class) && name.start_with?('VagrantPlugins::Provider')
+  end.enable
+end
+
 module Kernel
   alias require_without_vagrant require
 

@@ -53,6 +53,7 @@ export function convertVagrantfile(caller: Caller, request: ConversionRequest): 
       file: vagrantfile,
       provider,
       env: { ...env, HOME: home },
+      userHome: userHome(caller.env),
       timeoutSeconds,
       maxMachines: maxManagedHosts,
     });
@@ -64,6 +65,7 @@ export function convertVagrantfile(caller: Caller, request: ConversionRequest): 
       recordedHome: home,
       userHome: userHome(caller.env),
       mapsShareOwners: server.ok ? !needsHostIds(server.value) : process.platform !== 'darwin',
+      hasOnly9p: !server.ok && process.platform === 'darwin',
       inspect: inspectPath,
     };
     const translation = translate(recording.value, project, request.overrides);

@@ -1,6 +1,8 @@
 // Translates synced folders into shares, bind mounts and copies.
 import { posix } from 'node:path';
 import { shellQuote } from '../core/base/text.ts';
+import { findCatalogImage } from '../core/image/catalog.ts';
+import { sharesLimit } from '../core/manifest/device-readers.ts';
 import { findReservedDirectory } from '../core/manifest/value-readers.ts';
 import { notNeeded, reportUntranslated, type Rule } from './findings.ts';
 import { below, followLinks, type HostPath, type MachineContext, resolveHostPath } from './project.ts';
@@ -29,15 +31,23 @@ const optionRules: readonly Rule[] = [
 const shareCost =
   'became a share, so its nodes cannot use up --cache, and they need QEMU 10 and virtiofsd 1.13 for suspend and memory snapshots. A lab on a server needs a directory there. Delete the share if the lab does not use it, or use a copy step if the guest only reads it';
 
-export function readFolders(context: MachineContext, user: string): readonly Folder[] {
+export function readFolders(context: MachineContext, user: string, image: string | null): readonly Folder[] {
   const { machine, project, report } = context;
+  const transports = image === null ? null : findCatalogImage(image)?.family.publisher.shareTransports;
+  const canShare = !project.hasOnly9p || transports?.includes('9p') !== false;
   return machine.folders.flatMap((options) => {
     if (options.flag('disabled')) return [];
-    const host = followLinks(project, resolveHostPath(project, textOf(options.take('hostpath'))));
+    const path = options.text('hostpath');
+    const host = followLinks(project, resolveHostPath(project, path ?? ''));
     const guest = options.text('guestpath');
     const setting = `synced_folder ${guest ?? host.written}`;
+    if (path === null) {
+      const message = 'was left out, because its host path is empty. If a variable holds it, convert with --env NAME';
+      report.behavior('folder', setting, options.at, message);
+      return [];
+    }
     const type = options.text('type') ?? (options.flag('nfs') ? 'nfs' : defaultType(context, guest));
-    const isCreated = options.flag('create') && host.file === null && type !== 'rsync';
+    const isCreated = options.flag('create') && host.file === null && type !== 'rsync' && canShare;
     const problem = findProblem(
       context,
       isCreated ? { ...host, file: { kind: 'directory', realPath: host.absolute } } : host,
@@ -47,8 +57,17 @@ export function readFolders(context: MachineContext, user: string): readonly Fol
       report.behavior('folder', setting, options.at, problem ?? '');
       return [];
     }
-    const folder = { host, guest, at: options.at, isCopy: type === 'rsync', ...readOptions(options, user) };
-    if (folder.isCopy) {
+    const folder = {
+      host,
+      guest,
+      at: options.at,
+      isCopy: type === 'rsync' || !canShare,
+      ...readOptions(options, user),
+    };
+    if (type !== 'rsync' && !canShare) {
+      const message = `became a copy step, because this host shares only with 9p, which ${image} lacks. Changes in the guest do not reach the host`;
+      report.behavior('folder', setting, options.at, message);
+    } else if (folder.isCopy) {
       const message = 'became a copy step, which sends up to 256 MiB and never deletes files in the guest';
       report.note('folder', setting, options.at, message);
     } else {
@@ -99,7 +118,7 @@ function readOptions(options: Settings, user: string): Pick<Folder, 'isReadonly'
 
 /**
  * Writable shares must not overlap on the host, so each outermost directory of the lab is shared once, and other folders
- * are bind mounts of it. That also serves the mount points that a share cannot have.
+ * are bind mounts of it. That also serves the mount points that a share cannot have. Read-only shares may overlap.
  */
 export function translateFolders(
   context: MachineContext,
@@ -107,10 +126,13 @@ export function translateFolders(
   all: readonly Folder[],
 ): { readonly shares: readonly object[]; readonly steps: readonly Step[] } {
   const live = own.filter(({ isCopy }) => !isCopy);
-  const hosts = [...all, ...own].filter(({ isCopy }) => !isCopy).map(({ host }) => host);
-  const outermost = hosts.toSorted((a, b) => a.absolute.length - b.absolute.length);
-  const rootOf = ({ host }: Folder): HostPath =>
-    outermost.find(({ absolute }) => below(absolute, host.absolute) !== null) ?? host;
+  const inLab = [...all, ...own].filter(({ isCopy }) => !isCopy);
+  const outermost = inLab.map(({ host }) => host).toSorted((a, b) => a.absolute.length - b.absolute.length);
+  const rootOf = ({ host }: Folder): HostPath => {
+    const root = outermost.find(({ absolute }) => below(absolute, host.absolute) !== null) ?? host;
+    const isWritten = inLab.some((each) => !each.isReadonly && below(root.absolute, each.host.absolute) !== null);
+    return isWritten || live.length > sharesLimit ? root : host;
+  };
   const shares: object[] = [];
   const steps = own.filter(({ isCopy }) => isCopy).map((folder) => copyStep(context, folder));
   for (const root of new Set(live.map(rootOf))) {

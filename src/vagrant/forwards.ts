@@ -3,13 +3,15 @@ import { managementAddress } from '../core/spec/spec.ts';
 import { notNeeded, reportUntranslated } from './findings.ts';
 import type { MachineContext } from './project.ts';
 
+const firstUnprivilegedPort = 1024;
+
 /** Returns `vm_ports`. `taken` collects the host ports of the machines that start. */
 export function translateForwards({ machine, report }: MachineContext, taken: Set<string>): readonly string[] {
   return machine.networks.flatMap(({ type, options }) => {
     if (type !== 'forwarded_port' || options.flag('disabled')) return [];
     const [host, guest] = ['host', 'guest'].map((name) => Number.parseInt(options.text(name) ?? '', 10));
     const setting = `forwarded_port ${guest ?? ''}`;
-    if (options.text('id') === 'ssh') {
+    if (options.text('id') === 'ssh' && !host) {
       report.note('forward', setting, options.at, 'Paddock chooses the SSH port itself. Use paddock ssh or ssh-config');
       return [];
     }
@@ -24,12 +26,16 @@ export function translateForwards({ machine, report }: MachineContext, taken: Se
       const message = `another machine has host port ${host ?? ''}, so Paddock chooses one. paddock port shows it`;
       report[corrects ? 'note' : 'behavior']('forward', setting, options.at, message);
     }
+    if (!isTaken && host && host < firstUnprivilegedPort) {
+      const message = `only root may listen on host port ${host}, so up refuses an ordinary user. Choose a higher port in vm_ports`;
+      report.behavior('forward', setting, options.at, message);
+    }
     if (corrects && !isTaken) {
       const message =
         'the host port is fixed, and up fails if it is busy. To let Paddock choose one, write auto in its place';
       report.note('forward', 'auto_correct', options.at, message);
     }
-    if (address === null) {
+    if (address === null && options.text('id') !== 'ssh') {
       const message = 'listens on 127.0.0.1 only. To accept other computers, start the entry with 0.0.0.0:';
       report.note('forward', 'forwarded_port', options.at, message);
     }

@@ -1,6 +1,7 @@
 // Translates the CPUs, memory and disks of a machine, from its provider blocks and its `disk` calls.
 import { bytesPerUnit, formatSize, parseSize, type SizeUnit } from '../core/spec/units.ts';
 import { notNeeded, reportUntranslated, type Rule, ruleFor } from './findings.ts';
+import { isRedHatFamily } from './identity.ts';
 import type { MachineContext, Overrides } from './project.ts';
 import { type Call, listOf, type Location, optionsOf, textOf } from './recording.ts';
 import { Settings } from './settings.ts';
@@ -9,8 +10,10 @@ const { MiB, GiB } = bytesPerUnit;
 
 /** Cloud images need more than many boxes did. */
 const minMemoryBytes = 512 * MiB;
-/** The largest catalog image. */
-const minRootDiskBytes = 10 * GiB;
+/** Without the swap space of a box, dnf runs out of memory. */
+const minDnfMemoryBytes = GiB;
+/** Vagrant never shrinks the disk of a box, so a smaller size leaves the default of `vm_disk`. */
+const defaultRootDiskBytes = 64 * GiB;
 
 const nestedRule: Rule = [
   /^(?:nested|--nested-hw-virt)$/u,
@@ -40,7 +43,11 @@ interface Disk {
 }
 
 /** Returns manifest variables. */
-export function translateHardware(context: MachineContext, overrides: Overrides): Record<string, unknown> {
+export function translateHardware(
+  context: MachineContext,
+  image: string | null,
+  overrides: Overrides,
+): Record<string, unknown> {
   const { machine, provider, report } = context;
   const settings = new Settings(machine.at);
   const attached = provider === 'virtualbox' ? readVirtualBox(context, settings) : readLibvirt(context, settings);
@@ -51,12 +58,15 @@ export function translateHardware(context: MachineContext, overrides: Overrides)
   reportUntranslated(report, settings, { kind: 'setting', prefix: `${provider} `, rules: providerRules });
   reportOtherProviders(context);
   const memoryBytes = Math.ceil((memoryMiB ?? 2048) / 2) * 2 * MiB;
-  if (memoryBytes < minMemoryBytes && overrides.memoryBytes === null)
-    report.note('machine', 'memory', settings.locate('memory'), 'was raised to 512MiB, which cloud images need');
+  const neededBytes = isRedHatFamily(image) ? minDnfMemoryBytes : minMemoryBytes;
+  if (memoryBytes < neededBytes && overrides.memoryBytes === null) {
+    const message = `was raised to ${formatSize(neededBytes)}, which the image needs`;
+    report.note('machine', 'memory', settings.locate('memory'), message);
+  }
   return {
     vm_cpu: overrides.cpus ?? cpus ?? (provider === 'libvirt' ? 1 : 2),
-    vm_mem: formatSize(overrides.memoryBytes ?? Math.max(memoryBytes, minMemoryBytes)),
-    ...(rootDiskBytes !== null && { vm_disk: formatSize(Math.max(rootDiskBytes, minRootDiskBytes)) }),
+    vm_mem: formatSize(overrides.memoryBytes ?? Math.max(memoryBytes, neededBytes)),
+    ...(rootDiskBytes !== null && rootDiskBytes > defaultRootDiskBytes && { vm_disk: formatSize(rootDiskBytes) }),
     vm_disks: disks.map(({ name, sizeBytes }, index) => ({
       name: name !== null && /^[a-z][\w-]{0,19}$/iu.test(name) ? name : `disk${index + 1}`,
       size: formatSize(Math.ceil(sizeBytes / MiB) * MiB),

@@ -1,7 +1,10 @@
 // Translates the box, the host name and the login user of machines.
+import { shellQuote } from '../core/base/text.ts';
 import { imageForBox } from '../core/image/boxes.ts';
+import { findCatalogImage } from '../core/image/catalog.ts';
 import { isNodeName } from '../core/manifest/value-readers.ts';
 import type { MachineContext, Overrides } from './project.ts';
+import type { Step } from './steps.ts';
 
 /** Null if the box is unknown and the user has named no image for it. */
 export function chooseImage({ machine, report }: MachineContext, { images }: Overrides): string | null {
@@ -25,6 +28,11 @@ export function chooseImage({ machine, report }: MachineContext, { images }: Ove
     report.behavior('box', setting, at, `became ${found.image}, ${difference}. Check package names and repositories`);
   }
   return found?.image ?? null;
+}
+
+export function isRedHatFamily(image: string | null): boolean {
+  const names = image === null ? [] : (findCatalogImage(image)?.family.publisher.names ?? []);
+  return ['rocky', 'alma', 'centos', 'fedora'].some((name) => names.includes(name));
 }
 
 export interface NodeNames {
@@ -52,6 +60,19 @@ export function nameNodes(contexts: readonly MachineContext[]): ReadonlyMap<Mach
     names.set(context, { node, domain: domain.join('.').toLowerCase().replace(/\.$/u, '') || null });
   }
   return names;
+}
+
+/** On Enterprise Linux and Fedora, Vagrant makes the full name the host name. */
+export function hostNameSteps(
+  { machine }: MachineContext,
+  { domain }: NodeNames,
+  image: string | null,
+): readonly Step[] {
+  const original = imageForBox(machine.settings.text('vm.box') ?? '')?.image ?? image;
+  if (domain === null || !isRedHatFamily(original)) return [];
+  const fields = { run: `hostnamectl set-hostname "$PADDOCK_NODE"${shellQuote([`.${domain}`])}`, sudo: true };
+  const at = machine.settings.locate('vm.hostname');
+  return [{ label: 'host name', fields, machines: [machine.name], scope: 'local', at }];
 }
 
 function toLabel(text: string): string {

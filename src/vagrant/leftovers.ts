@@ -6,6 +6,11 @@ import type { HostEffect } from './recording.ts';
 
 const settingRules: readonly Rule[] = [
   [
+    /^landrush\.host$|^dns\.patterns?$/u,
+    'behavior',
+    'the lab has no DNS server. List the names in vm_alias or vm_hosts',
+  ],
+  [
     /^(?:hostmanager|hostsupdater|multihostsupdater|goodhosts|landrush|dns)\.|^vm\.allow_hosts/u,
     'note',
     hostsPluginNote,
@@ -35,8 +40,16 @@ const settingRules: readonly Rule[] = [
   ],
 ];
 
+const ownLoginNote =
+  "nodes accept only the lab's own key. For your own commands, use paddock ssh-config, or paddock-inventory for Ansible";
+
 export function reportLeftovers({ machine, report }: MachineContext): void {
-  reportUntranslated(report, machine.settings, { kind: 'setting', prefix: '', rules: settingRules });
+  const { settings } = machine;
+  if (settings.take('ssh.insert_key') === false)
+    report.note('setting', 'ssh.insert_key', settings.locate('ssh.insert_key'), ownLoginNote);
+  if (settings.flag('ssh.private_key_path'))
+    report.note('setting', 'ssh.private_key_path', settings.locate('ssh.private_key_path'), ownLoginNote);
+  reportUntranslated(report, settings, { kind: 'setting', prefix: '', rules: settingRules });
   for (const { name, at } of machine.triggers)
     report.behavior('setting', name, at, 'Paddock has no triggers. Use a step, or a script around the paddock command');
   if (!machine.autostart)
@@ -61,8 +74,8 @@ export function reportEffects(report: Reporter, project: Project, effects: reado
           'was not run, so its output was empty. Check the values that depend on it',
         );
         break;
-      case 'cpu_query':
-        report.note('host_command', subject, at, "was not run. Its output was taken to be this host's number of CPUs");
+      case 'answered_query':
+        report.note('host_command', subject, at, 'was answered for this host, without running the command');
         break;
       case 'write':
         if (subject.includes('/.vagrant')) report.note('host_file', path().written, at, 'was not written');

@@ -37,16 +37,17 @@ export function mergeMachine({ name, at, options, layers }: RecordedMachine): Ma
   const plain = calls
     .filter((call) => !listCalls.test(call.name))
     .map((call) => (call.name === 'vm.host_name' ? { ...call, name: 'vm.hostname' } : call));
+  const settings = new Settings(at).addCalls(plain);
   return {
     name,
     at,
     autostart: !Object.hasOwn(options, 'autostart') || isTruthy(options['autostart']),
     isPrimary: isTruthy(options['primary']),
-    settings: new Settings(at).addCalls(plain),
+    settings,
     providerCalls: named('vm.provider').flatMap((call) => call.block ?? []),
     providers: named('vm.provider'),
     networks: mergeNetworks(layers),
-    folders: mergeFolders(named('vm.synced_folder'), at),
+    folders: mergeFolders(named('vm.synced_folder'), settings),
     disks: named('vm.disk').map((call) => ({ type: textOf(call.args[0]), options: settingsOf(call) })),
     provisioners: sortProvisioners(layers.map(provisionersOf).reduce(mergeProvisioners, [])),
     triggers: calls.filter((call) => call.name.startsWith('trigger.')),
@@ -74,8 +75,11 @@ function mergeNetworks(layers: RecordedMachine['layers']): readonly Entry[] {
   return [...merged.values()];
 }
 
+/** These boxes disable `/vagrant` in their own Vagrantfile. */
+const boxesWithoutDefaultFolder = /^(?:generic(?:-\w+)?|roboxes(?:-\w+)?)\//u;
+
 /** `/vagrant` is added unless the file names that path, or shares `.` elsewhere. */
-function mergeFolders(calls: readonly Call[], at: Location): readonly Settings[] {
+function mergeFolders(calls: readonly Call[], settings: Settings): readonly Settings[] {
   const folders = new Map<string, Settings>();
   for (const call of calls) {
     const [hostpath, guest] = call.args;
@@ -86,6 +90,8 @@ function mergeFolders(calls: readonly Call[], at: Location): readonly Settings[]
   }
   const all = [...folders.values()];
   if (folders.has('/vagrant') || all.some((folder) => folder.take('hostpath') === '.')) return all;
+  if (boxesWithoutDefaultFolder.test(settings.text('vm.box') ?? '')) return all;
+  const { at } = settings;
   return [...all, new Settings({ ...at, line: 0 }).addOptions({ hostpath: '.', guestpath: '/vagrant' }, at)];
 }
 

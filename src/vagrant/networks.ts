@@ -26,6 +26,8 @@ interface Nic {
   readonly segment: string;
   readonly name: string;
   readonly mac: string | null;
+  /** Whether the Vagrantfile gives the NIC an address on a private network. */
+  readonly isFixed: boolean;
   /** In CIDR notation. `dhcp` is replaced by a chosen address. Null leaves the NIC to the guest. */
   address: string | null;
 }
@@ -91,6 +93,7 @@ function readNics(context: MachineContext): readonly Nic[] {
       segment: readSegment(context, entry, cidr),
       name: interfaceName(context, slot),
       mac: options.text(`${provider}__mac`, 'mac'),
+      isFixed: isConfigured && cidr !== null && type === 'private_network',
       address: isConfigured ? (cidr ?? 'dhcp') : null,
     };
     if (type !== 'private_network') {
@@ -234,7 +237,13 @@ function reportAddressing({ report }: MachineContext, main: Nic | undefined, add
     const message = 'the host reaches these addresses only after paddock network connect, which needs Linux';
     report.note('network', 'private_network', main.at, message);
   }
-  for (const { at } of added.filter(isHostOnly)) {
+  const displaced = main === undefined ? added.find(({ isFixed }) => isFixed) : undefined;
+  if (displaced !== undefined) {
+    const message =
+      "became a NIC in vm_nics, which only the nodes on that network reach, and the node's name resolves to another address. To avoid that, put all machines on one private /24 network, with none on .1";
+    report.behavior('network', 'private_network', displaced.at, message);
+  }
+  for (const { at } of added.filter((nic) => nic !== displaced && isHostOnly(nic))) {
     const message = 'became a NIC in vm_nics. The host cannot reach it, and node names resolve to ansible_host instead';
     report.note('network', 'private_network', at, message);
   }

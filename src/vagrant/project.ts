@@ -18,6 +18,8 @@ export interface Project {
   readonly userHome: string;
   /** False if shares show the host's uids in the guest: with 9p, or with a virtiofsd that cannot map them. */
   readonly mapsShareOwners: boolean;
+  /** True on a host that cannot get virtiofsd. */
+  readonly hasOnly9p: boolean;
   /** Null if nothing is at that absolute path. */
   readonly inspect: (path: string) => ProjectFile | null;
 }

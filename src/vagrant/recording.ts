@@ -11,6 +11,8 @@ export interface RecorderRequest {
   readonly provider: Provider | null;
   /** The whole environment of the file. */
   readonly env: Readonly<Record<string, string>>;
+  /** The real home directory. The file learns only which files exist in its `.ssh`. */
+  readonly userHome: string;
   readonly timeoutSeconds: number;
   readonly maxMachines: number;
 }
@@ -35,7 +37,7 @@ const machineSchema = z.object({
 export type RecordedMachine = z.infer<typeof machineSchema>;
 
 const effectSchema = z.object({
-  kind: z.enum(['command', 'query', 'cpu_query', 'write', 'home_lookup', 'key_read', 'plugin']),
+  kind: z.enum(['command', 'query', 'answered_query', 'write', 'home_lookup', 'key_read', 'plugin']),
   subject: z.string(),
   at: locationSchema,
 });

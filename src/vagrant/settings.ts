@@ -10,6 +10,7 @@ export interface Setting {
 export class Settings {
   readonly #entries = new Map<string, Setting>();
   readonly #used = new Set<string>();
+  readonly #calls: Call[] = [];
 
   /** The call that the options belong to. */
   readonly at: Location;
@@ -26,11 +27,13 @@ export class Settings {
 
   addCalls(calls: readonly Call[]): this {
     for (const { name, args, at } of calls) this.#entries.set(name, { name, value: args.length === 0 || args[0], at });
+    this.#calls.push(...calls);
     return this;
   }
 
   addSettings(other: Settings): this {
     for (const [name, setting] of other.#entries) this.#entries.set(name, setting);
+    this.#calls.push(...other.#calls);
     return this;
   }
 
@@ -48,6 +51,12 @@ export class Settings {
 
   flag(...names: readonly string[]): boolean {
     return isTruthy(this.take(...names));
+  }
+
+  /** For a method whose calls add up. */
+  argumentsOfCalls(name: string): readonly Call['args'][] {
+    this.#used.add(name);
+    return this.#calls.filter((call) => call.name === name).map(({ args }) => args);
   }
 
   locate(name: string): Location {

@@ -5,15 +5,16 @@ import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { parseManifest } from '../core/manifest/inventory.ts';
 import { resolveManifest } from '../core/manifest/resolve.ts';
 import { ipv4Octets } from '../core/spec/units.ts';
+import { translateAliases } from './aliases.ts';
 import { type AnsibleLab, newAnsibleLab } from './ansible.ts';
 import { type Finding, Findings } from './findings.ts';
 import { readFolders, translateFolders } from './folders.ts';
 import { translateForwards } from './forwards.ts';
 import { translateHardware } from './hardware.ts';
-import { chooseImage, chooseUser, nameNodes, type NodeNames } from './identity.ts';
+import { chooseImage, chooseUser, hostNameSteps, nameNodes, type NodeNames } from './identity.ts';
 import { type Host, type Lab, layOut } from './layout.ts';
 import { reportEffects, reportLeftovers } from './leftovers.ts';
-import { mergeMachine } from './machine.ts';
+import { type Machine, mergeMachine } from './machine.ts';
 import { type Addressing, translateNetworks } from './networks.ts';
 import { type MachineContext, type Overrides, type Project } from './project.ts';
 import { translateProvisioners } from './provisioners.ts';
@@ -36,11 +37,7 @@ export interface Translation {
 export function translate(recorded: Recording, project: Project, overrides: Overrides): Result<Translation> {
   const recording = withoutPrivateKeys(recorded);
   const findings = new Findings();
-  const merged = recording.machines.map(mergeMachine);
-  // A manifest needs a node.
-  const machines = merged.some(({ autostart }) => autostart)
-    ? merged
-    : merged.map((each) => ({ ...each, autostart: true }));
+  const machines = withStartedMachine(recording.machines.map(mergeMachine), findings);
   const contexts = machines.map((machine) => ({
     machine,
     provider: recording.provider,
@@ -77,6 +74,15 @@ export function translate(recorded: Recording, project: Project, overrides: Over
   });
 }
 
+/** A manifest needs a node. */
+function withStartedMachine(machines: readonly Machine[], findings: Findings): readonly Machine[] {
+  const first = machines.find(({ isPrimary }) => isPrimary) ?? machines[0];
+  if (first === undefined || machines.some(({ autostart }) => autostart)) return machines;
+  const message = `no machine starts by itself, but a lab needs a node, so up starts ${first.name}. Choose the nodes with vm_skip`;
+  findings.about(null)[machines.length > 1 ? 'behavior' : 'note']('machine', 'autostart', first.at, message);
+  return machines.map((machine) => (machine === first ? { ...machine, autostart: true } : machine));
+}
+
 function unknownBoxes(contexts: readonly MachineContext[]): Result<never> {
   const byBox = new Map(contexts.toReversed().map(({ machine }) => [machine.settings.text('vm.box'), machine]));
   const failures = [...byBox].map(([box, { name, settings }]) =>
@@ -96,13 +102,14 @@ function translateMachines(
     const [own, network] = [names.get(context), addressing.get(context)];
     return own === undefined || network === undefined
       ? []
-      : { context, names: own, network, folders: readFolders(context, user) };
+      : { context, names: own, network, folders: readFolders(context, user, images.get(context) ?? null) };
   });
   const aliases = parts.map(({ context: { machine }, names: { node }, network }) => {
     return [machine.name, [node, machine.settings.text('vm.hostname') ?? node, ...network.addresses]] as const;
   });
   const ansible = newAnsibleLab(new Map(aliases));
   const allFolders = parts.flatMap(({ context, folders }) => (context.machine.autostart ? folders : []));
+  const otherNames = translateAliases(parts.map((part) => ({ ...part, address: part.network.address })));
   const hostPorts = new Set<string>();
   const translated = parts.map((part) => {
     const { context, network } = part;
@@ -114,13 +121,15 @@ function translateMachines(
     const variables = {
       ...(!context.machine.autostart && { vm_skip: true }),
       ...(image !== null && { vm_image: image }),
-      ...translateHardware(context, overrides),
+      ...translateHardware(context, image, overrides),
       ...(part.names.domain !== null && { vm_domain: part.names.domain }),
+      ...otherNames.get(context)?.variables,
       ...network.variables,
       ...(ports.length > 0 && { vm_ports: ports }),
       ...(shares.length > 0 && { vm_shares: shares }),
     };
-    return { ...part, variables, folderSteps, steps };
+    const nameSteps = [...hostNameSteps(context, part.names, image), ...(otherNames.get(context)?.steps ?? [])];
+    return { ...part, variables, setupSteps: [...nameSteps, ...folderSteps], steps };
   });
   const started = translated.filter(({ context }) => context.machine.autostart);
   const passwords = started.flatMap(({ context, steps }) => passwordLoginStep(context, steps) ?? []).slice(0, 1);
@@ -130,7 +139,7 @@ function translateMachines(
   );
   const sequence: readonly Step[] = [
     ...passwords.map((step) => ({ ...step, machines: contexts.map(({ machine }) => machine.name) })),
-    ...translated.flatMap(({ folderSteps }) => folderSteps),
+    ...translated.flatMap(({ setupSteps }) => setupSteps),
     ...translated.flatMap(({ context, steps }) => packageListStep(context, steps) ?? []),
     ...translated.flatMap(({ steps }) => steps),
   ];

@@ -360,11 +360,17 @@ function readExtraHost(node: YamlNode, context: ReadContext): ExtraHost | undefi
   return undefined;
 }
 
+/** The last label needs a letter, because resolvers treat a numeric name as an address. */
+const aliasPattern =
+  /^(?=.{1,253}$)(?!localhost$)(?=[^]*[a-z][a-z0-9-]*$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+
+export function isAlias(text: string): boolean {
+  return aliasPattern.test(text);
+}
+
 function readAlias(node: YamlNode, context: ReadContext): string | undefined {
   return readMatching(node, context, {
-    // The last label needs a letter, because resolvers treat a numeric name as an address.
-    pattern:
-      /^(?=.{1,253}$)(?!localhost$)(?=[^]*[a-z][a-z0-9-]*$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/,
+    pattern: aliasPattern,
     toFailure: (about, text) => failure('bad_alias', { ...about, rule: aliasRule(text) }),
   });
 }

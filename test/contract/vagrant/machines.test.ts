@@ -31,7 +31,7 @@ test.each([
   ],
   [
     'libvirt',
-    { vm_cpu: 1, vm_mem: '3GiB', vm_disk: '40GiB', vm_image: 'el9', vm_disks: [{ size: '20GiB' }, { size: '10GiB' }] },
+    { vm_cpu: 1, vm_mem: '3GiB', vm_disk: '90GiB', vm_image: 'el9', vm_disks: [{ size: '20GiB' }, { size: '10GiB' }] },
   ],
 ])('only the blocks of %s apply', async (provider, expected) => {
   const body = `config.vm.provider :virtualbox do |vb, override|
@@ -41,7 +41,7 @@ test.each([
     end
     config.vm.provider :libvirt do |lv, override|
       lv.memory = 3072
-      lv.machine_virtual_size = 40
+      lv.machine_virtual_size = 90
       lv.storage :file, size: "20G"
       lv.storage :file
       override.vm.box = "generic/rocky9"
@@ -73,7 +73,7 @@ test('the largest plain /24 becomes the inventory network, and the other NICs ke
     },
     c: { ansible_host: '172.20.0.10', vm_nics: [{ network: 'net-10.1.0.0', address: '10.1.0.2/28', name: 'enp0s9' }] },
   });
-  expect(differences).toEqual([]);
+  expect(differences).toEqual(['private_network:5']);
 });
 
 test('a network with a node on .1 stays whole, and the chosen addresses avoid it', async () => {
@@ -87,7 +87,7 @@ test('a network with a node on .1 stays whole, and the chosen addresses avoid it
 test('forwards keep their addresses and protocols, and a repeated host port is chosen anew', async () => {
   const { hosts, differences } =
     await convert(`config.vm.network "forwarded_port", guest: 80, host: 8080, auto_correct: true
-    config.vm.network "forwarded_port", guest: 22, host: 2299, id: "ssh"
+    config.vm.network "forwarded_port", guest: 22, id: "ssh", host_ip: "127.0.0.1"
     ${define('a', 'm.vm.network "forwarded_port", guest: 53, host: "5300", protocol: "udp", host_ip: "0.0.0.0"')}
     ${define('b', 'm.vm.network "forwarded_port", guest: 1, host: 2, disabled: true')}`);
   expect([hosts.a.vm_ports, hosts.b.vm_ports, differences]).toEqual([

@@ -70,9 +70,9 @@ function describeMachine(machine: Machine) {
       .map((disk) => disk.bytes)
       .toSorted(),
     interfaces: Object.fromEntries(machine.networks.map((network, index) => [`eth${index + 1}`, addressOf(network)])),
-    // Paddock has its own SSH forward. By design, a forward without an address is open only to the host.
+    // Paddock has its own SSH forward in place of the default one. By design, a forward without an address is open only to the host.
     forwards: machine.forwards
-      .filter(({ id }) => id !== 'ssh')
+      .filter(({ id, host }) => id !== 'ssh' || host !== 2222)
       .map(({ hostIp, host, guest, protocol }) => `${hostIp ?? '127.0.0.1'}:${host}:${guest}/${protocol}`)
       .toSorted(),
     shares: machine.folders
