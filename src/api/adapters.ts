@@ -31,7 +31,7 @@ import { type Environment, type LabPorts, packageRoot } from './environment.ts';
 export { readHostsFile, rewriteScript } from '../host/network/hosts-file.ts';
 export { dropPrivileges, type RootShell, rootShell } from '../host/system/privileges.ts';
 
-export { inspectPath, runRuby, withEmptyDirectory } from '../host/files/ruby.ts';
+export { inspectPath, listNames, runRuby, withEmptyDirectory } from '../host/files/ruby.ts';
 export { openCaptureFile } from '../host/network/capture-file.ts';
 export { isLeftover, newScratchPath, type ScratchLocation } from '../host/files/scratch-directory.ts';
 

@@ -3,6 +3,9 @@ import { parseDocument } from 'yaml';
 import { expandHostPattern } from '../core/manifest/inventory.ts';
 import { isMapping, listOf, type Options, textOf } from './recording.ts';
 
+/** Paddock sets these for each node. */
+export const connectionVariable = /^ansible_(?:ssh_)?(?:host|port|user|private_key_file)$/u;
+
 export interface Group {
   readonly hosts: string[];
   readonly children: string[];

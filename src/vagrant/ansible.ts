@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { stringify } from 'yaml';
 import { shellQuote } from '../core/base/text.ts';
-import { addGeneratedInventory, Inventory, parseInventory } from './ansible-inventory.ts';
+import { addGeneratedInventory, connectionVariable, Inventory, parseInventory } from './ansible-inventory.ts';
 import type { Provisioner } from './machine.ts';
 import { type MachineContext, resolveHostPath } from './project.ts';
 import { isMapping, listOf, type Options, textOf } from './recording.ts';
@@ -20,9 +20,6 @@ export interface AnsibleLab {
   /** The machines whose ansible_local playbook manages other machines. */
   readonly controllers: Set<string>;
 }
-
-/** Paddock sets these for each node. */
-const connectionVariable = /^ansible_(?:ssh_)?(?:host|port|user|private_key_file)$/u;
 
 export function translateAnsible(
   context: MachineContext,

@@ -22,6 +22,8 @@ export interface Project {
   readonly hasOnly9p: boolean;
   /** Null if nothing is at that absolute path. */
   readonly inspect: (path: string) => ProjectFile | null;
+  /** The sorted names in a directory. Empty for any other path. */
+  readonly list: (path: string) => readonly string[];
 }
 
 /** The command-line options that replace the values of the Vagrantfile. */

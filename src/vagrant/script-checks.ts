@@ -1,32 +1,63 @@
-// Points out the parts of scripts and playbooks that depend on VirtualBox or on a box.
-import { posix } from 'node:path';
+// Points out the parts of scripts and Ansible's files that depend on Vagrant, on VirtualBox or on a box.
 import type { Level } from './findings.ts';
-import { type MachineContext, resolveHostPath } from './project.ts';
-import { listOf, type Location, textOf } from './recording.ts';
+import type { MachineContext } from './project.ts';
+import { isTruthy } from './recording.ts';
+import { searchedLines } from './search.ts';
+import type { Line } from './source-reader.ts';
 import type { Step } from './steps.ts';
 
-interface Line {
-  readonly text: string;
-  readonly at: Location;
+/** The names that the manifest gives to the interfaces of the machine, and to those of all machines. */
+interface Interfaces {
+  readonly own: readonly string[];
+  readonly lab: readonly string[];
 }
 
-/** `interfaces` are the names that the manifest gives the machine. */
-export function checkScripts(context: MachineContext, steps: readonly Step[], interfaces: readonly string[]): void {
-  for (const { text, at } of steps.flatMap((step) => linesOf(context, step))) {
-    const words = text.matchAll(/\/dev\/sd[a-z]|\b(?:enp0s\d+|eth\d)\b|\.vagrant(?:\.d)?\/\S*private_key/gu);
-    for (const [word] of words) {
-      const [level, message] = explain(word, interfaces);
-      context.report[level]('script', word, at, message);
+interface Match {
+  readonly context: MachineContext;
+  readonly interfaces: Interfaces;
+  readonly line: Line;
+  readonly word: string;
+}
+
+/** Null if the word makes no difference where it stands. */
+type Verdict = readonly [Level, string] | null;
+
+const checks: readonly (readonly [RegExp, (match: Match) => Verdict])[] = [
+  [/\/dev\/sd[a-z]/gu, explainDisk],
+  [/(?<=\b|\bansible_)(?:enp0s\d+|eth\d)\b/gu, explainInterface],
+  [/\.vagrant(?:\.d)?\/.{0,200}?private_key|\binsecure_private_key|\.vagrant\/provisioners\/ansible/gu, explainLogin],
+  [/(?<=^[ \t-]{0,80}(?:ansible\.\w{1,10}\.)?)synchronize(?=:)/gu, explainSynchronize],
+  [/\bgit@[\w.-]+|\bssh:\/\/|\bssh-add -[lL]\b/gu, explainAgent],
+];
+
+export function checkScripts(context: MachineContext, interfaces: Interfaces): void {
+  for (const [pattern, explain] of checks) {
+    const lines = searchedLines(context).filter(({ user }) => user !== 'person' || explain === explainLogin);
+    const words = lines.flatMap((line) => Array.from(line.text.matchAll(pattern), ([word]) => ({ line, word })));
+    for (const { line, word } of words) {
+      const verdict = explain({ context, interfaces, line, word });
+      if (verdict !== null) context.report[verdict[0]]('script', word, line.at, verdict[1]);
     }
   }
 }
 
-function explain(word: string, interfaces: readonly string[]): readonly [Level, string] {
-  if (word.startsWith('/dev/'))
-    return ['behavior', `this disk is ${word.replace('/sd', '/vd')} in a node. Change the name`];
-  if (word.startsWith('.'))
-    return ['behavior', 'nodes have no Vagrant key. The control node logs in to the others without one'];
-  if (interfaces.includes(word)) return ['note', 'the manifest gives the interface this name, so keep it there'];
+/** Canonical's boxes since 16.04 have a small cloud-init disk in second place. */
+function explainDisk({ context: { machine, provider }, word }: Match): Verdict {
+  const hasSeed =
+    provider === 'virtualbox' && /^ubuntu\/(?!precise|trusty)/u.test(machine.settings.text('vm.box') ?? '');
+  if (hasSeed && word === '/dev/sdb')
+    return [
+      'behavior',
+      "this is the box's cloud-init disk. The first added disk is /dev/vdb in a node. Check the name",
+    ];
+  const letter = String.fromCharCode(word.charCodeAt(word.length - 1) - (hasSeed && word !== '/dev/sda' ? 1 : 0));
+  return ['behavior', `this disk is /dev/vd${letter} in a node. Change the name`];
+}
+
+/** A playbook serves several machines, so the name may be meant for another. */
+function explainInterface({ interfaces, line, word }: Match): Verdict {
+  if ((line.user === 'shell' ? interfaces.own : interfaces.lab).includes(word))
+    return ['note', 'the manifest gives the interface this name, so keep it there'];
   if (word === 'eth0' || word === 'enp0s3')
     return ['behavior', 'the image names the management interface. Use the interface of the default route'];
   return [
@@ -35,10 +66,32 @@ function explain(word: string, interfaces: readonly string[]): readonly [Level, 
   ];
 }
 
+function explainLogin({ line: { user, text } }: Match): Verdict {
+  if (user === 'ansible' || user === 'person')
+    return [
+      'behavior',
+      "Vagrant's keys and inventory do not reach the nodes. For your own Ansible runs, add paddock-inventory as a second inventory",
+    ];
+  // OpenSSH skips a missing key, and goes on to the key of the control node.
+  const level = user === 'ansible_local' && text.includes('private_key_file') ? 'note' : 'behavior';
+  return [level, 'nodes have no Vagrant key. The control node logs in to the others without one'];
+}
+
+function explainSynchronize({ line }: Match): Verdict {
+  if (line.user !== 'ansible') return null;
+  return ['behavior', "rsync dials the node's address on your real network. Use the copy module, or run_on: control"];
+}
+
+/** The setting is not taken here, so that it still gets its own note. */
+function explainAgent({ context: { machine } }: Match): Verdict {
+  if (!machine.settings.untranslated().some(({ name, value }) => name === 'ssh.forward_agent' && isTruthy(value)))
+    return null;
+  return ['behavior', 'steps get no forwarded SSH agent. Use HTTPS, or pass a key as a secret with from_file'];
+}
+
 /** Boxes accept passwords, and cloud images turn them off in a file that outranks the one that scripts edit. */
-export function passwordLoginStep(context: MachineContext, steps: readonly Step[]): Step | null {
-  const lines = steps.flatMap((step) => linesOf(context, step));
-  const use = lines.find(({ text }) =>
+export function passwordLoginStep(context: MachineContext): Step | null {
+  const use = searchedLines(context).find(({ text }) =>
     /\bsshpass\s+-|PasswordAuthentication\s+yes|\bansible_(?:ssh_)?pass/u.test(text),
   );
   if (use === undefined) return null;
@@ -54,13 +107,13 @@ systemctl try-reload-or-restart ssh 2>/dev/null || systemctl try-reload-or-resta
 }
 
 /** Most boxes come with package lists, and cloud images do not. */
-export function packageListStep(context: MachineContext, steps: readonly Step[]): Step | null {
-  const uses = steps
-    .flatMap((step) => linesOf(context, step))
-    .flatMap(({ text, at }) => {
-      const command = /\bapt(?:-get)?(?:\s+-\S+)*\s+(install|update)\b/u.exec(text)?.[1];
-      return command === undefined ? [] : { command, at };
-    });
+export function packageListStep(context: MachineContext): Step | null {
+  const uses = searchedLines(context).flatMap(({ text, at, user }) => {
+    // The installation of Ansible updates the lists.
+    if (user === 'ansible_local') return { command: 'update', at };
+    const command = /\bapt(?:-get)?(?:\s+-\S+)*\s+(install|update)\b/u.exec(text)?.[1];
+    return command === undefined ? [] : { command, at };
+  });
   const [first] = uses;
   if (first?.command !== 'install') return null;
   context.report.note(
@@ -71,26 +124,4 @@ export function packageListStep(context: MachineContext, steps: readonly Step[])
   );
   const fields = { run: 'if command -v apt-get >/dev/null; then apt-get update; fi', sudo: true };
   return { label: 'package lists', fields, machines: [context.machine.name], scope: 'local', at: first.at };
-}
-
-/** The lines of the step and of its script or playbook, without comments. Roles are not read. */
-function linesOf({ project }: MachineContext, { fields, at }: Step): readonly Line[] {
-  const own = ['run', 'args', 'env', 'extra_vars'].flatMap((name) => listOf(fields[name])).map(textOf);
-  const lines = own.flatMap((value) => value.split('\n')).map((text) => ({ text, at }));
-  const path = fields['script'] ?? fields['playbook'];
-  if (typeof path === 'string') {
-    const { absolute, file } = resolveHostPath(
-      project,
-      path.startsWith('~') ? path : posix.resolve(project.manifest, '..', path),
-    );
-    const texts = file?.kind === 'file' ? file.text.split('\n') : [];
-    return [...lines, ...texts.map((text, index) => ({ text, at: { file: absolute, line: index + 1 } }))].filter(
-      isCode,
-    );
-  }
-  return lines.filter(isCode);
-}
-
-function isCode({ text }: Line): boolean {
-  return !text.trimStart().startsWith('#');
 }

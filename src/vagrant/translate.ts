@@ -117,7 +117,7 @@ function translateMachines(
     const steps = translateProvisioners(context, ansible);
     const ports = translateForwards(context, hostPorts);
     const image = images.get(context) ?? null;
-    checkScripts(context, steps, network.interfaces);
+    checkScripts(context, { own: network.interfaces, lab: parts.flatMap((each) => each.network.interfaces) });
     const variables = {
       ...(!context.machine.autostart && { vm_skip: true }),
       ...(image !== null && { vm_image: image }),
@@ -132,7 +132,7 @@ function translateMachines(
     return { ...part, variables, setupSteps: [...nameSteps, ...folderSteps], steps };
   });
   const started = translated.filter(({ context }) => context.machine.autostart);
-  const passwords = started.flatMap(({ context, steps }) => passwordLoginStep(context, steps) ?? []).slice(0, 1);
+  const passwords = started.flatMap(({ context }) => passwordLoginStep(context) ?? []).slice(0, 1);
   const control = started.find(({ context }) => ansible.controllers.has(context.machine.name));
   const needsHostUid = started.some(
     ({ context, variables }) => 'vm_shares' in variables && !context.project.mapsShareOwners,
@@ -140,7 +140,7 @@ function translateMachines(
   const sequence: readonly Step[] = [
     ...passwords.map((step) => ({ ...step, machines: contexts.map(({ machine }) => machine.name) })),
     ...translated.flatMap(({ setupSteps }) => setupSteps),
-    ...translated.flatMap(({ context, steps }) => packageListStep(context, steps) ?? []),
+    ...translated.flatMap(({ context }) => packageListStep(context) ?? []),
     ...translated.flatMap(({ steps }) => steps),
   ];
   return {

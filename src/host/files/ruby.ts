@@ -1,5 +1,5 @@
 // Runs the recorder of a Vagrantfile under Ruby, and reads the files that the recording names.
-import { mkdtempSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fail, failure, type Result } from '../../core/errors/result.ts';
@@ -51,5 +51,14 @@ export function inspectPath(
     return { kind: 'file', text: facts.isFile() && facts.size <= maxInspectedBytes ? readFileSync(path, 'utf8') : '' };
   } catch {
     return null;
+  }
+}
+
+/** Empty if the path is not a readable directory. */
+export function listNames(path: string): readonly string[] {
+  try {
+    return readdirSync(path).sort();
+  } catch {
+    return [];
   }
 }
