@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        image: [u22, u24, u26, d12, d13, el8, el9, el10, alma9, alma10, cs9, cs10, fedora]
+        image: [u18, u20, u22, u24, u26, d11, d12, d13, el8, el9, el10, alma9, alma10, cs9, cs10, fedora]
     steps:
       - uses: actions/checkout@v5
         with:

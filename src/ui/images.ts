@@ -12,6 +12,7 @@ import type {
 } from '../core/image/records.ts';
 import { isChecksum, shortImageName } from '../core/image/selector.ts';
 import type { MissingImage } from '../core/report/schemas.ts';
+import type { NodeSpec } from '../core/spec/spec.ts';
 import { formatTable } from './format.ts';
 
 const cacheHeader = ['IMAGE', 'ARCH', 'SIZE', 'BOOT', 'ADDED', 'DIGEST', 'ORIGIN'];
@@ -38,7 +39,7 @@ export function imageListText({ images, damagedRecords, templates }: ImageListin
     ['IMAGE', 'DESCRIPTION', 'SIZE', 'OTHER NAMES'],
     catalogJson().map((entry) => [
       entry.alias,
-      entry.title,
+      entry.outOfSupport ? `${entry.title} (out of support)` : entry.title,
       displaySize(entry.virtualSizeBytes),
       entry.otherNames.join(', '),
     ]),
@@ -63,7 +64,7 @@ function templateLines(templates: ImageListing['templates']): readonly string[] 
     displaySize(bytes),
     createdAt?.slice(0, 10) ?? '-',
     String(steps.length),
-    nodes.length > namedNodeLimit ? `${nodes.length} nodes` : nodes.join(', '),
+    describeUsers(nodes),
   ]);
   return [
     '',
@@ -104,6 +105,7 @@ interface CatalogEntry {
   readonly title: string;
   readonly otherNames: readonly string[];
   readonly virtualSizeBytes: number;
+  readonly outOfSupport: boolean;
 }
 
 /** The images that can be pulled. */
@@ -113,6 +115,7 @@ export function catalogJson(): readonly CatalogEntry[] {
     title: family.title,
     otherNames: otherNames(family),
     virtualSizeBytes: family.virtualSizeBytes,
+    outOfSupport: family.outOfSupport,
   }));
 }
 
@@ -135,6 +138,7 @@ export function imageInfoText(info: ImageInfo): string {
   }[info.availability];
   const rows = Object.entries({
     Description: info.title,
+    Support: findCatalogImage(info.alias)?.family.outOfSupport === true ? 'ended; no security updates' : null,
     Architecture: info.arch,
     Status: status,
     'Disk size': info.virtualSizeBytes === undefined ? null : displaySize(info.virtualSizeBytes),
@@ -194,9 +198,24 @@ function timeLeft(seconds: number): string {
 
 const namedNodeLimit = 4;
 
+function describeUsers(nodes: readonly string[]): string {
+  return nodes.length > namedNodeLimit ? `${nodes.length} nodes` : nodes.join(', ');
+}
+
+/** The lines that `plan` prints for the expired releases among the images of these nodes. */
+export function outOfSupportLines(specs: readonly Pick<NodeSpec, 'name' | 'image'>[]): readonly string[] {
+  return imageFamilies
+    .filter(({ outOfSupport }) => outOfSupport)
+    .flatMap((family) => {
+      const nodes = specs.filter(({ image }) => findCatalogImage(image)?.family === family).map(({ name }) => name);
+      if (nodes.length === 0) return [];
+      return `note: image ${family.name} (${describeUsers(nodes)}) is out of support; ${family.title} gets no security updates`;
+    });
+}
+
 /** The line that `plan` and `validate` print for an image that is not in the cache. */
 export function missingImageLine({ image, nodes, status, nearest }: MissingImage): string {
-  const users = nodes.length > namedNodeLimit ? `${nodes.length} nodes` : nodes.join(', ');
+  const users = describeUsers(nodes);
   if (status !== 'unknown')
     return `note: image ${shortImageName(image)} (${users}) is not cached; up or recreate will ${status} it for a new node`;
   const fallback = isChecksum(image)

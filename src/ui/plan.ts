@@ -18,7 +18,7 @@ import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import { type InvocationOptions, formatCommand } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
-import { missingImageLine } from './images.ts';
+import { missingImageLine, outOfSupportLines } from './images.ts';
 import { cachePlanLines, plannedSteps, stepPlanLines } from './steps.ts';
 
 interface PlanView {
@@ -230,6 +230,7 @@ function planNotes(
 ): readonly string[] {
   // Unknown images already appear among the blockers.
   const notes = missingImages.filter(({ status }) => status !== 'unknown').map(missingImageLine);
+  notes.push(...outOfSupportLines(nodes.flatMap(({ desired }) => desired?.spec ?? [])));
   if (note !== null) notes.push(`note: ${note}; for details, run ${formatCommand(['recover', '--dry-run'], options)}`);
   // A plan reads only the state, so "nothing to do" could hide a VM that has crashed.
   const assumesRunningVms = nodes.some(({ committed, effects }) => committed !== null && !effects.starts);

@@ -60,7 +60,8 @@ export async function startMirror({ tls } = {}) {
 
 function layout(family, arch) {
   const [, distribution, n] = /^([a-z]+)(\d*)$/.exec(family);
-  const codename = { u22: 'jammy', u24: 'noble', u26: 'resolute', d12: 'bookworm', d13: 'trixie' }[family];
+  const ubuntu = { u18: 'bionic', u20: 'focal', u22: 'jammy', u24: 'noble', u26: 'resolute' };
+  const codename = { ...ubuntu, d11: 'bullseye', d12: 'bookworm', d13: 'trixie' }[family];
   const cpu = { amd64: 'x86_64', arm64: 'aarch64' }[arch];
   const fedora = `/download.fedoraproject.org/pub/fedora/linux/releases/44/Cloud/${cpu}/images/Fedora-Cloud-Base-Generic-44-1.7.${cpu}.qcow2`;
   return {

@@ -54,11 +54,11 @@ const rockyStandIns = ['rhel', 'redhat', 'oracle', 'oraclelinux', 'ol', 'oel', '
 
 /** The releases that the catalog does not know by name. */
 const otherCodenames: { readonly [distribution: string]: { readonly [codename: string]: string } } = {
-  debian: { squeeze: '6', wheezy: '7', jessie: '8', stretch: '9', buster: '10', bullseye: '11', forky: '14' },
+  debian: { squeeze: '6', wheezy: '7', jessie: '8', stretch: '9', buster: '10', forky: '14' },
   ubuntu: {
     ...{ lucid: '10.04', precise: '12.04', trusty: '14.04', utopic: '14.10', vivid: '15.04', wily: '15.10' },
-    ...{ xenial: '16.04', yakkety: '16.10', zesty: '17.04', artful: '17.10', bionic: '18.04', cosmic: '18.10' },
-    ...{ disco: '19.04', eoan: '19.10', focal: '20.04', groovy: '20.10', hirsute: '21.04', impish: '21.10' },
+    ...{ xenial: '16.04', yakkety: '16.10', zesty: '17.04', artful: '17.10', cosmic: '18.10' },
+    ...{ disco: '19.04', eoan: '19.10', groovy: '20.10', hirsute: '21.04', impish: '21.10' },
     ...{ kinetic: '22.10', lunar: '23.04', mantic: '23.10', oracular: '24.10', plucky: '25.04', questing: '25.10' },
   },
 };
@@ -76,11 +76,21 @@ function parseSystem(name: string): BoxSystem | null {
   const plain = text.replace(/^centos-?stream/u, 'centos').replace(/^(centos-?\d+)(?:s|-?stream)$/u, '$1');
   const [, distribution, version] = /^([a-z]{2,})-?(\d+(?:\.\d+)*)(?:-latest)?$/u.exec(plain) ?? [];
   if (distribution === undefined || version === undefined) return null;
-  const pattern = distribution === 'ubuntu' ? /^(\d\d)(?:\.?(04|10)(?:\.\d+)?)?$/u : /^(\d\d?)(?:\.|$)/u;
-  const [, major, month = '04'] = pattern.exec(version) ?? [];
   // In `ubuntu64`, the number is the word size.
-  if (major === undefined || major === '64' || (major === '32' && distribution !== 'fedora')) return null;
-  return { distribution, release: distribution === 'ubuntu' ? `${major}.${month}` : major };
+  if (version === '64' || (version === '32' && distribution !== 'fedora')) return null;
+  const release = parseRelease(distribution, version);
+  return release === null ? null : { distribution, release };
+}
+
+/** Box names often omit the dot: `ubuntu2204` is 22.04, `centos65` is 6.5 and `debian115` is 11.5. */
+function parseRelease(distribution: string, version: string): string | null {
+  if (distribution === 'ubuntu') {
+    const [, year, month = '04'] = /^(\d\d)(?:\.?(04|10)(?:\.\d+)?)?$/u.exec(version) ?? [];
+    return year === undefined ? null : `${year}.${month}`;
+  }
+  const isRolling = familiesOf(distribution).some(({ release }) => release === null);
+  const pattern = isRolling ? /^(\d\d?)(?:\.|$)/u : /^(1\d|[2-9])\d{0,2}(?:\.|$)/u;
+  return version.split('.')[0]?.length === 4 ? null : (pattern.exec(version)?.[1] ?? null);
 }
 
 function findCodename(codename: string): BoxSystem | null {
@@ -105,11 +115,12 @@ function chooseImage({ distribution, release }: BoxSystem): BoxImage | null {
   if (same !== undefined) return { image: same.name, match: isStandIn ? 'other_distribution' : 'same' };
   // Within Enterprise Linux, the release matters more to a script than the vendor.
   const isEnterprise = ['alma', 'centos'].some((name) => familiesOf(name)[0] === families[0]);
-  const rebuild = isEnterprise ? familiesOf('rocky').find((family) => family.release === release) : undefined;
+  const rebuilds = isEnterprise ? familiesOf('rocky') : [];
+  const rebuild = rebuilds.find((family) => family.release === release);
   if (rebuild !== undefined) return { image: rebuild.name, match: 'other_distribution' };
-  // Of two equally near releases, the newer one is supported for longer.
+  // Of two equally near releases, the newer one is supported for longer. The box's own vendor comes first.
   const distance = (family: ImageFamily): number => Math.abs(inMonths(family.release ?? '') - inMonths(release));
-  const [nearest] = families.toReversed().sort((a, b) => distance(a) - distance(b));
+  const [nearest] = [...rebuilds, ...families].toReversed().sort((a, b) => distance(a) - distance(b));
   return nearest === undefined ? null : { image: nearest.name, match: 'other_release' };
 }
 

@@ -11,6 +11,8 @@ export interface ImageFamily {
   readonly codename: string | null;
   /** The last known size. The downloaded file decides the real one. */
   readonly virtualSizeBytes: number;
+  /** The publisher no longer provides free security updates. */
+  readonly outOfSupport: boolean;
   readonly publisher: Publisher;
 }
 
@@ -72,6 +74,19 @@ const ubuntu: Publisher = {
       ],
     },
     { image: `${ubuntuArchive}/${ubuntuBuild}`, checksums: 'SHA256SUMS' },
+  ],
+};
+
+const bionic: Publisher = {
+  ...ubuntu,
+  // Linux 4.15 has no virtiofs.
+  shareTransports: ['9p'],
+  latest: [
+    ...ubuntu.latest,
+    {
+      image: 'https://cloud-images.ubuntu.com/{codename}/current/{codename}-server-cloudimg-{arch}.img',
+      checksums: 'SHA256SUMS',
+    },
   ],
 };
 
@@ -176,11 +191,16 @@ const fedora: Publisher = {
 
 const GiB = 2 ** 30;
 
+const expiredFamilies = ['u18', 'u20', 'd11'];
+
 export const imageFamilies: readonly ImageFamily[] = (
   [
+    ['u18', 'Ubuntu 18.04', '18.04', 'bionic', 2_361_393_152, bionic],
+    ['u20', 'Ubuntu 20.04', '20.04', 'focal', 2_361_393_152, ubuntu],
     ['u22', 'Ubuntu 22.04', '22.04', 'jammy', 2_361_393_152, ubuntu],
     ['u24', 'Ubuntu 24.04', '24.04', 'noble', 3.5 * GiB, ubuntu],
     ['u26', 'Ubuntu 26.04', '26.04', 'resolute', 3.5 * GiB, ubuntu],
+    ['d11', 'Debian 11', '11', 'bullseye', 2 * GiB, debian],
     ['d12', 'Debian 12', '12', 'bookworm', 3 * GiB, debian],
     ['d13', 'Debian 13', '13', 'trixie', 3 * GiB, debian],
     ['el8', 'Rocky Linux 8', '8', null, 10 * GiB, rocky],
@@ -198,6 +218,7 @@ export const imageFamilies: readonly ImageFamily[] = (
   release,
   codename,
   virtualSizeBytes,
+  outOfSupport: expiredFamilies.includes(name),
   publisher,
 }));
 
