@@ -65,7 +65,7 @@ export function readFolders(context: MachineContext, user: string, image: string
       ...readOptions(options, user),
     };
     if (type !== 'rsync' && !canShare) {
-      const message = `became a copy step, because this host shares only with 9p, which ${image} lacks. Changes in the guest do not reach the host`;
+      const message = `became a copy step, because this host shares only with 9p, which the image lacks. Changes in the guest do not reach the host`;
       report.behavior('folder', setting, options.at, message);
     } else if (folder.isCopy) {
       const message = 'became a copy step, which sends up to 256 MiB and never deletes files in the guest';
