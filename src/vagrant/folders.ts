@@ -1,10 +1,10 @@
 // Translates synced folders into shares, bind mounts and copies.
 import { posix } from 'node:path';
 import { shellQuote } from '../core/base/text.ts';
-import { findCatalogImage } from '../core/image/catalog.ts';
 import { sharesLimit } from '../core/manifest/device-readers.ts';
 import { findReservedDirectory } from '../core/manifest/value-readers.ts';
 import { notNeeded, reportUntranslated, type Rule } from './findings.ts';
+import { lacksShareTransport } from './identity.ts';
 import { below, followLinks, type HostPath, type MachineContext, resolveHostPath } from './project.ts';
 import { listOf, type Location, textOf } from './recording.ts';
 import type { Settings } from './settings.ts';
@@ -33,8 +33,7 @@ const shareCost =
 
 export function readFolders(context: MachineContext, user: string, image: string | null): readonly Folder[] {
   const { machine, project, report } = context;
-  const transports = image === null ? null : findCatalogImage(image)?.family.publisher.shareTransports;
-  const canShare = !project.hasOnly9p || transports?.includes('9p') !== false;
+  const canShare = !project.hasOnly9p || !lacksShareTransport(image, '9p');
   return machine.folders.flatMap((options) => {
     if (options.flag('disabled')) return [];
     const path = options.text('hostpath');

@@ -3,7 +3,9 @@ import { shellQuote } from '../core/base/text.ts';
 import { imageForBox } from '../core/image/boxes.ts';
 import { findCatalogImage } from '../core/image/catalog.ts';
 import { isNodeName } from '../core/manifest/value-readers.ts';
+import type { ShareTransport } from '../core/spec/devices.ts';
 import type { MachineContext, Overrides } from './project.ts';
+import { mentions } from './search.ts';
 import type { Step } from './steps.ts';
 
 /** Null if the box is unknown and the user has named no image for it. */
@@ -27,12 +29,18 @@ export function chooseImage({ machine, report }: MachineContext, { images }: Ove
     const difference = found.match === 'other_release' ? 'the nearest supported release' : 'a compatible distribution';
     report.behavior('box', setting, at, `became ${found.image}, ${difference}. Check package names and repositories`);
   }
+  if (found !== null && findCatalogImage(found.image)?.family.outOfSupport === true)
+    report.note('box', setting, at, `${found.image} is out of support, and gets no security updates`);
   return found?.image ?? null;
 }
 
 export function isRedHatFamily(image: string | null): boolean {
   const names = image === null ? [] : (findCatalogImage(image)?.family.publisher.names ?? []);
   return ['rocky', 'alma', 'centos', 'fedora'].some((name) => names.includes(name));
+}
+
+export function lacksShareTransport(image: string | null, transport: ShareTransport): boolean {
+  return image !== null && findCatalogImage(image)?.family.publisher.shareTransports?.includes(transport) === false;
 }
 
 export interface NodeNames {
@@ -51,8 +59,8 @@ export function nameNodes(contexts: readonly MachineContext[]): ReadonlyMap<Mach
     const own = toLabel(machine.name.replace(/(?<=.)\..*/su, '')) || 'node';
     const numbered = contexts.map((_, index) => `${own.slice(0, 58)}-${index + 1}`);
     const node = [toLabel(label), own, toLabel(machine.name), ...numbered].find(isFree) ?? own;
-    if (hostname !== null && node !== label) {
-      const message = `the host name is ${node}, because node names are unique and in lower case`;
+    if (hostname !== null && node !== label.toLowerCase()) {
+      const message = `the host name is ${node}, because node names are unique DNS labels`;
       report.behavior('machine', `vm.hostname ${hostname}`, machine.settings.locate('vm.hostname'), message);
     }
     if (node !== machine.name)
@@ -62,17 +70,32 @@ export function nameNodes(contexts: readonly MachineContext[]): ReadonlyMap<Mach
   return names;
 }
 
-/** On Enterprise Linux and Fedora, Vagrant makes the full name the host name. */
+/**
+ * On Enterprise Linux and Fedora, Vagrant makes the full name the host name. It also keeps capitals, which matter only to
+ * a script that has them too.
+ */
 export function hostNameSteps(
-  { machine }: MachineContext,
-  { domain }: NodeNames,
-  image: string | null,
+  { machine, report }: MachineContext,
+  { node, domain }: NodeNames,
+  { image, lab }: { readonly image: string | null; readonly lab: readonly MachineContext[] },
 ): readonly Step[] {
   const original = imageForBox(machine.settings.text('vm.box') ?? '')?.image ?? image;
-  if (domain === null || !isRedHatFamily(original)) return [];
-  const fields = { run: `hostnamectl set-hostname "$PADDOCK_NODE"${shellQuote([`.${domain}`])}`, sudo: true };
+  const suffix = domain !== null && isRedHatFamily(original) ? `.${domain}` : '';
+  const hostname = machine.settings.text('vm.hostname') ?? '';
   const at = machine.settings.locate('vm.hostname');
-  return [{ label: 'host name', fields, machines: [machine.name], scope: 'local', at }];
+  const step = (name: string): Step => {
+    const fields = { run: `hostnamectl set-hostname ${name}`, sudo: true };
+    return { label: 'host name', fields, machines: [machine.name], scope: 'local', at };
+  };
+  const spelling = hostname.slice(0, node.length + suffix.length);
+  const capitalized = spelling.match(/[a-z\d-]*[A-Z][A-Za-z\d-]*/gu) ?? [];
+  if (capitalized.length > 0 && spelling.toLowerCase() === node + suffix) {
+    // A script may test for a part of the name, such as `Web` for `Web01`.
+    const stems = capitalized.map((label) => label.replace(/-?\d+$/u, ''));
+    if (mentions(lab, new RegExp(`\\b(?:${stems.join('|')})(?![A-Za-z])`, 'u'))) return [step(shellQuote([spelling]))];
+    report.note('machine', `vm.hostname ${hostname}`, at, 'is in lower case in the node');
+  }
+  return suffix === '' ? [] : [step(`"$PADDOCK_NODE"${shellQuote([suffix])}`)];
 }
 
 function toLabel(text: string): string {

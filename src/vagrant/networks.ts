@@ -8,6 +8,7 @@ import { notNeeded, reportUntranslated, type Rule } from './findings.ts';
 import type { Entry } from './machine.ts';
 import type { MachineContext } from './project.ts';
 import { type Location, textOf } from './recording.ts';
+import { mentions } from './search.ts';
 
 export interface Addressing {
   /** The inventory address. */
@@ -38,6 +39,9 @@ const spareNetworks = ['192.168.56', '10.10.10', '172.30.30', '192.168.156', '10
 /** The PCI slots of VirtualBox's second to eighth adapter. */
 const virtualBoxSlots = [8, 9, 10, 16, 17, 18, 19];
 
+const boxesWithPredictableNames =
+  /^(?:ubuntu\/(?!precise|trusty)|geerlingguy\/|bento\/(?:rockylinux|almalinux|centos-stream|oraclelinux|fedora))/u;
+
 const optionRules: readonly Rule[] = [
   [
     /^(?:id|protocol|hostname|nic_type|nm_controlled|(?:virtualbox|libvirt)__(?:dhcp_\w+|guest_ipv6|ipv6_\w+|host_ip|forward_\w+|model_type|driver_\w+|always_destroy|domain_name))$/u,
@@ -50,7 +54,7 @@ export function translateNetworks(
   contexts: readonly MachineContext[],
   preferredNetwork: string | null,
 ): ReadonlyMap<MachineContext, Addressing> {
-  const nics = contexts.flatMap(readNics);
+  const nics = contexts.flatMap((context) => readNics(context, contexts));
   const spare = preferredNetwork === null ? spareNetworks : [preferredNetwork, ...spareNetworks];
   for (const nic of nics.filter(({ address }) => address === 'dhcp')) nic.address = lease(nic, nics, spare);
   const inventory = chooseInventorySegment(nics.filter(({ context }) => context.machine.autostart));
@@ -64,6 +68,10 @@ export function translateNetworks(
       const address = typeof main?.address === 'string' ? withoutPrefix(main.address) : takeAddress(network, taken);
       const added = own.filter((nic) => nic !== main);
       reportAddressing(context, main, added);
+      reportUnreachable(
+        context,
+        nics.filter(({ segment }) => segment !== inventory?.segment),
+      );
       const variables = {
         ...(main !== undefined && { vm_interface: main.name }),
         ...(added.length > 0 && { vm_nics: added.map((nic) => describeNic(nic, segmentNames)) }),
@@ -74,7 +82,7 @@ export function translateNetworks(
   );
 }
 
-function readNics(context: MachineContext): readonly Nic[] {
+function readNics(context: MachineContext, lab: readonly MachineContext[]): readonly Nic[] {
   const { machine, provider, report } = context;
   const entries = machine.networks.filter(({ type }) => type !== 'forwarded_port');
   const requested = entries.map(({ options }) => Number(options.text(`${provider}__adapter`, 'adapter')));
@@ -91,7 +99,7 @@ function readNics(context: MachineContext): readonly Nic[] {
       context,
       at: options.at,
       segment: readSegment(context, entry, cidr),
-      name: interfaceName(context, slot),
+      name: interfaceName(context, lab, slot),
       mac: options.text(`${provider}__mac`, 'mac'),
       isFixed: isConfigured && cidr !== null && type === 'private_network',
       address: isConfigured ? (cidr ?? 'dhcp') : null,
@@ -135,11 +143,20 @@ function readSegment({ provider }: MachineContext, { type, options }: Entry, cid
   return `net-${family.networkAddressFromCIDR(cidr).toString()}`;
 }
 
-/** Canonical's boxes use predictable names. The other common boxes boot with `net.ifnames=0`. */
-function interfaceName({ machine, provider }: MachineContext, slot: number): string {
-  const isPredictable = /^ubuntu\/(?!precise|trusty)/u.test(machine.settings.text('vm.box') ?? '');
-  const pciSlot = isPredictable && provider === 'virtualbox' ? virtualBoxSlots[slot - 1] : undefined;
-  return pciSlot === undefined ? `eth${slot}` : `enp0s${pciSlot}`;
+/** Most boxes boot with `net.ifnames=0`, but publishers change that. The lab's scripts show which name its box had. */
+function interfaceName(context: MachineContext, lab: readonly MachineContext[], slot: number): string {
+  const pciSlot = context.provider === 'virtualbox' ? virtualBoxSlots[slot - 1] : undefined;
+  if (pciSlot === undefined) return `eth${slot}`;
+  const [classic, predictable] = [`eth${slot}`, `enp0s${pciSlot}`];
+  const box = context.machine.settings.text('vm.box') ?? '';
+  const [usual, other] = boxesWithPredictableNames.test(box) ? [predictable, classic] : [classic, predictable];
+  // The playbook of another machine can manage this one.
+  const managers = lab.filter(({ machine }) => machine.provisioners.some(({ type }) => type.startsWith('ansible')));
+  for (const users of [[context], managers]) {
+    const mentioned = [usual, other].find((name) => mentions(users, new RegExp(`(?:\\b|_)${name}\\b`, 'u')));
+    if (mentioned !== undefined) return mentioned;
+  }
+  return usual;
 }
 
 function isIpv4(address: string | null): address is string {
@@ -232,7 +249,6 @@ function withColons(mac: string): string {
 }
 
 function reportAddressing({ report }: MachineContext, main: Nic | undefined, added: readonly Nic[]): void {
-  const isHostOnly = ({ segment }: Nic): boolean => segment === 'dhcp' || segment.startsWith('net-');
   if (main !== undefined && isHostOnly(main)) {
     const message = 'the host reaches these addresses only after paddock network connect, which needs Linux';
     report.note('network', 'private_network', main.at, message);
@@ -247,4 +263,21 @@ function reportAddressing({ report }: MachineContext, main: Nic | undefined, add
     const message = 'became a NIC in vm_nics. The host cannot reach it, and node names resolve to ansible_host instead';
     report.note('network', 'private_network', at, message);
   }
+}
+
+/** VirtualBox routes to every host-only network through the host, also from a machine that is not on it. */
+function reportUnreachable(context: MachineContext, added: readonly Nic[]): void {
+  const joined = added.filter((nic) => nic.context === context).map(({ segment }) => segment);
+  for (const nic of context.provider === 'virtualbox' ? added : []) {
+    if (!nic.isFixed || !isHostOnly(nic) || !isIpv4(nic.address) || joined.includes(nic.segment)) continue;
+    const address = withoutPrefix(nic.address);
+    if (!mentions([context], new RegExp(`\\b${address.replaceAll('.', '\\.')}\\b`, 'u'))) continue;
+    const message =
+      "a node that is not on this network uses the address, and has no route to it. Add the network to that node's vm_nics";
+    context.report.behavior('network', `private_network ${address}`, nic.at, message);
+  }
+}
+
+function isHostOnly({ segment }: Nic): boolean {
+  return segment === 'dhcp' || segment.startsWith('net-');
 }

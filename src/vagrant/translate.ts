@@ -11,7 +11,7 @@ import { type Finding, Findings } from './findings.ts';
 import { readFolders, translateFolders } from './folders.ts';
 import { translateForwards } from './forwards.ts';
 import { translateHardware } from './hardware.ts';
-import { chooseImage, chooseUser, hostNameSteps, nameNodes, type NodeNames } from './identity.ts';
+import { chooseImage, chooseUser, hostNameSteps, lacksShareTransport, nameNodes, type NodeNames } from './identity.ts';
 import { type Host, type Lab, layOut } from './layout.ts';
 import { reportEffects, reportLeftovers } from './leftovers.ts';
 import { type Machine, mergeMachine } from './machine.ts';
@@ -128,14 +128,19 @@ function translateMachines(
       ...(ports.length > 0 && { vm_ports: ports }),
       ...(shares.length > 0 && { vm_shares: shares }),
     };
-    const nameSteps = [...hostNameSteps(context, part.names, image), ...(otherNames.get(context)?.steps ?? [])];
+    const nameSteps = [
+      ...hostNameSteps(context, part.names, { image, lab: contexts }),
+      ...(otherNames.get(context)?.steps ?? []),
+    ];
     return { ...part, variables, setupSteps: [...nameSteps, ...folderSteps], steps };
   });
   const started = translated.filter(({ context }) => context.machine.autostart);
   const passwords = started.flatMap(({ context }) => passwordLoginStep(context) ?? []).slice(0, 1);
   const control = started.find(({ context }) => ansible.controllers.has(context.machine.name));
   const needsHostUid = started.some(
-    ({ context, variables }) => 'vm_shares' in variables && !context.project.mapsShareOwners,
+    ({ context, variables }) =>
+      'vm_shares' in variables &&
+      (!context.project.mapsShareOwners || lacksShareTransport(images.get(context) ?? null, 'virtiofs')),
   );
   const sequence: readonly Step[] = [
     ...passwords.map((step) => ({ ...step, machines: contexts.map(({ machine }) => machine.name) })),

@@ -11,7 +11,7 @@ const withBox = (box: string, body: string, files = {}) =>
 /** The output of a step for a node, with a `hostnamectl` that prints its arguments and without the final redirection. */
 function dryRun(run: string, node = ''): string {
   const script = `hostnamectl() { echo "$@"; }\n${run.replace(/ >>\/etc\/hosts$/u, '')}`;
-  return execFileSync('bash', ['-ec', script], { env: { PADDOCK_NODE: node }, encoding: 'utf8' });
+  return execFileSync('sh', ['-ec', script], { env: { PADDOCK_NODE: node }, encoding: 'utf8' });
 }
 
 describe('host names', () => {
@@ -30,6 +30,61 @@ describe('host names', () => {
     expect((await withBox('rockylinux/9', body)).steps).toHaveLength(1);
     expect((await convert(body)).steps).toEqual([]);
   });
+});
+
+describe('capitals in a host name', () => {
+  const body = (script: string) => `config.vm.hostname = "WebOne2"\nconfig.vm.provision "shell", inline: "${script}"`;
+
+  test('are a note if no script has them', async () => {
+    const { hosts, steps, notes, differences } = await convert(body('ping webone2'));
+    expect([hosts.default.nodename, steps.length, differences]).toEqual(['webone2', 1, []]);
+    expect(notes).toContain('vm.hostname WebOne2:3');
+  });
+
+  test.each(['test $(hostname) = WebOne2', 'hostname | grep ^WebOne'])('are kept for %s', async (script) => {
+    const { steps, differences } = await convert(body(script));
+    expect([dryRun(steps[0].run), differences]).toEqual(['set-hostname WebOne2\n', []]);
+  });
+});
+
+test.each([
+  ['ubuntu/focal64', 'u20'],
+  ['ubuntu/bionic64', 'u18'],
+  ['debian/bullseye64', 'd11'],
+])('%s becomes %s, with a note that it is out of support', async (box, image) => {
+  const { vars, notes, differences } = await withBox(box, '');
+  expect([vars.vm_image, differences]).toEqual([image, []]);
+  expect(notes).toContain(`vm.box ${box}:2`);
+});
+
+test.each([
+  ['geerlingguy/rockylinux9', 'msg', 'enp0s8'],
+  ['bento/rockylinux-9', 'msg', 'enp0s8'],
+  ['bento/rockylinux-9', '"{{ ansible_eth1.ipv4.address }}"', 'eth1'],
+  ['bento/debian-12', 'msg', 'eth1'],
+  ['bento/debian-12', 'enp0s8', 'enp0s8'],
+])('the interface of %s, with a role that has %s, is %s', async (box, text, name) => {
+  const files = {
+    'site.yml': '- { hosts: all, roles: [net] }',
+    'roles/net/tasks/main.yml': `- debug: { msg: ${text} }`,
+  };
+  const body = [
+    define('a', network('ip: "192.168.56.5"')),
+    define('b', network('ip: "192.168.56.6"'), 'm.vm.provision "ansible", playbook: "site.yml", limit: "all"'),
+  ];
+  const { vars, differences } = await withBox(box, body.join('\n'), files);
+  expect([vars.vm_interface, differences]).toEqual([name, []]);
+});
+
+test.each([
+  ['192.168.57.6', ['private_network 192.168.57.6:4']],
+  ['192.168.56.6', []],
+])('a script that dials %s from the inventory network has the differences %j', async (address, expected) => {
+  const body = [
+    define('a', network('ip: "192.168.56.5"'), `m.vm.provision "shell", inline: "curl ${address}"`),
+    define('b', network('ip: "192.168.56.6"'), network('ip: "192.168.57.6"')),
+  ];
+  expect((await convert(body.join('\n'))).differences).toEqual(expected);
 });
 
 describe('aliases', () => {
@@ -116,6 +171,10 @@ describe('folders', () => {
   test('a generic box has /vagrant only on request', async () => {
     expect((await withBox('generic/rocky9', '')).vars.vm_shares).toBeUndefined();
     expect((await withBox('generic/rocky9', 'config.vm.synced_folder ".", "/vagrant"')).vars.vm_shares).toHaveLength(1);
+  });
+
+  test("an image that has only 9p gives the login user the host's uid", async () => {
+    expect((await withBox('ubuntu/bionic64', '')).vars.node_admin_uid).toBe('host');
   });
 
   test('read-only folders are shares of their own, although they overlap', async () => {
