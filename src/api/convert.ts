@@ -9,7 +9,7 @@ import type { Overrides } from '../vagrant/project.ts';
 import { answerSchema, type Provider, type RecorderRequest, type Recording } from '../vagrant/recording.ts';
 import { withoutPrivateKeys } from '../vagrant/secrets.ts';
 import { translate, type Translation } from '../vagrant/translate.ts';
-import { inspectPath, listNames, runRuby, withEmptyDirectory } from './adapters.ts';
+import { inspectPath, listLinks, listNames, runRuby, withEmptyDirectory } from './adapters.ts';
 import { probeShareServer, userHome } from './compose.ts';
 import { type Environment, packageRoot } from './environment.ts';
 
@@ -68,6 +68,7 @@ export function convertVagrantfile(caller: Caller, request: ConversionRequest): 
       hasOnly9p: !server.ok && process.platform === 'darwin',
       inspect: inspectPath,
       list: listNames,
+      listLinks,
     };
     const translation = translate(recording.value, project, request.overrides);
     if (!translation.ok) return translation;

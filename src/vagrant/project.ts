@@ -24,6 +24,11 @@ export interface Project {
   readonly inspect: (path: string) => ProjectFile | null;
   /** The sorted names in a directory. Empty for any other path. */
   readonly list: (path: string) => readonly string[];
+  /** The symbolic links below a directory, by their relative names. */
+  readonly listLinks: (
+    directory: string,
+    isExcluded: (name: string) => boolean,
+  ) => readonly { readonly name: string; readonly target: string }[];
 }
 
 /** The command-line options that replace the values of the Vagrantfile. */

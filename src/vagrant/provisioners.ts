@@ -32,9 +32,14 @@ const typeRules: readonly Rule[] = [
 
 const optionRules: readonly Rule[] = [
   [
-    /^(?:keep_color|reset|binary|upload_path|powershell_\w+|communicator_required|compatibility_mode|host_key_checking|force_remote_user|raw_ssh_args|tmp_path)$/u,
+    /^(?:keep_color|reset|binary|powershell_\w+|communicator_required|compatibility_mode|host_key_checking|force_remote_user|raw_ssh_args|tmp_path)$/u,
     'note',
     notNeeded,
+  ],
+  [
+    /^upload_path$/u,
+    'behavior',
+    'the step runs its script from another path, and does not keep it. If the lab needs the file there, add a copy step',
   ],
   [/^sensitive$/u, 'note', 'to hide a value in the output, make it a secret with from_env or from_file'],
   [

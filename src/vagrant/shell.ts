@@ -1,10 +1,13 @@
 // Translates the shell and file provisioners.
 import { posix } from 'node:path';
 import { shellQuote } from '../core/base/text.ts';
+import { reportLeavingLinks } from './links.ts';
 import type { Provisioner } from './machine.ts';
-import { type MachineContext, resolveHostPath } from './project.ts';
-import { isMapping, textOf } from './recording.ts';
+import { type HostPath, type MachineContext, resolveHostPath } from './project.ts';
+import { findReboots, withoutFinalReboot } from './reboots.ts';
+import { isMapping, type Options, textOf } from './recording.ts';
 import { secretOf } from './secrets.ts';
+import { commandsOf, commentsOf, withVariables } from './shell-text.ts';
 import type { Step } from './steps.ts';
 
 export type StepContent = Pick<Step, 'label' | 'fields' | 'scope'> & Partial<Pick<Step, 'machines'>>;
@@ -12,43 +15,104 @@ export type StepContent = Pick<Step, 'label' | 'fields' | 'scope'> & Partial<Pic
 /** Vagrant puts arguments and variables in double quotes, where the guest's shell interprets these. */
 const expansion = /[$`]|\\[\\"]|\\$/u;
 
+/** Keywords and commands that say nothing about the purpose of a script. */
+const shellWord =
+  /^(?:if|then|elif|else|fi|for|while|until|do|done|case|esac|function|exit|return|break|continue|true|false|test|local)\b(?![./-])/u;
+
+const rebootAdvice = 'can leave the step without a result. Remove the command, and give the step reboot: true';
+
 export function translateShell(context: MachineContext, { options }: Provisioner): StepContent | null {
   const { project, report } = context;
-  const [path, inline] = [options.text('path'), options.text('inline')];
-  const reboot = options.flag('reboot');
+  const path = options.text('path');
   const isRemote = path !== null && /^(?:https?|ftps?):\/\//iu.test(path);
   const script = path === null || isRemote ? null : resolveHostPath(project, path);
-  if (script !== null && script.file?.kind !== 'file') {
-    report.behavior('provisioner', `shell ${script.written}`, options.at, missingFile);
+  const problem = findScriptProblem(path, script);
+  if (problem !== null) {
+    report.behavior('provisioner', `shell ${script?.written ?? path ?? ''}`, options.at, problem);
     return null;
   }
-  const text = isRemote ? downloadScript(context, path, options) : inline?.replace(/\r\n/gu, '\n');
-  if (script === null && !text?.trim()) return reboot ? rebootStep : null;
-  const variables = options.take('env');
-  const values = Object.entries(isMapping(variables) ? variables : {}).map(([name, v]) => [name, textOf(v)] as const);
-  const expanded = values.filter(([, value]) => expansion.test(value));
-  const exports = expanded.map(([name, value]) => `export ${name}=${doubleQuote(value)}`);
-  const canExport = script === null && text?.startsWith('#!') === false;
-  for (const [name] of canExport ? [] : expanded) {
-    const message =
-      "Vagrant lets the guest's shell expand this value, and Paddock passes it as text. Set it in the script";
-    report.behavior('provisioner', `shell env ${name}`, options.locate('env'), message);
+  if (script !== null) checkScriptFile(context, script, options.flag('binary'));
+  const inline = options.text('inline')?.replace(/\r\n/gu, '\n') ?? '';
+  const shortened = path === null ? withoutFinalReboot(inline) : null;
+  const text = isRemote ? downloadScript(context, path, options) : (shortened ?? inline);
+  const reboot = options.flag('reboot') || shortened !== null;
+  if (script === null && (text.trim() === '' || shortened?.trim() === 'true')) {
+    if (reboot) options.take('privileged');
+    return reboot ? rebootStep : null;
   }
-  const literal = values.filter((entry) => !canExport || !expanded.includes(entry));
-  const env = Object.fromEntries(literal.map(([name, value]) => [name, secretOf(project, value) ?? value]));
+  if (path === null && findReboots(text).length > 0)
+    report.behavior('script', 'reboot', options.locate('inline'), rebootAdvice);
+  const { env, exports } = translateEnvironment(context, options, script === null && !text.startsWith('#!'));
+  const command = script === null ? withoutEscapes(inlineScript(text, exports), env) : { script: script.written, env };
+  const { env: variables, ...action } = command;
   const args = translateArguments(options.take('args'));
   return {
-    label: options.text('name') ?? (path === null ? labelOf(text ?? '') : posix.parse(path).name),
+    label: options.text('name') ?? (path === null ? labelOf(text) : posix.parse(path).name),
     scope: 'ordered',
     fields: {
-      ...(script === null ? { run: inlineScript(text ?? '', canExport ? exports : []) } : { script: script.written }),
+      ...action,
       ...(args.length > 0 && { args }),
-      ...(literal.length > 0 && { env }),
+      ...(Object.keys(variables).length > 0 && { env: variables }),
       ...(options.take('privileged') !== false && { sudo: true }),
       login: true,
       ...(reboot && { reboot }),
     },
   };
+}
+
+function findScriptProblem(path: string | null, script: HostPath | null): string | null {
+  if (script !== null && script.file?.kind !== 'file') return missingFile;
+  const hasInterpreter = script?.file?.kind === 'file' && script.file.text.startsWith('#!');
+  return /\.(?:ps1|bat|cmd)$/iu.test(path ?? '') && !hasInterpreter
+    ? 'was left out, because it is a Windows script and nodes run Linux. Add a step with a shell script'
+    : null;
+}
+
+function checkScriptFile({ report }: MachineContext, { absolute, file }: HostPath, isBinary: boolean): void {
+  const text = file?.kind === 'file' ? file.text : '';
+  for (const line of findReboots(text.replaceAll('\r\n', '\n')))
+    report.behavior('script', 'reboot', { file: absolute, line }, rebootAdvice);
+  const firstCrlf = text.split('\n').findIndex((line) => line.endsWith('\r'));
+  if (firstCrlf <= 0 || isBinary) return;
+  const message = 'Vagrant converts each CRLF, and Paddock only if the first line has one. Save the file with LF';
+  report.behavior('script', 'line endings', { file: absolute, line: firstCrlf + 1 }, message);
+}
+
+/** A value that the guest's shell expands becomes an `export` line, if the step has shell text for it. */
+function translateEnvironment(
+  { project, report }: MachineContext,
+  options: Provisioner['options'],
+  canExport: boolean,
+): { readonly env: Options; readonly exports: readonly string[] } {
+  const variables = options.take('env');
+  const env: [string, unknown][] = [];
+  const exports: string[] = [];
+  for (const [name, given] of Object.entries(isMapping(variables) ? variables : {})) {
+    const value = textOf(given);
+    const tell = (message: string): void => {
+      report.behavior('provisioner', `shell env ${name}`, options.locate('env'), message);
+    };
+    if (given === null) tell('had no value, and is empty. To read it from your environment, write { from_env: NAME }');
+    if (expansion.test(value) && canExport) {
+      exports.push(`export ${name}=${doubleQuote(value)}`);
+      continue;
+    }
+    if (expansion.test(value))
+      tell("Vagrant lets the guest's shell expand this value, and Paddock passes it as text. Set it in the script");
+    env.push([name, secretOf(project, value) ?? value]);
+  }
+  return { env: Object.fromEntries(env), exports };
+}
+
+/** YAML's block text cannot hold the escape character of a colored message, so a variable supplies it. */
+function withoutEscapes(run: string, env: Options): { readonly run: string; readonly env: Options } {
+  const escape = '\u001B';
+  const replacements = run
+    .split('')
+    .flatMap((character, start) => (character === escape ? { start, end: start + 1, variable: 'ESC' } : []));
+  const isFree = !/\bESC\b/u.test(run) && !('ESC' in env);
+  const replaced = replacements.length > 0 && isFree ? withVariables(run, replacements) : null;
+  return replaced === null ? { run, env } : { run: replaced, env: { ...env, ESC: escape } };
 }
 
 export const missingFile = 'was left out, because the file does not exist. Create the file, then add the step';
@@ -66,7 +130,9 @@ function doubleQuote(text: string): string {
 }
 
 /** Vagrant's shell continues after a failed command. `run` does so only with a `#!` line. */
-function inlineScript(text: string, exports: readonly string[]): string {
+function inlineScript(given: string, exports: readonly string[]): string {
+  // YAML's block text cannot end in a line of spaces.
+  const text = given.replace(/\n[ \t]+$/u, '\n');
   if (text.startsWith('#!')) return text;
   if (exports.length === 0 && !/[\n;(){}]/u.test(text.trim())) return text.trim();
   return ['#!/bin/bash', ...exports, dedent(text).replace(/^\n+/u, '').replace(/\n?$/u, '\n')].join('\n');
@@ -81,17 +147,32 @@ function dedent(text: string): string {
   return lines.map((line) => line.slice(indent)).join('\n');
 }
 
-/** The first words of the first command that does some work. */
+/** The first comment, or else the script or the first words of the first command that does some work. */
 function labelOf(text: string): string {
-  const commands = text.split(/[\n;]|&&/u).map((line) => line.trim().replace(/^\(?\s*sudo\s+/u, ''));
-  const isWork = (line: string): boolean => /^[\w/.]/u.test(line);
+  const comment = commentsOf(text)
+    .map((each) => each.replace(/^[^\p{L}\p{N}]+|[\s#*=-]+$/gu, ''))
+    .find((each) => /^\p{L}{2}/u.test(each) && !/[$=|<>;]| -|^(?:shellcheck|sudo|apt|yum|dnf|echo)\b/u.test(each));
+  if (comment !== undefined) return firstWords(comment.toLowerCase());
+  const commands = commandsOf(text)
+    .split(/[\n;|]|&&/u)
+    .map((line) => line.replace(/^(?:[\s({]|(?:then|else|do|sudo|(?:ba)?sh)\s+(?:-\w+\s+)*|\w+=\S*\s)*/u, ''));
   const isSetup = (line: string): boolean =>
-    /^(?:set|export|echo|cd|if|function|source|apt(?:-get)?(?: -\S+)* update)\b|^\w+=/u.test(line);
-  const command = commands.find((line) => isWork(line) && !isSetup(line)) ?? commands.find(isWork) ?? 'shell';
-  const [program = '', ...words] = command.split(/\s+/u);
+    /^(?:set|export|echo|printf|cd|source|sleep|chmod|apt(?:-get)?(?: -\S+)* update)\b/u.test(line);
+  const work = commands.filter((line) => /^[\w./-]+(?:\s|$)/u.test(line) && !shellWord.test(line));
+  const command = work.find((line) => !isSetup(line)) ?? work[0] ?? 'shell';
+  const [program = '', ...words] = command.trim().split(/\s+/u);
+  if (/\.(?:sh|bash|py|rb)$/u.test(program)) return posix.parse(program).name;
   const plain = words.filter((word) => !word.startsWith('-')).slice(0, 2);
   const end = plain.findIndex((word) => !/^[\w./@-]+$/u.test(word));
   return [program, ...plain.slice(0, end < 0 ? undefined : end)].map((word) => posix.basename(word)).join(' ');
+}
+
+/** The start of the first clause, up to a word that carries meaning. */
+function firstWords(sentence: string): string {
+  const [clause = ''] = sentence.split(/[.,:]\s|\s\(/u);
+  const words = clause.split(/\s+/u).filter((word) => !/^(?:an?|the)$/u.test(word));
+  const kept = words.filter((_, index) => index === 0 || words.slice(0, index + 1).join(' ').length <= 30);
+  return kept.join(' ').replace(/(?: (?:and|or|to|of|for|in|on|so|with|that|is|if|from))+$/u, '');
 }
 
 function downloadScript({ report }: MachineContext, url: string, options: Provisioner['options']): string {
@@ -105,13 +186,16 @@ function downloadScript({ report }: MachineContext, url: string, options: Provis
 }
 
 /** The login user uploads the files. A directory becomes the destination, unless that ends in a slash. */
-export function translateFile({ project, report }: MachineContext, { options }: Provisioner): StepContent | null {
+export function translateFile(context: MachineContext, { options }: Provisioner): StepContent | null {
+  const { project, report } = context;
   const [source, destination] = [options.text('source') ?? '', options.text('destination') ?? '.'];
-  const { written, file } = resolveHostPath(project, source);
+  const host = resolveHostPath(project, source);
+  const { written, file } = host;
   if (file === null) {
     report.behavior('provisioner', `file ${written}`, options.at, missingFile);
     return null;
   }
+  reportLeavingLinks(context, { kind: 'provisioner', source: host, exclude: [], at: options.at });
   const to = destination.replace(/^\$(?:HOME\b|\{HOME\})/u, '~');
   if (/[$`]/u.test(to))
     report.behavior('provisioner', 'file destination', options.at, 'is not expanded by a shell. Write the path out');

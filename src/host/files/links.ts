@@ -1,0 +1,45 @@
+// Lists the symbolic links of a directory that a converted lab copies.
+import { type Dirent, readdirSync, readlinkSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** A copy step sends fewer entries than this. */
+const maxEntries = 2 ** 19;
+
+/** Names are relative to the directory. `isExcluded` gets that of a directory with a final slash. */
+export function listLinks(
+  directory: string,
+  isExcluded: (name: string) => boolean,
+): readonly { readonly name: string; readonly target: string }[] {
+  const links: { name: string; target: string }[] = [];
+  const directories = [''];
+  let count = 0;
+  for (const parent of directories) {
+    if (count > maxEntries) break;
+    for (const entry of readEntries(join(directory, parent))) {
+      const name = `${parent}${entry.name}${entry.isDirectory() ? '/' : ''}`;
+      count += 1;
+      if (isExcluded(name)) continue;
+      if (entry.isDirectory()) directories.push(name);
+      const target = entry.isSymbolicLink() ? readTarget(join(directory, name)) : null;
+      if (target !== null) links.push({ name, target });
+    }
+  }
+  return links;
+}
+
+/** The copy step reports what it cannot read. */
+function readEntries(directory: string): readonly Dirent[] {
+  try {
+    return readdirSync(directory, { withFileTypes: true });
+  } catch {
+    return [];
+  }
+}
+
+function readTarget(link: string): string | null {
+  try {
+    return readlinkSync(link);
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,30 @@
+// A script that reboots its node leaves no result, so the step must ask for the reboot instead.
+import { commandsOf, isShellText } from './shell-text.ts';
+
+const rebootCommand = String.raw`(?:sudo +(?:-\w+ +)*)?(?:(?:/usr)?/s?bin/)?(?:(?:systemctl +(?:-\S+ +)*)?reboot|shutdown +(?:[\w+-]+ +)*(?:-r|--reboot)|(?:tel)?init +6)`;
+const anyReboot = new RegExp(
+  String.raw`(?:^|[;&|(){]|\b(?:then|else|do|nohup|exec)\s)\s*${rebootCommand}(?![^\s;&|)])`,
+  'u',
+);
+const finalReboot = new RegExp(String.raw`(^|[\n;]|&&)\s*${rebootCommand}(?: +(?:now|\+?0|-f|--force))*[\s;]*$`, 'u');
+
+/** The numbers of the lines that reboot, from 1. */
+export function findReboots(text: string): readonly number[] {
+  if (!isShellText(text)) return [];
+  // The quoted argument of `sh -c` is a command too.
+  const lines = commandsOf(text.replace(/(\bsh|\bbash) +-c +(['"])([^'"\n]*)\2/gu, '$1; $3')).split('\n');
+  return lines.flatMap((line, index) => (anyReboot.test(line) ? index + 1 : []));
+}
+
+/** Null unless every successful run of the text ends in a reboot. */
+export function withoutFinalReboot(text: string): string | null {
+  const commands = commandsOf(text);
+  const match = isShellText(text) ? finalReboot.exec(commands) : null;
+  if (match === null || /\bexit\b(?! +[1-9])/u.test(commands)) return null;
+  const [found, separator = ''] = match;
+  if (separator === '&&') return text.slice(0, match.index);
+  if (/\|\s*$/u.test(commands.slice(0, match.index)) || text[match.index - 1] === '\\') return null;
+  const start = match.index + separator.length + found.slice(separator.length).search(/\S/u);
+  // The reboot hid the status of the command before it.
+  return `${text.slice(0, start)}true${text.slice(commands.trimEnd().length)}`;
+}
