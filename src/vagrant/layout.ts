@@ -1,5 +1,6 @@
 // Arranges translated machines as an inventory: common values in `all.vars`, and a group for each kind of machine.
 import type { Inventory } from './ansible-inventory.ts';
+import { writeProvision } from './blocks.ts';
 import type { Options } from './recording.ts';
 import { nameSteps, type Step } from './steps.ts';
 
@@ -33,17 +34,11 @@ export function layOut({ hosts, variables, inventory, steps }: Lab): object {
     for (const host of members) inherited.set(host, { ...common, ...shared });
   }
   const select = (machines: readonly string[]): readonly string[] => selectHosts(machines, hosts, inventory);
-  const provision = nameSteps(steps, (machines) => select(machines)[0] ?? '').map(
-    ({ name, machines, fields, isSerial }) => {
-      const names = select(machines);
-      return {
-        name,
-        ...(names[0] !== 'all' && { hosts: names.length === 1 ? names[0] : names }),
-        ...fields,
-        ...(isSerial && { serial: true }),
-      };
-    },
-  );
+  const named = nameSteps(steps, (machines) => select(machines)[0] ?? '');
+  const provision = writeProvision(named, (machines) => {
+    const names = select(machines);
+    return names.length === 1 ? names.join() : names;
+  });
   const children = [...inventory.groups].filter(([name]) => name !== 'all');
   const keysOf = (machines: readonly string[]): Map<string, null> =>
     new Map(machines.map((name) => [hosts.find(({ machine }) => machine === name)?.key ?? name, null]));

@@ -1,5 +1,5 @@
-// Writes the converted inventory as YAML that Ansible reads the same way, with the findings as comments.
-import { Document, isCollection, isMap, isPair, isScalar, isSeq, type Node, Scalar, visit } from 'yaml';
+// Writes the converted inventory as YAML that Ansible reads the same way, with the differences as comments.
+import { Document, isCollection, isMap, isPair, isScalar, type Node, Scalar, visit } from 'yaml';
 import { oneLine } from '../core/base/text.ts';
 import { describeFindings, type Finding } from './findings.ts';
 
@@ -29,8 +29,9 @@ export function renderInventory(inventory: object, rewrite: (text: string) => st
       const parent = path.at(-1);
       const name = isPair(parent) && isScalar(parent.key) ? parent.key.value : null;
       const isSection = isMap(collection) && (name === 'vars' || name === 'hosts' || name === 'children');
-      const isStep = isSeq(parent) && isMap(collection) && collection.has('login');
-      if (!isSection && !isStep && fitsOnOneLine(collection)) collection.flow = true;
+      const run = isMap(collection) ? collection.get('run') : null;
+      const needsQuotes = typeof run === 'string' && /['"{}[\],]/u.test(run);
+      if (!isSection && !needsQuotes && fitsOnOneLine(collection)) collection.flow = true;
     },
   });
   return document.toString({
@@ -54,15 +55,13 @@ function fitsOnOneLine(collection: Node): boolean {
   return values.every(isSimple) && JSON.stringify(collection).length <= maxInlineLength;
 }
 
+/** Notes need no action, so only the command prints them. */
 export function renderHeader(source: string, findings: readonly Finding[]): string {
-  const section = (title: string, level: Finding['level']): readonly string[] => {
-    const lines = describeFindings(findings.filter((finding) => finding.level === level));
-    return lines.length === 0 ? [] : ['', title, ...lines.flatMap((line) => wrap(`- ${oneLine(line)}`))];
-  };
+  const differences = describeFindings(findings.filter(({ level }) => level === 'behavior'));
   const lines = [
     `Converted from ${oneLine(source)}. After a change, run: paddock plan`,
-    ...section('These differences change the behavior of the lab:', 'behavior'),
-    ...section('Notes:', 'note'),
+    ...(differences.length === 0 ? [] : ['', 'These differences change the behavior of the lab:']),
+    ...differences.flatMap((line) => wrap(`- ${oneLine(line)}`)),
   ];
   return `${lines.map((line) => `# ${line}`.trimEnd()).join('\n')}\n`;
 }

@@ -48,7 +48,9 @@ export function withVariables(text: string, replacements: readonly Replacement[]
   for (const { start, end, variable } of replacements.toReversed()) {
     const kinds = new Set(quoting.slice(start, end));
     if (kinds.size !== 1 || kinds.has('fixed')) return null;
-    const reference = kinds.has('single') ? `'"\${${variable}}"'` : `\${${variable}}`;
+    const needsBraces = /^[\w[$]/u.test(result.slice(end, end + 1));
+    const bare = needsBraces ? `\${${variable}}` : `$${variable}`;
+    const reference = kinds.has('single') ? `'"${bare}"'` : bare;
     result = result.slice(0, start) + reference + result.slice(end);
   }
   return result;

@@ -1,6 +1,7 @@
 // Translates the shell and file provisioners.
 import { posix } from 'node:path';
 import { shellQuote } from '../core/base/text.ts';
+import { isSystemPath } from '../core/manifest/step-readers.ts';
 import { reportLeavingLinks } from './links.ts';
 import type { Provisioner } from './machine.ts';
 import { type HostPath, type MachineContext, resolveHostPath } from './project.ts';
@@ -200,10 +201,9 @@ export function translateFile(context: MachineContext, { options }: Provisioner)
   if (/[$`]/u.test(to))
     report.behavior('provisioner', 'file destination', options.at, 'is not expanded by a shell. Write the path out');
   const isContents = file.kind === 'directory' && (source.endsWith('.') || !to.endsWith('/'));
-  const needsNoRoot = /^\/(?!(?:home|tmp)(?:\/|$))/u.test(to);
   return {
     label: `copy ${posix.basename(written)}`,
     scope: 'local',
-    fields: { copy: isContents ? `${written}/` : written, to, ...(needsNoRoot && { sudo: false }) },
+    fields: { copy: isContents ? `${written}/` : written, to, ...(isSystemPath(to) && { sudo: false }) },
   };
 }

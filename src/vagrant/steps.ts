@@ -1,5 +1,5 @@
 // Orders, merges and names the steps of all machines.
-import type { Location } from './recording.ts';
+import { isMapping, type Location, type Options } from './recording.ts';
 
 export interface Step {
   /** The basis of the step's name. */
@@ -14,11 +14,16 @@ export interface Step {
    */
   readonly scope: 'local' | 'ordered' | 'shared';
   readonly at: Location;
+  /** Consecutive steps with the same number form a block. */
+  readonly block?: number;
 }
 
 export interface NamedStep extends Step {
   readonly name: string;
-  readonly isSerial: boolean;
+}
+
+export function environmentOf({ fields }: Step): Options {
+  return isMapping(fields['env']) ? fields['env'] : {};
 }
 
 /**
@@ -63,7 +68,8 @@ export function findRepeatedStep(steps: readonly Step[]): Step | undefined {
   return steps.find((step, index) => step.scope === 'ordered' && keys.lastIndexOf(keyOf(step)) > index);
 }
 
-function keyOf({ label, fields, scope }: Step): string {
+/** Equal for steps that do the same. */
+export function keyOf({ label, fields, scope }: Step): string {
   return JSON.stringify([label, fields, scope]);
 }
 
@@ -80,7 +86,7 @@ export function nameSteps(
     let name = base;
     for (let count = 2; taken.has(name); count += 1) name = `${base}-${count}`;
     taken.add(name);
-    return { ...step, name, isSerial: step.scope === 'ordered' && step.machines.length > 1 };
+    return { ...step, name };
   });
 }
 

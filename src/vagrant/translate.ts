@@ -7,6 +7,7 @@ import { resolveManifest } from '../core/manifest/resolve.ts';
 import { ipv4Octets } from '../core/spec/units.ts';
 import { translateAliases } from './aliases.ts';
 import { type AnsibleLab, newAnsibleLab } from './ansible.ts';
+import { arrangeSteps } from './arrange.ts';
 import { type Finding, Findings } from './findings.ts';
 import { readFolders, translateFolders } from './folders.ts';
 import { translateForwards } from './forwards.ts';
@@ -22,10 +23,7 @@ import type { Recording } from './recording.ts';
 import { renderHeader, renderInventory } from './render.ts';
 import { checkScripts, packageListStep, passwordLoginStep } from './script-checks.ts';
 import { withKeyVariables, withoutPrivateKeys } from './secrets.ts';
-import { findRepeatedStep, mergeSteps, type Step } from './steps.ts';
-
-const repetitionNote =
-  'steps repeat, because Vagrant finishes each machine before the next. If the order does not matter, one step for a group is faster';
+import type { Step } from './steps.ts';
 
 export interface Translation {
   readonly text: string;
@@ -48,11 +46,9 @@ export function translate(recorded: Recording, project: Project, overrides: Over
   const unknown = contexts.filter((context) => context.machine.autostart && images.get(context) === null);
   if (unknown.length > 0) return unknownBoxes(unknown);
 
-  const lab = translateMachines(contexts, images, overrides);
+  const lab = arrangeSteps(translateMachines(contexts, images, overrides), project, findings.about(null));
   contexts.forEach(reportLeftovers);
   reportEffects(findings.about(null), project, recording.effects);
-  const repeated = findRepeatedStep(lab.steps);
-  if (repeated !== undefined) findings.about(null).note('provisioner', 'vm.provision', repeated.at, repetitionNote);
   // A path that the file built from its empty home directory means the user's own.
   const inventory = layOut(withInertKeys(project, lab, findings));
   const body = renderInventory(inventory, (text) => text.replaceAll(project.recordedHome, () => project.userHome));
@@ -156,7 +152,7 @@ function translateMachines(
       ...(control !== undefined && { admin_ip: control.network.address }),
     },
     inventory: ansible.inventory,
-    steps: mergeSteps(sequence),
+    steps: sequence,
   };
 }
 

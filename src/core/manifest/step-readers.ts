@@ -188,7 +188,7 @@ function readStep(node: YamlNode, outer: ReadContext, block: Block): StepDefinit
 }
 
 /** A copy to such a path needs root. */
-function isSystemPath(path: string): boolean {
+export function isSystemPath(path: string): boolean {
   return path.startsWith('/') && !/^\/(?:home|tmp)(?:\/|$)/u.test(path);
 }
 

@@ -56,8 +56,25 @@ export async function convert(body: string, files = {}, options = {}) {
     ...result.value,
     ...project,
     ...all,
-    steps: all.vars.vm_provision ?? [],
+    steps: (all.vars.vm_provision ?? []).flatMap(withoutBlock),
     differences: ofLevel('behavior'),
     notes: ofLevel('note'),
   };
+}
+
+/** The steps of a block, each with the options that it would have outside. */
+function withoutBlock(block) {
+  const { steps, sudo, login, env, ...entry } = block;
+  if (steps === undefined) return block;
+  return steps.map((step) => {
+    const isCommand = 'run' in step || 'script' in step;
+    const { sudo: isRoot, login: isLogin, ...own } = { ...entry, sudo, ...(isCommand && { login }), ...step };
+    return {
+      ...own,
+      ...(env && !('copy' in step) && { env: { ...env, ...step.env } }),
+      ...(isRoot && { ['playbook' in step ? 'become' : 'sudo']: true }),
+      ...(isRoot === false && 'copy' in step && { sudo: false }),
+      ...(isLogin && { login: true }),
+    };
+  });
 }

@@ -8,15 +8,14 @@ const machines = (names: string, body: string) =>
   `%w[${names}].each_with_index do |name, i|\n config.vm.define name do |m|\n${body}\n end\nend`;
 const outline = (steps) => steps.map((step) => [step.run ?? step.copy ?? step.playbook, step.hosts, step.serial]);
 
-test('equal steps merge only if nothing runs between them', async () => {
+test('equal steps merge across the steps of one machine', async () => {
   const body = machines(
     'a b c',
     'm.vm.provision "shell", inline: "base"\nm.vm.provision "shell", inline: "init" if i == 0',
   );
   expect(outline((await convert(body)).steps)).toEqual([
-    ['base', 'a', undefined],
-    ['init', 'a', undefined],
-    ['base', ['b', 'c'], true],
+    ['base', undefined, true],
+    ['init', 'a', true],
   ]);
 });
 
@@ -24,16 +23,16 @@ test('an upload merges across other machines, but stays after the steps of its o
   const upload = 'm.vm.provision "file", source: "f", destination: "$HOME/f"';
   const body = machines(
     'a b c',
-    `m.vm.provision "shell", inline: "first" if i == 2\n${upload}\nm.vm.provision "shell", inline: name`,
+    `m.vm.provision "shell", inline: "first" if i == 2\n${upload}\nm.vm.provision "shell", inline: name.upcase`,
   );
   const { steps } = await convert(body, { f: '' });
   expect(steps.map((step) => `${step.run ?? step.to} ${step.hosts}`)).toEqual([
     '~/f a,b',
-    'a a',
-    'b b',
+    'A a',
+    'B b',
     'first c',
     '~/f c',
-    'c c',
+    'C c',
   ]);
 });
 

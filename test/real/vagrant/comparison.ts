@@ -1,9 +1,11 @@
 // Reduces Vagrant's machines and a converted manifest to one form. Nothing here comes from the converter.
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { dirname, posix, resolve } from 'node:path';
 import { parseManifest } from '../../../src/core/manifest/inventory.ts';
 import type { ResolvedLab, ResolvedNode } from '../../../src/core/manifest/model.ts';
 import { resolveManifest } from '../../../src/core/manifest/resolve.ts';
+import { listTurns } from '../../../src/core/provision/blocks.ts';
 import type { ResolvedStep } from '../../../src/core/provision/model.ts';
 import { inventoryGroups, type Machine, type Network, playbookHosts, type Provisioner } from './vagrant-view.ts';
 
@@ -35,7 +37,7 @@ export function describeBoth(machines: readonly Machine[], manifestPath: string)
     machines: machines.map(describeMachine),
     segments: vagrantSegments(machines),
     groups,
-    ...describeOrder(vagrantRuns(machines, root)),
+    ...describeOrder(vagrantRuns(machines, root).map((run) => withNodeEnvironment(run, lab))),
   };
   const paddock = {
     user: lab.envelope.user,
@@ -46,7 +48,7 @@ export function describeBoth(machines: readonly Machine[], manifestPath: string)
     })),
     segments: paddockSegments(lab, machines),
     groups: Object.keys(groups).length === 0 ? {} : pick(inventoryGroups(text), Object.keys(groups)),
-    ...describeOrder((lab.steps ?? []).flatMap((step) => paddockRuns(step, lab, root))),
+    ...describeOrder(listSteps(lab).flatMap((step) => paddockRuns(step, lab, root))),
   };
   return { vagrant, paddock };
 }
@@ -238,7 +240,7 @@ function vagrantRun(host: string, provisioner: Provisioner, root: string): Run {
       const { inline, path, args, env, privileged: sudo, reboot } = provisioner;
       // Vagrant runs a script without `#!` in Bash, and does not stop at a failing command.
       const code = path === null ? scriptText(inline ?? '', '#!/bin/bash') : resolve(root, path);
-      return { hosts: [host], kind: 'shell', run, code, args, env, sudo, login: true, reboot };
+      return { hosts: [host], kind: 'shell', run, code, args: splitWords(args, env), env, sudo, login: true, reboot };
     }
     case 'file':
       return {
@@ -261,6 +263,20 @@ function vagrantRun(host: string, provisioner: Provisioner, root: string): Run {
     default:
       return { hosts: [host], kind: (provisioner as { type: string }).type, run };
   }
+}
+
+/** A value that differs by node reaches every shell step of that node, unless the step sets the name itself. */
+function withNodeEnvironment(run: Run, { nodes }: ResolvedLab): Run {
+  const inherited = nodes.find(({ hostKey }) => hostKey === run.hosts[0])?.env;
+  return run.kind === 'shell' ? { ...run, env: { ...inherited, ...(run['env'] as object) } } : run;
+}
+
+/** In the order of `up`. A step of a serial block is listed once for each of its nodes. */
+function listSteps({ steps = [], nodes }: ResolvedLab): ResolvedStep[] {
+  const names = nodes.map(({ spec }) => spec.name);
+  return [...listTurns(steps, names, names)]
+    .map((turn) => ({ ...turn.step, nodes: turn.step.nodes.filter((name) => turn.nodes.includes(name)) }))
+    .filter((step) => step.nodes.length > 0);
 }
 
 /** A step that runs on several nodes at once is one run, and so matches no series of Vagrant's runs. */
@@ -291,9 +307,11 @@ function paddockRun(step: ResolvedStep, nodes: readonly ResolvedNode[], root: st
     case 'script': {
       const playbook = action.kind === 'run' ? /ansible-playbook .* (\S+)\s*$/u.exec(action.command) : null;
       if (playbook !== null) return { hosts, kind: 'playbook in the guest', run, path: playbook[1] };
-      const code = action.kind === 'script' ? resolve(root, action.path) : runText(action.command);
       const env = { ...nodes[0]?.env, ...step.env };
-      return { hosts, kind: 'shell', run, code, args: commandLine(step.args), env, sudo, login: step.login, reboot };
+      const own = { ...env, PADDOCK_NODE: nodes[0]?.spec.name, PADDOCK_ADDRESS: nodes[0]?.spec.address };
+      const code = action.kind === 'script' ? resolve(root, action.path) : runText(withNodeValues(action.command, own));
+      const args = typeof step.args === 'string' ? splitWords(step.args, own) : (step.args ?? []);
+      return { hosts, kind: 'shell', run, code, args, env, sudo, login: step.login, reboot };
     }
   }
 }
@@ -312,9 +330,17 @@ function scriptText(text: string, interpreter: string): string {
   return `${first}\n${body.trim()}`;
 }
 
-/** A list is passed word for word, so nothing in it may expand. */
-function commandLine(args: ResolvedStep['args'] = ''): string {
-  return typeof args === 'string' ? args : args.map((word) => `"${word.replaceAll(/["$`\\]/gu, '\\$&')}"`).join(' ');
+/** Puts back the values that the converter made variables. The contract tests check that a shell agrees. */
+function withNodeValues(command: string, env: Readonly<Record<string, unknown>>): string {
+  const reference = /\$\{?((?:VM|PADDOCK)_\w+)\}?/gu;
+  return command.replace(reference, (_, name: string) => String(env[name]));
+}
+
+/** The arguments that a script receives from this command line. */
+function splitWords(line: string, env: object): string[] {
+  const script = `set -- ${line}\nfor word; do printf '%s\\0' "$word"; done`;
+  const options = { env: { PATH: process.env.PATH, HOME: home, ...env }, encoding: 'utf8' } as const;
+  return line === '' ? [] : execFileSync('bash', ['--norc', '-fc', script], options).split('\0').slice(0, -1);
 }
 
 function guestPath(path: string): string {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../lab/build-command.ts';
-import { checkout, program } from '../../lab/checkout.ts';
+import { program } from '../../lab/checkout.ts';
 import { prepareCondaPackage } from '../../lab/conda-package.ts';
 import { commitWorkingTree } from '../../lab/source-repository.ts';
 import { cases, copyFixture, runPaddock } from './conversion.ts';
@@ -47,9 +47,8 @@ describe.for([
   test.for(cases)('converts $fixture for $provider as the checkout does', ({ fixture, provider }) => {
     const directory = copyFixture(fixture);
     expect(convert(directory, '--provider', provider)).toMatchObject({ status: 0 });
-    // The first line names the schema of the installation.
     const manifest = readFileSync(join(directory, 'paddock.yml'), 'utf8');
-    expect(manifest.replace(join(prefix, 'lib/node_modules/paddock'), checkout)).toBe(reference(fixture, provider));
+    expect(manifest).toBe(reference(fixture, provider));
   });
 
   // Each version of Ruby formats its errors and backtraces differently.
