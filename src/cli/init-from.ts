@@ -41,7 +41,9 @@ export async function convertedManifest(
     env: env.value,
     overrides,
   });
-  return converted.ok ? ok(describe(converted.value, vagrantfile)) : converted;
+  // The host link needs a lab on this machine, and Linux.
+  const suggestsCommands = process.platform === 'linux' && invocation.selected?.remote?.server === undefined;
+  return converted.ok ? ok(describe(converted.value, vagrantfile, suggestsCommands)) : converted;
 }
 
 function readVariables(invocation: Invocation): Result<Record<string, string>> {
@@ -69,9 +71,12 @@ async function readImages(invocation: Invocation): Promise<Result<Map<string | n
   return ok(images);
 }
 
-function describe({ text, provider, machines, findings, variables }: Conversion, vagrantfile: string): NewManifest {
+function describe(conversion: Conversion, vagrantfile: string, suggestsCommands: boolean): NewManifest {
+  const { text, provider, machines, findings, variables } = conversion;
+  const suggested = findings.filter(({ level, next }) => suggestsCommands && level === 'note' && next !== undefined);
+  const commands = suggested.flatMap(({ next }) => (next === undefined ? [] : [[next.join(' '), next] as const]));
   const linesOf = (level: Level, prefix: string): readonly string[] =>
-    describeFindings(findings.filter((finding) => finding.level === level)).map(
+    describeFindings(findings.filter((finding) => finding.level === level && !suggested.includes(finding))).map(
       (line) => `${prefix}: ${oneLine(line)}`,
     );
   const differences = linesOf('behavior', 'differs');
@@ -88,8 +93,9 @@ function describe({ text, provider, machines, findings, variables }: Conversion,
       complete: differences.length === 0,
       machines,
       variables,
-      findings: findings.map(({ at, ...finding }) => ({ ...finding, file: at.file, line: at.line || null })),
+      findings: findings.map(({ at, next: _, ...finding }) => ({ ...finding, file: at.file, line: at.line || null })),
     },
+    afterUp: [...new Map(commands).values()],
     lines: [
       ...linesOf('note', 'note'),
       ...(names(true) === '' ? [] : [`note: the file read ${names(true)}; the values may now be in the manifest`]),

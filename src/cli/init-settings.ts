@@ -1,5 +1,6 @@
 // Reads the options of `init`, and builds the manifest of a preset.
 import { defaultImage } from '../api/default-image.ts';
+import type { NextCommand } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
 import { miniImage, presetManifest, presetNames, settingsFor } from '../core/manifest/presets.ts';
@@ -21,6 +22,8 @@ export interface NewManifest {
   readonly exit: number;
   readonly json: object;
   readonly lines: readonly string[];
+  /** The commands to run after `up`. */
+  readonly afterUp?: readonly NextCommand[];
 }
 
 /** The manifest of a preset, with defaults that fit the image. */

@@ -1,5 +1,6 @@
 // Collects what the conversion could not keep, and what the user should know about the result.
 import { compareText } from '../core/base/text.ts';
+import type { NextCommand } from '../core/errors/classes.ts';
 import type { Location } from './recording.ts';
 import type { Settings } from './settings.ts';
 
@@ -31,9 +32,12 @@ export interface Finding {
   readonly machines: readonly string[];
   /** The difference, then what to do. */
   readonly message: string;
+  /** The Paddock command that is the whole remedy. */
+  readonly next?: NextCommand;
 }
 
-type Report = (kind: FindingKind, setting: string, at: Location, message: string) => void;
+type Advice = string | Required<Pick<Finding, 'message' | 'next'>>;
+type Report = (kind: FindingKind, setting: string, at: Location, advice: Advice) => void;
 export type Reporter = Readonly<Record<Level, Report>>;
 
 export class Findings {
@@ -43,12 +47,13 @@ export class Findings {
   about(machine: { readonly name: string; readonly autostart: boolean } | null): Reporter {
     const report =
       (level: Level): Report =>
-      (kind, setting, at, message) => {
-        const key = JSON.stringify([setting, at, message]);
+      (kind, setting, at, advice) => {
+        const key = JSON.stringify([setting, at, advice]);
         const earlier = this.#found.get(key);
         const machines = [...new Set([...(earlier?.machines ?? []), ...(machine === null ? [] : [machine.name])])];
         const changesBehavior = earlier?.level === 'behavior' || (level === 'behavior' && machine?.autostart !== false);
-        this.#found.set(key, { level: changesBehavior ? 'behavior' : 'note', kind, setting, at, machines, message });
+        const finding = { kind, setting, at, machines, ...(typeof advice === 'string' ? { message: advice } : advice) };
+        this.#found.set(key, { level: changesBehavior ? 'behavior' : 'note', ...finding });
       };
     return { behavior: report('behavior'), note: report('note') };
   }

@@ -251,7 +251,7 @@ function withColons(mac: string): string {
 function reportAddressing({ report }: MachineContext, main: Nic | undefined, added: readonly Nic[]): void {
   if (main !== undefined && isHostOnly(main)) {
     const message = 'the host reaches these addresses only after paddock network connect, which needs Linux';
-    report.note('network', 'private_network', main.at, message);
+    report.note('network', 'private_network', main.at, { message, next: ['network', 'connect'] });
   }
   const displaced = main === undefined ? added.find(({ isFixed }) => isFixed) : undefined;
   if (displaced !== undefined) {

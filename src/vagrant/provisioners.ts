@@ -4,6 +4,7 @@ import { type AnsibleLab, translateAnsible, translateAnsibleLocal } from './ansi
 import { notNeeded, reportUntranslated, type Rule, ruleFor } from './findings.ts';
 import type { Provisioner } from './machine.ts';
 import type { MachineContext } from './project.ts';
+import { reportScriptReboots } from './reboots.ts';
 import { isMapping } from './recording.ts';
 import { hasKey, withKeyVariables } from './secrets.ts';
 import { rebootStep, type StepContent, translateFile, translateShell } from './shell.ts';
@@ -52,7 +53,7 @@ const optionRules: readonly Rule[] = [
 
 export function translateProvisioners(context: MachineContext, lab: AnsibleLab): readonly Step[] {
   const { machine, project, report } = context;
-  return machine.provisioners.flatMap((provisioner) => {
+  const steps = machine.provisioners.flatMap((provisioner) => {
     const { name, type, options } = provisioner;
     const translate = translators.get(type);
     if (translate === undefined) {
@@ -71,6 +72,8 @@ export function translateProvisioners(context: MachineContext, lab: AnsibleLab):
     const label = (name ?? content.label).replaceAll(posix.basename(project.recordedHome), 'home');
     return { machines: [machine.name], at: options.at, ...content, fields, label };
   });
+  reportScriptReboots(context);
+  return steps;
 }
 
 function withSecrets(

@@ -1,4 +1,6 @@
 // A script that reboots its node leaves no result, so the step must ask for the reboot instead.
+import type { MachineContext } from './project.ts';
+import { searchedLines } from './search.ts';
 import { commandsOf, isShellText } from './shell-text.ts';
 
 const rebootCommand = String.raw`(?:sudo +(?:-\w+ +)*)?(?:(?:/usr)?/s?bin/)?(?:(?:systemctl +(?:-\S+ +)*)?reboot|shutdown +(?:[\w+-]+ +)*(?:-r|--reboot)|(?:tel)?init +6)`;
@@ -7,6 +9,20 @@ const anyReboot = new RegExp(
   'u',
 );
 const finalReboot = new RegExp(String.raw`(^|[\n;]|&&)\s*${rebootCommand}(?: +(?:now|\+?0|-f|--force))*[\s;]*$`, 'u');
+
+export const rebootAdvice = 'can leave the step without a result. Remove the command, and give the step reboot: true';
+
+/** The conversion edits no file, so even a final reboot stays in a script, or in a script that it calls. */
+export function reportScriptReboots(context: MachineContext): void {
+  const { machine, project, report } = context;
+  const paths = new Set(searchedLines(context).flatMap(({ user, at }) => (user === 'shell' ? at.file : [])));
+  for (const { options } of machine.provisioners) paths.delete(options.at.file);
+  for (const path of paths) {
+    const file = project.inspect(path);
+    for (const line of findReboots(file?.kind === 'file' ? file.text.replaceAll('\r\n', '\n') : ''))
+      report.behavior('script', 'reboot', { file: path, line }, rebootAdvice);
+  }
+}
 
 /** The numbers of the lines that reboot, from 1. */
 export function findReboots(text: string): readonly number[] {

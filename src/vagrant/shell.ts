@@ -5,7 +5,7 @@ import { isSystemPath } from '../core/manifest/step-readers.ts';
 import { reportLeavingLinks } from './links.ts';
 import type { Provisioner } from './machine.ts';
 import { type HostPath, type MachineContext, resolveHostPath } from './project.ts';
-import { findReboots, withoutFinalReboot } from './reboots.ts';
+import { findReboots, rebootAdvice, withoutFinalReboot } from './reboots.ts';
 import { isMapping, type Options, textOf } from './recording.ts';
 import { secretOf } from './secrets.ts';
 import { commandsOf, commentsOf, withVariables } from './shell-text.ts';
@@ -20,8 +20,6 @@ const expansion = /[$`]|\\[\\"]|\\$/u;
 const shellWord =
   /^(?:if|then|elif|else|fi|for|while|until|do|done|case|esac|function|exit|return|break|continue|true|false|test|local)\b(?![./-])/u;
 
-const rebootAdvice = 'can leave the step without a result. Remove the command, and give the step reboot: true';
-
 export function translateShell(context: MachineContext, { options }: Provisioner): StepContent | null {
   const { project, report } = context;
   const path = options.text('path');
@@ -32,7 +30,7 @@ export function translateShell(context: MachineContext, { options }: Provisioner
     report.behavior('provisioner', `shell ${script?.written ?? path ?? ''}`, options.at, problem);
     return null;
   }
-  if (script !== null) checkScriptFile(context, script, options.flag('binary'));
+  if (script !== null) checkLineEndings(context, script, options.flag('binary'));
   const inline = options.text('inline')?.replace(/\r\n/gu, '\n') ?? '';
   const shortened = path === null ? withoutFinalReboot(inline) : null;
   const text = isRemote ? downloadScript(context, path, options) : (shortened ?? inline);
@@ -69,10 +67,8 @@ function findScriptProblem(path: string | null, script: HostPath | null): string
     : null;
 }
 
-function checkScriptFile({ report }: MachineContext, { absolute, file }: HostPath, isBinary: boolean): void {
+function checkLineEndings({ report }: MachineContext, { absolute, file }: HostPath, isBinary: boolean): void {
   const text = file?.kind === 'file' ? file.text : '';
-  for (const line of findReboots(text.replaceAll('\r\n', '\n')))
-    report.behavior('script', 'reboot', { file: absolute, line }, rebootAdvice);
   const firstCrlf = text.split('\n').findIndex((line) => line.endsWith('\r'));
   if (firstCrlf <= 0 || isBinary) return;
   const message = 'Vagrant converts each CRLF, and Paddock only if the first line has one. Save the file with LF';

@@ -64,7 +64,7 @@ export const initCommand: Command = {
         ? await (await import('../init-settings.ts')).manifestOfPreset(invocation)
         : await (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path.value });
     if (!manifest.ok) return manifest;
-    const { text, origin, exit, json, lines } = manifest.value;
+    const { text, origin, exit, json, lines, afterUp = [] } = manifest.value;
     const location = {
       env: invocation.env,
       cwd: invocation.cwd,
@@ -78,7 +78,7 @@ export const initCommand: Command = {
     const isRemembered = server !== undefined && (await rememberServerOf(location, { path: path.value, server }));
     const remote = isRemembered ? null : (invocation.global.remote ?? null);
     const commandOptions = { ...invocation.commandOptions, lab: location.lab, remote };
-    const next = ['plan', 'up'].map((command) => formatCommand([command], commandOptions));
+    const next = [['plan'], ['up'], ...afterUp].map((command) => formatCommand(command, commandOptions));
     return {
       kind: 'result',
       exit,

@@ -31,6 +31,14 @@ test('a conversion without differences exits with 0, and its manifest is valid f
   expect(readFileSync(join(root, 'lab', 'paddock.yml'), 'utf8')).toMatch(/vm_mem: 768MiB[^]*script: \.\.\/a\.sh/u);
 });
 
+test.each([
+  ['ip: "192.168.56.5"', ['paddock plan', 'paddock up', 'paddock network connect']],
+  ['ip: "192.168.56.5", virtualbox__intnet: true', ['paddock plan', 'paddock up']],
+])('a private network with %s is followed by %j', (options, next) => {
+  const { run } = openProject({ Vagrantfile: vagrantfile(`config.vm.network "private_network", ${options}`) });
+  expect(run('init --from Vagrantfile')).toMatchObject({ status: 0, next });
+});
+
 test('a difference exits with 5, and the manifest is still written', () => {
   const { root, run } = openProject({ Vagrantfile: vagrantfile('config.vm.provision :salt') });
   const { status, complete, findings } = run('init --from Vagrantfile');

@@ -48,6 +48,7 @@ test('the word reboot is not a reboot', async () => {
 
 test.each([
   ['path: "a.sh"', { 'a.sh': 'upgrade\nreboot\n' }, ['reboot:2']],
+  ['inline: "sh /vagrant/a.sh"', { 'a.sh': 'sudo reboot' }, ['reboot:1']],
   ['path: "a.sh"', { 'a.sh': 'one\ntwo\r\nthree\r\n' }, ['line endings:2']],
   ['path: "a.sh"', { 'a.sh': 'one\r\ntwo\nthree\r\n' }, []],
   ['path: "a.sh", binary: true', { 'a.sh': 'one\ntwo\r\n' }, []],
