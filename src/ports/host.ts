@@ -66,6 +66,8 @@ export interface RelayRequest extends Omit<ProgramRequest, 'maxStdoutBytes' | 'o
   readonly finalInput?: Promise<string>;
   readonly inheritsStdin?: true;
   readonly onOutput: (chunk: { readonly from: 'stdout' | 'stderr'; readonly text: string }) => Promise<void>;
+  /** Receives stdout as bytes. `onOutput` then receives only stderr. */
+  readonly onStdoutBytes?: (chunk: Uint8Array) => Promise<void>;
 }
 
 export interface ProgramOutput {

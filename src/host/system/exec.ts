@@ -55,7 +55,7 @@ async function relayProgram(request: RelayRequest): Promise<Result<number>> {
   if (request.keepsStdinOpen === true) writeAndKeepOpen(child.stdin, request.stdin ?? '');
   if (request.finalInput !== undefined) void writeWhenReady(child.stdin, request.finalInput);
   const guard = guardGroup(child.pid, request);
-  const output = relayOutput(child, request.onOutput);
+  const output = relayOutput(child, request);
   const exit = await waitForExit(child);
   if (exit.code !== 'ENOENT') await output.ended;
   guard.release();

@@ -79,10 +79,17 @@ interface RelayedOutput {
 }
 
 /** Streams both outputs to `onOutput` with backpressure, so a slow consumer slows the program. */
-export function relayOutput(streams: OutputStreams, onOutput: RelayRequest['onOutput']): RelayedOutput {
+export function relayOutput(
+  streams: OutputStreams,
+  { onOutput, onStdoutBytes }: Pick<RelayRequest, 'onOutput' | 'onStdoutBytes'>,
+): RelayedOutput {
   let recentStderr = '';
   const relay = async (stream: Readable | null, from: 'stdout' | 'stderr'): Promise<void> => {
     if (stream === null) return;
+    if (from === 'stdout' && onStdoutBytes !== undefined) {
+      for await (const chunk of stream as AsyncIterable<Uint8Array>) await onStdoutBytes(chunk);
+      return;
+    }
     stream.setEncoding('utf8');
     for await (const text of stream as AsyncIterable<string>) {
       if (from === 'stderr') recentStderr = (recentStderr + text).slice(-2 * maxStderrBytes);
