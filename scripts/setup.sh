@@ -41,6 +41,7 @@ need_system_packages() {
   need mtools mcopy
   need e2fsprogs mke2fs
   need cpio cpio
+  need xz-utils xz
   need zstd zstd
   need ca-certificates /etc/ssl/certs/ca-certificates.crt
 }

@@ -14,7 +14,7 @@ export function debRelations(arch) {
   return {
     depends: [`${emulator} (>= 1:7.2)`, 'qemu-utils', firmware, 'openssh-client'],
     // QEMU depends on qemu-system-common, which has not contained virtiofsd since version 8.
-    recommends: ['virtiofsd | qemu-system-common (<< 1:8)', 'uidmap'],
+    recommends: ['virtiofsd | qemu-system-common (<< 1:8)', 'uidmap', 'xz-utils', 'zstd'],
   };
 }
 

@@ -9,7 +9,7 @@ export function rpmRelations(arch) {
   return {
     // QEMU has no minimum version here, because the distributions give it different epochs.
     depends: ['qemu-kvm-core', 'qemu-img', arch === 'amd64' ? 'edk2-ovmf' : 'edk2-aarch64', 'openssh-clients'],
-    recommends: ['virtiofsd', 'shadow-utils'],
+    recommends: ['virtiofsd', 'shadow-utils', 'xz', 'zstd'],
   };
 }
 

@@ -25,10 +25,10 @@ export interface ImageStore {
   /** Checks the file's digest, or fails with `image_damaged`. Cached by inode, size, mtime and ctime. */
   verify(image: ImageFileRef): Promise<Result<void>>;
   /**
-   * Copies a qcow2 or raw file into the cache as `local-<name>`. Idempotent. Fails with `image_refused` if the copy's
-   * structure is unacceptable, and with `image_exists` if a different image has the name.
+   * Copies a qcow2 or raw file, which may be compressed, into the cache as `local-<name>`. Idempotent. Fails with
+   * `image_refused` if the copy's structure is unacceptable, and with `image_exists` if a different image has the name.
    */
-  importFile(request: ImportRequest): Promise<Result<StoredImage>>;
+  importFile(request: ImportRequest & FetchRequest): Promise<Result<StoredImage>>;
   /**
    * Adds the qcow2 file that `write` creates in a temporary directory, as `local-<name>`. Fails with `image_exists` if
    * the name is in use. The directory is deleted afterwards or, after a crash, by the next command that adds an image.

@@ -116,7 +116,7 @@ export function importImage(request: ImportImageRequest, context: OperationConte
     const imported =
       'url' in request
         ? await images.importUrl({ ...fetchRequest, ...request, arch, boot })
-        : await images.importFile({ ...request, arch, boot });
+        : await images.importFile({ ...fetchRequest, ...request, arch, boot });
     return cached(imported, hostArch);
   });
 }

@@ -126,6 +126,7 @@ const build: Command = {
 const importCommand: Command = {
   name: 'image import',
   summary: 'Add a qcow2 or raw disk image to the cache as local-NAME',
+  details: 'The file can be compressed with gzip, xz or zstd.',
   arguments: [
     { name: 'file', required: true, variadic: false, description: 'Path or URL of a disk image with cloud-init' },
   ],
@@ -139,7 +140,10 @@ const importCommand: Command = {
       flags: '--boot <firmware>',
       description: 'bios, uefi or both (default: uefi; both for an amd64 file without an EFI system partition)',
     },
-    { flags: '--sha256 <digest>', description: 'Expected SHA-256 of the file; required for a URL' },
+    {
+      flags: '--sha256 <digest>',
+      description: 'Expected SHA-256 of the file before decompression; required for a URL',
+    },
   ],
   examples: [
     'paddock image import ./debian-12.qcow2 --name debian-12',
@@ -239,6 +243,7 @@ async function importImage(invocation: Invocation, arch: Arch): Promise<Result<C
     typeof name === 'string'
       ? name
       : basename(path)
+          .replace(/\.(gz|xz|zst)$/i, '')
           .replace(/\.(qcow2|img|raw)$/i, '')
           .toLowerCase();
 

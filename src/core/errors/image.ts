@@ -1,4 +1,5 @@
 // Errors from finding, downloading, importing and building base images.
+import { displaySize } from '../base/text.ts';
 import { boxAdvice } from '../image/boxes.ts';
 import type { FailedCommand } from '../state/step-status.ts';
 import type { FailureTexts } from './classes.ts';
@@ -39,6 +40,8 @@ export interface ImageFailures {
   };
   image_record_damaged: { readonly file: string };
   image_refused: { readonly file: string; readonly problem: string };
+  /** `freeBytes` includes the space that the unfinished decompression had taken. */
+  image_space_short: { readonly file: string; readonly mountPoint: string; readonly freeBytes: number };
   image_name_wrong: { readonly name: string };
   template_directory_unsafe: { readonly directory: string; readonly problem: 'owner' | 'mode' };
   recipe_unknown: { readonly name: string; readonly known: readonly string[] };
@@ -161,6 +164,14 @@ export const imageTexts = {
     left: 'nothing',
     message: (f) => `${f.file}: cannot be a base image: ${f.problem}`,
     explanation: 'The file cannot be a base image. The error names the requirement that it fails.',
+  },
+  image_space_short: {
+    class: 'resource',
+    left: 'nothing',
+    message: (f) =>
+      `${f.file}: decompressing the image needs more than the ${displaySize(f.freeBytes)} free at ${f.mountPoint}. Free some space, or set PADDOCK_CACHE to a directory on another file system`,
+    explanation:
+      'The cache has no room for the decompressed image. A raw disk needs twice the size of its data while it is converted.',
   },
   image_name_wrong: {
     class: 'usage',

@@ -45,7 +45,7 @@ export interface CacheCleanup {
 export interface CacheFile {
   readonly file: string;
   readonly bytes: number;
-  /** Null for an unfinished download or template. */
+  /** Null for an unfinished download, import or template. */
   readonly digest: string | null;
 }
 

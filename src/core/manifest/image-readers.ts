@@ -18,7 +18,9 @@ const hostedExample = '{ url: https://example.com/golden.qcow2, sha256: DIGEST }
 
 /** The editor's JSON Schema for the values that `readImage` accepts. */
 export function imageSchema(): z.ZodType {
-  const url = z.string().describe('https:// or http:// URL of a qcow2 or raw disk');
+  const url = z
+    .string()
+    .describe('https:// or http:// URL of a qcow2 or raw disk, plain or compressed with gzip, xz or zstd');
   const sha256 = z.union([z.string().regex(/^([sS][hH][aA]256:)?[0-9a-fA-F]{64}$/), z.number()]);
   return z.union([z.string(), z.strictObject({ url, sha256 })]);
 }

@@ -29,6 +29,7 @@ export type ToolPurpose =
   | 'machines'
   | 'shares'
   | 'firmware'
+  | 'compression'
   | 'mini'
   | 'debian'
   | 'playbooks'
@@ -39,6 +40,7 @@ export const toolPurposes = {
   machines: { description: 'VMs and SSH access', required: true },
   firmware: { description: 'machines that boot by UEFI', required: false },
   shares: { description: 'vm_shares', required: false },
+  compression: { description: 'images compressed with xz or zstd', required: false },
   mini: { description: 'image build mini', required: false },
   debian: { description: 'image build debian', required: false },
   playbooks: { description: 'playbook steps', required: false },
@@ -76,6 +78,8 @@ const programPackages = {
   newuidmap: { apt: ['uidmap'], dnf: ['shadow-utils'], pacman: ['shadow'] },
   'ansible-playbook': { apt: ['ansible-core'], dnf: ['ansible-core'], pacman: ['ansible-core'], brew: ['ansible'] },
   ruby: { apt: ['ruby'], dnf: ['ruby'], pacman: ['ruby'], brew: ['ruby'] },
+  xz: { apt: ['xz-utils'], dnf: ['xz'], pacman: ['xz'], brew: ['xz'] },
+  zstd: { apt: ['zstd'], dnf: ['zstd'], pacman: ['zstd'], brew: ['zstd'] },
   ip: { apt: ['iproute2'], dnf: ['iproute'], pacman: ['iproute2'] },
 } as const;
 
@@ -127,6 +131,8 @@ export function neededTools(
     ...recipes.filter(({ purpose }) => purpose !== 'debian' || host.arch === 'amd64'),
     ...(['qemu-img', 'ssh', 'ssh-keygen', 'scp'] as const).map((tool) => need(tool, 'machines')),
     ...(host.platform === 'darwin' || host.manager === 'brew' ? [] : [...shares, need('ip', 'network')]),
+    need('xz', 'compression'),
+    need('zstd', 'compression'),
     need('ansible-playbook', 'playbooks'),
     need('ruby', 'vagrantfile'),
   ];

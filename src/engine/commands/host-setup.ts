@@ -32,8 +32,12 @@ export interface HostSetupRequest {
 /** Installs the missing packages after confirmation, then verifies that their programs are present. */
 export async function setUpHost(ports: SetupPorts, request: HostSetupRequest): Promise<Result<SetUpHostReport>> {
   const wanted = [...(request.purposes ?? []), ...(request.everything ? ['debian'] : [])];
-  const needed = neededTools(ports.packages.host(), ports.packages.user, request.arch).filter(
+  const uses = neededTools(ports.packages.host(), ports.packages.user, request.arch).filter(
     ({ purpose }) => wanted.includes(purpose) || !projectPurposes.includes(purpose),
+  );
+  // A tool with several purposes is listed once. Only firmware has the same name for both architectures.
+  const needed = uses.filter(
+    ({ tool }, index) => tool === 'UEFI firmware' || uses.findIndex((each) => each.tool === tool) === index,
   );
   const missing = ports.packages.missing(needed);
   if (missing.length === 0) return ok({ status: 'nothing_missing', missing, packages: [], command: null });

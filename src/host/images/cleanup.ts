@@ -1,11 +1,12 @@
 // Deletes images from the cache for `image rm` and `image prune`, except files that a lab may still use.
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { type CacheCleanup, type CacheFile, cachePaths, type KeptFile } from '../../core/image/records.ts';
 import type { PruneRequest, RemoveRequest } from '../../ports/images.ts';
 import { fileFailure } from '../files/fs.ts';
+import { isLeftover } from '../files/scratch-directory.ts';
 import { type ImageCache, readImageRecords } from './cache.ts';
 import { aliasOf, resolveImage } from './lookup.ts';
 import { listPartialFiles } from './download.ts';
@@ -88,9 +89,23 @@ async function pruneImageFiles(
     .filter(({ owner }) => owner === 'gone')
     .map(({ file, bytes }) => ({ file, bytes, digest: null }));
   const images = planCleanup(names, candidates);
-  const cleanup = { ...images, deleted: [...images.deleted, ...partial] };
+  const cleanup = { ...images, deleted: [...images.deleted, ...partial, ...listAbandonedImports(cache)] };
   if (!dryRun) await applyCleanup(cache, cleanup);
   return ok(cleanup);
+}
+
+/** The staging directories of this user's killed commands. They can hold a whole decompressed disk. */
+function listAbandonedImports({ folder, processes }: ImageCache): readonly CacheFile[] {
+  const location = { parent: join(folder, cachePaths.images), prefix: basename(cachePaths.incoming('')), processes };
+  const abandoned: CacheFile[] = [];
+  for (const name of readdirSync(location.parent).filter((each) => isLeftover(location, each))) {
+    const file = join(location.parent, name);
+    const stats = lstatSync(file, { throwIfNoEntry: false });
+    if (stats?.isDirectory() !== true || stats.uid !== process.getuid?.()) continue;
+    const blocks = readdirSync(file).map((each) => lstatSync(join(file, each), { throwIfNoEntry: false })?.blocks ?? 0);
+    abandoned.push({ file, bytes: 512 * blocks.reduce((sum, count) => sum + count, 0), digest: null });
+  }
+  return abandoned;
 }
 
 /** Links in the `released` directories, which a dry run leaves in place, do not count as uses. */
@@ -129,7 +144,7 @@ async function applyCleanup(cache: ImageCache, { removed, deleted }: CacheCleanu
   const remove = (path: string): Promise<void> => rm(join(cache.folder, path), { force: true });
   for (const { alias, arch } of removed) await remove(cachePaths.record(alias, arch));
   for (const { file, digest } of deleted) {
-    await rm(file, { force: true });
+    await rm(file, { force: true, recursive: true });
     if (digest !== null) await Promise.all([cachePaths.verified(digest), cachePaths.managed(digest)].map(remove));
   }
 }

@@ -1,44 +1,51 @@
-// Adds images to the cache: validates a file, converts it to qcow2 and registers it under a name.
+// Adds images to the cache: decompresses and validates a file, converts it to qcow2 and registers it under a name.
 import { randomUUID } from 'node:crypto';
 import { constants, existsSync } from 'node:fs';
 import { chmod, copyFile, link, open, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths, type ImageRecord, serializeImageRecord, type ImageSource } from '../../core/image/records.ts';
-import {
-  checkImport,
-  checkRawDisk,
-  detectUnsupportedFormat,
-  type DiskFileInfo,
-  type ImageInfo,
-} from '../../core/image/facts.ts';
+import { checkDiskStart, detectCompression, findForeignFormat } from '../../core/image/compression.ts';
+import { checkImport, type DiskFileInfo, type ImageInfo } from '../../core/image/facts.ts';
 import { hasEfiSystemPartition, hasText, partitionTableBytes } from '../../core/image/partitions.ts';
-import { isChecksum } from '../../core/image/selector.ts';
+import { isChecksum, shortImageName } from '../../core/image/selector.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
-import type { ImportRequest, NewLocalImage } from '../../ports/images.ts';
+import type { FetchRequest, ImportRequest, NewLocalImage } from '../../ports/images.ts';
 import { ensureDirectory, replacePrivateFile, createPrivateFile } from '../files/atomic-write.ts';
 import { errorCode, fileFailure, syncDirectory } from '../files/fs.ts';
 import { withScratchDirectory } from '../files/scratch-directory.ts';
 import { digestFile, type ImageCache, readImageRecords, readRecordFile } from './cache.ts';
+import { checkRoom, decompress } from './decompress.ts';
 import { readQcow2Start, readRawStart } from './disk-start.ts';
 
 /** Copies and validates an image, then registers it under its name. A raw image is converted to qcow2. */
-export async function importImage(cache: ImageCache, request: ImportRequest): Promise<Result<ImageRecord>> {
+export async function importImage(
+  cache: ImageCache,
+  request: ImportRequest & FetchRequest,
+): Promise<Result<ImageRecord>> {
   const { file, name } = request;
   const alias = importAlias(name);
   if (!alias.ok) return alias;
   const checksum = isChecksum(name) ? name : request.checksum;
-  const readable = await checkSource(file);
-  if (!readable.ok) return readable;
+  const source = await readSource(file);
+  if (!source.ok) return source;
+  const isCompressed = detectCompression(source.value.header) !== null;
+  // Fails before the copy, which can be large.
+  const foreign = isCompressed ? null : findForeignFormat(source.value.header);
+  if (foreign !== null) return fail(failure('image_refused', { file, problem: foreign }));
   return withStagingDirectory(cache, async (folder) => {
+    if (isCompressed) {
+      const room = checkRoom({ file, folder }, { usedBytes: 0, moreBytes: source.value.sizeBytes });
+      if (!room.ok) return room;
+    }
     const copied = await copySource(file, join(folder, 'source'));
     if (!copied.ok) return copied;
     if (checksum !== undefined) {
       const actual = await digestFile(copied.value);
       if (actual !== checksum) return fail(failure('checksum_mismatch', { url: file, expected: checksum, actual }));
     }
-    const image = await validateAndConvert(cache, { file, copy: copied.value, folder });
+    const image = await toQcow2(cache, { file, copy: copied.value, folder }, { ...request, alias: alias.value });
     if (!image.ok) return image;
     const registered = await registerImage(cache, {
       stagedFile: image.value.file,
@@ -71,13 +78,12 @@ async function withFirmware(
 /** Registers a verified download without copying it. The file must be in the cache directory. */
 export async function importDownload(
   cache: ImageCache,
-  { file, alias, arch, boot }: Omit<ImportRequest, 'name'> & { readonly alias: string },
+  request: Omit<ImportRequest, 'name'> & ImportProgress,
   source: ImageSource,
 ): Promise<Result<ImageRecord>> {
-  const readable = await checkSource(file);
-  if (!readable.ok) return readable;
+  const { file, alias, arch, boot } = request;
   return withStagingDirectory(cache, async (folder) => {
-    const image = await validateAndConvert(cache, { file, copy: file, folder });
+    const image = await toQcow2(cache, { file: source.url, copy: file, folder }, request);
     if (!image.ok) return image;
     const description = {
       alias,
@@ -117,14 +123,16 @@ export async function createImage(
 
 /** `ImageStore.inspectFile`. */
 export async function inspectFile(cache: ImageCache, file: string): Promise<Result<DiskFileInfo>> {
-  const readable = await checkSource(file);
-  if (!readable.ok) return readable;
+  const source = await readSource(file);
+  if (!source.ok) return source;
+  const foreign = findForeignFormat(source.value.header);
+  if (foreign !== null) return fail(failure('image_refused', { file, problem: foreign }));
   const validated = await withStagingDirectory(cache, (folder) => validate(cache, { file, copy: file, folder }));
   if (!validated.ok) return validated;
   const { info, start } = validated.value;
   const { format, virtualSizeBytes } = info;
   // Raw has no signature, and QEMU rounds its size up to whole sectors.
-  if (format === 'raw' && (start.length < partitionTableBytes || (await stat(file)).size !== virtualSizeBytes)) {
+  if (format === 'raw' && (start.length < partitionTableBytes || source.value.sizeBytes !== virtualSizeBytes)) {
     const problem = 'it is neither qcow2 nor a raw disk: a raw disk has at least 1 MiB, in sectors of 512 bytes';
     return fail(failure('image_refused', { file, problem }));
   }
@@ -164,16 +172,14 @@ export async function checkQcow2Tables(
     : fail(failure('image_refused', { file: displayPath, problem: 'its qcow2 structure is damaged' }));
 }
 
-async function checkSource(file: string): Promise<Result<void>> {
+async function readSource(file: string): Promise<Result<{ readonly header: Uint8Array; readonly sizeBytes: number }>> {
   try {
     const stats = await stat(file);
     if (!stats.isFile()) return fail(failure('image_refused', { file, problem: 'it is not a regular file' }));
     const handle = await open(file);
     try {
       const { buffer } = await handle.read(Buffer.alloc(128), 0, 128, 0);
-      const unsupportedFormat = detectUnsupportedFormat(buffer);
-      if (unsupportedFormat === null) return ok(undefined);
-      return fail(failure('image_refused', { file, problem: `it is ${unsupportedFormat}, not qcow2 or raw` }));
+      return ok({ header: buffer, sizeBytes: stats.size });
     } finally {
       await handle.close();
     }
@@ -220,26 +226,44 @@ async function validate(
   return start.ok ? ok({ info: info.value, start: start.value }) : start;
 }
 
+interface ImportProgress extends FetchRequest {
+  readonly alias: string;
+}
+
 /** Returns the qcow2 file, and the firmware that its partition table suggests. */
-async function validateAndConvert(
+async function toQcow2(
   cache: ImageCache,
   source: StagedSource,
+  request: ImportProgress,
 ): Promise<Result<{ readonly file: string; readonly boot: ImageRecord['boot'] }>> {
-  const validated = await validate(cache, source);
+  const disk = await plainDisk(cache, source, request);
+  if (!disk.ok) return disk;
+  const validated = await validate(cache, { ...source, copy: disk.value });
   if (!validated.ok) return validated;
   const { info, start } = validated.value;
   const boot = hasEfiSystemPartition(start) ? 'uefi' : 'both';
-  if (info.format === 'qcow2') return ok({ file: source.copy, boot });
-  const unbootable = checkRawDisk(start, info.virtualSizeBytes);
-  if (unbootable !== null) return fail(failure('image_refused', { file: source.file, problem: unbootable }));
+  if (info.format === 'qcow2') return ok({ file: disk.value, boot });
   const converted = join(source.folder, 'converted.qcow2');
   const result = await cache.programs.run({
     executable: 'qemu-img',
-    arguments: ['convert', '-f', 'raw', '-O', 'qcow2', source.copy, converted],
+    arguments: ['convert', '-f', 'raw', '-O', 'qcow2', disk.value, converted],
     packages: 'qemu-utils',
     timeoutMs: 30 * 60_000,
+    signal: request.signal,
+    killOnParentExit: true,
   });
   return result.ok ? ok({ file: converted, boot }) : result;
+}
+
+/** Returns the path of an uncompressed file that begins like a qcow2 image or a bootable raw disk. */
+async function plainDisk(cache: ImageCache, source: StagedSource, request: ImportProgress): Promise<Result<string>> {
+  const start = await readRawStart(source.copy);
+  if (!start.ok) return start;
+  const format = detectCompression(start.value);
+  if (format !== null)
+    return decompress(cache, { ...request, ...source, format, image: shortImageName(request.alias) });
+  const problem = checkDiskStart(start.value);
+  return problem === null ? ok(source.copy) : fail(failure('image_refused', { file: source.file, problem }));
 }
 
 /** An image to register. `stagedFile` is the path of the finished qcow2 file. */

@@ -96,16 +96,31 @@ export async function importUrl(cache: ImageCache, request: UrlImportRequest): P
     if (!existing.ok) return existing;
     if (existing.value !== null && (await isIntactWithChecksum(cache, existing.value, checksum)))
       return ok(existing.value);
-    const image = { alias, arch, boot: request.boot ?? existing.value?.boot };
-    // The cache can hold the same bytes under another name, or under none after `image rm`.
-    const stored = { alias, digest: checksum, file: join(cache.folder, cachePaths.image(checksum)) };
-    if ((await verifyImage(cache, stored)).ok) return importDownload(cache, { ...image, file: stored.file }, source);
+    const image = { ...request, alias, boot: request.boot ?? existing.value?.boot };
+    const stored = await findStoredFile(cache, checksum);
+    if (stored !== null) return importDownload(cache, { ...image, file: stored }, source);
     http.notify(`downloading ${effectiveUrl(http, url)}`);
     const downloaded = await downloadFile(http, { url, checksum, file, onProgress });
     if (!downloaded.ok) return downloaded;
     const imported = await importDownload(cache, { ...image, file }, source);
-    return imported.ok ? imported : discardIfRefused(imported, { file, url: source.url });
+    if (imported.ok) return imported;
+    // The download would otherwise keep occupying a disk that is nearly full.
+    if (imported.failures[0]?.reason === 'image_space_short') await rm(file);
+    return discardIfRefused(imported, { file, url: source.url });
   });
+}
+
+/** The cache can hold a download under another name, even decompressed or converted, or under none after `image rm`. */
+async function findStoredFile(cache: ImageCache, checksum: string): Promise<string | null> {
+  const read = await readImageRecords(cache.folder);
+  const derived = (read.ok ? read.value.records : []).filter(
+    ({ alias, source }) => alias === checksum || source?.checksum === checksum,
+  );
+  for (const digest of new Set([checksum, ...derived.map((record) => record.digest)])) {
+    const file = join(cache.folder, cachePaths.image(digest));
+    if ((await verifyImage(cache, { alias: checksum, digest, file })).ok) return file;
+  }
+  return null;
 }
 
 async function ensureLocalImage(

@@ -77,7 +77,7 @@ describe.for([
     const names = (relation: string) => relation.replaceAll(/ \(.*?\)/gu, '').replace('|', 'or');
     const { depends, recommends } = relations(arch);
     expect(depends.map(names)).toEqual([emulatorName(arch), 'qemu-img', 'UEFI firmware', 'ssh'].map(advice));
-    expect(recommends.map(names)).toEqual(['virtiofsd', 'newuidmap'].map(advice));
+    expect(recommends.map(names)).toEqual(['virtiofsd', 'newuidmap', 'xz', 'zstd'].map(advice));
   });
 });
 

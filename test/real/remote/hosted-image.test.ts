@@ -1,5 +1,7 @@
 /** @module-tag root */
 // The server of a remote lab downloads a self-hosted image from its own loopback interface.
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { remoteCli } from '../../lab/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
@@ -33,4 +35,16 @@ test("image pull and up take the URL from the client's manifest, and the server 
   expect(hosts.vms().map(({ name }) => name)).toEqual(['meta']);
   expect((await json('image list')).images).toContainEqual(expect.objectContaining({ alias }));
   expect(hosts.onServer('grep -rlF -D skip hidden-4711 . || true')).toBe('');
+});
+
+test('image import uploads a compressed file, and the server decompresses it', async () => {
+  const disk = Buffer.alloc(2 ** 22);
+  disk.writeUInt16BE(0x55aa, 510);
+  const packed = execFileSync('xz', { input: disk });
+  hosts.write('Small.raw.xz', packed);
+  const checksum = createHash('sha256').update(packed).digest('hex');
+  const { image } = await json(`image import Small.raw.xz --sha256 ${checksum} --remote server`);
+  expect(image).toMatchObject({ alias: 'local-small', virtualSizeBytes: disk.length });
+  expect(hosts.onServer('ls -A .cache/paddock/images')).toContain('local-small.amd64.json');
+  expect(hosts.onServer('find . -name "*.xz" -o -name ".incoming-*"')).toBe('');
 });

@@ -18,7 +18,7 @@ const root = join(import.meta.dirname, '../../../..');
 export const hex = (bytes, algorithm = 'sha256') => createHash(algorithm).update(bytes).digest('hex');
 
 /** An empty cache, and a mirror that serves a small image as u24. Retries of `store` do not wait. */
-export async function openFixture({ stallTimeoutMs = 30_000 } = {}) {
+export async function openFixture({ stallTimeoutMs = 30_000, programs = createPrograms() } = {}) {
   buildCommand();
   const directory = mkdtempSync(join(tmpdir(), 'paddock-pull-'));
   const mirror = await startMirror();
@@ -35,7 +35,6 @@ export async function openFixture({ stallTimeoutMs = 30_000 } = {}) {
   const cache = join(directory, 'cache');
   const images = join(cache, 'images');
   const env = { PATH: process.env['PATH'], HOME: directory, PADDOCK_CACHE: cache, PADDOCK_MIRROR: mirror.url };
-  const programs = createPrograms();
   const clock = createClock();
   const delays = [];
   const store = createImageStore({

@@ -95,7 +95,8 @@ function valueOf<T>(result: Result<T>): T {
 
 const reasons = (result: Result<unknown>): readonly string[] =>
   result.ok ? [] : result.failures.map((each) => each.reason);
-const importing = (file: string, name = 'one') => store.importFile({ file, name, arch: 'amd64', boot: 'both' });
+const importing = (file: string, name = 'one') =>
+  store.importFile({ file, name, arch: 'amd64', boot: 'both', signal, onLine() {}, onProgress() {} });
 const building = (options: { readonly force?: boolean; readonly onLine?: (line: string) => void } = {}) =>
   store.build('tiny', { onLine: () => undefined, signal, force: false, ...options });
 const images = (): readonly string[] => readdirSync(join(directory, 'cache/images')).toSorted();

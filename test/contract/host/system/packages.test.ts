@@ -88,14 +88,14 @@ describe('host packages', () => {
     [
       'dnf',
       'sudo ',
-      'install -y qemu-system-aarch64-core edk2-aarch64 qemu-img openssh-clients virtiofsd iproute ansible-core ruby',
+      'install -y qemu-system-aarch64-core edk2-aarch64 qemu-img openssh-clients virtiofsd iproute xz zstd ansible-core ruby',
     ],
     [
       'pacman',
       'sudo ',
-      '-S --needed --noconfirm qemu-system-aarch64 edk2-aarch64 qemu-img openssh virtiofsd iproute2 ansible-core ruby',
+      '-S --needed --noconfirm qemu-system-aarch64 edk2-aarch64 qemu-img openssh virtiofsd iproute2 xz zstd ansible-core ruby',
     ],
-    ['brew', '', 'install qemu openssh ansible ruby'],
+    ['brew', '', 'install qemu openssh xz zstd ansible ruby'],
   ])('for arm64 guests are installed with %s', async (manager, prefix, words) => {
     program(manager, `echo "$*" >>'${directory}/log'`);
     program('sudo', 'shift; "$@"');

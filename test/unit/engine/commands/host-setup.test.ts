@@ -36,6 +36,12 @@ test('missing tools are installed only after confirmation', async () => {
   expect(valueOf(await setUp(packages, { everything: true, confirmed: true })).packages).toEqual(['mmdebstrap']);
 });
 
+test('setup installs each decompressor once', async () => {
+  const packages = modelPackages(['xz', 'zstd']);
+  expect(valueOf(await setUp(packages, { confirmed: true })).packages.toSorted()).toEqual(['xz-utils', 'zstd']);
+  expect(packages.installed.toSorted()).toEqual(['xz', 'zstd']);
+});
+
 test('setup shows the command without prompting if it cannot install', async () => {
   const refused = fail(failure('packages_need_root', { packages: ['mtools'], install: 'apt-get install mtools' }));
   const packages = modelPackages(['mcopy'], { plan: refused });
