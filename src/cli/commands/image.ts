@@ -243,7 +243,7 @@ async function importImage(invocation: Invocation, arch: Arch): Promise<Result<C
     typeof name === 'string'
       ? name
       : basename(path)
-          .replace(/\.(gz|xz|zst)$/i, '')
+          .replace(/\.(gz|xz|zstd?)$/i, '')
           .replace(/\.(qcow2|img|raw)$/i, '')
           .toLowerCase();
 

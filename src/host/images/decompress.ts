@@ -93,6 +93,11 @@ async function gunzip(request: Decompression, consume: Consumer): Promise<Result
       const consumed = consume(chunk);
       if (!consumed.ok) return consumed;
     }
+    // zlib takes a zero byte after a member for the start of padding, and ignores all that follows.
+    const rest = createReadStream(request.copy, { start: output.bytesWritten, highWaterMark: clusterBytes });
+    for await (const chunk of rest as AsyncIterable<Buffer>) {
+      if (!isZeros(chunk)) return damaged(request, 'more data follows its end');
+    }
     return ok(undefined);
   } catch (error) {
     if (!(error instanceof Error && errorCode(error).startsWith('Z_'))) throw error;
@@ -203,10 +208,15 @@ function writeSparse(descriptor: number, data: Buffer, position: number): number
   let writtenBytes = 0;
   for (let offset = 0; offset < data.length; offset += clusterBytes) {
     const cluster = data.subarray(offset, offset + clusterBytes);
-    if (cluster.equals(zeroCluster.subarray(0, cluster.length))) continue;
+    if (isZeros(cluster)) continue;
     for (let done = 0; done < cluster.length; )
       done += writeSync(descriptor, cluster, done, cluster.length - done, position + offset + done);
     writtenBytes += cluster.length;
   }
   return writtenBytes;
+}
+
+/** For at most one cluster. */
+function isZeros(data: Buffer): boolean {
+  return data.equals(zeroCluster.subarray(0, data.length));
 }

@@ -127,6 +127,11 @@ it.each([
   ['a box', (f) => pack('gzip', tarOf(f, ['metadata.json', 'box.img'])), 'Vagrant box'],
   ['a plain box', (f) => tarOf(f, ['metadata.json', 'box.img']), 'Vagrant box'],
   ['a second compression', (f) => pack('gzip', pack('zstd', f.bytes)), 'it is zstd'],
+  [
+    'a gzip member without its header',
+    (f) => Buffer.concat([pack('gzip', rawDisk()), pack('gzip', f.bytes).fill(0, 0, 10)]),
+    'corrupt',
+  ],
   ['another disk format', () => pack('zstd', Buffer.alloc(mebibyte, 'KDMV')), 'VMDK'],
   ['bzip2', () => Buffer.from('BZh91AY&SY'), 'bzip2'],
   ['an empty stream', () => pack('xz', ''), 'at least 1 MiB'],
