@@ -34,6 +34,8 @@ export interface PlaybookRequest {
   readonly stepArguments?: readonly string[];
   /** The step's `extra_vars`, as a YAML document. */
   readonly extraVars?: string;
+  /** The arguments of `ansible-galaxy`, which runs first. */
+  readonly galaxy?: readonly string[];
   /** The arguments that follow the inventories. The last is the playbook. */
   readonly arguments: readonly string[];
   readonly variables: Variables;

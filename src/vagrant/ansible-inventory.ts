@@ -6,6 +6,9 @@ import { isMapping, listOf, type Options, textOf } from './recording.ts';
 /** Paddock sets these for each node. */
 export const connectionVariable = /^ansible_(?:ssh_)?(?:host|port|user|private_key_file)$/u;
 
+/** Ansible knows the machine that it runs on by these names, also if no inventory lists it. */
+export const localNames: readonly string[] = ['localhost', '127.0.0.1'];
+
 export interface Group {
   readonly hosts: string[];
   readonly children: string[];
@@ -37,19 +40,21 @@ export class Inventory {
     return [...new Set([...group.hosts, ...group.children.flatMap((child) => this.members(child, seen))])];
   }
 
-  /** The hosts of a `--limit` pattern. */
+  /** The hosts of a `--limit` pattern. An unlisted `localhost` is among them only by name, or without a limit. */
   select(pattern: string): readonly string[] {
+    if (pattern === '') return [...new Set([...this.hosts.keys(), 'localhost'])];
     const terms = pattern.split(/[,:]/u).map((term) => term.trim());
     const matching = (operator: RegExp): readonly (readonly string[])[] =>
       terms.filter((term) => operator.test(term)).map((term) => this.#match(term.replace(/^[&!]/u, '')));
     const [plain, required, excluded] = [matching(/^[^&!]/u), matching(/^&/u), matching(/^!/u)];
-    return [...this.hosts.keys()].filter((host) => {
+    return [...new Set([...this.hosts.keys(), ...plain.flat()])].filter((host) => {
       const has = (hosts: readonly string[]): boolean => hosts.includes(host);
       return (plain.length === 0 || plain.some(has)) && required.every(has) && !excluded.some(has);
     });
   }
 
   #match(term: string): readonly string[] {
+    if (localNames.includes(term) && !this.groups.has(term)) return [term];
     const glob = (term === 'all' ? '*' : term).replace(
       /[^\w*-]/gu,
       (character) => `[\\u{${(character.codePointAt(0) ?? 0).toString(16)}}]`,

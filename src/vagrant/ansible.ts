@@ -2,10 +2,18 @@
 import { posix } from 'node:path';
 import { stringify } from 'yaml';
 import { shellQuote } from '../core/base/text.ts';
-import { addGeneratedInventory, connectionVariable, Inventory, parseInventory } from './ansible-inventory.ts';
+import { extractLimit } from '../core/provision/playbook-arguments.ts';
+import {
+  addGeneratedInventory,
+  connectionVariable,
+  Inventory,
+  localNames,
+  parseInventory,
+} from './ansible-inventory.ts';
+import type { Level } from './findings.ts';
 import type { Provisioner } from './machine.ts';
 import { type MachineContext, resolveHostPath } from './project.ts';
-import { isMapping, listOf, type Options, textOf } from './recording.ts';
+import { isMapping, isTruthy, listOf, type Options, textOf } from './recording.ts';
 import type { Settings } from './settings.ts';
 import { missingFile, type StepContent } from './shell.ts';
 
@@ -35,20 +43,24 @@ export function translateAnsible(
   const toManifestPath = (path: string): string => resolveHostPath(project, path).written;
   const inventoryPath = options.text('inventory_path');
   if (inventoryPath === null) addInventory(context, options, lab);
-  const machines = selectMachines(context, options, lab);
+  const raw = extractLimit(listOf(options.take('raw_arguments')).map(textOf));
+  const { machines, hasLocalhost } = selectHosts(context, { options, limit: limitOf(options, raw.limit) }, lab);
   const extraVars = options.take('extra_vars');
   const variables = isMapping(extraVars) ? withoutConnection(context, options, extraVars) : {};
   const args = [
     ...(inventoryPath === null ? [] : ['--inventory', toManifestPath(inventoryPath)]),
     ...playbookArguments(options, toManifestPath),
-    ...listOf(options.take('raw_arguments')).map(textOf),
+    ...raw.others,
   ];
+  const galaxy = galaxyArguments(context, options);
   const env = hostEnvironment(context, options);
   return {
     label: posix.parse(playbook.written).name,
     ...(machines.join() === machine.name ? { scope: 'ordered' } : { scope: 'shared', machines }),
     fields: {
       playbook: playbook.written,
+      ...(!hasLocalhost && { localhost: false }),
+      ...(galaxy !== null && { galaxy }),
       ...(args.length > 0 && { args }),
       ...(Object.keys(variables).length > 0 && { extra_vars: variables }),
       ...(Object.keys(env).length > 0 && { env }),
@@ -74,25 +86,45 @@ function withoutConnection({ report }: MachineContext, options: Settings, vars: 
   return Object.fromEntries(entries.filter(([name]) => !connectionVariable.test(name)));
 }
 
-/** The machines within `limit`, in the order of their definitions. */
-function selectMachines(context: MachineContext, options: Settings, lab: AnsibleLab): readonly string[] {
+/** A limit in `raw_arguments` comes later on the command line, and wins. Null stands for the machine itself. */
+function limitOf(options: Settings, rawLimit: string | null): string | null {
+  const limit = options.take('limit');
+  return rawLimit ?? (isTruthy(limit) ? listOf(limit).map(textOf).join(',') : null);
+}
+
+/** The hosts within the limit. The machines are in the order of their definitions. */
+function selectHosts(
+  context: MachineContext,
+  { options, limit }: { readonly options: Settings; readonly limit: string | null },
+  lab: AnsibleLab,
+): { readonly machines: readonly string[]; readonly hasLocalhost: boolean } {
   const { machine, report } = context;
-  const limit = listOf(options.take('limit')).map(textOf).join(',');
-  const inventoryPath = options.text('inventory_path');
-  const inventory = inventoryPath === null ? lab.inventory : readOwnInventory(context, options, lab);
-  if (limit === '') return [machine.name];
-  const selected = inventory?.select(limit) ?? [];
-  const isSelected = (name: string): boolean =>
-    selected.includes(inventoryPath === null ? name : (lab.hostKeys.get(name) ?? name));
-  const machines = [...lab.aliases.keys()].filter(isSelected);
+  const tell = (level: Level, message: string): void => {
+    report[level]('provisioner', 'ansible limit', options.locate('limit'), message);
+  };
+  const isGenerated = options.text('inventory_path') === null;
+  const inventory = isGenerated ? lab.inventory : (readOwnInventory(context, options, lab) ?? new Inventory());
+  if (limit === null) return { machines: [machine.name], hasLocalhost: false };
+  const selected = inventory.select(limit);
   const names = [...lab.aliases.keys()];
-  if (machines.some((name) => names.indexOf(name) > names.indexOf(machine.name))) {
-    const message = 'also reaches the later machines, because all nodes are up before the first step';
-    report.note('provisioner', 'ansible limit', options.locate('limit'), message);
-  }
-  if (machines.length > 0) return machines;
-  report.behavior('provisioner', 'ansible limit', options.locate('limit'), 'selects no machine. Set hosts in the step');
-  return [machine.name];
+  const keyOf = (name: string): string => (isGenerated ? name : (lab.hostKeys.get(name) ?? name));
+  const machines = names.filter((name) => selected.includes(keyOf(name)));
+  const others = selected.filter((host) => !machines.map(keyOf).includes(host));
+  const varsOf = (host: string): Options => inventory.hosts.get(host) ?? {};
+  const skipped = others.filter((host) => !localNames.includes(host) && varsOf(host)['ansible_connection'] === 'local');
+  if (skipped.length > 0) tell('behavior', `a step runs no plays for ${skipped.join(', ')}. Use localhost in them`);
+  if (machines.some((name) => names.indexOf(name) > names.indexOf(machine.name)))
+    tell('note', 'also reaches the later machines, because all nodes are up before the first step');
+  if (machines.length === 0) tell('behavior', 'selects no machine. Set hosts in the step');
+  return {
+    machines: machines.length > 0 ? machines : [machine.name],
+    hasLocalhost: others.some((host) => isLocalhost(host, varsOf(host))),
+  };
+}
+
+/** With a port, the name stands for a machine behind a forward. */
+function isLocalhost(host: string, vars: Options): boolean {
+  return localNames.includes(host) && (vars['ansible_port'] ?? vars['ansible_ssh_port']) === undefined;
 }
 
 /** The file stays in use. The manifest must list each node under the name that it has there. */
@@ -115,7 +147,7 @@ function readOwnInventory({ project, report }: MachineContext, options: Settings
     );
     const [name] = matches.find(([each]) => each === host) ?? matches[0] ?? [];
     if (name !== undefined && (lab.hostKeys.get(name) ?? host) === host) lab.hostKeys.set(name, host);
-    else if (host !== 'localhost' && vars['ansible_connection'] !== 'local') others.push(host);
+    else if (!isLocalhost(host, vars) && vars['ansible_connection'] !== 'local') others.push(host);
   }
   if (others.length > 0) tell(`playbooks reach each node under one name, and cannot reach ${others.join(', ')}`);
   return inventory;
@@ -141,42 +173,63 @@ function playbookArguments(options: Settings, toPath: (path: string) => string):
   ];
 }
 
-function hostEnvironment({ project, report }: MachineContext, options: Settings): Record<string, string> {
+function hostEnvironment({ project }: MachineContext, options: Settings): Record<string, string> {
   const isElsewhere = posix.dirname(project.manifest) !== posix.dirname(project.vagrantfile);
   const hasDefault = isElsewhere && resolveHostPath(project, 'ansible.cfg').file !== null;
   const config = options.text('config_file') ?? (hasDefault ? 'ansible.cfg' : null);
-  const [roleFile, rolesPath] = [options.text('galaxy_role_file'), options.text('galaxy_roles_path')];
+  const rolesPath = options.text('galaxy_roles_path');
   const written = (path: string): string => resolveHostPath(project, path).written;
-  if (roleFile !== null) {
-    const command = galaxyCommand(options, written).join(' ');
-    report.behavior(
-      'provisioner',
-      'ansible galaxy_role_file',
-      options.locate('galaxy_role_file'),
-      `up installs no roles. First run: ${command}`,
-    );
-  }
   return {
     ...(config !== null && { ANSIBLE_CONFIG: written(config) }),
     ...(rolesPath !== null && { ANSIBLE_ROLES_PATH: written(rolesPath) }),
   };
 }
 
-/** Empty without a role file. */
-function galaxyCommand(options: Settings, toPath: (path: string) => string): readonly string[] {
+/** On the host, Vagrant splits the command at spaces and runs it without a shell. */
+function galaxyArguments({ project, report }: MachineContext, options: Settings): readonly string[] | null {
+  const command = galaxyCommand(options);
+  if (command === null) return null;
+  const tell = (name: string, message: string): void => {
+    report.behavior('provisioner', `ansible ${name}`, options.locate(name), message);
+  };
+  const [program, ...words] = command.template
+    .trim()
+    .split(/ +/u)
+    .map((word) => command.fill(word, (path) => resolveHostPath(project, path).written));
+  if (resolveHostPath(project, command.roleFile).file?.kind !== 'file')
+    tell('galaxy_role_file', 'the file does not exist. Create it');
+  if (program === 'ansible-galaxy') return words;
+  tell('galaxy_command', `a step can run only ansible-galaxy. First run: ${shellQuote([program ?? '', ...words])}`);
+  return null;
+}
+
+interface GalaxyCommand {
+  readonly roleFile: string;
+  readonly template: string;
+  /** Replaces the placeholders in a part of the template. */
+  readonly fill: (text: string, toPath: (path: string) => string) => string;
+}
+
+/** Null without a role file. */
+function galaxyCommand(options: Settings): GalaxyCommand | null {
   const roleFile = options.text('galaxy_role_file');
   const template =
     options.text('galaxy_command') ??
     'ansible-galaxy install --role-file=%{role_file} --roles-path=%{roles_path} --force';
   const rolesPath =
     options.text('galaxy_roles_path') ?? posix.join(posix.dirname(options.text('playbook') ?? ''), 'roles');
-  if (roleFile === null) return [];
-  const paths = (name: string): string => shellQuote([toPath(name === 'role_file' ? roleFile : rolesPath)]);
-  return [template.replace(/%\{(role_file|roles_path)\}/gu, (_, name: string) => paths(name))];
+  if (roleFile === null) return null;
+  const fill: GalaxyCommand['fill'] = (text, toPath) =>
+    text.replace(/%\{(role_file|roles_path)\}|%%/gu, (_, name?: string) =>
+      name === undefined ? '%' : toPath(name === 'role_file' ? roleFile : rolesPath),
+    );
+  return { roleFile, template, fill };
 }
 
+/** As in Vagrant, Ubuntu gets the version in Ansible's PPA, which is years newer than its own. */
 const installAnsible = `if ! command -v ansible-playbook >/dev/null; then
   if command -v apt-get >/dev/null; then
+    if grep -qx ID=ubuntu /etc/os-release; then sudo -E add-apt-repository -y ppa:ansible/ansible; fi
     sudo -E apt-get update -q && sudo -E DEBIAN_FRONTEND=noninteractive apt-get install -qy ansible
   else
     sudo -E dnf install -qy epel-release || true
@@ -189,10 +242,14 @@ export function translateAnsibleLocal(context: MachineContext, { options }: Prov
   const { machine, report } = context;
   const playbook = options.text('playbook') ?? '';
   const inventoryPath = options.text('inventory_path');
-  const limit = listOf(options.take('limit')).map(textOf).join(',') || machine.name;
+  const directory = options.text('provisioning_path') ?? '/vagrant';
+  // The guest's shell splits these.
+  const rawArguments = listOf(options.take('raw_arguments')).map(textOf);
+  const rawLimit = extractLimit(rawArguments.flatMap((each) => each.replace(/['"]/gu, '').split(/\s+/u))).limit;
+  const limit = limitOf(options, null) ?? machine.name;
   if (inventoryPath === null) addInventory(context, options, lab);
   options.take('groups', 'host_vars');
-  if (limit !== machine.name && lab.aliases.size > 1) lab.controllers.add(machine.name);
+  if ((rawLimit ?? limit) !== machine.name && lab.aliases.size > 1) lab.controllers.add(machine.name);
   if (lab.controllers.size > 1 && lab.controllers.has(machine.name)) {
     const message = 'only the control node can log in to the other nodes. Choose it with admin_ip';
     report.behavior('provisioner', 'ansible_local limit', options.locate('limit'), message);
@@ -209,12 +266,15 @@ export function translateAnsibleLocal(context: MachineContext, { options }: Prov
     ANSIBLE_CONFIG: options.text('config_file'),
     ANSIBLE_ROLES_PATH: options.text('galaxy_roles_path'),
   });
-  const rawArguments = listOf(options.take('raw_arguments')).map(textOf);
+  const galaxy = galaxyCommand(options);
   const lines = [
     ...(options.take('install') === false ? [] : [installAnsible]),
-    shellQuote(['cd', options.text('provisioning_path') ?? '/vagrant']),
+    shellQuote(['cd', directory]),
     ...exports.flatMap(([name, value]) => (value === null ? [] : `export ${name}=${shellQuote([value])}`)),
-    ...galaxyCommand(options, (path) => path),
+    // The command may change the directory, so its paths are absolute.
+    ...(galaxy === null
+      ? []
+      : [inSubshell(galaxy.fill(galaxy.template, (path) => shellQuote([posix.resolve('/', directory, path)])))]),
     ...(inventoryPath === null
       ? [`inventory=$(mktemp --suffix=.yml)\ncat >"$inventory" <<'END'\n${localInventory(lab, machine.name)}END`]
       : []),
@@ -227,6 +287,11 @@ export function translateAnsibleLocal(context: MachineContext, { options }: Prov
     ].join(' '),
   ];
   return { label: posix.parse(playbook).name, scope: 'ordered', fields: { run: `${lines.join('\n')}\n`, login: true } };
+}
+
+/** A failure within a list of commands would not end the step. */
+function inSubshell(command: string): string {
+  return /[;&|\n]/u.test(command) ? `(${command}) || exit` : command;
 }
 
 function localInventory({ inventory }: AnsibleLab, self: string): string {

@@ -87,9 +87,13 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
     },
     pack: (tree) => ports.stepHost.pack(ownTree(tree)),
     checkSize: (tree) => ports.stepHost.checkSize(ownTree(tree)),
-    runPlaybook(id, { hosts, peers, arguments: args, variables, timeoutSeconds, stepArguments, extraVars }) {
+    runPlaybook(id, { hosts, peers, arguments: args, variables, timeoutSeconds, stepArguments, extraVars, galaxy }) {
       const options = args.slice(0, -1);
-      const settings = { ...(stepArguments && { stepArguments }), ...(extraVars !== undefined && { extraVars }) };
+      const settings = {
+        ...(stepArguments && { stepArguments }),
+        ...(extraVars !== undefined && { extraVars }),
+        ...(galaxy && { galaxy }),
+      };
       const { inventory } = findStep(
         `ansible-playbook ${args.join(' ')}`,
         (step) =>

@@ -100,7 +100,8 @@ export function renderFactsPlaybook(peers: readonly string[]): string {
     ignore_unreachable: true,
     failed_when: false,
   }));
-  return renderYaml([{ hosts: 'localhost', gather_facts: false, tags: ['always'], tasks }]);
+  // The limit of a step may leave localhost out.
+  return renderYaml([{ hosts: 'localhost,all', run_once: true, gather_facts: false, tags: ['always'], tasks }]);
 }
 
 /** Renders YAML 1.1, which Ansible reads. Text that resembles a Jinja template is tagged so that it stays literal. */

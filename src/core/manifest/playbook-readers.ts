@@ -1,4 +1,4 @@
-// Reads the `args` and `extra_vars` of a playbook step. Both go to Ansible, which evaluates their Jinja.
+// Reads the `args`, `galaxy` and `extra_vars` of a playbook step. They go to Ansible, which evaluates their Jinja.
 import { failure } from '../errors/result.ts';
 import type { ExtraVars } from '../provision/model.ts';
 import { setsLimit } from '../provision/playbook-arguments.ts';
@@ -12,18 +12,30 @@ export const unsavedExtraVars = '(not saved)';
 /** The control node receives the variables in one environment variable, which Linux limits to 128 KiB. */
 const maxExtraVarsLength = { host: 1_000_000, control: 30_000 } as const;
 
-/** Returns words, also for a string. */
-export function readPlaybookArguments(node: YamlNode, outer: ReadContext): readonly string[] | undefined {
-  const context = { ...outer, notify: () => undefined };
-  const words =
-    node.kind === 'scalar' && !isNull(node)
-      ? readWords(node, context)
-      : readList(node, context, { example: '[--tags, web]', item: readLiteral });
+export function readPlaybookArguments(node: YamlNode, context: ReadContext): readonly string[] | undefined {
+  const words = readArgumentList(node, context, '[--tags, web]');
   if (words === undefined) return undefined;
   if (setsLimit(words)) refuse(node, context, 'Paddock sets --limit itself; select the nodes with hosts');
   else if (words.includes('--')) refuse(node, context, 'remove --, because Paddock adds options after these');
   else return words;
   return undefined;
+}
+
+export function readGalaxyArguments(node: YamlNode, context: ReadContext): readonly string[] | undefined {
+  const words = readArgumentList(node, context, '[install, -r, requirements.yml]');
+  // Options such as -v may precede the subcommand.
+  if (words === undefined || /^(?:install|role|collection)$/u.test(words.find((word) => !word.startsWith('-')) ?? ''))
+    return words;
+  refuse(node, context, 'expected the arguments of ansible-galaxy, for example install -r requirements.yml');
+  return undefined;
+}
+
+/** Returns words, also for a string. */
+function readArgumentList(node: YamlNode, outer: ReadContext, example: string): readonly string[] | undefined {
+  const context = { ...outer, notify: () => undefined };
+  return node.kind === 'scalar' && !isNull(node)
+    ? readWords(node, context)
+    : readList(node, context, { example, item: readLiteral });
 }
 
 /** Removes quotes and backslashes as a POSIX shell does. No other character is special. */

@@ -108,6 +108,8 @@ function writeStep(step: ResolvedStep, locate: Locate): object {
     ...(action.kind === 'playbook' && {
       run_on: action.runOn,
       ...(action.extraVars && { extra_vars: unsavedExtraVars }),
+      ...(action.skipsLocalhost && { localhost: false }),
+      ...(action.galaxy && { galaxy: action.galaxy }),
     }),
     ...(step.inputs !== undefined && { inputs: step.inputs.map(locate) }),
     env: writeEnvironment(step.env, locate),

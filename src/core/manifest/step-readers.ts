@@ -10,7 +10,7 @@ import {
   type StepDefinition,
   type StepEnvironment,
 } from '../provision/model.ts';
-import { readExtraVars, readPlaybookArguments } from './playbook-readers.ts';
+import { readExtraVars, readGalaxyArguments, readPlaybookArguments } from './playbook-readers.ts';
 import { readArguments, readExclusions, readHosts, readLiteral, readMode, readOwner, refuse } from './step-options.ts';
 import {
   childContext,
@@ -34,6 +34,8 @@ const options = [
   'inputs',
   'args',
   'extra_vars',
+  'localhost',
+  'galaxy',
   'login',
   'exclude',
   'mode',
@@ -53,6 +55,8 @@ const restrictedOptions: readonly (readonly [keyof Fields, readonly StepAction['
   ['run_on', ['playbook'], 'only a playbook has run_on; use hosts to select nodes'],
   ['inputs', ['playbook'], 'only a playbook has inputs'],
   ['extra_vars', ['playbook'], 'only a playbook has extra_vars; use env to set variables'],
+  ['localhost', ['playbook'], 'only a playbook has localhost'],
+  ['galaxy', ['playbook'], 'only a playbook has galaxy'],
   ['args', ['run', 'script', 'playbook'], 'only run, script and playbook have args'],
   ['login', ['run', 'script', 'wait'], 'only run, script and wait have login'],
   ['exclude', ['copy'], 'only a copy has exclude'],
@@ -227,7 +231,16 @@ function readPlaybook(path: string, fields: Fields, context: ReadContext): StepA
   const chosen = fields.run_on && readChoice(fields.run_on, childContext(context, '.run_on'), ['host', 'control']);
   const runOn = chosen ?? 'host';
   const extraVars = fields.extra_vars && readExtraVars(fields.extra_vars, childContext(context, '.extra_vars'), runOn);
-  return { kind: 'playbook', path, runOn, ...(extraVars && { extraVars }) };
+  const localhost = fields.localhost && readBoolean(fields.localhost, childContext(context, '.localhost'));
+  const galaxy = fields.galaxy && readGalaxyArguments(fields.galaxy, childContext(context, '.galaxy'));
+  return {
+    kind: 'playbook',
+    path,
+    runOn,
+    ...(extraVars && { extraVars }),
+    ...(localhost === false && { skipsLocalhost: true }),
+    ...(galaxy && { galaxy }),
+  };
 }
 
 function readCopyOptions(fields: Fields, context: ReadContext): CopyOptions {

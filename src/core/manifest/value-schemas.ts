@@ -85,6 +85,8 @@ const step = z.strictObject({
     .record(z.string(), z.unknown())
     .describe('variables for the playbook, passed as --extra-vars')
     .optional(),
+  localhost: boolean.describe("also run the playbook's plays for localhost; default true").optional(),
+  galaxy: oneOrMany(scalar).describe('arguments of ansible-galaxy, which runs before the playbook').optional(),
   login: boolean.describe('run in a Bash login shell; default false').optional(),
   exclude: oneOrMany(scalar).describe('files that copy leaves out, as in .gitignore').optional(),
   mode: z

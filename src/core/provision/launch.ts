@@ -154,7 +154,11 @@ const projectDirectory = 'paddock-project';
  * The payload is an archive of the project. `files` are written into it, and ansible-playbook is run there. `extraVars`
  * may hold passwords, so their file is private and is deleted afterwards.
  */
-export function controlPlaybookCommand(files: Variables, args: readonly string[], extraVars: string | null): string {
+export function controlPlaybookCommand(
+  files: Variables,
+  args: readonly string[],
+  { extraVars, galaxy }: { readonly extraVars?: string; readonly galaxy?: readonly string[] },
+): string {
   const writes = Object.entries(files).map(([name, text]) => `printf %s ${quote(text)} >${quote(name)}`);
   const enter = [
     `to=${projectDirectory}; ${extractCommand}`,
@@ -163,7 +167,7 @@ export function controlPlaybookCommand(files: Variables, args: readonly string[]
   ];
   const words = args.map(quote).join(' ');
   const start =
-    extraVars === null
+    extraVars === undefined
       ? [`exec ansible-playbook ${words}`]
       : [
           'paddock_vars=$(mktemp)',
@@ -172,7 +176,8 @@ export function controlPlaybookCommand(files: Variables, args: readonly string[]
           `printf %s ${quote(extraVars)} >"$paddock_vars"`,
           `ansible-playbook --extra-vars="@$paddock_vars" ${words}`,
         ];
-  return [...enter, ...writes, ...start].join(' && ');
+  const install = galaxy === undefined ? [] : [`ansible-galaxy ${galaxy.map(quote).join(' ')}`];
+  return [...enter, ...writes, ...install, ...start].join(' && ');
 }
 
 /** The variables that describe the node and the lab to a step. */

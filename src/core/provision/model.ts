@@ -41,6 +41,10 @@ export type StepAction =
       readonly path: string;
       readonly runOn: 'host' | 'control';
       readonly extraVars?: ExtraVars;
+      /** Leaves `localhost` out of the limit. */
+      readonly skipsLocalhost?: true;
+      /** The arguments of an `ansible-galaxy` run that precedes the playbook. Never empty. */
+      readonly galaxy?: readonly string[];
     };
 
 /** The options of the kinds that run a command. */

@@ -19,10 +19,15 @@ const options = {
 export function playbookSettings({ name, action, args }: ProvisionStep): {
   readonly stepArguments?: readonly string[];
   readonly extraVars?: string;
+  readonly galaxy?: readonly string[];
 } {
   if (action.kind !== 'playbook' || typeof args === 'string') throw new Error(`step ${name} is not a playbook`);
   const extraVars = action.extraVars?.yaml;
-  return { ...(args && { stepArguments: args }), ...(typeof extraVars === 'string' && { extraVars }) };
+  return {
+    ...(args && { stepArguments: args }),
+    ...(typeof extraVars === 'string' && { extraVars }),
+    ...(action.galaxy && { galaxy: action.galaxy }),
+  };
 }
 
 export function addsInventory(args: readonly string[]): boolean {
@@ -31,6 +36,19 @@ export function addsInventory(args: readonly string[]): boolean {
 
 export function setsLimit(args: readonly string[]): boolean {
   return valuesOf(args, options.limit).length > 0;
+}
+
+/** Separates the limit, of which Ansible takes the last, from the other arguments. */
+export function extractLimit(args: readonly string[]): {
+  readonly limit: string | null;
+  readonly others: readonly string[];
+} {
+  const uses = usesOf(args, options.limit);
+  const others = args.flatMap((word, index) => {
+    if (uses.some((use) => use.index === index - 1 && !use.isAttached)) return [];
+    return uses.some((use) => use.index === index) ? (/^-[bCDJkKv]+/u.exec(word)?.[0] ?? []) : word;
+  });
+  return { limit: uses.at(-1)?.value.trim() ?? null, others };
 }
 
 /** The paths that the arguments make Ansible read, as written. An inventory may instead be a list of hosts. */
@@ -42,14 +60,19 @@ export function pathsInArguments(args: readonly string[]): readonly string[] {
   ];
 }
 
+function valuesOf(args: readonly string[], option: AnsibleOption): readonly string[] {
+  return usesOf(args, option).map(({ value }) => value);
+}
+
 /** A short option can follow flags in one word, as in `-vvi`. A value is attached, follows `=` or is the next word. */
-function valuesOf(args: readonly string[], { letter, name, shortest }: AnsibleOption): readonly string[] {
-  const values: string[] = [];
-  for (const [index, word] of args.entries()) {
+function usesOf(
+  args: readonly string[],
+  { letter, name, shortest }: AnsibleOption,
+): readonly { readonly index: number; readonly value: string; readonly isAttached: boolean }[] {
+  return args.flatMap((word, index) => {
     const [, flag = '', attached] =
       /^(--[^=]+)(?:=(.*))?$/su.exec(word) ?? /^-[bCDJkKv]*([^bCDJkKv])=?(.+)?$/su.exec(word) ?? [];
-    if (flag === letter || (flag.startsWith(shortest) && name.startsWith(flag)))
-      values.push(attached ?? args[index + 1] ?? '');
-  }
-  return values;
+    if (flag !== letter && !(flag.startsWith(shortest) && name.startsWith(flag))) return [];
+    return { index, value: attached ?? args[index + 1] ?? '', isAttached: attached !== undefined };
+  });
 }

@@ -132,9 +132,12 @@ function loadAction(action: StepAction, file: StepFile | undefined): LoadedActio
 function summarize({ action, args, login }: ResolvedStep): string {
   const subject = 'command' in action ? action.command.trim() : action.path;
   const copy = action.kind === 'copy' ? action : undefined;
+  const playbook = action.kind === 'playbook' ? action : undefined;
   const options = Object.entries({
     args: typeof args === 'object' ? JSON.stringify(args) : args,
-    extra_vars: action.kind === 'playbook' ? action.extraVars?.names.join(', ') : undefined,
+    extra_vars: playbook?.extraVars?.names.join(', '),
+    localhost: playbook?.skipsLocalhost && false,
+    galaxy: playbook?.galaxy && JSON.stringify(playbook.galaxy),
     login,
     exclude: copy?.exclude && JSON.stringify(copy.exclude),
     mode: copy?.fileMode?.toString(8).padStart(4, '0'),

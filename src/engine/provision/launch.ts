@@ -116,7 +116,7 @@ async function controlPlaybook(
   const manifest = path?.slice(path.lastIndexOf('/') + 1) ?? '.paddock-manifest.yml';
   const peers = findPeers(context, job);
   const facts = peers.length === 0 ? {} : { '.paddock-facts.yml': renderFactsPlaybook(peers) };
-  const { stepArguments = [], extraVars = null } = playbookSettings(job.step);
+  const { stepArguments = [], ...settings } = playbookSettings(job.step);
   const hosts = await ansibleHosts(context);
   const hasInventory = addsInventory(stepArguments);
   const routesFrom = hasInventory ? (nodes.find(({ name }) => name === site.name)?.address ?? '') : null;
@@ -142,7 +142,7 @@ async function controlPlaybook(
   const variables = hasInventory ? { ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED: 'true' } : {};
   // Only the login user has the key to the other nodes.
   return ok({
-    command: controlPlaybookCommand(files, args, extraVars),
+    command: controlPlaybookCommand(files, args, settings),
     variables,
     payload: payload.value,
     sudo: false,
@@ -176,7 +176,8 @@ export async function runPlaybookOnHost(
 /** The limit keeps the playbook away from nodes that have run it, and from the real machines of the inventory. */
 function playbookOptions({ run }: JobContext, { step, records }: NewJob): readonly string[] {
   const hosts = run.provisioning.nodes.filter(({ name }) => records.some((record) => record.name === name));
-  const limit = [...hosts.map(({ hostKey }) => hostKey), 'localhost'].join(',');
+  const local = step.action.kind === 'playbook' && step.action.skipsLocalhost === true ? [] : ['localhost'];
+  const limit = [...hosts.map(({ hostKey }) => hostKey), ...local].join(',');
   return [`--limit=${limit}`, ...(step.sudo ? ['--become'] : [])];
 }
 

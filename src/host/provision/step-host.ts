@@ -58,7 +58,7 @@ async function runPlaybook(
   { env, layout }: { readonly env: HostEnvironment; readonly layout: Layout },
   request: PlaybookRequest,
 ): Promise<Result<StepEnd>> {
-  const { inventory, peers, timeoutSeconds, signal } = request;
+  const { inventory, peers, galaxy, timeoutSeconds, signal } = request;
   const usable = checkSshPath(layout.home);
   if (!usable.ok) return usable;
   let directory: string | null = null;
@@ -72,20 +72,26 @@ async function runPlaybook(
     if (peers.length > 0) await writeFile(facts, renderFactsPlaybook(peers));
     const args = peers.length > 0 ? request.arguments.toSpliced(-1, 0, facts) : request.arguments;
     const own = await writeStepOptions(request, directory);
-    const exit = await programs.relay({
-      ...ansible,
-      arguments: ['-i', manifest, ...own, '-i', connections, ...args],
-      cwd: inventory.directory,
-      env: ansibleEnvironment(env, request.variables),
-      accept: anyExitStatus,
-      timeoutMs: timeoutSeconds * 1000,
-      killOnParentExit: true,
-      signal,
-      onOutput: ({ text }) => {
-        request.onOutput(text);
-        return Promise.resolve();
-      },
-    });
+    const deadline = performance.now() + timeoutSeconds * 1000;
+    const run = (executable: string, words: readonly string[]): ReturnType<Programs['relay']> =>
+      programs.relay({
+        executable,
+        packages: ansible.packages,
+        arguments: words,
+        cwd: inventory.directory,
+        env: ansibleEnvironment(env, request.variables),
+        accept: anyExitStatus,
+        timeoutMs: Math.max(1, Math.round(deadline - performance.now())),
+        killOnParentExit: true,
+        signal,
+        onOutput: ({ text }) => {
+          request.onOutput(text);
+          return Promise.resolve();
+        },
+      });
+    let exit = galaxy === undefined ? ok(0) : await run('ansible-galaxy', galaxy);
+    if (exit.ok && exit.value === 0)
+      exit = await run(ansible.executable, ['-i', manifest, ...own, '-i', connections, ...args]);
     if (exit.ok) return ok({ kind: 'exit', status: exit.value });
     const [problem] = exit.failures;
     if (problem?.reason === 'interrupted') return ok({ kind: 'cancelled' });

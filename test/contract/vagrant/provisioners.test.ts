@@ -116,6 +116,7 @@ test('playbooks keep the machine names, groups, variables and options', async ()
   const step = {
     name: 'site',
     playbook: 'site.yml',
+    localhost: false,
     args: ['--tags=a,b'],
     extra_vars: { debug: false, home: '{{ base }}/x' },
   };

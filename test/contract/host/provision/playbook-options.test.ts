@@ -1,4 +1,4 @@
-// The `args` and `extra_vars` of a step, from the manifest to real Ansible. A stand-in for ssh runs each command here
+// The options of a playbook step, from the manifest to real Ansible. A stand-in for ssh runs each command here
 // unless OpenSSH would refuse its route, and a local shell stands in for the control node.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,6 +11,7 @@ import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
+import { packRole } from '../../../fakes/galaxy-role.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { fullTest } from '../../../setup/tiers.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';
@@ -48,8 +49,8 @@ const write = (name, text) => writeFileSync(join(root, 'project', name), text);
 const result = () => readFileSync(join(root, 'result'), 'utf8');
 
 /** Runs the step on the node `a`, which is also the control node. Returns the exit status and the output. */
-async function runStep(runOn: string, options: string, play: object) {
-  write('site.yml', JSON.stringify([{ gather_facts: false, ...play }]));
+async function runStep(runOn: string, options: string, ...plays: object[]) {
+  write('site.yml', JSON.stringify(plays.map((play) => ({ gather_facts: false, ...play }))));
   write(
     'paddock.yml',
     `all:
@@ -58,7 +59,7 @@ async function runStep(runOn: string, options: string, play: object) {
     vm_provision:
       - name: site
         playbook: site.yml
-        hosts: a
+        ${options.includes('hosts:') ? '' : 'hosts: a'}
         run_on: ${runOn}
         ${options}
 `,
@@ -75,7 +76,14 @@ async function runStep(runOn: string, options: string, play: object) {
   const manifest = valueOf(await loadManifest(ports, { file: null, cwd: join(root, 'project') }));
   const provisioning = valueOf(await readProvisioning(ports, manifest, {}));
   const [a, b] = ['a', 'b'].map((name, index) => ({
-    ...{ name, uuid: name, phase: 'ready', sshPort: 2200 + index, labSettings: { envelope: { user: 'dba' } } },
+    ...{
+      name,
+      uuid: name,
+      phase: 'committed',
+      vm: { state: 'complete', outputs: {} },
+      sshPort: 2200 + index,
+      labSettings: { envelope: { user: 'dba' } },
+    },
     guestSetup: { outputs: { privateInterface: 'eth1' } },
   }));
   const secrets = { byStep: new Map(), inherited: new Map() };
@@ -136,6 +144,35 @@ describe.each([
       ...['it\'s "é😀" $HOME \\ \u0085 #: \n', 'one\n  two\n', 'a-2', '{{ kept }}', 'from-file'],
     ]);
     expect(readdirSync(join(root, 'tmp'))).toEqual([]);
+  });
+
+  const localPlay = () => ({ hosts: 'localhost', tasks: [{ raw: `echo local >>${root}/result` }] });
+
+  test('the step installs its roles first, and can skip the plays for localhost', async () => {
+    write('my roles.yml', packRole(root, join(root, 'result')));
+    const options = `localhost: false\n        galaxy: install -r 'my roles.yml' -p roles`;
+    const { status, output } = await runStep(runOn, options, localPlay(), { hosts: 'a', roles: ['greeter'] });
+    expect(status, output).toBe(0);
+    expect(result()).toBe('hello\n');
+  }, 90_000);
+
+  for (const localhost of [true, false])
+    fullTest(
+      `with localhost: ${localhost}, the playbook gets the facts of a peer`,
+      async () => {
+        const tasks = [{ raw: `echo {{ hostvars.b.ansible_system }} >>${root}/result` }];
+        const options = `hosts: all\n        localhost: ${localhost}`;
+        const { status, output } = await runStep(runOn, options, localPlay(), { hosts: 'all', tasks });
+        expect(status, output).toBe(0);
+        expect(result()).toBe(localhost ? 'local\nLinux\n' : 'Linux\n');
+      },
+      120_000,
+    );
+
+  fullTest('the playbook does not run after ansible-galaxy has failed', async () => {
+    const { status, output } = await runStep(runOn, 'galaxy: install -r gone.yml', localPlay());
+    expect([status, output]).toEqual([1, expect.stringContaining('gone.yml')]);
+    expect(readdirSync(root)).not.toContain('result');
   });
 
   fullTest('a missing inventory fails the step', async () => {

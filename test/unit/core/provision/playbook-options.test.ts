@@ -14,6 +14,8 @@ test.each([
   ...['[-l, db]', '[-ldb]', '[-vvl, db]', '[--limit=db]', '--lim db', '[--]', `"it's"`, String.raw`'a\'`].map(
     (args) => [`args: ${args}`, 'bad_step'],
   ),
+  ['galaxy: requirements.yml', 'bad_step'],
+  ['galaxy: []', 'bad_step'],
   ['args: { a: b }', 'wrong_type'],
   ['extra_vars: a=hunter2', 'wrong_type'],
   ['extra_vars: [hunter2]', 'wrong_type'],
@@ -45,6 +47,9 @@ test.each([
 test.each([
   ['args: []', 'args: [-v]', true],
   ['args: [--tags, a]', 'args: --tags "a"', false],
+  ['args: []', 'localhost: true', false],
+  ['args: []', 'localhost: false', true],
+  ['args: []', 'galaxy: install -r r.yml', true],
   ['args: []', 'extra_vars: {}', false],
   ['extra_vars: { a: [1] }', 'extra_vars: { a: [2] }', true],
   ['extra_vars: { a: 1 }', 'extra_vars: { a: "1" }', true],
@@ -57,6 +62,11 @@ test('Jinja gets no warning, and the plan shows the arguments and only the names
   const options = 'args: [-e, "x={{ y }}"], extra_vars: { db: { password: hunter2 }, url: "{{ z }}" }';
   expect(resolved(withOptions(options)).notices).toEqual([]);
   expect(stepOf(options).summary).toBe('playbook: p\nargs: ["-e","x={{ y }}"]\nextra_vars: db, url');
+});
+
+test('the plan and a saved manifest have localhost and galaxy', () => {
+  const saved = renderSavedManifest(resolved(withOptions('localhost: false, galaxy: install -r r.yml')));
+  expect(provisioningOf(saved).steps[1].summary).toMatch(/\nlocalhost: false\ngalaxy: \["install","-r","r.yml"\]$/u);
 });
 
 test('a saved manifest lacks the variables, and refuses to run the step without them', async () => {
