@@ -78,7 +78,9 @@ function findFamilies(sequence: readonly Step[], value: RegExp): readonly (reado
 
 function shellText({ fields }: Step, field: 'run' | 'args'): string {
   const given = fields[field];
-  return typeof given === 'string' ? given : shellQuote(listOf(given).map(textOf));
+  // A variable reads better in double quotes.
+  const quote = (word: string): string => shellQuote([word]).replace(/^'([^'"\\$`]*)'$/u, '"$1"');
+  return typeof given === 'string' ? given : listOf(given).map(textOf).map(quote).join(' ');
 }
 
 type Attempt = Map<string, Readonly<Record<string, string>>>;

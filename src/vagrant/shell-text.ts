@@ -42,7 +42,8 @@ export function commentsOf(text: string): readonly string[] {
  * shell would not expand one of them there.
  */
 export function withVariables(text: string, replacements: readonly Replacement[]): string | null {
-  if (!isShellText(text)) return null;
+  // Another separator could split a value.
+  if (!isShellText(text) || /\bIFS=/u.test(text)) return null;
   const quoting = scan(text);
   let result = text;
   for (const { start, end, variable } of replacements.toReversed()) {
@@ -50,8 +51,9 @@ export function withVariables(text: string, replacements: readonly Replacement[]
     if (kinds.size !== 1 || kinds.has('fixed')) return null;
     const needsBraces = /^[\w[$]/u.test(result.slice(end, end + 1));
     const bare = needsBraces ? `\${${variable}}` : `$${variable}`;
-    const reference = kinds.has('single') ? `'"${bare}"'` : bare;
-    result = result.slice(0, start) + reference + result.slice(end);
+    const [before, after] = [result.slice(0, start), result.slice(end)];
+    const reopened = after.startsWith("'") ? after.slice(1) : `'${after}`;
+    result = kinds.has('single') ? `${before}'"${bare}"${reopened}` : before + bare + after;
   }
   return result;
 }

@@ -90,7 +90,11 @@ test('values that differ by machine become variables, and the steps print the sa
 m.vm.provision "shell", inline: "echo 'id #{i * 2}' \\"eth#{i}x\\" n1"
 m.vm.provision "shell", inline: "echo $ZONE $SAME", env: { ZONE: "zone #{'abc'[i - 1]}", SAME: "x" }`;
   const { text, steps, hosts } = await convert(loop(3, body));
-  expect(steps).toHaveLength(3);
+  expect(steps).toMatchObject([
+    { args: '$PADDOCK_NODE $PADDOCK_ADDRESS "disk $VM_NUMBER"' },
+    { run: expect.stringContaining(`echo 'id '"$VM_NUMBER" "eth\${VM_NUMBER_2}x" n1`) },
+    { env: { SAME: 'x' } },
+  ]);
   expect(hosts.n2.vm_env).toEqual({ VM_NUMBER: '4', VM_NUMBER_2: '2', ZONE: 'zone b' });
   expect(outputs(text)).toEqual(
     [1, 2, 3].flatMap((i) => [
