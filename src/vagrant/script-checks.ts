@@ -98,9 +98,11 @@ export function passwordLoginStep(context: MachineContext): Step | null {
   const message =
     'a step gives the login user the password vagrant, and lets nodes log in to each other with passwords';
   context.report.note('script', 'password login', use.at, message);
+  // Before version 8.2, sshd includes no other file.
   const run = `echo "$SUDO_USER:vagrant" | chpasswd
-mkdir -p /etc/ssh/sshd_config.d
-printf 'Match Address *,!10.0.2.0/24\\n  PasswordAuthentication yes\\n' >/etc/ssh/sshd_config.d/00-lab-passwords.conf
+file=/etc/ssh/sshd_config
+if grep -q '^Include /etc/ssh/sshd_config.d/' $file; then mkdir -p $file.d; file=$file.d/00-lab-passwords.conf; fi
+printf 'Match Address *,!10.0.2.0/24\\n  PasswordAuthentication yes\\nMatch all\\n' >>$file
 systemctl try-reload-or-restart ssh 2>/dev/null || systemctl try-reload-or-restart sshd
 `;
   return { label: 'password logins', fields: { run, sudo: true }, machines: [], scope: 'local', at: use.at };
