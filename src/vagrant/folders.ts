@@ -5,7 +5,8 @@ import { sharesLimit } from '../core/manifest/device-readers.ts';
 import { findReservedDirectory } from '../core/manifest/value-readers.ts';
 import { notNeeded, reportUntranslated, type Rule } from './findings.ts';
 import { lacksShareTransport } from './identity.ts';
-import { below, followLinks, type HostPath, type MachineContext, resolveHostPath } from './project.ts';
+import { reportLeavingLinks } from './links.ts';
+import { below, followLinks, type HostPath, type MachineContext, type Project, resolveHostPath } from './project.ts';
 import { listOf, type Location, textOf } from './recording.ts';
 import type { Settings } from './settings.ts';
 import type { Step } from './steps.ts';
@@ -15,6 +16,8 @@ export interface Folder {
   readonly guest: string;
   readonly isCopy: boolean;
   readonly isReadonly: boolean;
+  /** Whether rsync sends the targets of symbolic links. */
+  readonly followsLinks: boolean;
   readonly exclude: readonly string[];
   readonly owner: string;
   readonly at: Location;
@@ -74,6 +77,13 @@ export function readFolders(context: MachineContext, user: string, image: string
       const message = 'a share belongs to the login user and has the modes of the host. Use a copy step with owner';
       if (folder.owner !== user) report.behavior('folder', `${setting} owner`, options.at, message);
     }
+    if (type === 'rsync' && folder.followsLinks)
+      reportLeavingLinks(context, {
+        kind: 'folder',
+        source: host,
+        exclude: excludedPaths(project, folder),
+        at: options.at,
+      });
     reportUntranslated(report, options, { kind: 'folder', prefix: 'synced_folder ', rules: optionRules });
     return folder;
   });
@@ -91,7 +101,10 @@ function defaultType({ machine }: MachineContext, guest: string | null): string 
   return guest === '/vagrant' && /^(?:centos|fedora)\//u.test(machine.settings.text('vm.box') ?? '') ? 'rsync' : null;
 }
 
-function readOptions(options: Settings, user: string): Pick<Folder, 'isReadonly' | 'exclude' | 'owner'> {
+function readOptions(
+  options: Settings,
+  user: string,
+): Pick<Folder, 'isReadonly' | 'followsLinks' | 'exclude' | 'owner'> {
   options.take('nfs');
   const mountOptions = listOf(options.take('mount_options')).flatMap((each) => textOf(each).split(','));
   const rsyncArgs = listOf(options.take('rsync__args')).map(textOf);
@@ -99,13 +112,14 @@ function readOptions(options: Settings, user: string): Pick<Folder, 'isReadonly'
     (each) => !/^(?:r[ow]|(?:vers|actimeo)=.*|tcp|udp|noatime)$/u.test(each),
   );
   const otherRsyncArgs = rsyncArgs.filter(
-    (each) => !/^(?:--(?:verbose|archive|delete|compress|exclude=.*)|-[avz]+)$/u.test(each),
+    (each) => !/^(?:--(?:verbose|archive|delete|compress|copy-links|exclude=.*)|-[avzL]+)$/u.test(each),
   );
   for (const option of otherMountOptions) options.addOptions({ [`mount_options ${option}`]: true }, options.at);
   for (const argument of otherRsyncArgs) options.addOptions({ [`rsync__args ${argument}`]: true }, options.at);
   const [owner, group] = [options.text('owner') ?? user, options.text('group')];
   return {
     isReadonly: mountOptions.includes('ro') || options.flag('readonly'),
+    followsLinks: rsyncArgs.length === 0 || rsyncArgs.some((each) => /^(?:--copy-links$|-\w*L)/u.test(each)),
     exclude: [
       ...listOf(options.take('rsync__exclude')).map(textOf),
       ...rsyncArgs.flatMap((each) => /^--exclude=(.+)/u.exec(each)?.[1] ?? []),
@@ -159,17 +173,22 @@ export function translateFolders(
   return { shares, steps };
 }
 
-/** The manifest is left out, so that an edit of it does not repeat the copy. */
-function copyStep({ machine, project }: MachineContext, { host, guest, exclude, owner, at }: Folder): Step {
-  const manifest = below(host.absolute, project.manifest);
+function copyStep({ machine, project }: MachineContext, folder: Folder): Step {
+  const { host, guest, owner, at } = folder;
   const fields = {
     copy: `${host.written}/`,
     to: guest,
-    exclude: [...new Set([...exclude, '.vagrant/', ...(manifest === null ? [] : [manifest])])],
+    exclude: excludedPaths(project, folder),
     owner,
     rerun: 'changed',
   };
   return { label: `sync ${posix.basename(guest)}`, fields, machines: [machine.name], scope: 'local', at };
+}
+
+/** The manifest is left out, so that an edit of it does not repeat the copy. */
+function excludedPaths(project: Project, { host, exclude }: Folder): readonly string[] {
+  const manifest = below(host.absolute, project.manifest);
+  return [...new Set([...exclude, '.vagrant/', ...(manifest === null ? [] : [manifest])])];
 }
 
 function bindStep({ machine }: MachineContext, { host, guest, isReadonly, at }: Folder, source: string): Step {

@@ -1,5 +1,7 @@
 // The settings of a machine either keep their effect, or the conversion reports a difference.
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { convert, evaluate, vagrantfile } from './convert.ts';
 
@@ -85,6 +87,19 @@ test.each([
     define('b', network('ip: "192.168.56.6"'), network('ip: "192.168.57.6"')),
   ];
   expect((await convert(body.join('\n'))).differences).toEqual(expected);
+});
+
+test.each([
+  ['Include /etc/ssh/sshd_config.d/*.conf\n', 'sshd_config.d/00-lab-passwords.conf'],
+  ['PasswordAuthentication no\n', 'sshd_config'],
+])('with the sshd_config %j, the password step writes to %s', async (sshd_config, name) => {
+  const { steps, root } = await convert('config.vm.provision "shell", inline: "sshpass -p vagrant ssh b"', {
+    sshd_config,
+  });
+  const run = steps[0].run.replace('file=/etc/ssh/', 'file=').replaceAll(/chpasswd|systemctl/gu, 'true');
+  execFileSync('sh', ['-ec', run], { cwd: root });
+  expect(readFileSync(join(root, name), 'utf8')).toMatch(/PasswordAuthentication yes\nMatch all\n$/u);
+  expect(readFileSync(join(root, 'sshd_config'), 'utf8')).toContain(sshd_config);
 });
 
 describe('aliases', () => {
@@ -175,6 +190,17 @@ describe('folders', () => {
 
   test("an image that has only 9p gives the login user the host's uid", async () => {
     expect((await withBox('ubuntu/bionic64', '')).vars.node_admin_uid).toBe('host');
+  });
+
+  test.each([
+    ['', ['app/conf:3']],
+    [', rsync__args: ["-a", "--copy-links"]', ['app/conf:3']],
+    [', rsync__args: ["--archive"]', []],
+    [', rsync__exclude: "conf"', []],
+  ])('a link that leaves an rsync folder%s has the differences %j', async (options, expected) => {
+    const files = { 'shared/a': '', 'app/a': '', 'app/b': { link: 'a' }, 'app/conf': { link: '../shared' } };
+    const { differences } = await convert(`config.vm.synced_folder "app", "/app", type: "rsync"${options}`, files);
+    expect(differences).toEqual(expected);
   });
 
   test('read-only folders are shares of their own, although they overlap', async () => {
