@@ -266,6 +266,9 @@ export function translateAnsibleLocal(context: MachineContext, { options }: Prov
     ANSIBLE_CONFIG: options.text('config_file'),
     ANSIBLE_ROLES_PATH: options.text('galaxy_roles_path'),
   });
+  // The step installs the newest package, which is what these values ask for.
+  for (const { name, value } of options.untranslated())
+    if (/^(?:install_mode=default|version=latest)$/u.test(`${name}=${textOf(value)}`)) options.take(name);
   const galaxy = galaxyCommand(options);
   const lines = [
     ...(options.take('install') === false ? [] : [installAnsible]),

@@ -25,7 +25,10 @@ type Verdict = readonly [Level, string] | null;
 const checks: readonly (readonly [RegExp, (match: Match) => Verdict])[] = [
   [/\/dev\/sd[a-z]/gu, explainDisk],
   [/(?<=\b|\bansible_)(?:enp0s\d+|eth\d)\b/gu, explainInterface],
-  [/\.vagrant(?:\.d)?\/.{0,200}?private_key|\binsecure_private_key|\.vagrant\/provisioners\/ansible/gu, explainLogin],
+  [
+    /\.vagrant(?:\.d)?\/(?:\{\{[^}]{0,80}\}\}|\{(?!\{)|[^\s{]){0,200}?private_key|\binsecure_private_key|\.vagrant\/provisioners\/ansible/gu,
+    explainLogin,
+  ],
   [/(?<=^[ \t-]{0,80}(?:ansible\.\w{1,10}\.)?)synchronize(?=:)/gu, explainSynchronize],
   [/\bgit@[\w.-]+|\bssh:\/\/|\bssh-add -[lL]\b/gu, explainAgent],
 ];

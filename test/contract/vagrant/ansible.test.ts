@@ -97,7 +97,9 @@ test.each([
   ['ID=ubuntu\nID_LIKE=debian\n', ['add-apt-repository -y ppa:ansible/ansible']],
   ['ID=debian\n', []],
 ])('with %j, ansible_local installs Ansible from the source that Vagrant uses', async (release, first) => {
-  const { steps, home } = await convert('config.vm.provision "ansible_local", playbook: "site.yml"', plays);
+  const body = 'config.vm.provision "ansible_local", playbook: "site.yml", install_mode: :default, version: "latest"';
+  const { steps, differences, home } = await convert(body, plays);
+  expect(differences).toEqual([]);
   // Only these stand-ins are on the search path.
   const programs = {
     sudo: 'shift; echo "$*"',

@@ -78,6 +78,13 @@ test.each([
   ['ansible', 'debug: var=ansible_eth0.ipv4', '', ['site.yml:3 eth0']],
   ['ansible', 'debug: var=ansible_eth1.ipv4', 'config.vm.network "private_network", ip: "192.168.56.5"', []],
   ['ansible', 'ansible.posix.synchronize: { src: a, dest: b }', '', ['site.yml:3 synchronize']],
+  [
+    'ansible_local',
+    'copy: src=.vagrant/machines/{{ item }}/virtualbox/private_key',
+    '',
+    ['site.yml:3 .vagrant/machines/{{ item }}/virtualbox/private_key'],
+  ],
+  ['ansible_local', 'command: tool .vagrant/cache --token=hunter2 --private_key=own', '', []],
   ['ansible_local', 'synchronize: { src: a, dest: b }', '', []],
   ['ansible', 'git: repo=git@git.test:a', 'config.ssh.forward_agent = true', ['site.yml:3 git@git.test']],
   ['ansible', 'git: repo=git@git.test:a', '', []],
