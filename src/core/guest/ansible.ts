@@ -99,9 +99,11 @@ export function renderFactsPlaybook(peers: readonly string[]): string {
     delegate_facts: true,
     ignore_unreachable: true,
     failed_when: false,
+    // With run_once, an unreachable peer would end the playbook.
+    when: 'inventory_hostname == ansible_play_hosts_all[0]',
   }));
   // The limit of a step may leave localhost out.
-  return renderYaml([{ hosts: 'localhost,all', run_once: true, gather_facts: false, tags: ['always'], tasks }]);
+  return renderYaml([{ hosts: 'localhost,all', gather_facts: false, tags: ['always'], tasks }]);
 }
 
 /** Renders YAML 1.1, which Ansible reads. Text that resembles a Jinja template is tagged so that it stays literal. */
