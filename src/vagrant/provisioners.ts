@@ -46,7 +46,7 @@ const optionRules: readonly Rule[] = [
   [
     /^(?:version|install_mode|pip_\w+)$/u,
     'behavior',
-    "the step installs the distribution's Ansible. Edit it for another",
+    "the step installs the packaged Ansible. Edit it for another",
   ],
   [/^ask_\w+$/u, 'behavior', 'steps cannot ask. Pass a password file in args'],
 ];
