@@ -138,7 +138,7 @@ set_sudo_proxy() {
 
 set_service_proxy() {
   local variables="${1# }" version
-  version=$(systemctl --version | sed -n '1s/^systemd \([0-9]*\).*/\1/p')
+  version=$(print_systemd_version)
   # From version 249, systemd expands % specifiers in DefaultEnvironment.
   if [ "$version" -ge 249 ]; then
     replace_all "$variables" % %%
@@ -257,21 +257,29 @@ apply_dns() {
 # set_networkd_dns INTERFACE NETWORK_FILE: replaces the servers of the link. With global servers, systemd-resolved would
 # still send the link's search domains to the server from DHCP.
 set_networkd_dns() {
-  local directory="/etc/systemd/network/$2.d" text=''
+  local directory="/etc/systemd/network/$2.d" text='' version dhcp_section=DHCPv4
+  version=$(print_systemd_version)
+  [ "$version" -ge 244 ] || dhcp_section=DHCP
   [ -z "$NAME_SERVERS" ] || text="[Network]
 DNS=
 DNS=$NAME_SERVERS
-[DHCPv4]
+[$dhcp_section]
 UseDNS=no
 [DHCPv6]
 UseDNS=no
 [IPv6AcceptRA]
 UseDNS=no"
   set_file "$directory/paddock-dns.conf" "$text"
-  run vm_dns networkctl reload
-  # The reload renews the lease, and the next step needs the network.
-  run vm_dns /lib/systemd/systemd-networkd-wait-online --interface "$1:routable" --timeout 60
-  run vm_dns resolvectl flush-caches
+  # Either way renews the lease, and the next step needs the network.
+  if [ "$version" -ge 244 ]; then
+    run vm_dns networkctl reload
+    run vm_dns /lib/systemd/systemd-networkd-wait-online --interface "$1:routable" --timeout 60
+    run vm_dns resolvectl flush-caches
+  else
+    run vm_dns systemctl restart systemd-networkd
+    run vm_dns /lib/systemd/systemd-networkd-wait-online --interface "$1" --timeout 60
+    run vm_dns systemctl restart systemd-resolved
+  fi
 }
 
 set_network_manager_dns() {
@@ -415,6 +423,8 @@ run() {
 }
 
 has() { command -v "$1" >/dev/null; }
+
+print_systemd_version() { systemctl --version | sed -n '1s/^systemd \([0-9]*\).*/\1/p'; }
 
 is_active() { [ -d /run/systemd/system ] && systemctl -q is-active "$1"; }
 

@@ -177,10 +177,15 @@ configure_networkd() {
   write_unmanaged_files && reload_networkd
 }
 
-# networkctl needs D-Bus, which may start after the boot hook. Waiting for a job there could deadlock the boot.
+# networkctl needs D-Bus, which may start after the boot hook, and cannot reload before systemd 244. Waiting for a job in
+# the boot hook could deadlock the boot.
 reload_networkd() {
   systemctl -q is-active systemd-networkd || return 0
-  if systemctl -q is-active dbus; then networkctl reload; else systemctl --no-block try-restart systemd-networkd; fi
+  if systemctl -q is-active dbus && networkctl --help | grep -qw reload; then
+    networkctl reload
+  else
+    systemctl --no-block try-restart systemd-networkd
+  fi
 }
 
 configure_network_manager() {

@@ -1,10 +1,10 @@
 // Translates synced folders into shares, bind mounts and copies.
 import { posix } from 'node:path';
 import { shellQuote } from '../core/base/text.ts';
+import { lacksShareTransport } from '../core/image/catalog.ts';
 import { sharesLimit } from '../core/manifest/device-readers.ts';
 import { findReservedDirectory } from '../core/manifest/value-readers.ts';
 import { notNeeded, reportUntranslated, type Rule } from './findings.ts';
-import { lacksShareTransport } from './identity.ts';
 import { reportLeavingLinks } from './links.ts';
 import { below, followLinks, type HostPath, type MachineContext, type Project, resolveHostPath } from './project.ts';
 import { listOf, type Location, textOf } from './recording.ts';

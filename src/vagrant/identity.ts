@@ -3,7 +3,6 @@ import { shellQuote } from '../core/base/text.ts';
 import { imageForBox } from '../core/image/boxes.ts';
 import { findCatalogImage } from '../core/image/catalog.ts';
 import { isNodeName } from '../core/manifest/value-readers.ts';
-import type { ShareTransport } from '../core/spec/devices.ts';
 import type { MachineContext, Overrides } from './project.ts';
 import { mentions } from './search.ts';
 import type { Step } from './steps.ts';
@@ -26,7 +25,7 @@ export function chooseImage({ machine, report }: MachineContext, { images }: Ove
   if (found === null) {
     report.behavior('box', setting, at, 'has no matching image. Set vm_image');
   } else if (found.match !== 'same') {
-    const difference = found.match === 'other_release' ? 'the nearest supported release' : 'a compatible distribution';
+    const difference = found.match === 'other_release' ? 'the nearest release' : 'a compatible distribution';
     report.behavior('box', setting, at, `became ${found.image}, ${difference}. Check package names and repositories`);
   }
   if (found !== null && findCatalogImage(found.image)?.family.outOfSupport === true)
@@ -37,10 +36,6 @@ export function chooseImage({ machine, report }: MachineContext, { images }: Ove
 export function isRedHatFamily(image: string | null): boolean {
   const names = image === null ? [] : (findCatalogImage(image)?.family.publisher.names ?? []);
   return ['rocky', 'alma', 'centos', 'fedora'].some((name) => names.includes(name));
-}
-
-export function lacksShareTransport(image: string | null, transport: ShareTransport): boolean {
-  return image !== null && findCatalogImage(image)?.family.publisher.shareTransports?.includes(transport) === false;
 }
 
 export interface NodeNames {

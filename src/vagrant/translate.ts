@@ -2,6 +2,7 @@
 import { posix } from 'node:path';
 import { describeFailure } from '../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { lacksShareTransport } from '../core/image/catalog.ts';
 import { parseManifest } from '../core/manifest/inventory.ts';
 import { resolveManifest } from '../core/manifest/resolve.ts';
 import { ipv4Octets } from '../core/spec/units.ts';
@@ -12,7 +13,7 @@ import { type Finding, Findings } from './findings.ts';
 import { readFolders, translateFolders } from './folders.ts';
 import { translateForwards } from './forwards.ts';
 import { translateHardware } from './hardware.ts';
-import { chooseImage, chooseUser, hostNameSteps, lacksShareTransport, nameNodes, type NodeNames } from './identity.ts';
+import { chooseImage, chooseUser, hostNameSteps, nameNodes, type NodeNames } from './identity.ts';
 import { type Host, type Lab, layOut } from './layout.ts';
 import { reportEffects, reportLeftovers } from './leftovers.ts';
 import { type Machine, mergeMachine } from './machine.ts';

@@ -15,6 +15,7 @@ import {
 } from '../../core/report/boot-check.ts';
 import type { DoctorReport } from '../../core/report/reports.ts';
 import { remoteCommand } from '../../core/guest/ssh.ts';
+import { lacksShareTransport } from '../../core/image/catalog.ts';
 import { needsHostIds } from '../../core/spec/share-access.ts';
 import { doctor } from '../../engine/commands/doctor.ts';
 import type { EventSink } from '../../ports/host.ts';
@@ -111,7 +112,8 @@ async function runSteps(
 
   const server = await ports.hypervisor.shareServer();
   const takesHostUid = server.ok && needsHostIds(server.value);
-  const hasVirtiofs = server.ok && (takesHostUid || server.value.mapping.kind !== 'none');
+  const hasVirtiofs =
+    server.ok && !lacksShareTransport(selector, 'virtiofs') && (takesHostUid || server.value.mapping.kind !== 'none');
   const observe: Trial['observe'] = async (node, labName) => {
     const output = await lab.run(
       node,

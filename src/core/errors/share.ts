@@ -8,6 +8,7 @@ export interface ShareFailures {
   share_no_sandbox: { readonly server: string; readonly appArmor: boolean };
   /** `guest` is the mount point of a read-only share. */
   share_readonly_unsupported: { readonly server: string; readonly guest: string };
+  share_needs_9p: { readonly image: string };
   /** `uid` is the login user's. `isDefault` means that the manifest does not set it. */
   share_uid_differs: {
     readonly node: NodeName;
@@ -70,6 +71,14 @@ export const shareTexts = {
       `${f.server} cannot keep the share ${f.guest} read-only on this host. Set readonly: false, or use virtiofsd 1.13 or newer`,
     explanation:
       'Before version 1.13, virtiofsd needs a user namespace and subordinate IDs to enforce a read-only share. Paddock uses 9p instead if it can.',
+    commands: ['doctor'],
+  },
+  share_needs_9p: {
+    class: 'capability',
+    left: 'nothing',
+    message: (f) => `the kernel of ${f.image} has no virtiofs, so its shares need a QEMU with 9p`,
+    explanation:
+      'Linux has virtiofs from version 5.4. For an older image, Paddock uses 9p. If QEMU has no 9p, use a newer image.',
     commands: ['doctor'],
   },
   share_uid_differs: {

@@ -1,5 +1,6 @@
 // Maps image selectors such as `ubuntu:24.04` to catalog entries, and suggests names for unknown selectors.
 import { nearestName } from '../base/text.ts';
+import type { ShareTransport } from '../spec/devices.ts';
 import { imageFamilies, type ImageFamily } from './publishers.ts';
 
 /** A downloadable image, whichever way its name was spelled. */
@@ -46,6 +47,11 @@ export function otherNames({ publisher, release, codename }: ImageFamily): reado
 
 export function catalogFirmware({ publisher }: ImageFamily, arch: 'amd64' | 'arm64'): 'bios' | 'uefi' {
   return arch === 'amd64' && publisher.needsBios === true ? 'bios' : 'uefi';
+}
+
+/** False for an image outside the catalog, whose kernel is unknown until it boots. */
+export function lacksShareTransport(image: string | null, transport: ShareTransport): boolean {
+  return image !== null && findCatalogImage(image)?.family.publisher.shareTransports?.includes(transport) === false;
 }
 
 /** Compares whole components, so `9.1` does not match `9.10`. A year or a month matches the dates in it. */

@@ -8,7 +8,17 @@ import type { ShareServer } from './shares.ts';
 import type { NodeSpec } from './spec.ts';
 
 /** The catalog's families whose kernel is older than Linux 6.6. */
-const oldKernelFamilies: ReadonlySet<string> = new Set(['u18', 'u20', 'u22', 'd11', 'd12', 'el8', 'el9', 'alma9', 'cs9']);
+const oldKernelFamilies: ReadonlySet<string> = new Set([
+  'u18',
+  'u20',
+  'u22',
+  'd11',
+  'd12',
+  'el8',
+  'el9',
+  'alma9',
+  'cs9',
+]);
 
 /**
  * Whether shared mmap works on an uncached share, which needs Linux 6.6. Until the guest reports its kernel, a new node

@@ -1,6 +1,8 @@
 // Read-only checks of shared directories: their transport, their sources on the host and their servers.
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { lacksShareTransport } from '../../core/image/catalog.ts';
+import { shortImageName } from '../../core/image/selector.ts';
 import { canEnforceReadOnly, lacksHostIds, needsHostIds } from '../../core/spec/share-access.ts';
 import { canMapUncached, type SharingNode } from '../../core/spec/share-semantics.ts';
 import {
@@ -29,7 +31,10 @@ export function selectShareTransport(
   { spec, record }: Pick<SharingNode, 'spec' | 'record'>,
 ): Result<SelectedTransport> {
   const has9p = features?.nineP === true;
-  const server = found.ok ? requireReadOnly(found.value, spec) : found;
+  const usable = lacksShareTransport(spec.image, 'virtiofs')
+    ? fail(failure('share_needs_9p', { image: shortImageName(spec.image) }))
+    : found;
+  const server = usable.ok ? requireReadOnly(usable.value, spec) : usable;
   if (!server.ok) return has9p ? ok({ kind: '9p', virtiofsFailures: server.failures }) : server;
   const { mapping, user } = server.value;
   // Unlike this server, 9p writes for a login user with another gid, or to a directory that is open to everyone.

@@ -146,6 +146,32 @@ describe.each(['/bin/bash', '/bin/dash'])('under %s', (shell) => {
     expect(readdirSync(join(guest.root, 'var/lib/paddock/settings'))).toEqual([]);
   });
 
+  test.each([
+    [245, 'DHCPv4', ['networkctl reload', 'wait --interface eth0:routable --timeout 60', 'resolvectl flush-caches']],
+    [
+      237,
+      'DHCP',
+      [
+        'systemctl restart systemd-networkd',
+        'wait --interface eth0 --timeout 60',
+        'systemctl restart systemd-resolved',
+      ],
+    ],
+  ])('sets the name servers with the commands of systemd %i', (version, section, commands) => {
+    const guest = openGuest(shell);
+    guest.program('systemctl', `[ "$1" != --version ] || echo 'systemd ${version}'`);
+    for (const name of ['networkctl', 'resolvectl']) guest.program(name);
+    const wait = `#!/bin/sh\necho "wait $*" >>${guest.root}/calls\n`;
+    guest.write('lib/systemd/systemd-networkd-wait-online', wait, 0o755);
+    guest.write('run/systemd/netif/links/2', 'NETWORK_FILE=/run/systemd/network/10-mgmt0.network\n');
+    const { calls, ...result } = guest.apply({ DNS: '10.1.1.1' });
+    expect(result).toEqual(succeeded);
+    expect(calls.filter((call) => /^(?:networkctl|resolvectl|wait|systemctl restart) /u.test(call))).toEqual(commands);
+    expect(guest.read('etc/systemd/network/10-mgmt0.network.d/paddock-dns.conf')).toContain(
+      `DNS=10.1.1.1\n[${section}]\nUseDNS=no\n`,
+    );
+  });
+
   test('runs no program when nothing was ever set', () => {
     expect(openGuest(shell).apply({ NO_PROXY: 'db' })).toEqual({ ...succeeded, calls: [''] });
   });

@@ -51,11 +51,12 @@ function openGuest(manager: 'netplan' | 'systemd-networkd' | 'NetworkManager') {
       write(`sys/class/net/ens${index}/${file}`, `${text}\n`);
   }
   write('addresses', ' 10.10.10.10/24 192.168.1.1/28 \n');
+  write('verbs', '  list\n  reload\n');
   const record = `echo "\${0##*/} $*" >>${root}/calls`;
   const active = manager === 'netplan' ? 'systemd-networkd' : manager;
   const programs = {
     netplan: record,
-    networkctl: record,
+    networkctl: `[ "$1" != --help ] || exec cat ${root}/verbs\n${record}`,
     nmcli: record,
     systemctl: `[ "$1" = -q ] || { ${record}; exit; }\n[ "$3" = ${active} ] || [ "$3" = dbus ]`,
     ip: `[ "$1" != -o ] || exec cat ${root}/addresses\n${record}\ncd ${root}/sys/class/net\n[ "$5" != name ] || mv "$4" "$6"`,
@@ -135,6 +136,14 @@ describe.skipIf(process.platform !== 'linux')('the setup of NICs', () => {
     guest.configure([]);
     expect([...guest.list('etc/systemd/network'), ...guest.list('etc/paddock')]).toEqual([]);
     expect(guest.has(netplanFile)).toBe(false);
+  });
+
+  it('restarts a systemd-networkd that cannot reload', () => {
+    const guest = openGuest('netplan');
+    guest.write('verbs', '  list\n');
+    expect(guest.configure(nics).filter((call) => /^networkctl|restart/u.test(call))).toEqual([
+      'systemctl --no-block try-restart systemd-networkd',
+    ]);
   });
 
   it('resets a failed wait for the network only when it has changed the configuration', () => {

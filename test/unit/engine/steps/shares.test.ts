@@ -211,6 +211,21 @@ describe('without virtiofsd', () => {
     expect(fixture.host.effects).toEqual([]);
   });
 
+  it('gives a kernel without virtiofs 9p even if virtiofsd is installed, and refuses it if QEMU has no 9p', async () => {
+    const { shareServer } = world().ports.hypervisor;
+    const bionic = sharing.replace('nodename: meta', 'nodename: meta\n      vm_image: u18');
+    const [usable, unusable] = [true, false].map((nineP) => {
+      const fixture = without({ nineP, ways: ['9p'] });
+      return { ...fixture, ports: { ...fixture.ports, hypervisor: { ...fixture.ports.hypervisor, shareServer } } };
+    });
+    // The model host has no UEFI firmware, which its cached images do not need.
+    for (const { ports } of [usable, unusable]) await ports.images.ensure('u18', 'amd64', { onProgress: () => {} });
+    await bringUp(usable, bionic);
+    expect(usable.store.history.at(-1)?.nodes['meta']?.shareServers?.outputs).toMatchObject({ transport: '9p' });
+    expect(reasonsOf(await converge(unusable.ports, upRequest(bionic)))).toEqual(['share_needs_9p']);
+    expect(unusable.host.effects).toEqual([]);
+  });
+
   it('reports the virtiofs requirement if QEMU has no 9p', async () => {
     const fixture = without({ nineP: false, ways: null });
     expect(reasonsOf(await converge(fixture.ports, upRequest(sharing)))).toEqual(['tool_missing']);
