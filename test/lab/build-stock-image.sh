@@ -1,9 +1,10 @@
 #!/bin/sh
-# Usage: build-stock-image.sh debian|rocky|ubuntu OUTPUT.qcow2
+# Usage: build-stock-image.sh debian|debian11|rocky|ubuntu OUTPUT.qcow2
 #
-# Builds an image from Debian 13 packages that stands in for a publisher's cloud image. It must have none of the
+# Builds an image from Debian packages that stands in for a publisher's cloud image. It must have none of the
 # tuning of the images in qemu/images, and no setting that exists for Paddock's sake.
 #   debian   The disk layout, GRUB and services of Debian's genericcloud image; boots under UEFI and BIOS
+#   debian11 Debian 11 with cloud-init 20.4, ifupdown, resolvconf and DHCP on every unconfigured NIC; UEFI only
 #   rocky    SELinux enforcing, NetworkManager, chrony, an XFS root and GRUB; UEFI only
 #   ubuntu   sudo-rs, uutils, dracut, socket-activated SSH, a separate /boot and GRUB; UEFI only
 # Needs root, a Debian apt source, mmdebstrap, fdisk, mtools, e2fsprogs and QEMU. Mounts no disk on the host.
@@ -14,6 +15,7 @@ export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
 COMMON_PACKAGES='systemd-sysv libpam-systemd dbus udev kmod linux-image-cloud-amd64 zstd cloud-init cloud-guest-utils
   openssh-server python3 acl e2fsprogs xfsprogs fdisk iproute2 iputils-ping procps'
 NETPLAN_PACKAGES='netplan.io systemd-resolved systemd-timesyncd'
+IFUPDOWN_PACKAGES='ifupdown isc-dhcp-client resolvconf netbase'
 # The packages of the genericcloud image that affect a boot or a step.
 GENERICCLOUD_PACKAGES='grub-cloud-amd64 dosfstools apparmor cloud-initramfs-growroot unattended-upgrades polkitd
   libnss-resolve libnss-myhostname man-db apt-listchanges'
@@ -24,10 +26,11 @@ SELINUX_PACKAGES='selinux-policy-default policycoreutils auditd python3-selinux'
 ROOT_MIB=1900
 
 main() {
-  usage='usage: build-stock-image.sh debian|rocky|ubuntu OUTPUT.qcow2'
-  variant=${1:?$usage} output=${2:?$usage}
+  usage='usage: build-stock-image.sh debian|debian11|rocky|ubuntu OUTPUT.qcow2'
+  variant=${1:?$usage} output=${2:?$usage} suite=trixie
   case $variant in
     debian) packages="$NETPLAN_PACKAGES $GENERICCLOUD_PACKAGES sudo initramfs-tools btrfs-progs" ;;
+    debian11) suite=bullseye packages="$IFUPDOWN_PACKAGES chrony sudo initramfs-tools grub-efi-amd64-bin" ;;
     rocky) packages="$SELINUX_PACKAGES network-manager chrony sudo initramfs-tools grub-efi-amd64-bin" ;;
     ubuntu) packages="$NETPLAN_PACKAGES sudo-rs rust-coreutils dracut grub-efi-amd64-bin" ;;
     *) die "$usage" ;;
@@ -60,8 +63,8 @@ install_system() {
   [ -n "$mirror" ] || die 'apt has no Debian package lists; add a Debian source and run apt-get update'
   # The mount namespace keeps an interrupted build from leaving mounts behind.
   unshare --mount mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io --include="$1" \
-    --setup-hook="sync-in '$work/early' /" trixie "$root" \
-    "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main"
+    --setup-hook="sync-in '$work/early' /" "$suite" "$root" \
+    "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main"
 }
 
 configure_system() {
@@ -87,6 +90,31 @@ configure_debian() {
   # With this file, the package installs GRUB for both firmwares whenever it is configured.
   : >"$root/etc/grub.d/enable_cloud"
   chroot "$root" systemctl --quiet enable systemd-networkd
+}
+
+configure_debian11() {
+  echo 'LABEL=root / ext4 rw,discard,errors=remount-ro,x-systemd.growfs 0 1' >"$root/etc/fstab"
+  echo LANG=C.UTF-8 >"$root/etc/default/locale"
+  echo 'manage_etc_hosts: true' >"$root/etc/cloud/cloud.cfg.d/01-hosts.cfg"
+  printf 'deb http://deb.debian.org/%s main\n' 'debian bullseye' 'debian-security bullseye-security' \
+    'debian bullseye-updates' >"$root/etc/apt/sources.list"
+  # resolvconf has saved the name servers of the build host.
+  rm -f "$root/etc/resolvconf/resolv.conf.d/original" "$root/etc/resolvconf/resolv.conf.d/tail"
+  ln -sf /run/resolvconf/resolv.conf "$root/etc/resolv.conf"
+  # As in the cloud image, udev starts DHCP on each NIC that ifupdown does not know when the NIC appears.
+  printf 'source-directory %s/network/interfaces.d\n' /etc /run >"$root/etc/network/interfaces"
+  echo 'ACTION=="add", SUBSYSTEM=="net", ENV{INTERFACE}=="en*|eth*", RUN+="/etc/network/cloud-ifupdown-helper"' \
+    >"$root/etc/udev/rules.d/75-cloud-ifupdown.rules"
+  cat >"$root/etc/network/cloud-ifupdown-helper" <<'SCRIPT'
+#!/bin/sh
+PATH=/usr/sbin:/usr/bin:/sbin:/bin
+mkdir -p /run/network/interfaces.d
+ifup --no-act "$INTERFACE" >/dev/null 2>&1 && exit
+printf '%s\n' "auto $INTERFACE" "allow-hotplug $INTERFACE" "iface $INTERFACE inet dhcp" \
+  >"/run/network/interfaces.d/$INTERFACE"
+systemctl --no-block start "ifup@$INTERFACE.service"
+SCRIPT
+  chmod 755 "$root/etc/network/cloud-ifupdown-helper"
 }
 
 configure_rocky() {
@@ -175,6 +203,13 @@ SCRIPT
   chmod 755 "$root/build"
   write_ext4 '' "$root" 128 2943
   run_build_guest /dev/vda1
+}
+
+write_debian11_disk() {
+  create_disk 2048 '15: start=1MiB,size=127MiB,type=U' "1: start=128MiB,size=${ROOT_MIB}MiB,type=L"
+  format_esp 1
+  install_grub root /boot ''
+  write_ext4 root "$root" 128 "$ROOT_MIB"
 }
 
 # mkfs.xfs cannot copy a labeled tree, and the host may be unable to mount XFS, so a temporary guest fills the root.

@@ -45,6 +45,8 @@ export interface GuestSeed {
   };
   /** The guest script `disown`. */
   readonly disownScript: string;
+  /** The guest script `old-releases`. */
+  readonly oldReleasesScript?: string;
   readonly managementMac: string;
   readonly privateNetwork: { readonly mac: string; readonly address: string };
   /** The guest script `nics` and its input, which is empty without added NICs or a named interface. */
@@ -172,7 +174,7 @@ disown_at_boot ${uuid} ${login.user} '${login.uid ?? ''}'
 share_taken_uid ${login.user} '${login.uid ?? ''}'
 ${ownLoginKeyScript(seed)}
 )
-${firstBootNicsScript(seed)}
+${oldReleasesHook(seed)}${firstBootNicsScript(seed)}
 # Unlike a rename, an alternative name can be added to an interface that is up.
 for interface in /sys/class/net/*; do
   [ -e "$interface/device" ] || continue
@@ -192,6 +194,19 @@ if [ -d "\${config%/*}" ] && [ ! -e "$config" ] && sshd -G -o PerSourcePenalties
   echo 'PerSourcePenalties no' >"$config"
 fi
 ${disableUpgradesScript(seed)}${ownHostKeyScript(seed)}exit 0
+`;
+}
+
+/** Runs only until the first setup, so that a copy or a new seed leaves the files of an existing node alone. */
+function oldReleasesHook({ uuid, oldReleasesScript, login, managementMac, privateNetwork }: GuestSeed): string {
+  if (oldReleasesScript === undefined) return '';
+  return `
+grep -qsxF 'uuid ${uuid}' /var/lib/paddock/ready || (
+${oldReleasesScript}
+repair_ifupdown ${managementMac} ${privateNetwork.mac} ${privateNetwork.address}
+create_user_with_uid ${login.user} '${login.uid ?? ''}'
+add_archive_fallback
+)
 `;
 }
 

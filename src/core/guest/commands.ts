@@ -232,6 +232,7 @@ export const guestScripts = {
   ],
   // Only functions, for the boot hook.
   disown: ['set-up-report', 'set-up-accounts', 'set-up-control', 'set-up-disown'],
+  'old-releases': ['set-up-report', 'old-releases'],
   nics: ['set-up-report', 'boot-nics', 'set-up-nics'],
   'reset-disk': ['set-up-report', 'set-up-look', 'set-up-mount', 'set-up-check', 'set-up-disks', 'reset-disk'],
 } as const satisfies { readonly [script: string]: readonly string[] };

@@ -100,6 +100,7 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
     login: { user: envelope.user, ...ids, publicKey: loginKey.value },
     hostKey: hostKey.value,
     disownScript: await guest.readScript('disown'),
+    oldReleasesScript: await guest.readScript('old-releases'),
     managementMac: macOf(context, record, 'management'),
     userData: userData.value,
     privateNetwork: { mac: macOf(context, record, 'private'), address: record.address },

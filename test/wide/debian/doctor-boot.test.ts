@@ -92,6 +92,11 @@ withRealQemu(() => {
       await expectPublishedBootToPass('u26', image);
     });
 
+    test('passes on a guest like Debian 11', async () => {
+      const { guest } = await expectPublishedBootToPass('d11', stockImage('debian11'));
+      expect(guest).toMatchObject({ system: expect.stringContaining('bullseye') });
+    });
+
     test('passes on an untuned Debian 13', async () => {
       const { guest } = await expectPublishedBootToPass('d13', stockImage());
       expect(guest).toMatchObject({ system: expect.stringContaining('13'), selinux: 'disabled' });
