@@ -123,7 +123,10 @@ test('an image whose kernel finds no root disk fails at the boot step, with its 
     const report = JSON.parse(stdout);
     const expected = allSteps('skipped', { host: 'passed', image: 'passed', boot: 'failed', purge: 'passed' });
     expect([exit, statuses(report), builder.vms()]).toEqual([1, expected, []]);
-    expect(report.steps[2].problems).toMatchObject([{ message: expect.stringContaining('not ready within 60 s') }]);
+    expect(report.steps[2].problems[0]).toMatchObject({
+      reason: 'guest_not_ready',
+      message: expect.stringContaining('initramfs'),
+    });
     expect(report.console.join('\n')).toContain('no disk with a root file system');
   } finally {
     await builder.close();
