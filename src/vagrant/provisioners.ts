@@ -43,11 +43,7 @@ const optionRules: readonly Rule[] = [
     'the step runs its script from another path, and does not keep it. If the lab needs the file there, add a copy step',
   ],
   [/^sensitive$/u, 'note', 'to hide a value in the output, make it a secret with from_env or from_file'],
-  [
-    /^(?:version|install_mode|pip_\w+)$/u,
-    'behavior',
-    "the step installs the packaged Ansible. Edit it for another",
-  ],
+  [/^(?:version|install_mode|pip_\w+)$/u, 'behavior', 'the step installs the packaged Ansible. Edit it for another'],
   [/^ask_\w+$/u, 'behavior', 'steps cannot ask. Pass a password file in args'],
 ];
 

@@ -78,7 +78,7 @@ export const shareTexts = {
     left: 'nothing',
     message: (f) => `the kernel of ${f.image} has no virtiofs, so its shares need a QEMU with 9p`,
     explanation:
-      'Linux has virtiofs from version 5.4. For an older image, Paddock uses 9p. If QEMU has no 9p, use a newer image.',
+      'Linux has virtiofs only from version 5.4, so Paddock uses 9p for an older image. If QEMU has no 9p, use a newer image.',
     commands: ['doctor'],
   },
   share_uid_differs: {
