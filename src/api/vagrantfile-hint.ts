@@ -7,6 +7,11 @@ import type { OperationContext } from './context.ts';
 /** The names that Vagrant looks for. */
 const vagrantfileNames = ['Vagrantfile', 'vagrantfile'];
 
+/** Returns undefined if the directory is unknown or has no Vagrantfile. */
+export function vagrantfileNameIn(directory: string | null | undefined): string | undefined {
+  return typeof directory === 'string' ? vagrantfileNames.find((name) => existsSync(join(directory, name))) : undefined;
+}
+
 export async function withVagrantfileHint(
   failures: readonly Failure[],
   context: Pick<OperationContext, 'cwd' | 'readOnlyPorts'>,
@@ -25,7 +30,7 @@ function lacksProject(
 
 async function findUnconverted(context: Pick<OperationContext, 'cwd' | 'readOnlyPorts'>): Promise<string | undefined> {
   const { cwd } = context;
-  const name = cwd === null ? undefined : vagrantfileNames.find((each) => existsSync(join(cwd, each)));
+  const name = vagrantfileNameIn(cwd);
   const ports = name === undefined ? null : context.readOnlyPorts();
   if (ports?.ok !== true) return undefined;
   const manifest = await ports.value.manifests.read({ file: null, cwd });

@@ -1,6 +1,4 @@
 // Operations that check and prepare the host.
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest, ManifestLocation } from '../../core/manifest/loaded.ts';
 import type { BootReport } from '../../core/report/boot-check.ts';
@@ -10,6 +8,7 @@ import { type OperationContext, withPorts } from '../context.ts';
 import { defaultImage } from '../default-image.ts';
 import type { LabPorts } from '../environment.ts';
 import { isAbsentManifest, loadManifest } from '../manifest.ts';
+import { vagrantfileNameIn } from '../vagrantfile-hint.ts';
 import type { EmptyRequest } from './nodes.ts';
 
 interface SetupRequest {
@@ -67,7 +66,7 @@ export function setUp(request: SetupRequest, context: OperationContext): Promise
       ports.events.emit({ kind: 'note', text: 'note: playbooks run on the client, so install Ansible there' });
     const directories = isServer ? [] : [context.cwd, manifest?.inventory.directory, context.selected?.project];
     const purposes = implied.filter((purpose) => !isServer || purpose !== 'playbooks');
-    if (directories.some(hasVagrantfile)) purposes.push('vagrantfile');
+    if (directories.some((each) => vagrantfileNameIn(each) !== undefined)) purposes.push('vagrantfile');
     return setUpHost(ports, {
       everything: request.all,
       purposes,
@@ -88,12 +87,6 @@ async function manifestForSetup(ports: LabPorts, location: ManifestLocation): Pr
     ports.events.emit({ kind: 'warning', node: null, warning: warning('project_tools_unknown', { causes }) });
   }
   return null;
-}
-
-function hasVagrantfile(directory: string | null | undefined): boolean {
-  return (
-    typeof directory === 'string' && ['Vagrantfile', 'vagrantfile'].some((name) => existsSync(join(directory, name)))
-  );
 }
 
 /** The `vm_arch` of the project's manifest, or `native` if there is no valid manifest. */

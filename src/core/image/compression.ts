@@ -1,4 +1,5 @@
 // Recognizes compressed images and other files that are not plain disks, by their first bytes.
+import { isQcow2 } from '../archive/qcow2-header.ts';
 import { checkRawDisk, detectUnsupportedFormat } from './facts.ts';
 import { hasText } from './partitions.ts';
 
@@ -10,10 +11,6 @@ export function detectCompression(start: Uint8Array): Compression | null {
   // pzstd begins with a skippable frame, which has sixteen possible signatures.
   const isSkippableFrame = (start[0] ?? 0) >> 4 === 5 && hasText(start, 1, '\x2a\x4d\x18');
   return hasText(start, 0, '\x28\xb5\x2f\xfd') || isSkippableFrame ? 'zstd' : null;
-}
-
-export function isQcow2(start: Uint8Array): boolean {
-  return hasText(start, 0, 'QFI\xfb');
 }
 
 /** Returns the reason to refuse a compressed file or a disk of another format, or null. */

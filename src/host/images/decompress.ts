@@ -2,9 +2,10 @@
 import { closeSync, createReadStream, ftruncateSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { createGunzip } from 'node:zlib';
+import { isQcow2 } from '../../core/archive/qcow2-header.ts';
 import { lastLine } from '../../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { checkDiskStart, type Compression, isQcow2 } from '../../core/image/compression.ts';
+import { checkDiskStart, type Compression } from '../../core/image/compression.ts';
 import { partitionTableBytes } from '../../core/image/partitions.ts';
 import { detectPackageManager, packageAdvice } from '../../core/spec/host-tools.ts';
 import type { FetchRequest } from '../../ports/images.ts';
