@@ -111,16 +111,23 @@ systemctl try-reload-or-restart ssh 2>/dev/null || systemctl try-reload-or-resta
   return { label: 'password logins', fields: { run, sudo: true }, machines: [], scope: 'local', at: use.at };
 }
 
-/** Most boxes come with package lists, and cloud images do not. */
-export function packageListStep(context: MachineContext): Step | null {
-  const uses = searchedLines(context).flatMap(({ text, at, user }) => {
-    // The installation of Ansible updates the lists.
-    if (user === 'ansible_local') return { command: 'update', at };
-    const command = /\bapt(?:-get)?(?:\s+-\S+)*\s+(install|update)\b/u.exec(text)?.[1];
-    return command === undefined ? [] : { command, at };
-  });
-  const [first] = uses;
-  if (first?.command !== 'install') return null;
+const aptInstall = /\bapt(?:-get)?(?:\s+-\S+)*\s+install\b|^[ \t-]{0,80}(?:ansible\.\w{1,10}\.)?(?:apt|package):/u;
+const aptUpdate = /\bapt(?:-get)?(?:\s+-\S+)*\s+update\b|\b(?:update.cache|cache_valid_time)\b/u;
+
+/** Most boxes come with package lists, and cloud images do not. A playbook can install packages on every machine. */
+export function packageListStep(context: MachineContext, lab: readonly MachineContext[]): Step | null {
+  const tasks = lab.flatMap(searchedLines).filter(({ user }) => user === 'ansible' || user === 'ansible_local');
+  const task = tasks.some(({ text }) => aptUpdate.test(text))
+    ? undefined
+    : tasks.find(({ text }) => aptInstall.test(text));
+  const first =
+    searchedLines(context).find(
+      (line) =>
+        line === task ||
+        line.user === 'ansible_local' ||
+        (line.user === 'shell' && (aptInstall.test(line.text) || aptUpdate.test(line.text))),
+    ) ?? task;
+  if (first === undefined || updatesPackageLists(first, context)) return null;
   context.report.note(
     'script',
     'apt-get install',
@@ -129,4 +136,11 @@ export function packageListStep(context: MachineContext): Step | null {
   );
   const fields = { run: 'if command -v apt-get >/dev/null; then apt-get update; fi', sudo: true };
   return { label: 'package lists', fields, machines: [context.machine.name], scope: 'local', at: first.at };
+}
+
+function updatesPackageLists(line: Line, context: MachineContext): boolean {
+  // The installation of Ansible updates the lists.
+  if (line.user === 'ansible_local') return searchedLines(context).includes(line);
+  const [update, install] = [line.text.search(aptUpdate), line.text.search(aptInstall)];
+  return update >= 0 && (install < 0 || update < install);
 }

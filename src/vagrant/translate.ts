@@ -13,7 +13,7 @@ import { type Finding, Findings } from './findings.ts';
 import { readFolders, translateFolders } from './folders.ts';
 import { translateForwards } from './forwards.ts';
 import { translateHardware } from './hardware.ts';
-import { chooseImage, chooseUser, hostNameSteps, nameNodes, type NodeNames } from './identity.ts';
+import { chooseImage, chooseUser, hostNameSteps, isRedHatFamily, nameNodes, type NodeNames } from './identity.ts';
 import { type Host, type Lab, layOut } from './layout.ts';
 import { reportEffects, reportLeftovers } from './leftovers.ts';
 import { type Machine, mergeMachine } from './machine.ts';
@@ -142,7 +142,9 @@ function translateMachines(
   const sequence: readonly Step[] = [
     ...passwords.map((step) => ({ ...step, machines: contexts.map(({ machine }) => machine.name) })),
     ...translated.flatMap(({ setupSteps }) => setupSteps),
-    ...translated.flatMap(({ context }) => packageListStep(context) ?? []),
+    ...contexts
+      .filter((context) => !isRedHatFamily(images.get(context) ?? null))
+      .flatMap((context) => packageListStep(context, contexts) ?? []),
     ...translated.flatMap(({ steps }) => steps),
   ];
   return {

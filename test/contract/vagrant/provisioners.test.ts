@@ -158,3 +158,18 @@ test.each([
   const { steps } = await convert('config.vm.provision "shell", path: "a.sh"', { 'a.sh': script });
   expect(steps.map(({ name }) => name)).toEqual([...added, 'a']);
 });
+
+test.each([
+  ['ansible', 'apt: { name: nginx }', ['web', 'control']],
+  ['ansible', 'ansible.builtin.package: { name: nginx }', ['web', 'control']],
+  ['ansible', 'apt: { name: nginx, update_cache: true }', []],
+  ['ansible_local', 'apt: { name: nginx }', ['web']],
+  ['ansible_local', 'ping:', []],
+])('a playbook of %s with the task "%s" gets package lists on %j', async (type, task, expected) => {
+  const body = `config.vm.define "web"
+    config.vm.define("el") { |m| m.vm.box = "rockylinux/9" }
+    config.vm.define("control") { |m| m.vm.provision "${type}", playbook: "site.yml", limit: "all" }`;
+  const { steps } = await convert(body, { 'site.yml': `- hosts: all\n  tasks:\n    - ${task}\n` });
+  const hosts = steps.filter(({ name }) => name === 'package-lists').flatMap((step) => step.hosts);
+  expect(hosts).toEqual(expected);
+});
