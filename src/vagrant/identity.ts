@@ -7,11 +7,17 @@ import type { MachineContext, Overrides } from './project.ts';
 import { mentions } from './search.ts';
 import type { Step } from './steps.ts';
 
+const windowsBox = /(?<![a-z])win(?:dows|srv|server)?(?![a-z])[^/]*$/iu;
+
 /** Null if the box is unknown and the user has named no image for it. */
 export function chooseImage({ machine, report }: MachineContext, { images }: Overrides): string | null {
   const box = machine.settings.text('vm.box') ?? '';
   const [setting, at] = [`vm.box ${box}`.trim(), machine.settings.locate('vm.box')];
   const requested = images.get(box) ?? images.get(null);
+  if (requested !== undefined && windowsBox.test(box)) {
+    report.behavior('box', setting, at, `is Windows, and was replaced by ${requested}. Rewrite its steps for Linux`);
+    return requested;
+  }
   if (requested !== undefined) {
     report.note(
       'box',

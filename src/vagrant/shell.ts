@@ -44,7 +44,7 @@ export function translateShell(context: MachineContext, { options }: Provisioner
   const { env, exports } = translateEnvironment(context, options, script === null && !text.startsWith('#!'));
   const command = script === null ? withoutEscapes(inlineScript(text, exports), env) : { script: script.written, env };
   const { env: variables, ...action } = command;
-  const args = translateArguments(options.take('args'));
+  const args = translateArguments(context, options);
   return {
     label: options.text('name') ?? (path === null ? labelOf(text) : posix.parse(path).name),
     scope: 'ordered',
@@ -116,8 +116,13 @@ export const missingFile = 'was left out, because the file does not exist. Creat
 
 export const rebootStep: StepContent = { label: 'reboot', scope: 'ordered', fields: { run: 'true', reboot: true } };
 
-function translateArguments(args: unknown): string | readonly string[] {
+function translateArguments({ report }: MachineContext, options: Provisioner['options']): string | readonly string[] {
+  const args = options.take('args');
   if (!Array.isArray(args)) return textOf(args).trim();
+  if (args.includes(null)) {
+    const message = 'an argument had no value, and is empty. If a variable holds it, convert with --env NAME';
+    report.behavior('provisioner', 'shell args', options.locate('args'), message);
+  }
   const words = args.map(textOf);
   return words.some((word) => expansion.test(word)) ? words.map(doubleQuote).join(' ') : words;
 }

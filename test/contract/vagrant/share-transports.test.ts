@@ -7,6 +7,7 @@ afterEach(() => {
 
 test.each([
   ['rockylinux/9', [{ copy: './', to: '/vagrant' }], ['synced_folder /vagrant:0']],
+  ['almalinux/9', [{ copy: './', to: '/vagrant' }], ['synced_folder /vagrant:0']],
   ['debian/bookworm64', [], []],
 ])('on macOS, /vagrant of %s is a copy only if the image lacks 9p', async (box, expected, expectedDifferences) => {
   vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin');
