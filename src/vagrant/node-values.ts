@@ -118,7 +118,7 @@ function unifyText(family: readonly Step[], texts: readonly string[], lab: Lab, 
     const isSyntax = /^(?:\w*(?:\+?=|\[| ?\()|[<>]|[^\s{]*\})/u.test(text.slice(end));
     const variable = chooseVariable(family, values, lab, variables);
     if (isSyntax || /~[\w-]*$/u.test(text.slice(0, start)) || variable === null) return null;
-    replacements.push({ start, end, variable });
+    replacements.push({ start, end, variable, isRequired: !variable.startsWith('PADDOCK_') });
   }
   return withVariables(text, replacements);
 }

@@ -7,6 +7,8 @@ export interface Replacement {
   readonly start: number;
   readonly end: number;
   readonly variable: string;
+  /** The script fails if the variable is not set, as on a node that was added without it. */
+  readonly isRequired: boolean;
 }
 
 const fixedText = /\\.|`(?:[^`\\]|\\.)*`|\$\{[^}]*\}|\$\w+|\$[#$]/suy;
@@ -42,15 +44,15 @@ export function commentsOf(text: string): readonly string[] {
  * shell would not expand one of them there.
  */
 export function withVariables(text: string, replacements: readonly Replacement[]): string | null {
-  // Another separator could split a value.
-  if (!isShellText(text) || /\bIFS=/u.test(text)) return null;
+  // Another separator could split a value, and a printed function can run where the variables are not set.
+  if (!isShellText(text) || /\bIFS=|\b(?:declare|typeset) +-\w*f/u.test(text)) return null;
   const quoting = scan(text);
   let result = text;
-  for (const { start, end, variable } of replacements.toReversed()) {
+  for (const { start, end, variable, isRequired } of replacements.toReversed()) {
     const kinds = new Set(quoting.slice(start, end));
     if (kinds.size !== 1 || kinds.has('fixed')) return null;
-    const needsBraces = /^[\w[$]/u.test(result.slice(end, end + 1));
-    const bare = needsBraces ? `\${${variable}}` : `$${variable}`;
+    const needsBraces = isRequired || /^[\w[$]/u.test(result.slice(end, end + 1));
+    const bare = needsBraces ? `\${${variable}${isRequired ? '?' : ''}}` : `$${variable}`;
     const [before, after] = [result.slice(0, start), result.slice(end)];
     const reopened = after.startsWith("'") ? after.slice(1) : `'${after}`;
     result = kinds.has('single') ? `${before}'"${bare}"${reopened}` : before + bare + after;

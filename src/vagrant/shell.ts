@@ -36,7 +36,7 @@ export function translateShell(context: MachineContext, { options }: Provisioner
   const text = isRemote ? downloadScript(context, path, options) : (shortened ?? inline);
   const reboot = options.flag('reboot') || shortened !== null;
   if (script === null && (text.trim() === '' || shortened?.trim() === 'true')) {
-    if (reboot) options.take('privileged');
+    if (reboot) options.take('privileged', 'name');
     return reboot ? rebootStep : null;
   }
   if (path === null && findReboots(text).length > 0)

@@ -140,7 +140,7 @@ export async function openRemoteHosts({ packaged = false } = {}) {
 }
 
 function installCheckout(folder) {
-  for (const part of ['dist', 'qemu', 'package.json'])
+  for (const part of ['dist', 'qemu', 'vagrant', 'package.json'])
     fs.cpSync(join(checkout, part), join(folder, 'paddock', part), { recursive: true });
   return (name) => `../paddock/dist/${name}.cjs`;
 }

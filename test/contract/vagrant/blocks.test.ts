@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { parseManifest } from '../../../src/core/manifest/inventory.ts';
 import { resolveManifest } from '../../../src/core/manifest/resolve.ts';
@@ -91,8 +91,8 @@ m.vm.provision "shell", inline: "echo 'id #{i * 2}' \\"eth#{i}x\\" n1"
 m.vm.provision "shell", inline: "echo $ZONE $SAME", env: { ZONE: "zone #{'abc'[i - 1]}", SAME: "x" }`;
   const { text, steps, hosts } = await convert(loop(3, body));
   expect(steps).toMatchObject([
-    { args: '$PADDOCK_NODE $PADDOCK_ADDRESS "disk $VM_NUMBER"' },
-    { run: expect.stringContaining(`echo 'id '"$VM_NUMBER" "eth\${VM_NUMBER_2}x" n1`) },
+    { args: '$PADDOCK_NODE $PADDOCK_ADDRESS "disk ${VM_NUMBER?}"' },
+    { run: expect.stringContaining(`echo 'id '"\${VM_NUMBER?}" "eth\${VM_NUMBER_2?}x" n1`) },
     { env: { SAME: 'x' } },
   ]);
   expect(hosts.n2.vm_env).toEqual({ VM_NUMBER: '4', VM_NUMBER_2: '2', ZONE: 'zone b' });
@@ -103,6 +103,21 @@ m.vm.provision "shell", inline: "echo $ZONE $SAME", env: { ZONE: "zone #{'abc'[i
       `zone ${'abc'[i - 1]} x`,
     ]),
   );
+});
+
+test('a step fails on a node that lacks its variable', async () => {
+  const { steps } = await convert(loop(3, 'm.vm.provision "shell", inline: "echo port=80#{i}0"'));
+  const run = (env) =>
+    spawnSync('bash', ['-c', steps[0].run], { env, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
+  expect(run({ VM_NUMBER: '8040' })).toMatchObject({ status: 0, stdout: 'port=8040\n' });
+  expect(run({})).toMatchObject({ stdout: '', stderr: expect.stringContaining('VM_NUMBER') });
+  expect(run({}).status).not.toBe(0);
+});
+
+test('a function that is passed to another shell keeps its values', async () => {
+  const inline = String.raw`f() { echo id #{i}; }; env -i bash -c \"$(declare -f f); f\"`;
+  const { text } = await convert(loop(3, `m.vm.provision "shell", inline: "${inline}"`));
+  expect(outputs(text)).toEqual(['id 1', 'id 2', 'id 3']);
 });
 
 test('a value stays in its step if a variable would change a result', async () => {

@@ -173,3 +173,8 @@ test.each([
   const hosts = steps.filter(({ name }) => name === 'package-lists').flatMap((step) => step.hosts);
   expect(hosts).toEqual(expected);
 });
+
+test('a named provisioner that only reboots is no difference', async () => {
+  const { steps, differences } = await convert('config.vm.provision "shell", name: "restart", inline: "reboot"');
+  expect([steps, differences]).toMatchObject([[{ reboot: true }], []]);
+});
