@@ -1,11 +1,12 @@
 // Reads the files that the steps and guest settings of a manifest name. Executes nothing.
 import { basename, dirname, isAbsolute, relative } from 'node:path';
-import type { PlaybookInputs } from '../core/copy/template-key.ts';
-import { all, fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
+import { manifestPart, type PlaybookInputs } from '../core/copy/template-key.ts';
+import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { LoadedManifest } from '../core/manifest/loaded.ts';
 import type { Provisioning } from '../core/provision/model.ts';
+import type { Part } from '../core/provision/parts.ts';
 import { pathsInArguments, playbookSettings } from '../core/provision/playbook-arguments.ts';
-import { prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
+import { filePart, prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { copyOptions, directorySource, type FileTree, sentTree } from '../core/provision/trees.ts';
 import type { StepFiles } from '../engine/commands/copies/cache-key.ts';
@@ -90,35 +91,52 @@ export async function readPlaybookInputs(
     const { name, action, inputs } = step;
     if (action.kind !== 'playbook' || inputs === undefined || step.manual === true || step.digests.size === 0) continue;
     const input = { subject: `step ${name}`, source: 'input', excluded: [layout.home, layout.cache] } as const;
-    const inspect = async (written: string, filter?: Pick<FileTree, 'only'>): Promise<Result<string>> => {
+    const inspect = async (written: string, filter: Partial<FileTree>): Promise<Result<StepFile>> => {
       const path = (await manifests.expandPath(written, inventory.directory)) ?? written;
-      const file = await manifests.inspectTree({ ...input, ...filter, path });
-      return file.ok ? ok(file.value.digest) : file;
+      return manifests.inspectTree({ ...input, ...filter, path });
     };
-    const declared = all(await Promise.all(inputs.map((path) => inspect(path))));
-    if (!declared.ok) return declared;
-    const directories = [...new Set([inventory.directory, dirname(action.path)])];
-    const inspectNamed = async (written: string): Promise<Result<string>> => {
-      const path = (await manifests.expandPath(written, inventory.directory)) ?? written;
-      return inspect(dirname(path), { only: [basename(path), ...ansibleFiles] });
-    };
+    const declared: Part[] = [];
+    const confidential: Part[] = [{ name: manifestPart, digest: identifiers.sha256(inventory.text) }];
+    for (const written of inputs) {
+      const file = await inspect(written, { secretFiles: provisioning.excluded });
+      if (!file.ok) return file;
+      declared.push(filePart(written, file.value));
+      if (file.value.holdsSecret) confidential.push({ name: `a secret file in ${written}`, digest: file.value.digest });
+    }
+    const places = [{ directory: inventory.directory, only: ansibleFiles, suffix: '' }];
+    if (dirname(action.path) !== inventory.directory)
+      places.push({ directory: dirname(action.path), only: ansibleFiles, suffix: ' beside the playbook' });
     // On the control node, the paths are in the guest or in the project.
     const named = action.runOn === 'host' ? pathsInArguments(playbookSettings(step).stepArguments ?? []) : [];
-    const implicit = all(
-      await Promise.all([
-        ...directories.map((path) => inspect(path, { only: ansibleFiles })),
-        ...named.map(inspectNamed),
-      ]),
-    );
-    if (!implicit.ok) return implicit;
+    for (const written of named) {
+      const path = (await manifests.expandPath(written, inventory.directory)) ?? written;
+      places.push({ directory: dirname(path), only: [basename(path), ...ansibleFiles], suffix: ' from args' });
+    }
+    for (const { directory, only, suffix } of places) {
+      const found = await inspect(directory, { only });
+      if (!found.ok) return found;
+      confidential.push(...variableFiles(found.value).map((part) => ({ ...part, name: `${part.name}${suffix}` })));
+    }
     const project = sentTree(provisioning, step);
     const sent = project === null ? null : await manifests.inspectTree(project);
     // A project that cannot be read matches no template, and fails the step if that runs.
-    const projectDigest = sent?.ok === true ? sent.value.digest : null;
-    const digest = identifiers.sha256(JSON.stringify([inventory.text, implicit.value, projectDigest]));
-    playbooks.set(name, { declared: declared.value, inventory: digest });
+    if (sent !== null) confidential.push({ name: 'a file of the project', digest: sent.ok ? sent.value.digest : '' });
+    playbooks.set(name, { declared, confidential });
   }
   return ok(playbooks);
+}
+
+/** Each needs a slow digest, so many files are named only by their top directory. */
+const maxVariableFiles = 8;
+
+function variableFiles({ part }: StepFile): readonly Part[] {
+  const flatten = ({ name, digest, entries = [] }: Part): readonly Part[] =>
+    entries.length === 0
+      ? [{ name, digest }]
+      : entries.flatMap((each) => flatten({ ...each, name: `${name}/${each.name}` }));
+  const top = part?.entries ?? [];
+  const files = top.flatMap(flatten);
+  return files.length > maxVariableFiles ? top.map(({ name, digest }) => ({ name, digest })) : files;
 }
 
 async function readStepFiles(

@@ -5,6 +5,7 @@ import { type Infer, nodeName, text } from '../base/schema.ts';
 import { compareText } from '../base/text.ts';
 import { specVariables } from '../manifest/variables.ts';
 import type { ProvisionStep, Variables } from '../provision/model.ts';
+import { byVariable, type Part, partSchema, partsOf } from '../provision/parts.ts';
 import { noSettings } from '../provision/settings.ts';
 import { canonicalJson, type NodeSpec, type SharedPolicy } from '../spec/spec.ts';
 import type { GroupMembers } from '../state/groups.ts';
@@ -21,8 +22,10 @@ const keyStepSchema = z.strictObject({
   nodes: z.array(z.strictObject({ name: nodeName, digest: text })),
   /** Covers what shapes the guest without counting as an edit of the step. */
   extras: text,
-  /** A slow, salted digest of the values that may be passwords. */
+  /** Covers the slow, salted digests of the values that may be passwords. */
   secrets: text.nullable(),
+  /** Only explains a miss, and is no part of a match or of the ID. */
+  parts: z.array(partSchema).exactOptional(),
 });
 
 /** The key of the lab that a command is to build. */
@@ -39,10 +42,10 @@ export const templateKeySchema = z.strictObject({ inputs: z.array(keyInputSchema
 
 /** What a playbook with `inputs` reads, apart from its own file. */
 export interface PlaybookInputs {
-  /** The digests of the declared paths. */
-  readonly declared: readonly string[];
-  /** Identifies the manifest, the variable files and any project that is sent to the control node, which may hold passwords. */
-  readonly inventory: string;
+  /** The declared paths. */
+  readonly declared: readonly Part[];
+  /** The manifest, the variable files and any project that is sent to the control node, which may hold passwords. */
+  readonly confidential: readonly Part[];
 }
 
 export interface KeySource extends SharedPolicy {
@@ -62,6 +65,8 @@ export interface KeySource extends SharedPolicy {
 interface KeyNode {
   readonly spec: NodeSpec;
   readonly imageDigest: string;
+  /** Empty if the image is unknown. */
+  readonly firmware: string;
 }
 
 interface Digests {
@@ -72,6 +77,13 @@ interface Digests {
 /** The first input of every key. Templates that share it belong to the same lab. */
 export const nodeListInput = 'the list of nodes';
 
+export const formatInput = 'the template format';
+
+export const manifestPart = 'the manifest';
+
+/** Each takes a slow digest. Further values of a step share one. */
+const maxNamedSecrets = 16;
+
 /** Raise it when the templates of earlier builds may differ from a fresh lab although their keys match. */
 const templateFormat = '3';
 
@@ -79,9 +91,10 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
   const { envelope, runtime, groups, host } = source;
   const lab = {
     'the subnet': envelope.subnet,
-    'the login user': [envelope.user, envelope.uid ?? null],
+    node_admin_username: envelope.user,
+    node_admin_uid: envelope.uid ?? null,
     vm_arch: envelope.arch,
-    'the default image': envelope.image,
+    'vm_image of all.vars': envelope.image,
     vm_accel: runtime.accel,
     // Steps receive the groups as variables.
     'the groups': [...groups],
@@ -90,9 +103,16 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
     ...nodeInputs(source.nodes),
     ...Object.entries(lab).map(([name, value]) => input('nodes', name, canonicalJson(value))),
     ...Object.entries(host).map(([name, value]) => input('host', name, value)),
-    input('host', 'the template format', templateFormat),
+    input('host', formatInput, templateFormat),
   ];
   const salt = sha256(canonicalJson(inputs));
+  const slowDigests = new Map<string, string>();
+  const secretPart = ([name, value]: NamedValue): Part => {
+    const secret = canonicalJson([name, value]);
+    const digest = slowDigests.get(secret) ?? digestSecret(secret, salt);
+    slowDigests.set(secret, digest);
+    return { name, digest };
+  };
   const steps: KeyStep[] = [];
   for (const step of source.steps) {
     const { name, reboot, serial, serialBlock } = step;
@@ -102,9 +122,11 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
     // A step that joins a serial block changes the order of all its steps.
     const block = serialBlock === undefined ? null : source.steps.filter((each) => each.serialBlock === serialBlock);
     const order = { ...(serial && { serial }), ...(block && { block: block.map((each) => each.name) }) };
-    const extras = sha256(canonicalJson({ reboot, declared, ...order }));
-    const secret = secretText(step, source);
-    steps.push({ name, nodes, extras, secrets: secret === null ? null : digestSecret(secret, `${salt} ${name}`) });
+    const extras = sha256(canonicalJson({ reboot, declared: declared?.map(({ digest }) => digest) ?? null, ...order }));
+    const secrets = secretValues(step, source).map(secretPart);
+    const options = { reboot, serial: order, inputs: declared?.map((part) => part.name) };
+    const parts = [...(declared ?? []), ...step.parts, ...partsOf(Object.entries(options), sha256), ...secrets];
+    steps.push({ name, nodes, extras, secrets: secrets.length === 0 ? null : sha256(canonicalJson(secrets)), parts });
   }
   const repeated = new Set(source.steps.filter(({ rerun }) => rerun === 'always').map(({ name }) => name));
   const firstRepeated = steps.findIndex(({ name }) => repeated.has(name));
@@ -118,7 +140,7 @@ function input(kind: KeyInput['kind'], name: string, value: string): KeyInput {
 const fieldNames: ReadonlyMap<string, string> = new Map([
   ...specVariables.map(({ field, name }) => [field, name] as const),
   ['address', 'the address'],
-  ['control', 'the control role'],
+  ['control', 'the control role (admin_ip)'],
   ['domain', 'vm_domain'],
   ['image', 'vm_image'],
   ['nics', 'vm_nics'],
@@ -128,28 +150,51 @@ const fieldNames: ReadonlyMap<string, string> = new Map([
 function nodeInputs(nodes: readonly KeyNode[]): readonly KeyInput[] {
   const sorted = nodes.toSorted((a, b) => compareText(a.spec.name, b.spec.name));
   const inputs = [input('nodes', nodeListInput, sorted.map(({ spec }) => spec.name).join(' '))];
-  for (const { spec, imageDigest } of sorted) {
+  for (const { spec, imageDigest, firmware } of sorted) {
     for (const [field, value] of Object.entries(spec).sort(([a], [b]) => compareText(a, b))) {
       if (field !== 'name')
         inputs.push(input('nodes', `${fieldNames.get(field) ?? field} of ${spec.name}`, canonicalJson(value)));
     }
     inputs.push(input('image', `the image file of ${spec.name}`, imageDigest));
+    inputs.push(input('image', `the firmware (--boot) of the image of ${spec.name}`, firmware));
   }
   return inputs;
 }
 
-function secretText(
+type NamedValue = readonly [name: string, value: unknown];
+
+function secretValues(
   { name, action }: ProvisionStep,
   { secrets, inheritedSecrets, playbooks }: KeySource,
-): string | null {
+): readonly NamedValue[] {
+  const variables = [...Object.entries(secrets.get(name) ?? {}), ...byVariable(inheritedSecrets.get(name) ?? [])];
   // The digest of the guest settings omits the password in a proxy URL.
   const settings = action.kind === 'settings' ? [...action.variables.values()] : [];
-  const logins = settings.flatMap((variables) => Object.values(variables).filter((value) => value.includes('@')));
-  const inherited = inheritedSecrets.get(name) ?? [];
-  const values = [secrets.get(name), playbooks.get(name)?.inventory, ...logins, ...inherited].filter(
-    (each) => each !== undefined,
-  );
-  return values.length === 0 ? null : canonicalJson(values);
+  const logins = settings.flatMap((each) => Object.values(each).filter((value) => value.includes('@')));
+  const values: NamedValue[] = [
+    ...variables
+      .sort(([a], [b]) => compareText(a, b))
+      .map(([variable, value]): NamedValue => [`secret ${variable}`, value]),
+    ...(logins.length === 0 ? [] : [['the login in vm_proxy', logins] as const]),
+    ...(playbooks.get(name)?.confidential ?? []).map((part): NamedValue => [part.name, part.digest]),
+    ...(action.kind === 'playbook' ? extraVariables(action.extraVars?.yaml ?? '') : []),
+  ];
+  if (values.length <= maxNamedSecrets) return values;
+  return [...values.slice(0, maxNamedSecrets), ['further variables or secrets', values.slice(maxNamedSecrets)]];
+}
+
+/** In the generated document, only the key of a variable starts a line. */
+function extraVariables(yaml: string): readonly NamedValue[] {
+  const entries = yaml
+    .trimEnd()
+    .split(/\n(?=\S)/u)
+    .slice(1);
+  return entries.map((entry) => [`extra_vars ${/^["']?([\w.<-]*)/u.exec(entry)?.[1] ?? ''}`, entry]);
+}
+
+/** The step without its secrets and its parts, which may hold digests of secrets. */
+export function publicStep({ name, nodes, extras }: KeyStep): KeyStep {
+  return { name, nodes, extras, secrets: null };
 }
 
 /**
@@ -157,12 +202,18 @@ function secretText(
  * template with the old ones.
  */
 export function templateId({ inputs, steps }: TemplateKey, sha256: Sha256): string {
-  return sha256(canonicalJson({ inputs, steps: steps.map((step) => ({ ...step, secrets: null })) })).slice(0, 16);
+  return sha256(canonicalJson({ inputs, steps: steps.map(publicStep) })).slice(0, 16);
 }
 
 /** False if another command changed the lab between its creation and the freeze. */
 export function isDescribedBy({ nodes }: FrozenLab, { inputs, steps }: TemplateKey): boolean {
-  const actual = nodeInputs(nodes.map(({ applied, image }) => ({ spec: applied.spec, imageDigest: image.digest })));
+  const actual = nodeInputs(
+    nodes.map(({ applied, image, machine }) => ({
+      spec: applied.spec,
+      imageDigest: image.digest,
+      firmware: machine.firmware,
+    })),
+  );
   if (canonicalJson(actual) !== canonicalJson(inputs.slice(0, actual.length))) return false;
   return nodes.every(({ applied, memory, provisioning }) => {
     const expected = steps.flatMap((step) =>

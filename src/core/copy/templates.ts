@@ -2,15 +2,20 @@
 import * as z from 'zod';
 import { type Infer, instant, nonNegativeInt, text } from '../base/schema.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
+import { settingsStepName } from '../provision/model.ts';
+import { changedParts } from '../provision/parts.ts';
 import type { CacheReport } from '../report/reports.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { existingNodeNames } from '../state/groups.ts';
 import type { LabState } from '../state/model.ts';
 import { frozenLabSchema } from './model.ts';
 import {
+  formatInput,
   type KeyInput,
   type KeyStep,
+  manifestPart,
   nodeListInput,
+  publicStep,
   type TemplateKey,
   templateKeySchema,
   type WantedKey,
@@ -172,19 +177,19 @@ function compareKeys(stored: TemplateKey, wanted: TemplateKey): Comparison {
   ];
   // Secrets are salted with the inputs, so steps are comparable only if those are equal.
   const commonSteps = countCommon(stored.steps, wanted.steps);
-  const similarSteps = countCommon(stored.steps.map(withoutSecrets), wanted.steps.map(withoutSecrets));
+  const similarSteps = countCommon(stored.steps.map(publicStep), wanted.steps.map(publicStep));
   const names = new Set(after.get(nodeListInput)?.split(' '));
   const isRelated = (before.get(nodeListInput) ?? '').split(' ').some((name) => names.has(name));
   return { changed, commonSteps, otherStep: stored.steps[commonSteps], similarSteps, isRelated };
 }
 
 function countCommon(stored: readonly KeyStep[], wanted: readonly KeyStep[]): number {
-  const index = stored.findIndex((step, at) => !isSame(step, wanted[at] ?? null));
+  const index = stored.findIndex((step, at) => !isSameStep(step, wanted[at]));
   return index === -1 ? stored.length : index;
 }
 
-function withoutSecrets(step: KeyStep): KeyStep {
-  return { ...step, secrets: null };
+function isSameStep(stored: KeyStep, wanted: KeyStep | undefined): boolean {
+  return stored.secrets === wanted?.secrets && isSame(publicStep(stored), publicStep(wanted));
 }
 
 function valuesOf({ inputs }: TemplateKey): ReadonlyMap<string, string> {
@@ -195,14 +200,23 @@ function isSame(a: unknown, b: unknown): boolean {
   return canonicalJson(a) === canonicalJson(b);
 }
 
-const maxNamedInputs = 3;
+const maxNamedChanges = 3;
 
-function describeInputChanges(changed: readonly KeyInput[]): Miss {
-  const all = changed.map(({ name }) => name);
-  const names = all.includes(nodeListInput) ? [nodeListInput] : all;
-  const more = names.length > maxNamedInputs ? ` and ${names.length - maxNamedInputs} more` : '';
+function listChanges(names: readonly string[]): string {
+  const more = names.length > maxNamedChanges ? ` and ${names.length - maxNamedChanges} more` : '';
+  return `${names.slice(0, maxNamedChanges).join(', ')}${more}`;
+}
+
+function describeInputChanges(inputs: readonly KeyInput[]): Miss {
+  // Another format has other names for the inputs of the nodes.
+  const isOtherFormat = inputs.some(({ name }) => name === formatInput);
+  const changed = isOtherFormat ? inputs.filter(({ kind }) => kind === 'host') : inputs;
+  const names = changed.map(({ name }) => name);
   const kind = changed.find((each) => each.kind === 'nodes')?.kind ?? changed[0]?.kind ?? 'nodes';
-  return { reason: `${kind}_changed`, message: `${names.slice(0, maxNamedInputs).join(', ')}${more} changed` };
+  return {
+    reason: `${kind}_changed`,
+    message: `${names.includes(nodeListInput) ? nodeListInput : listChanges(names)} changed`,
+  };
 }
 
 function describeStepChange(stored: KeyStep, wanted: KeyStep | undefined): Miss {
@@ -210,10 +224,16 @@ function describeStepChange(stored: KeyStep, wanted: KeyStep | undefined): Miss 
   if (wanted === undefined) return { reason: 'step_changed', message: `step ${name} was removed or skipped` };
   if (wanted.name !== name)
     return { reason: 'step_changed', message: `step ${wanted.name} took the place of step ${name}` };
-  if (isSame(withoutSecrets(stored), withoutSecrets(wanted)))
-    return {
-      reason: 'secret_changed',
-      message: `a secret, inventory variable or project file of step ${name} changed`,
-    };
-  return { reason: 'step_changed', message: `step ${name} changed` };
+  const reason = isSame(publicStep(stored), publicStep(wanted)) ? 'secret_changed' : 'step_changed';
+  const changes = changesOfStep(stored, wanted);
+  return { reason, message: `step ${name} changed${changes.length === 0 ? '' : ` (${listChanges(changes)})`}` };
+}
+
+function changesOfStep(stored: KeyStep, wanted: KeyStep): readonly string[] {
+  const hostsOf = ({ nodes }: KeyStep): readonly string[] => nodes.map(({ name }) => name);
+  // With other nodes, every inherited variable differs too.
+  if (stored.name !== settingsStepName && !isSame(hostsOf(stored), hostsOf(wanted))) return ['hosts'];
+  const changes = stored.parts && wanted.parts ? changedParts(stored.parts, wanted.parts) : [];
+  // The edit of an option is also an edit of the manifest.
+  return changes.length > 1 ? changes.filter((name) => name !== manifestPart) : changes;
 }

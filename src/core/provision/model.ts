@@ -1,5 +1,6 @@
 // Provisioning steps, as the manifest defines them and as they are after their files have been read.
 import type { NodeName, Position } from '../base/primitives.ts';
+import type { Part } from './parts.ts';
 
 /** The built-in first step, which applies `GuestSettings`. The state stores this name. */
 export const settingsStepName = 'guest settings';
@@ -131,6 +132,8 @@ export interface ProvisionStep extends StepOptions {
   readonly summary: string;
   /** The step's nodes in manifest order, each with a digest of what would run there. */
   readonly digests: ReadonlyMap<NodeName, string>;
+  /** What the digests cover, except `extra_vars`, whose values may be passwords. */
+  readonly parts: readonly Part[];
   /** The `vm_env` of the step's nodes, without the names in `env`. Absent if the step receives none. */
   readonly nodeEnv?: ReadonlyMap<NodeName, StepEnvironment>;
   /** The digest that Paddock 0.3 recorded for the same copy. It ignores most mode bits. */

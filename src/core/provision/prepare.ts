@@ -13,6 +13,7 @@ import type {
   StepAction,
   StepEnvironment,
 } from './model.ts';
+import { byVariable, type Part, partsOf } from './parts.ts';
 import { type HostEnvironment, proxyPasswords, proxyVariables, settingsStep } from './settings.ts';
 import { directorySource } from './trees.ts';
 
@@ -23,6 +24,10 @@ export interface StepFile {
   readonly digest: string;
   /** Of a copy: the digest as Paddock 0.3 computed it. */
   readonly legacyDigest?: string;
+  /** Of a tree: its files by name, without the data of `secretFiles`. */
+  readonly part?: Omit<Part, 'name'>;
+  /** Of a tree: `digest` covers one of the `secretFiles`. */
+  readonly holdsSecret?: true;
   readonly isDirectory: boolean;
   /** Of a copy. */
   readonly mode: number;
@@ -79,7 +84,7 @@ function prepareStep(resolved: ResolvedStep, lab: ResolvedLab, { files, sha256 }
     ...(step.login && { login: step.login }),
   };
   const digestWith = (path: string | null, inherited: StepEnvironment = {}): string => {
-    const env = mapValues({ ...inherited, ...step.env }, (value) => (typeof value === 'string' ? value : null));
+    const env = withoutSources({ ...inherited, ...step.env });
     return sha256(canonicalJson({ ...covered, env, action: { ...withoutExclusions(step.action), path } })).slice(0, 32);
   };
   const path = file?.digest ?? null;
@@ -89,10 +94,45 @@ function prepareStep(resolved: ResolvedStep, lab: ResolvedLab, { files, sha256 }
     action,
     summary: summarize(resolved),
     digests: new Map(nodes.map((node) => [node, nodeEnv.has(node) ? digestWith(path, nodeEnv.get(node)) : shared])),
+    parts: stepParts(resolved, file, nodeEnv, sha256),
     ...(nodeEnv.size > 0 && { nodeEnv }),
     ...(file?.legacyDigest !== undefined && { legacyDigest: digestWith(file.legacyDigest) }),
     ...(file?.problem !== undefined && { fileProblem: file.problem }),
   };
+}
+
+function withoutSources(env: StepEnvironment): { readonly [name: string]: string | null } {
+  return mapValues(env, (value) => (typeof value === 'string' ? value : null));
+}
+
+function stepParts(
+  { action, args, sudo, login, env }: ResolvedStep,
+  file: StepFile | undefined,
+  nodeEnv: ReadonlyMap<NodeName, StepEnvironment>,
+  sha256: Sha256,
+): readonly Part[] {
+  const options = {
+    ...('command' in action && { [action.kind]: action.command }),
+    ...(action.kind === 'copy' && { to: action.to, mode: action.fileMode, owner: action.owner }),
+    ...(action.kind === 'playbook' && {
+      run_on: action.runOn,
+      localhost: action.skipsLocalhost,
+      galaxy: action.galaxy,
+    }),
+    ...{ args, sudo, login },
+  };
+  const inherited = byVariable([...nodeEnv].map(([node, variables]) => [node, withoutSources(variables)] as const));
+  const values = [
+    ...Object.entries(options),
+    ...Object.entries(withoutSources(env)).map(([name, value]) => [`env ${name}`, value] as const),
+    ...inherited.map(([name, value]) => [`vm_env ${name}`, value] as const),
+  ];
+  return [...('path' in action && file !== undefined ? [filePart(action.path, file)] : []), ...partsOf(values, sha256)];
+}
+
+/** `name` is the path as written. */
+export function filePart(name: string, { digest, part }: StepFile): Part {
+  return { name, digest, ...part };
 }
 
 function withoutExclusions(action: StepAction): StepAction {

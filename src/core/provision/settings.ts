@@ -4,6 +4,7 @@ import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { withoutPrefix } from '../spec/addresses.ts';
 import { canonicalJson, namesOf } from '../spec/spec.ts';
 import { settingsStepName, type ProvisionStep, type Variables } from './model.ts';
+import { byVariable, partsOf } from './parts.ts';
 
 /** The digest of a node without settings. The step then runs only to remove earlier settings. */
 export const noSettings = 'none';
@@ -25,6 +26,7 @@ interface SettingsInputs {
 export function settingsStep(lab: ResolvedLab, { env, certificates, sha256 }: SettingsInputs): ProvisionStep {
   const variables = new Map<NodeName, Variables>();
   const digests = new Map<NodeName, string>();
+  const shown = new Map<NodeName, { readonly [variable: string]: unknown }>();
   const used = new Set<string>();
   for (const node of lab.nodes) {
     const { caCerts = [], dns = [], timezone = '', mtu = '' } = node.settings ?? {};
@@ -41,6 +43,13 @@ export function settingsStep(lab: ResolvedLab, { env, certificates, sha256 }: Se
     const set = Object.entries(values).filter(([, value]) => value !== '');
     const withoutPasswords = set.map(([name, value]) => [name, value.replace(passwordPattern, '$1@')]);
     variables.set(node.spec.name, values);
+    shown.set(node.spec.name, {
+      vm_proxy: Object.values(proxy).map((value) => value.replace(passwordPattern, '$1@')),
+      vm_ca_certs: values.PADDOCK_CA_CERTS,
+      vm_dns: dns,
+      vm_timezone: timezone,
+      vm_mtu: mtu,
+    });
     digests.set(node.spec.name, set.length === 0 ? noSettings : sha256(canonicalJson(withoutPasswords)).slice(0, 32));
     for (const name of Object.keys(node.settings ?? {})) used.add(name === 'caCerts' ? 'vm_ca_certs' : `vm_${name}`);
   }
@@ -49,6 +58,7 @@ export function settingsStep(lab: ResolvedLab, { env, certificates, sha256 }: Se
     action: { kind: 'settings', variables },
     summary: used.size === 0 ? 'no settings' : [...used].join(', '),
     digests,
+    parts: partsOf(byVariable(shown), sha256),
     ...{ sudo: true, env: {}, timeoutSeconds, retries: 0, reboot: false, rerun: 'changed' },
   };
 }

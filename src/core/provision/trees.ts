@@ -13,6 +13,8 @@ export interface FileTree extends CopyOptions {
   readonly source: 'file' | 'directory' | 'contents' | 'project' | 'input';
   /** Absolute paths to leave out. */
   readonly excluded: readonly string[];
+  /** Absolute paths of files that hold secrets. The parts of the tree do not cover their data. */
+  readonly secretFiles?: readonly string[];
   /** Restricts the top directory to these names, which need not exist. */
   readonly only?: readonly string[];
 }

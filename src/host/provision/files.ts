@@ -23,9 +23,16 @@ export function inspectStepFile(file: NamedFile): Promise<Result<StepFile>> {
 export function inspectTree(tree: FileTree): Promise<Result<StepFile>> {
   return reportingProblems(tree, async () => {
     const listing = await listTree(tree);
-    const { whole, contents } = await digestTree(listing);
+    const { whole, contents, part, holdsSecret } = await digestTree(listing);
     const { kind, mode } = listing.root;
-    const facts = { path: tree.path, isDirectory: kind === 'directory', mode: mode & 0o777, bytes: new Uint8Array() };
+    const facts = {
+      path: tree.path,
+      isDirectory: kind === 'directory',
+      mode: mode & 0o777,
+      bytes: new Uint8Array(),
+      part,
+      ...(holdsSecret && { holdsSecret }),
+    };
     if (tree.source === 'project' || tree.source === 'input') return { ...facts, digest: whole };
     // Paddock 0.3 also digested the files that it did not send.
     const legacy = listing.hasOmissions

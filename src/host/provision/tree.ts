@@ -2,8 +2,9 @@
 import { createHash } from 'node:crypto';
 import { type BigIntStats, createReadStream, type Dirent } from 'node:fs';
 import { lstat, readdir, readlink, realpath, stat } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { compareText } from '../../core/base/text.ts';
+import { type Part, partDigestLength } from '../../core/provision/parts.ts';
 import { type FileTree, setsAttributes } from '../../core/provision/trees.ts';
 import { type TarEntry, tarBlocks } from '../archive/tar-stream.ts';
 import { errorCode, realPath } from '../files/fs.ts';
@@ -12,6 +13,9 @@ import { errorCode, realPath } from '../files/fs.ts';
 const maxArchiveBytes = 256 * 2 ** 20;
 const headerBytes = 512;
 const maxEntries = maxArchiveBytes / headerBytes;
+
+/** A template stores the names of at most this many entries of a tree. */
+const maxNamedEntries = 1000;
 
 const projectExclusions: ReadonlySet<string> = new Set(['.git', '.hg', '.venv', 'node_modules']);
 
@@ -55,9 +59,7 @@ export async function listTree(tree: FileTree): Promise<Listing> {
     throw new UnusableFile('is a file, but exclude needs a directory; remove exclude');
   const isExcludedByPattern = await compilePatterns(tree);
   const excluded = new Set(tree.excluded.map(realPath));
-  const excludedInodes = await Promise.all(
-    tree.excluded.map((path) => stat(path, { bigint: true }).then(inodeOf, () => null)),
-  );
+  const excludedInodes = await inodesOf(tree.excluded);
   const entries = root.kind === 'file' ? [root] : [];
   const directories = root.kind === 'file' ? [] : [root];
   let hasOmissions = false;
@@ -121,6 +123,10 @@ function inodeOf({ dev, ino }: BigIntStats): string {
   return `${String(dev)}:${String(ino)}`;
 }
 
+function inodesOf(paths: readonly string[]): Promise<readonly (string | null)[]> {
+  return Promise.all(paths.map((path) => stat(path, { bigint: true }).then(inodeOf, () => null)));
+}
+
 /** Returns the link itself if it leads nowhere. */
 async function resolveLink(path: string): Promise<string> {
   try {
@@ -150,19 +156,64 @@ function requireSize({ source }: FileTree, entries: readonly Entry[], totalBytes
   throw new UnusableFile(`holds more than 256 MiB${largest}; ${remedy}`);
 }
 
-/** `whole` covers the listing and its data. `contents` omits modes and hard links, and is the digest of Paddock 0.3. */
-export async function digestTree({ tree, root, entries }: Listing): Promise<{ whole: string; contents: string }> {
+interface TreeDigests {
+  /** Covers the listing and its data. */
+  readonly whole: string;
+  /** Omits modes and hard links, and is the digest of Paddock 0.3. */
+  readonly contents: string;
+  readonly part: Omit<Part, 'name'>;
+  readonly holdsSecret: boolean;
+}
+
+export async function digestTree(listing: Listing): Promise<TreeDigests> {
+  const { tree, root, entries } = listing;
+  const secretInodes = await inodesOf(tree.secretFiles ?? []);
+  const isSecret = ({ kind, inode }: Entry): boolean => kind === 'file' && secretInodes.includes(inode);
   const [contents, whole] = [createHash('sha256'), createHash('sha256')];
+  const ownDigests = new Map<Entry, string>();
   for (const entry of entries) {
     const { name, kind, mode, sizeBytes, target, sameAs } = entry;
     const isProgram = kind === 'file' && (mode & 0o100) !== 0;
+    const own = createHash('sha256').update(JSON.stringify([kind, mode, target, sameAs]));
     contents.update(JSON.stringify([name, isProgram ? 'program' : kind, kind === 'link' ? target : sizeBytes]));
-    for await (const chunk of readData(entry)) contents.update(chunk);
+    for await (const chunk of readData(entry)) {
+      contents.update(chunk);
+      if (!isSecret(entry)) own.update(chunk);
+    }
     whole.update(JSON.stringify([mode, target, sameAs]));
+    ownDigests.set(entry, own.digest('hex'));
   }
   const digest = contents.digest('hex');
-  whole.update(JSON.stringify([tree.source === 'directory' ? root.mode : null, digest]));
-  return { whole: whole.digest('hex'), contents: digest };
+  const rootMode = tree.source === 'directory' ? root.mode : null;
+  whole.update(JSON.stringify([rootMode, digest]));
+  if (root.kind !== 'file') ownDigests.set(root, String(rootMode));
+  const part = nestParts(listing, ownDigests);
+  return { whole: whole.digest('hex'), contents: digest, part, holdsSecret: entries.some(isSecret) };
+}
+
+/** The digest of a directory covers all that is below it, whether or not the limit leaves room for the names. */
+function nestParts({ root, entries }: Listing, ownDigests: ReadonlyMap<Entry, string>): Omit<Part, 'name'> {
+  const children = new Map<string, Entry[]>([['', []]]);
+  for (const entry of root.kind === 'file' ? [] : entries) {
+    const parent = dirname(entry.name);
+    children.get(parent === '.' ? '' : parent)?.push(entry);
+    if (entry.kind === 'directory') children.set(entry.name, []);
+  }
+  const listed = new Set<string>();
+  let room = maxNamedEntries;
+  for (const [name, { length }] of children) {
+    const parent = dirname(name);
+    if (length > room || (name !== '' && !listed.has(parent === '.' ? '' : parent))) continue;
+    listed.add(name);
+    room -= length;
+  }
+  const nest = (entry: Entry): Omit<Part, 'name'> => {
+    const below = (children.get(entry.name) ?? []).map((child) => ({ name: basename(child.name), ...nest(child) }));
+    const covered = JSON.stringify([ownDigests.get(entry), below.map(({ name, digest }) => [name, digest])]);
+    const digest = createHash('sha256').update(covered).digest('hex').slice(0, partDigestLength);
+    return { digest, ...(entry.kind === 'directory' && listed.has(entry.name) && { entries: below }) };
+  };
+  return nest(root);
 }
 
 /** Returns the bytes of a file, or a tar archive of a directory. */

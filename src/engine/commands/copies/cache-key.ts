@@ -2,8 +2,10 @@
 import type { NodeName } from '../../../core/base/primitives.ts';
 import { type PlaybookInputs, type WantedKey, templateKey } from '../../../core/copy/template-key.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
+import type { StoredImage } from '../../../core/image/records.ts';
 import type { Plan } from '../../../core/plan/model.ts';
 import type { Provisioning } from '../../../core/provision/model.ts';
+import { chooseFirmware } from '../../../core/spec/vm.ts';
 import type { PreflightResult } from '../../preflight/findings.ts';
 import { checkSteps } from '../../provision/preflight.ts';
 import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
@@ -25,7 +27,7 @@ export type HostInputs = Readonly<Record<string, string>>;
 /** The part of the key that stays the same during a command. */
 export interface KeyedLab {
   readonly plan: Plan;
-  readonly images: ReadonlyMap<NodeName, { readonly digest: string }>;
+  readonly images: ReadonlyMap<NodeName, Pick<StoredImage, 'digest' | 'arch' | 'boot'>>;
   readonly host: HostInputs;
 }
 
@@ -57,9 +59,11 @@ export async function computeKey(
 ): Promise<Result<WantedKey>> {
   const secrets = await checkSteps(ports, provisioning, []);
   if (!secrets.ok) return secrets;
-  const nodes = plan.nodes.flatMap(({ name, desired }) =>
-    desired === null ? [] : { spec: desired.spec, imageDigest: images.get(name)?.digest ?? '' },
-  );
+  const nodes = plan.nodes.flatMap(({ name, desired }) => {
+    const image = images.get(name);
+    const firmware = image === undefined ? '' : chooseFirmware(image.arch, image.boot);
+    return desired === null ? [] : { spec: desired.spec, imageDigest: image?.digest ?? '', firmware };
+  });
   const { envelope, runtime } = plan;
   const steps = allowedProvisionSteps({ ...request, provisioning });
   const { groups } = provisioning;

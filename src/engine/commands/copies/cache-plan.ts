@@ -8,6 +8,7 @@ import {
   type Template,
 } from '../../../core/copy/templates.ts';
 import { all, ok, type Result } from '../../../core/errors/result.ts';
+import type { StoredImage } from '../../../core/image/records.ts';
 import type { ResolvedLab } from '../../../core/manifest/model.ts';
 import type { Plan } from '../../../core/plan/model.ts';
 import type { CachePlan } from '../../../core/report/reports.ts';
@@ -61,7 +62,7 @@ async function findImages(
   { images: store, resources }: EnginePorts,
   { nodes, envelope }: Plan,
 ): Promise<Pick<KeyedLab, 'images'> & { readonly missing: readonly string[] }> {
-  const images = new Map<NodeName, { readonly digest: string }>();
+  const images = new Map<NodeName, StoredImage>();
   const missing = new Set<string>();
   for (const { name, desired } of nodes) {
     if (desired === null) continue;

@@ -11,13 +11,13 @@ import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 const steps = ['name: a, run: one', 'name: b, hosts: db, script: b.sh', 'name: c, hosts: meta, run: three'];
 const manifest = withSteps(steps);
 
-function keyOf(text: string, { imageDigest = 'sha256:1', env = {}, ...changes } = {}) {
+function keyOf(text: string, { imageDigest = 'sha256:1', firmware = 'bios', env = {}, ...changes } = {}) {
   const { envelope, runtime, nodes } = desiredFromManifest(resolved(text), { appliedControl: null, sha256 });
   const provisioning = provisioningOf(text, env);
   const source = {
     ...{ envelope, runtime, groups: provisioning.groups },
     steps: allowedProvisionSteps({ command: 'up', provisioning }),
-    nodes: nodes.map(({ spec }) => ({ spec, imageDigest })),
+    nodes: nodes.map(({ spec }) => ({ spec, imageDigest, firmware })),
     host: { 'the QEMU version': '7.2' },
     secrets: new Map(),
     inheritedSecrets: new Map(),
@@ -57,6 +57,8 @@ describe('a template misses', () => {
     ['another node', keyOf(withSteps(steps, { dbNodes: 2 })), 'nodes_changed', 'the list of nodes'],
     ['another group', keyOf(`${manifest}    web: { hosts: { 10.10.10.10: {} } }\n`), 'nodes_changed', 'the groups'],
     ['a new image file', keyOf(manifest, { imageDigest: 'sha256:2' }), 'image_changed', 'meta'],
+    ['another firmware', keyOf(manifest, { firmware: 'uefi' }), 'image_changed', 'firmware (--boot)'],
+    ['another user', keyOf(withSteps(steps, { vars: 'node_admin_uid: 1234' })), 'nodes_changed', 'node_admin_uid'],
     ['another QEMU', keyOf(manifest, { host: { 'the QEMU version': '10.0' } }), 'host_changed', 'QEMU'],
     ['an edited command', keyOf(manifest.replace('three', 'four')), 'step_changed', 'step c'],
     ['an edited script', keyOf(manifest.replace('b.sh', 'other.sh')), 'step_changed', 'step b'],
@@ -101,7 +103,11 @@ test('a changed secret is explained by the template that differs in nothing else
 });
 
 const playbook = withSteps(['name: p, playbook: site.yml, inputs: [roles]']);
-const withInputs = (declared, inventory) => keyOf(playbook, { playbooks: new Map([['p', { declared, inventory }]]) });
+function withInputs(digests, inventory) {
+  const declared = digests.map((digest) => ({ name: 'roles', digest }));
+  const confidential = [{ name: 'the manifest', digest: inventory }];
+  return keyOf(playbook, { playbooks: new Map([['p', { declared, confidential }]]) });
+}
 
 test.each([
   ['a secret', (value) => keyOf(manifest, { secrets: new Map([['b', { PASSWORD: value }]]) })],
@@ -138,7 +144,13 @@ describe('a frozen lab', () => {
   const done = { step: 'a', digest: key.steps[0].nodes[0].digest, status: 'done' };
   const frozen = (changes) => ({
     nodes: desiredFromManifest(resolved(text), { appliedControl: null, sha256 }).nodes.map((applied, index) => ({
-      ...{ applied, image: { digest: 'sha256:1' }, memory: {}, provisioning: { results: [done] } },
+      ...{
+        applied,
+        image: { digest: 'sha256:1' },
+        machine: { firmware: 'bios' },
+        memory: {},
+        provisioning: { results: [done] },
+      },
       ...(index === 1 && changes),
     })),
   });
@@ -150,6 +162,7 @@ describe('a frozen lab', () => {
   test.each([
     ['a stopped node', { memory: null }],
     ['another image', { image: { digest: 'sha256:2' } }],
+    ['another firmware', { machine: { firmware: 'uefi' } }],
     ['a pending step', { provisioning: undefined }],
     ['a failed step', { provisioning: { results: [{ ...done, status: 'failed' }] } }],
     ['a running step', { provisioning: { results: [done], attempt: {} } }],

@@ -44,7 +44,7 @@ test('a playbook starts from the steps before it, and is saved only with inputs'
   const { cache } = valueOf(await cachedUp(it.ports, text));
   expect(cache).toMatchObject({ result: 'prefix', saved: null, notSaved: 'undeclared_inputs' });
 
-  const playbooks = new Map([['p', { declared: [], inventory: text }]]);
+  const playbooks = new Map([['p', { declared: [], confidential: [{ name: 'the manifest', digest: text }] }]]);
   const declared = { readSteps: async () => ok({ provisioning: provisioningOf(text), playbooks }) };
   const next = await labWithTemplate(text, declared);
   expect(valueOf(await cachedUp(next.ports, text, declared)).cache).toMatchObject({ result: 'hit' });
