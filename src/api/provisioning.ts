@@ -101,7 +101,8 @@ export async function readPlaybookInputs(
       const file = await inspect(written, { secretFiles: provisioning.excluded });
       if (!file.ok) return file;
       declared.push(filePart(written, file.value));
-      if (file.value.holdsSecret) confidential.push({ name: `a secret file in ${written}`, digest: file.value.digest });
+      const { secretDigest: digest } = file.value;
+      if (digest !== undefined) confidential.push({ name: `a secret file in ${written}`, digest });
     }
     const places = [{ directory: inventory.directory, only: ansibleFiles, suffix: '' }];
     if (dirname(action.path) !== inventory.directory)

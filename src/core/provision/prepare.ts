@@ -26,8 +26,8 @@ export interface StepFile {
   readonly legacyDigest?: string;
   /** Of a tree: its files by name, without the data of `secretFiles`. */
   readonly part?: Omit<Part, 'name'>;
-  /** Of a tree: `digest` covers one of the `secretFiles`. */
-  readonly holdsSecret?: true;
+  /** Of a tree: covers the data of the `secretFiles` in it. It is fast, so it must not be stored. */
+  readonly secretDigest?: string;
   readonly isDirectory: boolean;
   /** Of a copy. */
   readonly mode: number;

@@ -23,7 +23,7 @@ export function inspectStepFile(file: NamedFile): Promise<Result<StepFile>> {
 export function inspectTree(tree: FileTree): Promise<Result<StepFile>> {
   return reportingProblems(tree, async () => {
     const listing = await listTree(tree);
-    const { whole, contents, part, holdsSecret } = await digestTree(listing);
+    const { whole, contents, part, secretDigest } = await digestTree(listing);
     const { kind, mode } = listing.root;
     const facts = {
       path: tree.path,
@@ -31,7 +31,7 @@ export function inspectTree(tree: FileTree): Promise<Result<StepFile>> {
       mode: mode & 0o777,
       bytes: new Uint8Array(),
       part,
-      ...(holdsSecret && { holdsSecret }),
+      ...(secretDigest !== null && { secretDigest }),
     };
     if (tree.source === 'project' || tree.source === 'input') return { ...facts, digest: whole };
     // Paddock 0.3 also digested the files that it did not send.

@@ -162,23 +162,25 @@ interface TreeDigests {
   /** Omits modes and hard links, and is the digest of Paddock 0.3. */
   readonly contents: string;
   readonly part: Omit<Part, 'name'>;
-  readonly holdsSecret: boolean;
+  /** Covers only the data of the secret files. Null without such files. */
+  readonly secretDigest: string | null;
 }
 
 export async function digestTree(listing: Listing): Promise<TreeDigests> {
   const { tree, root, entries } = listing;
   const secretInodes = await inodesOf(tree.secretFiles ?? []);
   const isSecret = ({ kind, inode }: Entry): boolean => kind === 'file' && secretInodes.includes(inode);
-  const [contents, whole] = [createHash('sha256'), createHash('sha256')];
+  const [contents, whole, secrets] = [createHash('sha256'), createHash('sha256'), createHash('sha256')];
   const ownDigests = new Map<Entry, string>();
   for (const entry of entries) {
     const { name, kind, mode, sizeBytes, target, sameAs } = entry;
     const isProgram = kind === 'file' && (mode & 0o100) !== 0;
     const own = createHash('sha256').update(JSON.stringify([kind, mode, target, sameAs]));
     contents.update(JSON.stringify([name, isProgram ? 'program' : kind, kind === 'link' ? target : sizeBytes]));
+    if (isSecret(entry)) secrets.update(JSON.stringify([name, sizeBytes]));
     for await (const chunk of readData(entry)) {
       contents.update(chunk);
-      if (!isSecret(entry)) own.update(chunk);
+      (isSecret(entry) ? secrets : own).update(chunk);
     }
     whole.update(JSON.stringify([mode, target, sameAs]));
     ownDigests.set(entry, own.digest('hex'));
@@ -188,7 +190,8 @@ export async function digestTree(listing: Listing): Promise<TreeDigests> {
   whole.update(JSON.stringify([rootMode, digest]));
   if (root.kind !== 'file') ownDigests.set(root, String(rootMode));
   const part = nestParts(listing, ownDigests);
-  return { whole: whole.digest('hex'), contents: digest, part, holdsSecret: entries.some(isSecret) };
+  const secretDigest = entries.some(isSecret) ? secrets.digest('hex') : null;
+  return { whole: whole.digest('hex'), contents: digest, part, secretDigest };
 }
 
 /** The digest of a directory covers all that is below it, whether or not the limit leaves room for the names. */
