@@ -1,4 +1,5 @@
 // Computes the plan for a lab without changing it.
+import { usesCache } from '../core/copy/cache-setting.ts';
 import { plainCommand } from '../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { Notice } from '../core/manifest/diagnostics.ts';
@@ -30,8 +31,8 @@ interface PlanOptions extends ManifestLocation, ProtectionRequest {
   readonly scope: readonly string[] | null;
   /** Supplies the host's proxy variables. */
   readonly env?: HostEnvironment;
-  /** With these, the plan also predicts the use of the cache. */
-  readonly cachePorts?: LabPorts | undefined;
+  /** Lets the plan predict the use of the cache. An undefined `option` follows `vm_cache`. */
+  readonly cache?: { readonly option: boolean | undefined; readonly ports: () => Promise<Result<LabPorts>> };
 }
 
 export interface CheckedPlan extends Awaited<ReturnType<typeof checkPlanImages>> {
@@ -39,6 +40,8 @@ export interface CheckedPlan extends Awaited<ReturnType<typeof checkPlanImages>>
   readonly note: string | null;
   readonly notices: readonly Notice[];
   readonly cache?: CachePlan;
+  /** An option overrides `vm_cache: true`, so the suggested commands need it too. */
+  readonly avoidsCache?: true;
 }
 
 type SharePorts = TransportPorts & Pick<ImageLookup, 'resources'>;
@@ -49,7 +52,7 @@ const assumedFeatures = { nineP: true };
 /** Compares a manifest with the lab, without locking or changing anything. */
 export async function planLab(
   ports: ReadOnlyPorts,
-  { scope, env = {}, cachePorts, ...location }: PlanOptions,
+  { scope, env = {}, cache, ...location }: PlanOptions,
 ): Promise<Result<CheckedPlan>> {
   const state = await readCurrentState(ports);
   if (!state.ok) return state;
@@ -102,7 +105,10 @@ export async function planLab(
   const limits = await shareLimitNotices(inspection, desired?.nodes ?? [], checked, labState);
   const notices = [...(desired?.notices ?? []), ...warnings, ...limits];
   const result = { ...withImages, note: operationNote(labState, ports.processes), notices };
-  if (cachePorts === undefined) return ok(result);
+  if (cache?.option === false && desired?.cache === true) return ok({ ...result, avoidsCache: true });
+  if (cache === undefined || !usesCache('up', { option: cache.option, desired, state: labState })) return ok(result);
+  const cachePorts = await cache.ports();
+  if (!cachePorts.ok) return cachePorts;
   const { planCache } = await import('../engine/commands/copies/cache-plan.ts');
   const request = {
     plan: result.plan,
@@ -110,8 +116,8 @@ export async function planLab(
     desired,
     readSteps: () => readSteps(ports, manifest.value, env),
   };
-  const cache = await planCache(withImageUrls(cachePorts, desired?.imageUrls), request);
-  return cache.ok ? ok({ ...result, cache: cache.value }) : cache;
+  const predicted = await planCache(withImageUrls(cachePorts.value, desired?.imageUrls), request);
+  return predicted.ok ? ok({ ...result, cache: predicted.value }) : predicted;
 }
 
 /** Finding the share server runs a program, and two checks need the answer. */

@@ -79,7 +79,7 @@ export interface StepOptions {
 }
 
 export interface CacheOptions {
-  /** Starts an empty lab from the last template that fits, and saves new ones. `plan` only previews that. */
+  /** Starts an empty lab from the last template that fits, and saves new ones. `plan` only previews that. The default is `vm_cache`. */
   readonly cache?: boolean | undefined;
 }
 
@@ -206,7 +206,7 @@ export interface Plan {
     readonly settled: boolean;
     readonly obstacles: readonly { readonly reason: string; readonly message: string }[];
   }[];
-  /** Present with the option `cache`. */
+  /** Present with the option `cache`, or if `vm_cache` applies. */
   readonly cache?: CachePlan | undefined;
   /** Absent if the manifest has no steps. */
   readonly steps?: readonly Step[] | undefined;
@@ -255,7 +255,7 @@ export interface Operation {
   }[];
   /** Absent if no step concerns the nodes. */
   readonly provisioning?: { readonly steps: readonly Step[] } | undefined;
-  /** Present after `up({ cache: true })`. */
+  /** Present with the option `cache`, or if `vm_cache` applies. */
   readonly cache?: CacheResult | undefined;
 }
 

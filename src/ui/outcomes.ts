@@ -153,6 +153,7 @@ export async function operationOutcome(
 export function repeatedFlags(options: RetryOptions): readonly string[] {
   const names = Object.keys(retryFlags) as (keyof typeof retryFlags)[];
   const flags: string[] = names.filter((name) => options[name] === true).map((name) => retryFlags[name]);
+  if (options.cache === false) flags.push('--no-cache');
   if (options.wait === false) flags.push('--no-wait');
   if (options.provision === false) flags.push('--no-provision');
   if (typeof options.step === 'string') flags.push('--step', options.step);
@@ -168,7 +169,8 @@ export function retryCommand(
 ): NextCommand | null {
   if (report.status === 'complete') return null;
   // The cache serves only an empty lab.
-  const cache = options.cache === true && report.nodes.every(({ state }) => state === 'destroyed');
+  const isEmpty = report.nodes.every(({ state }) => state === 'destroyed');
+  const cache = options.cache === true && !isEmpty ? undefined : options.cache;
   const args = [...command.split(' '), ...repeatedFlags({ ...options, cache })];
   // These cannot be combined with node names.
   if (command === 'purge' || options.deletePersistent === true) return args;

@@ -31,6 +31,7 @@ interface PlanView {
   /** Describes another operation that is running or was interrupted. */
   readonly note: string | null;
   readonly cache?: CachePlan | undefined;
+  readonly avoidsCache?: boolean | undefined;
 }
 
 /** Renders a plan as a diff, followed by its blockers, the commands that apply it, and a one-line summary. */
@@ -65,15 +66,20 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
 }
 
 /** In another project's lab, the plan's own commands would change that project's nodes. */
-function nextLines(plan: Plan, { commandOptions, otherProject, cache }: PlanView): readonly string[] {
-  const usesCache = cache !== undefined && cache.result !== 'skipped';
+function nextLines(plan: Plan, view: PlanView): readonly string[] {
+  const { commandOptions, otherProject } = view;
   const commands = suggestedCommands(plan).map((command) =>
-    formatCommand(usesCache && command[0] === 'up' ? [...command, '--cache'] : command, commandOptions),
+    formatCommand([...command, ...cacheFlags(command[0], view)], commandOptions),
   );
   if (otherProject === undefined) return commands.map((command) => `next: ${command}`);
   const alternatives = commands.map((command) => `  ${command}`);
   const heading = alternatives.length === 0 ? [] : [`or, to change the lab of ${otherProject.owner}:`];
   return [`next: ${otherProject.remedy}`, ...heading, ...alternatives];
+}
+
+function cacheFlags(command: string | undefined, { cache, avoidsCache }: PlanView): readonly string[] {
+  if (avoidsCache === true) return command === 'up' || command === 'recreate' ? ['--no-cache'] : [];
+  return command === 'up' && cache !== undefined && cache.result !== 'skipped' ? ['--cache'] : [];
 }
 
 function headerLines({ source, scope, envelope, runtime, control }: Plan, { probed }: PlanView): readonly string[] {

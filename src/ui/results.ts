@@ -38,8 +38,8 @@ export function otherProjectOf({ conflict }: LabChoice, file: string | null): Ot
 }
 
 export function planOutcome(planned: Planned, { commandOptions, color, otherProject }: PlanContext): Outcome {
-  const { plan, missingImages, note, notices, probed, cache } = planned;
-  const view = { probed, commandOptions, note, missingImages, otherProject, cache };
+  const { plan, missingImages, note, notices, probed, cache, avoidsCache } = planned;
+  const view = { probed, commandOptions, note, missingImages, otherProject, cache, avoidsCache };
   return withNotices(success({ json: planJson(plan, view), text: planText(plan, { ...view, color }) }), notices);
 }
 

@@ -1,5 +1,6 @@
 // Operations that check or apply a manifest.
 import { dirname } from 'node:path';
+import { usesCache } from '../../core/copy/cache-setting.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { formatNotice, type Notice } from '../../core/manifest/diagnostics.ts';
 import { expandGroups } from '../../core/manifest/groups.ts';
@@ -32,7 +33,7 @@ interface ApplyRequest extends ManifestRequest, ChangeRequest, WaitRequest {
   readonly provision?: boolean | undefined;
   /** `up` only: removes a new node that fails to start. */
   readonly rollback?: boolean | undefined;
-  /** `up` uses and saves templates, and `plan` predicts their use. */
+  /** `up` uses and saves templates, and `plan` predicts their use. If absent, `vm_cache` decides. */
   readonly cache?: boolean | undefined;
   /** `resize` only: restarts nodes even if a live resize is possible. */
   readonly restart?: boolean | undefined;
@@ -86,8 +87,6 @@ export async function plan(
 ): Promise<Result<Planned>> {
   const ports = context.readOnlyPorts();
   if (!ports.ok) return ports;
-  const cachePorts = cache === true ? await context.ports() : ok(undefined);
-  if (!cachePorts.ok) return cachePorts;
   const { planLab } = await import('../plan.ts');
   const planned = await planLab(ports.value, {
     file,
@@ -95,7 +94,7 @@ export async function plan(
     scope: nodes,
     env: context.env,
     ignoresProtection,
-    cachePorts: cachePorts.value,
+    cache: { option: cache, ports: () => context.ports() },
   });
   if (!planned.ok) return planned;
   return ok({ ...planned.value, probed: await ports.value.cachedAccelerator(planned.value.plan.envelope.arch) });
@@ -134,7 +133,8 @@ async function applyManifest(
   { cwd, signal, env }: OperationContext,
 ): Promise<Result<Applied>> {
   const { desired, source, userData, groups } = manifest;
-  const scope = expandGroups(request.nodes ?? null, groups, prefetch.state.ok ? prefetch.state.value : null);
+  const state = prefetch.state.ok ? prefetch.state.value : null;
+  const scope = expandGroups(request.nodes ?? null, groups, state);
   if (!scope.ok) return scope;
   if (desired === null)
     ports.events.emit({ kind: 'note', text: 'no manifest found; using the last applied configuration' });
@@ -176,7 +176,7 @@ async function applyManifest(
     signal,
   };
   let report: Result<OperationReport>;
-  if (command === 'up' && request.cache === true) {
+  if (command === 'up' && usesCache(command, { option: request.cache, desired, state })) {
     const { convergeWithCache } = await import('../../engine/commands/copies/cached-up.ts');
     report = await convergeWithCache(ports, { ...planned, readSteps: () => readSteps(ports, manifest, env) }, prefetch);
   } else {

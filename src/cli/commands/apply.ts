@@ -27,6 +27,14 @@ const changesPendingExit = 10;
 
 const noProvisionOption = { flags: '--no-provision', description: 'Leave the steps of vm_provision pending' };
 
+/** Must follow `--cache` in a list of options. Otherwise the parser would make `--cache` the default. */
+const noCacheOption = { flags: '--no-cache', description: 'Do not use the cache, even with vm_cache: true' };
+
+/** Undefined without `--cache` and `--no-cache`. */
+function cacheOption({ options }: Invocation): boolean | undefined {
+  return typeof options['cache'] === 'boolean' ? options['cache'] : undefined;
+}
+
 export const validateCommand: Command = {
   name: 'validate',
   summary: 'Check the manifest and show the resolved nodes',
@@ -49,12 +57,13 @@ export const planCommand: Command = {
   options: [
     fileOption,
     { flags: '--cache', description: 'Show which steps up --cache would take from the cache' },
+    noCacheOption,
     { flags: '--exit-code', description: 'Exit with status 10 if changes are pending' },
   ],
   examples: ['paddock plan', 'paddock plan node-1 --json', 'paddock plan --exit-code'],
   async run(invocation) {
     const planned = await operations.plan(
-      { file: textOption(invocation, 'file'), nodes: selectedNodes(invocation), cache: flag(invocation, 'cache') },
+      { file: textOption(invocation, 'file'), nodes: selectedNodes(invocation), cache: cacheOption(invocation) },
       invocation,
     );
     if (!planned.ok) return planned;
@@ -78,6 +87,7 @@ export const upCommand: Command = {
       flags: '--cache',
       description: 'Start a new lab from the cache, and save checkpoints while building the rest',
     },
+    noCacheOption,
     { flags: '--rollback', description: 'Remove a new node if it fails to start' },
     ignoredYesOption,
     stepParallelOption,
@@ -150,7 +160,7 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
   const request = {
     ...shared.value,
     file: textOption(invocation, 'file'),
-    cache: flag(invocation, 'cache'),
+    cache: cacheOption(invocation),
     rollback: flag(invocation, 'rollback'),
     restart: flag(invocation, 'restart'),
     shares: flag(invocation, 'shares'),

@@ -329,6 +329,9 @@ export function readVars(entries: ReadonlyMap<string, YamlEntry>, owner: VarsOwn
     } else if (name === 'vm_provision' && !owner.isAll) {
       const place = 'all.vars, as one list for the lab. Use hosts in a step to select nodes';
       report(failure('misplaced_variable', { at: locate(key.offset), subject, variable: name, place }));
+    } else if (name === 'vm_cache' && !owner.isAll) {
+      const place = 'all.vars, because a template holds the whole lab';
+      report(failure('misplaced_variable', { at: locate(key.offset), subject, variable: name, place }));
     } else if (name !== 'admin_ip' || owner.isAll) {
       const read = variables[name].read(value, { subject, variable: name, locate, report, notify });
       // The compiler cannot see that the name and the value come from the same row of the table.

@@ -20,6 +20,8 @@ export interface ResolvedLab {
   readonly groups: GroupMembers;
   /** `vm_provision`, which no spec hash covers. Absent if there are no steps. */
   readonly steps?: readonly ResolvedStep[];
+  /** `vm_cache`. Never hashed. */
+  readonly cache?: true;
   /** Never hashed. Absent if no `vm_image` has a URL. */
   readonly imageUrls?: ImageUrls;
   /** Hosts that get no node. The key stands in for a missing address or an invalid name. */

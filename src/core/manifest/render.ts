@@ -25,6 +25,7 @@ export function renderSavedManifest(lab: ResolvedLab, directory = '.'): string {
     vm_arch: envelope.arch,
     vm_accel: runtime.accel,
     vm_network: runtime.network,
+    ...(lab.cache && { vm_cache: true }),
     ...(lab.steps && { vm_provision: writeSteps(lab.steps, locate) }),
   };
   const lines = [

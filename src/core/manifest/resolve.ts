@@ -81,6 +81,7 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
     adminAddress,
     ...members,
     ...(steps.length > 0 && { steps }),
+    ...(globalAssignment(manifest, 'vm_cache')?.value === true && { cache: true }),
     ...collectImageUrls(managed.map(({ vars }) => vars.get('vm_image')?.value)),
     notices: notices(),
   };

@@ -324,6 +324,12 @@ export const variables = {
       change: 'record',
     },
   ),
+  vm_cache: variable(boolean, {
+    help: 'Use the cache in up, recreate and plan, unless they have --no-cache. Valid only in all.vars.',
+    example: 'true',
+    default: false,
+    change: 'none',
+  }),
 };
 
 type Variables = typeof variables;

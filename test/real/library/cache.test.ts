@@ -7,7 +7,7 @@ import { openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
 const steps = 'vm_provision: [{ name: play, playbook: site.yml, inputs: [] }]';
-const cli = openLab({ manifest: oneNode.replace('vars: {', `$& ${steps}, vm_ports: ["80"],`) });
+const cli = openLab({ manifest: oneNode.replace('vars: {', `$& ${steps}, vm_ports: ["80"], vm_cache: true,`) });
 afterAll(() => cli.close());
 
 test('a second temporary lab starts from the template of the first, and runs no playbook', async () => {
@@ -19,11 +19,17 @@ test('a second temporary lab starts from the template of the first, and runs no 
   const options = { cwd: cli.folder, env: { ...cli.env, TMPDIR: cli.folder, PADDOCK_CACHE: cache }, temporary: true };
   const [first, second] = [await paddock.openLab(options), await paddock.openLab(options)];
 
-  const { cache: miss } = await first.up({ cache: true });
+  expect((await first.plan()).cache).toMatchObject({ result: 'miss', reason: 'no_template' });
+  expect(await first.plan({ cache: false })).not.toHaveProperty('cache');
+  const { cache: miss } = await first.up();
   expect(miss).toMatchObject({ result: 'miss', saved: expect.any(String) });
   expect((await second.up({ cache: true })).cache).toMatchObject({ result: 'hit', template: miss.saved });
   expect(readFileSync(runs, 'utf8')).toBe('ran\n');
   expect(await second.node('meta').port(80)).not.toBe(await first.node('meta').port(80));
+  expect(await first.up()).not.toHaveProperty('cache');
+  expect(await first.plan()).not.toHaveProperty('cache');
+  await first.purge({ yes: true });
+  expect(await first.up({ cache: false, provision: false })).not.toHaveProperty('cache');
   await first.dispose();
   expect(await second.node('meta').exec(['hostname'])).toMatchObject({ stdout: 'meta\n' });
   await second.dispose();

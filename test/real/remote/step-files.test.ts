@@ -11,6 +11,7 @@ const manifest = `all:
     vm_mem: 256MiB
     vm_disk: 1GiB
     vm_disks: []
+    vm_cache: true
     vm_provision:
       - { name: conf, copy: conf/, to: /etc/app, rerun: changed }
       - { name: host, playbook: site.yml, inputs: [], env: { TOKEN: { from_file: conf/token } } }
@@ -41,8 +42,14 @@ beforeAll(async () => {
 afterAll(() => hosts.close());
 
 test('steps send no secret file, and block skipped hosts', async () => {
-  expect((await json('up --cache --remote server', { timeoutMs: 400_000 })).cache.saved).not.toBeNull();
+  expect(await json('plan --no-cache --remote server')).not.toHaveProperty('cache');
+  expect((await json('up --remote server', { timeoutMs: 400_000 })).cache.saved).not.toBeNull();
   expect(await inGuest('ls /etc/app; ls paddock-project/conf; cat port')).toBe('key\nlink\nkey\nlink\n0\n');
+});
+
+test('vm_cache leaves an existing lab alone', async () => {
+  expect(await json('up')).not.toHaveProperty('cache');
+  expect(await json('plan')).not.toHaveProperty('cache');
 });
 
 test('steps keep their options and the variables of their node', async () => {

@@ -57,6 +57,11 @@ test('adds no node names to a lab-wide command', () => {
   expect(retryCommand('purge', partial, typed([]))).toEqual(['purge']);
 });
 
+test('repeats --no-cache, and adds no flag that was not typed', () => {
+  expect(retryCommand('up', report('error', []), typed([], { cache: false }))).toEqual(['up', '--no-cache']);
+  expect(retryCommand('up', report('error', []), typed([], { cache: undefined }))).toEqual(['up']);
+});
+
 test('repeats --cache only for a lab that is still empty', () => {
   const cached = typed([], { cache: true });
   expect(retryCommand('up', report('error', ['running', 'running']), cached)).toEqual(['up']);

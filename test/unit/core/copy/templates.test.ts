@@ -11,7 +11,7 @@ import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 const steps = ['name: a, run: one', 'name: b, hosts: db, script: b.sh', 'name: c, hosts: meta, run: three'];
 const manifest = withSteps(steps);
 
-function keyOf(text: string, { imageDigest = 'sha256:1', firmware = 'bios', env = {}, ...changes } = {}) {
+function keyOf(text: string, { imageDigest = 'sha256:1', firmware = 'bios', env = {}, digests = {}, ...changes } = {}) {
   const { envelope, runtime, nodes } = desiredFromManifest(resolved(text), { appliedControl: null, sha256 });
   const provisioning = provisioningOf(text, env);
   const source = {
@@ -24,7 +24,7 @@ function keyOf(text: string, { imageDigest = 'sha256:1', firmware = 'bios', env 
     playbooks: new Map(),
     ...changes,
   };
-  return templateKey(source, { sha256, digestSecret: (secret, salt) => sha256(secret + salt) });
+  return templateKey(source, { sha256, digestSecret: (secret, salt) => sha256(secret + salt), ...digests });
 }
 
 function template(id: string, key, problem: string | null = null) {
@@ -42,6 +42,7 @@ describe('a template matches', () => {
     ],
     ['other limits', manifest.replace('run: one', '$&, timeout: 5s, retries: 3, rerun: always')],
     ['an unrelated variable', withSteps(steps, { vars: 'pg_version: 17' })],
+    ['vm_cache', withSteps(steps, { vars: 'vm_cache: true' })],
     ['a manual step', withSteps(['name: m, run: reset, manual: true', ...steps])],
     ['options with their defaults', manifest.replace('run: one', '$&, args: [], login: no, serial: no, become: no')],
     ['an added last step', withSteps([...steps, 'name: d, run: four'])],
@@ -77,9 +78,61 @@ describe('a template misses', () => {
   });
 });
 
+describe('a miss names', () => {
+  const edit = (step: string, from: string, to: string) =>
+    [step, step.replace(from, to)].map((each) => keyOf(withSteps([`name: a, ${each}`])));
+  const withVars = (...vars) => vars.map((each) => keyOf(withSteps(['name: a, run: x'], { vars: each })));
+  const withSecrets = (...values) => values.map((each) => keyOf(manifest, { secrets: new Map([['a', each]]) }));
+  const many = Object.fromEntries(Array.from({ length: 20 }, (_, index) => [`S${index + 10}`, 'x']));
+  test.each([
+    ['run', edit('run: x', 'x', 'y')],
+    ['args, sudo', edit('script: s.sh, args: [x]', '[x]', '[y], sudo: true')],
+    ['hosts', edit('run: x, hosts: db', 'db', 'meta')],
+    ['reboot', edit('run: x, reboot: no', 'no', 'yes')],
+    ['serial', edit('run: x, serial: no', 'no', 'yes')],
+    ['to, mode', edit('copy: f, to: /a', '/a', '/b, mode: 600')],
+    ['env B', edit('run: x, env: { A: 1, B: 2 }', '2', '3')],
+    ['env B added, env A removed', edit('run: x, env: { A: 1 }', 'A', 'B')],
+    [
+      'env A, env B, env C and 1 more',
+      edit('run: x, env: { A: 1, B: 1, C: 1, D: 1 }', 'A: 1, B: 1, C: 1, D: 1', 'A: 2, B: 2, C: 2, D: 2'),
+    ],
+    ['extra_vars db', edit('playbook: p.yml, extra_vars: { a: 1, db: { users: [x] }, z: 1 }', '[x]', '[y]')],
+    ['vm_env B', withVars('vm_env: { A: 1, B: 1 }', 'vm_env: { A: 1, B: 2 }')],
+    ['vm_mtu', withVars('vm_timezone: UTC', 'vm_timezone: UTC\n    vm_mtu: 9000')],
+    ['secret B', withSecrets({ A: 'x', B: 'x' }, { B: 'y', A: 'x' })],
+    ['further variables or secrets', withSecrets(many, { ...many, S29: 'y' })],
+  ])('%s', (names, [stored, wanted]) => {
+    expect(choose(stored, wanted).message).toContain(` changed (${names}) since`);
+  });
+});
+
+test('only the slow digest sees a secret or the value of an extra variable, once for all steps', () => {
+  const text = withSteps([...steps, 'name: p, playbook: p.yml, extra_vars: { password: hunter3 }']);
+  const secrets = new Map(['a', 'b'].map((name) => [name, { PASSWORD: 'hunter2' }]));
+  const seen = { fast: [], slow: [] };
+  const record = (list) => (value) => {
+    list.push(value);
+    return sha256(value);
+  };
+  keyOf(text, { secrets, digests: { sha256: record(seen.fast), digestSecret: record(seen.slow) } });
+  expect(seen.fast.join()).not.toContain('hunter');
+  expect(seen.slow).toEqual([expect.stringContaining('hunter2'), expect.stringContaining('hunter3')]);
+});
+
+test('the name of a script is no part of a match or of the ID', () => {
+  const key = keyOf(manifest);
+  const moved = { ...key, steps: key.steps.map((step) => ({ ...step, parts: [{ name: 'moved.sh', digest: '1' }] })) };
+  expect(choose(key, moved)).toMatchObject({ id: 't' });
+  expect(templateId(moved, sha256)).toBe(templateId(key, sha256));
+});
+
 test('a template of Paddock 0.3 misses, because its key has no format', () => {
   const key = keyOf(manifest);
-  const released = { ...key, inputs: key.inputs.filter(({ name }) => name !== 'the template format') };
+  const released = {
+    ...key,
+    inputs: key.inputs.filter(({ name }) => name !== 'the template format' && name !== 'node_admin_uid'),
+  };
   expect(choose(released, key)).toMatchObject({ reason: 'host_changed' });
 });
 

@@ -1,0 +1,20 @@
+// Decides from `--cache`, `--no-cache` and `vm_cache` whether a command turns to the cache.
+import type { ResolvedLab } from '../manifest/model.ts';
+import type { PlannedCommand } from '../plan/model.ts';
+import { existingNodeNames } from '../state/groups.ts';
+import type { LabState } from '../state/model.ts';
+
+interface CacheChoice {
+  /** Undefined follows the manifest. */
+  readonly option: boolean | undefined;
+  readonly desired: ResolvedLab | null;
+  readonly state: LabState | null;
+}
+
+/** With `vm_cache` alone, the `up` of an existing lab is an ordinary `up`, which says nothing about the cache. */
+export function usesCache(command: PlannedCommand, { option, desired, state }: CacheChoice): boolean {
+  if (command !== 'up' && command !== 'recreate') return false;
+  if (option !== undefined) return option;
+  if (desired?.cache !== true) return false;
+  return command === 'recreate' || state === null || existingNodeNames(state).length === 0;
+}
