@@ -1,8 +1,10 @@
 // Reads the files that the steps and guest settings of a manifest name. Executes nothing.
-import { basename, dirname, isAbsolute, relative } from 'node:path';
+import { basename, dirname, isAbsolute, relative, resolve } from 'node:path';
+import type { ShareFiles } from '../core/copy/shares.ts';
 import { manifestPart, type PlaybookInputs } from '../core/copy/template-key.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { LoadedManifest } from '../core/manifest/loaded.ts';
+import type { ResolvedLab } from '../core/manifest/model.ts';
 import type { Provisioning } from '../core/provision/model.ts';
 import type { Part } from '../core/provision/parts.ts';
 import { pathsInArguments, playbookSettings } from '../core/provision/playbook-arguments.ts';
@@ -67,7 +69,7 @@ async function findExcluded({ manifests, layout }: Ports, { desired, inventory }
 /** Ansible reads these by itself, beside the inventory or the playbook. */
 const ansibleFiles = ['ansible.cfg', 'group_vars', 'host_vars'];
 
-/** Reads everything that the key of a template covers: the files of the steps, and the inputs of the playbooks. */
+/** Reads everything that the key of a template covers: the files of the steps, the inputs of the playbooks, and the shares. */
 export async function readSteps(
   ports: Ports,
   manifest: LoadedManifest | AppliedSpecs,
@@ -77,7 +79,43 @@ export async function readSteps(
   const provisioning = await readProvisioning(ports, manifest, env);
   if (!provisioning.ok) return provisioning;
   const playbooks = await readPlaybookInputs(ports, provisioning.value);
-  return playbooks.ok ? ok({ provisioning: provisioning.value, playbooks: playbooks.value }) : playbooks;
+  if (!playbooks.ok) return playbooks;
+  const shares = await readShares(ports, manifest.desired, provisioning.value);
+  return shares.ok
+    ? ok({ provisioning: provisioning.value, playbooks: playbooks.value, shares: shares.value })
+    : shares;
+}
+
+/** The shares of a remote lab are on the server, so this never asks the client. */
+async function readShares(
+  ports: Ports,
+  { nodes }: ResolvedLab,
+  { steps, excluded }: Provisioning,
+): Promise<Result<readonly ShareFiles[]>> {
+  const all = nodes.flatMap(({ spec, shareInputs }) =>
+    spec.shares.map((share) => ({ ...share, inputs: shareInputs?.[share.guest], spec })),
+  );
+  // A playbook on the host can also write to the directory of a read-only share.
+  const writesOnHost = steps.some(({ action }) => action.kind === 'playbook' && action.runOn === 'host');
+  const shares: ShareFiles[] = [];
+  for (const { host, guest } of all) {
+    if (shares.some((share) => share.host === host && share.guest === guest)) continue;
+    const same = all.filter((share) => share.host === host && share.guest === guest);
+    const paths = same.flatMap(({ inputs = [] }) => inputs.map((written) => resolve(guest, written)));
+    const named = [...new Set(paths.sort())].map((name) => ({ name, path: resolve(host, relative(guest, name)) }));
+    const read = await readInputs(ports, `inputs of the share ${guest}`, named, excluded);
+    if (!read.ok) return read;
+    const { declared: inputs, confidential } = read.value;
+    const isDeclared = same.every((share) => share.inputs !== undefined);
+    const hasUserData = same.some(({ spec }) => spec.userDataSha256 !== null);
+    const isWatched =
+      writesOnHost ||
+      same.some(({ readonly }) => !readonly) ||
+      (hasUserData && (!isDeclared || confidential.length > 0));
+    const listing = isWatched ? await ports.manifests.listShare(host) : null;
+    shares.push({ host, guest, inputs: isDeclared ? inputs : null, confidential, hasUserData, listing });
+  }
+  return ok(shares);
 }
 
 export async function readPlaybookInputs(
@@ -95,15 +133,19 @@ export async function readPlaybookInputs(
       const path = (await manifests.expandPath(written, inventory.directory)) ?? written;
       return manifests.inspectTree({ ...input, ...filter, path });
     };
-    const declared: Part[] = [];
-    const confidential: Part[] = [{ name: manifestPart, digest: identifiers.sha256(inventory.text) }];
-    for (const written of inputs) {
-      const file = await inspect(written, { secretFiles: provisioning.excluded });
-      if (!file.ok) return file;
-      declared.push(filePart(written, file.value));
-      const { secretDigest: digest } = file.value;
-      if (digest !== undefined) confidential.push({ name: `a secret file in ${written}`, digest });
-    }
+    const paths = await Promise.all(
+      inputs.map(async (written) => ({
+        name: written,
+        path: (await manifests.expandPath(written, inventory.directory)) ?? written,
+      })),
+    );
+    const read = await readInputs({ manifests, layout }, input.subject, paths, provisioning.excluded);
+    if (!read.ok) return read;
+    const { declared } = read.value;
+    const confidential = [
+      { name: manifestPart, digest: identifiers.sha256(inventory.text) },
+      ...read.value.confidential,
+    ];
     const places = [{ directory: inventory.directory, only: ansibleFiles, suffix: '' }];
     if (dirname(action.path) !== inventory.directory)
       places.push({ directory: dirname(action.path), only: ansibleFiles, suffix: ' beside the playbook' });
@@ -125,6 +167,26 @@ export async function readPlaybookInputs(
     playbooks.set(name, { declared, confidential });
   }
   return ok(playbooks);
+}
+
+/** Digests the `inputs` of a playbook or a share. */
+async function readInputs(
+  { manifests, layout }: Pick<Ports, 'manifests' | 'layout'>,
+  subject: string,
+  inputs: readonly { readonly name: string; readonly path: string }[],
+  secretFiles: readonly string[],
+): Promise<Result<PlaybookInputs>> {
+  const declared: Part[] = [];
+  const confidential: Part[] = [];
+  const excluded = [layout.home, layout.cache];
+  for (const { name, path } of inputs) {
+    const file = await manifests.inspectTree({ subject, path, source: 'input', excluded, secretFiles });
+    if (!file.ok) return file;
+    declared.push(filePart(name, file.value));
+    const { secretDigest: digest } = file.value;
+    if (digest !== undefined) confidential.push({ name: `a secret file in ${name}`, digest });
+  }
+  return ok({ declared, confidential });
 }
 
 /** Each needs a slow digest, so many files are named only by their top directory. */

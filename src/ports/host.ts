@@ -1,5 +1,6 @@
 // The interfaces through which the engine uses the host: processes, files, resources, prompts and time.
 import type { Instant, Position, Uuid } from '../core/base/primitives.ts';
+import type { ShareListing } from '../core/copy/shares.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { HostFailures } from '../core/errors/host.ts';
 import type { PortHolder } from '../core/errors/hints.ts';
@@ -108,6 +109,8 @@ export interface ManifestFiles {
   inspectStepFile(file: NamedFile): Promise<Result<StepFile>>;
   /** Checks the size of a tree and computes its digest. Fails with `step_file_unusable`. */
   inspectTree(tree: FileTree): Promise<Result<StepFile>>;
+  /** Lists everything below a shared directory, up to a limit. */
+  listShare(directory: string): Promise<ShareListing>;
   /** Returns the certificates of a PEM or DER file as PEM. Fails with `step_file_unusable`. */
   readCertificates(file: NamedFile): Promise<Result<string>>;
   /** Makes a relative or `~` path absolute. Null if the path is relative and `directory` is null. */

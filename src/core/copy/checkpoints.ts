@@ -3,6 +3,7 @@ import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { bytesPerUnit, parseSize } from '../spec/units.ts';
 import type { NodeRecord } from '../state/model.ts';
+import { labOf, type TemplateKey } from './template-key.ts';
 import type { Template } from './templates.ts';
 
 export const budgetVariable = 'PADDOCK_CHECKPOINT_BUDGET';
@@ -48,10 +49,30 @@ export function chooseEvictions(templates: readonly Template[], budgetBytes: num
   for (const template of templates.toSorted((a, b) => b.usedAtMs - a.usedAtMs)) {
     const { record, bytes } = template;
     if (record === null) continue;
-    const lab = canonicalJson(record.key.inputs);
+    const lab = labOf(record.key);
     if (record.checkpoint !== true && !labs.has(lab)) labs.add(lab);
     // One that could never fit must not displace the others.
     else if (bytes > budgetBytes || (keptBytes += bytes) > budgetBytes) evicted.push(template);
   }
   return evicted;
+}
+
+/**
+ * A step of `key` after its first `cleanSteps` steps may have written to a share. Returns the templates that have such a
+ * step, which wrote nothing in their builds, perhaps because it found an earlier file.
+ */
+export function chooseRefuted(
+  templates: readonly Template[],
+  key: TemplateKey,
+  cleanSteps: number,
+): readonly Template[] {
+  const work = ({ steps }: TemplateKey): string =>
+    canonicalJson(steps.slice(0, cleanSteps + 1).map(({ name, nodes }) => ({ name, nodes })));
+  return templates.filter(
+    ({ record }) =>
+      record !== null &&
+      record.key.steps.length > cleanSteps &&
+      labOf(record.key) === labOf(key) &&
+      work(record.key) === work(key),
+  );
 }

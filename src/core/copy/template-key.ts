@@ -4,16 +4,17 @@ import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { type Infer, nodeName, text } from '../base/schema.ts';
 import { compareText } from '../base/text.ts';
 import { specVariables } from '../manifest/variables.ts';
-import type { ProvisionStep, Variables } from '../provision/model.ts';
+import { type ProvisionStep, settingsStepName, type Variables } from '../provision/model.ts';
 import { byVariable, type Part, partSchema, partsOf } from '../provision/parts.ts';
 import { noSettings } from '../provision/settings.ts';
 import { canonicalJson, type NodeSpec, type SharedPolicy } from '../spec/spec.ts';
 import type { GroupMembers } from '../state/groups.ts';
 import type { FrozenLab } from './model.ts';
+import { bootParts, mentionedParts, type ShareFiles, shareParts } from './shares.ts';
 
 /** A value that a template must share with the new lab. Its name explains a miss. */
 export type KeyInput = Infer<typeof keyInputSchema>;
-const keyInputSchema = z.strictObject({ kind: z.enum(['nodes', 'image', 'host']), name: text, value: text });
+const keyInputSchema = z.strictObject({ kind: z.enum(['nodes', 'image', 'host', 'share']), name: text, value: text });
 
 export type KeyStep = Infer<typeof keyStepSchema>;
 const keyStepSchema = z.strictObject({
@@ -35,6 +36,8 @@ export interface WantedKey extends TemplateKey {
    * lab, where it could undo the work of later steps before the remaining steps read it.
    */
   readonly lastResumePoint: number;
+  /** As they were when the key was computed. */
+  readonly shares: readonly ShareFiles[];
 }
 
 export type TemplateKey = Infer<typeof templateKeySchema>;
@@ -60,6 +63,9 @@ export interface KeySource extends SharedPolicy {
   /** The secrets from `vm_env`, by step name and node. */
   readonly inheritedSecrets: ReadonlyMap<string, ReadonlyMap<NodeName, Variables>>;
   readonly playbooks: ReadonlyMap<string, PlaybookInputs>;
+  readonly shares: readonly ShareFiles[];
+  /** By host path. Memory loads only with the directories that it was saved with. */
+  readonly shareIdentities: ReadonlyMap<string, string>;
 }
 
 interface KeyNode {
@@ -88,7 +94,7 @@ const maxNamedSecrets = 16;
 const templateFormat = '3';
 
 export function templateKey(source: KeySource, { sha256, digestSecret }: Digests): WantedKey {
-  const { envelope, runtime, groups, host } = source;
+  const { envelope, runtime, groups, host, shares } = source;
   const lab = {
     'the subnet': envelope.subnet,
     node_admin_username: envelope.user,
@@ -104,6 +110,8 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
     ...Object.entries(lab).map(([name, value]) => input('nodes', name, canonicalJson(value))),
     ...Object.entries(host).map(([name, value]) => input('host', name, value)),
     input('host', formatInput, templateFormat),
+    ...[...source.shareIdentities].map(([path, identity]) => input('share', `the directory at ${path}`, identity)),
+    ...bootParts(shares, sha256).map(({ name, digest }) => input('share', name, digest)),
   ];
   const salt = sha256(canonicalJson(inputs));
   const slowDigests = new Map<string, string>();
@@ -122,15 +130,34 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
     // A step that joins a serial block changes the order of all its steps.
     const block = serialBlock === undefined ? null : source.steps.filter((each) => each.serialBlock === serialBlock);
     const order = { ...(serial && { serial }), ...(block && { block: block.map((each) => each.name) }) };
-    const extras = sha256(canonicalJson({ reboot, declared: declared?.map(({ digest }) => digest) ?? null, ...order }));
-    const secrets = secretValues(step, source).map(secretPart);
+    // Any step may read a share, and every template with such a step has the first.
+    const isFirst = step.action.kind !== 'settings' && steps.every((each) => each.name === settingsStepName);
+    const shared = [...(isFirst ? shareParts(shares, sha256) : []), ...mentionedParts(shares, step, sha256)];
+    const files = { declared: declared?.map(({ digest }) => digest) ?? null, ...(shared.length > 0 && { shared }) };
+    const extras = sha256(canonicalJson({ reboot, ...files, ...order }));
+    const sharedSecrets = isFirst ? shares.flatMap(({ confidential }) => confidential) : [];
+    const secrets = [
+      ...secretValues(step, source),
+      ...sharedSecrets.map((part) => [part.name, part.digest] as const),
+    ].map(secretPart);
     const options = { reboot, serial: order, inputs: declared?.map((part) => part.name) };
-    const parts = [...(declared ?? []), ...step.parts, ...partsOf(Object.entries(options), sha256), ...secrets];
+    const parts = [
+      ...(declared ?? []),
+      ...shared,
+      ...step.parts,
+      ...partsOf(Object.entries(options), sha256),
+      ...secrets,
+    ];
     steps.push({ name, nodes, extras, secrets: secrets.length === 0 ? null : sha256(canonicalJson(secrets)), parts });
   }
   const repeated = new Set(source.steps.filter(({ rerun }) => rerun === 'always').map(({ name }) => name));
   const firstRepeated = steps.findIndex(({ name }) => repeated.has(name));
-  return { inputs, steps, lastResumePoint: firstRepeated === -1 ? steps.length - 1 : firstRepeated };
+  return { inputs, steps, shares, lastResumePoint: firstRepeated === -1 ? steps.length - 1 : firstRepeated };
+}
+
+/** The same for all templates of one set of nodes, images and host, whatever their shares hold. */
+export function labOf({ inputs }: TemplateKey): string {
+  return canonicalJson(inputs.filter(({ kind }) => kind !== 'share'));
 }
 
 function input(kind: KeyInput['kind'], name: string, value: string): KeyInput {

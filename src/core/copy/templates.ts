@@ -73,9 +73,6 @@ export function findCacheObstacle(state: LabState | null, { desired, scope, wait
   if (specs.length === 0 || specs.some(({ name }) => scope?.includes(name) === false))
     return { reason: 'node_selection', message: 'a template needs all nodes of the manifest' };
   if (wait === 'running') return { reason: 'no_wait', message: '--no-wait leaves the guests unfinished' };
-  const sharing = specs.find(({ shares }) => shares.length > 0);
-  if (sharing !== undefined)
-    return { reason: 'shares', message: `${sharing.name} shares a directory, whose files a template cannot track` };
   if (desired.runtime.network === 'bridge')
     return { reason: 'bridge', message: "the guests of a bridge lab depend on the host's network" };
   return null;

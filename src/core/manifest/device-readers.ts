@@ -14,6 +14,7 @@ import {
 import { bytesPerUnit, formatSize, ipv4Octets } from '../spec/units.ts';
 import { isAutomatic } from '../state/host-ports.ts';
 import { formatForward } from '../state/queries.ts';
+import { readPath } from './step-readers.ts';
 import {
   locateValue,
   childContext,
@@ -202,8 +203,11 @@ export const sharesLimit = 8;
 
 const shareExample = '{host: /home/me/src, guest: /src}';
 
+/** `inputs` are relative to the shared directory, and are no part of the spec. */
+type DeclaredShare = ShareSpec & { readonly inputs?: readonly string[] };
+
 /** The shared directories of one node, sorted by guest path. */
-export function readShares(node: YamlNode, context: ReadContext): readonly ShareSpec[] | undefined {
+export function readShares(node: YamlNode, context: ReadContext): readonly DeclaredShare[] | undefined {
   if (node.kind === 'list' && node.items.length > sharesLimit) {
     const shown = `${node.items.length} shares`;
     context.report(failure('too_many_shares', { ...locateValue(node, context), shown, limit: sharesLimit }));
@@ -227,9 +231,9 @@ export function readShares(node: YamlNode, context: ReadContext): readonly Share
   return shares.toSorted((left, right) => (left.guest < right.guest ? -1 : 1));
 }
 
-function readShare(node: YamlNode, context: ReadContext): ShareSpec | undefined {
+function readShare(node: YamlNode, context: ReadContext): DeclaredShare | undefined {
   const fields = readFields(node, context, {
-    fields: ['host', 'guest', 'readonly'],
+    fields: ['host', 'guest', 'readonly', 'inputs'],
     required: ['host', 'guest'],
     example: shareExample,
   });
@@ -238,8 +242,20 @@ function readShare(node: YamlNode, context: ReadContext): ShareSpec | undefined 
   const guest = readMountPoint(fields.guest, childContext(context, '.guest'), '/src');
   const readonly =
     fields.readonly === undefined ? true : readBoolean(fields.readonly, childContext(context, '.readonly'));
-  if (host === undefined || guest === undefined || readonly === undefined) return undefined;
-  return { host, guest, readonly };
+  const inputs =
+    fields.inputs === undefined
+      ? null
+      : readList(fields.inputs, childContext(context, '.inputs'), { example: '[scripts, app.conf]', item: readInput });
+  if (host === undefined || guest === undefined || readonly === undefined || inputs === undefined) return undefined;
+  return { host, guest, readonly, ...(inputs !== null && { inputs }) };
+}
+
+function readInput(node: YamlNode, context: ReadContext): string | undefined {
+  const path = readPath(node, context);
+  if (path === undefined || !/^[/~]|(?:^|\/)\.\.(?:\/|$)/u.test(path)) return path;
+  const rule = 'expected a path inside the shared directory and relative to it, such as scripts/setup.sh';
+  context.report(failure('bad_path', { ...locateValue(node, context), rule }));
+  return undefined;
 }
 
 /**

@@ -54,6 +54,8 @@ export interface ResolvedNode {
   readonly settings?: GuestSettings;
   /** Unhashed: `vm_env`, merged from the node's groups and its own entry. Never empty. */
   readonly env?: StepEnvironment;
+  /** Unhashed: the `inputs` of the shares that have them, by guest path. Only the key of a template covers them. */
+  readonly shareInputs?: { readonly [guest: string]: readonly string[] };
   /** Unhashed: `vm_boot_timeout` does not affect the guest. */
   readonly bootTimeoutSeconds?: number;
   /** `vm_user_data` as written, or its absolute path once the file has been read. The spec has its digest. */

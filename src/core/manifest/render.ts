@@ -78,6 +78,10 @@ function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
     .map((variable) => [variable.name, writeValue(variable, spec[variable.field])] as const);
   return {
     ...Object.fromEntries([...Object.values(derived).flatMap((vars) => Object.entries(vars)), ...direct]),
+    vm_shares: spec.shares.map((share) => {
+      const inputs = node.shareInputs?.[share.guest];
+      return inputs === undefined ? share : { ...share, inputs };
+    }),
     vm_ports: ports.map(formatForward),
     ...(extraHosts === undefined ? {} : { vm_hosts: extraHosts }),
     ...(bootTimeoutSeconds !== undefined && { vm_boot_timeout: bootTimeoutSeconds }),

@@ -96,11 +96,14 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
   const extraHosts = vars.get('vm_hosts')?.value;
   const bootTimeoutSeconds = vars.get('vm_boot_timeout')?.value;
   const settings = resolveSettings(named.name, vars, report);
+  const shares = vars.get('vm_shares')?.value ?? [];
+  const shareInputs = shares.flatMap(({ guest, inputs }) => (inputs === undefined ? [] : [[guest, inputs] as const]));
   return {
     spec: {
       name: named.name,
       address,
       ...fields,
+      shares: shares.map(({ host, guest, readonly }) => ({ host, guest, readonly })),
       ...scaledResources(named.name, fields, vars, report),
       image: resolveImage(named.name, vars, report),
       userDataSha256: null,
@@ -114,6 +117,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
     ...(extraHosts === undefined ? {} : { extraHosts }),
     ...(settings && { settings }),
     ...resolveEnvironment(vars),
+    ...(shareInputs.length > 0 && { shareInputs: Object.fromEntries(shareInputs) }),
     ...(bootTimeoutSeconds !== undefined && { bootTimeoutSeconds }),
     userDataFile: vars.get('vm_user_data')?.value ?? null,
     ownImage: Math.max(vars.depthOf('vm_image'), vars.depthOf('vm_version')) > 0,

@@ -43,6 +43,7 @@ const share = z.strictObject({
   host: z.string().min(1).describe('host directory: absolute, relative to the manifest, or ~/...'),
   guest: path.describe('mount point in the guest'),
   readonly: boolean.describe('default true').optional(),
+  inputs: oneOrMany(z.string().min(1)).describe('paths in the directory that steps read, for the cache').optional(),
 });
 
 const alias = z.string().regex(/^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$/);

@@ -194,7 +194,7 @@ export const variables = {
     field: 'disks',
   }),
   vm_shares: variable(shares, {
-    help: `Up to ${sharesLimit} shared directories, each with host (absolute, relative to the manifest, or ~/...), guest and readonly (true by default).`,
+    help: `Up to ${sharesLimit} shared directories, each with host (absolute, relative to the manifest, or ~/...), guest, readonly (true by default) and inputs (the paths in it that steps read, for the cache).`,
     example: '[{ host: /srv/src, guest: /src }]',
     default: [],
     change: 'recreate',

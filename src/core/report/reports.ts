@@ -140,6 +140,7 @@ export interface CacheReport {
     | 'nodes_changed'
     | 'image_changed'
     | 'host_changed'
+    | 'share_changed'
     | 'step_changed'
     | 'secret_changed'
     | 'template_unusable'
@@ -155,7 +156,14 @@ export interface CacheReport {
   readonly message: string;
   /** The ID of the template that this command saved. */
   readonly saved: string | null;
-  readonly notSaved: 'up_failed' | 'undeclared_inputs' | 'lab_changed' | 'guest_modified' | 'save_failed' | null;
+  readonly notSaved:
+    | 'up_failed'
+    | 'undeclared_inputs'
+    | 'lab_changed'
+    | 'guest_modified'
+    | 'share_modified'
+    | 'save_failed'
+    | null;
   /** The checkpoints that this command saved, each with its number of steps. The budget may since have evicted some. */
   readonly checkpoints: readonly { readonly id: string; readonly steps: number }[];
 }

@@ -1,15 +1,43 @@
 // Decides whether memory can be saved and loaded together with a node's shares. The memory includes the state of the
 // share servers: the path and the file handle of each file that the guest knows, but no file data.
+import type { Miss } from '../../core/copy/templates.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
+import { settleSharesCommand, shareInUseStatus } from '../../core/guest/share-use.ts';
 import { mappingFoundStatus, sharedMappingCommand } from '../../core/guest/shared-mappings.ts';
+import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { recordedShareTransport } from '../../core/spec/shares.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { SavedMemory, SavedShares } from '../../core/state/saved-vm.ts';
+import type { GuestTarget } from '../../ports/guest.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { replacedSourceWarnings, selectShareTransport, shareServerWarnings } from './shares.ts';
 
-const mappingCheckTimeoutMs = 60_000;
+const guestCheckTimeoutMs = 60_000;
+
+/** Returns why this host cannot save the memory of new nodes with these shares, or null. */
+export async function findShareObstacle(ports: EnginePorts, desired: ResolvedLab | null): Promise<Miss | null> {
+  const sharing = (desired?.nodes ?? []).map(({ spec }) => spec).filter(({ shares }) => shares.length > 0);
+  if (sharing.length === 0) return null;
+  const server = await ports.hypervisor.shareServer();
+  for (const spec of sharing) {
+    const obstacle = (problem: string): Miss => ({ reason: 'shares', message: `${spec.name} ${problem}` });
+    if (!server.ok || !server.value.supportsMigration)
+      return obstacle('has a share, and this host lacks QEMU 10 with a working virtiofsd 1.13 to save its memory');
+    if (!selectShareTransport(server, null, { spec, record: null }).ok)
+      return obstacle('needs 9p for its shares, with which memory cannot be saved');
+    for (const { host } of spec.shares) {
+      // Preflight reports a directory that cannot be shared.
+      const probed = await ports.nodeFiles.probeShare(host);
+      if (probed.problem === null && probed.durableIdentity === null) return obstacle(describeUnstableHandles(host));
+    }
+  }
+  return null;
+}
+
+function describeUnstableHandles(source: string): string {
+  return `shares ${source}, whose file system is not known to have stable file handles`;
+}
 
 /** Returns the reason why the shares of a running node prevent saving its memory, or null. */
 export async function findShareBlocker(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
@@ -25,8 +53,7 @@ export async function findShareBlocker(ports: EnginePorts, record: NodeRecord): 
   if ((await replacedSourceWarnings(ports, record)).length > 0)
     return 'a shared directory was deleted or replaced, so it needs a restart';
   for (const source of sources) {
-    if ((await durableIdentity(ports, source)) === null)
-      return `it shares ${source}, whose file system is not known to have stable file handles`;
+    if ((await durableIdentity(ports, source)) === null) return `it ${describeUnstableHandles(source)}`;
   }
   return findMappingBlocker(ports, record);
 }
@@ -37,21 +64,41 @@ async function findMappingBlocker(ports: EnginePorts, record: NodeRecord): Promi
   // An interrupted save has passed this check, and must be repeatable although it left the guest paused.
   const vm = await ports.hypervisor.observe(vmTarget(ports.layout, record));
   if (vm.kind === 'running' && vm.paused) return null;
+  const { status, detail } = await askGuest(ports, target.value, sharedMappingCommand);
+  if (status === 0) return null;
+  return status === mappingFoundStatus
+    ? `a program has mapped the shared file ${detail} for writing, and could later overwrite newer data with old pages`
+    : `the guest could not be checked for mapped files on its shares (${detail})`;
+}
+
+/** Makes a guest finish its writes to its shares. Returns why a template of it could differ from a fresh node, or null. */
+export async function settleShares(ports: EnginePorts, record: NodeRecord): Promise<string | null> {
+  const target = guestTarget(record);
+  if (!target.ok) return 'it has no SSH address';
+  const isCached = record.shareServers?.outputs.uncached !== true;
+  const { status, detail } = await askGuest(ports, target.value, settleSharesCommand({ isCached }));
+  if (status === 0) return null;
+  return status === shareInUseStatus
+    ? `a program or a bind mount uses ${detail}, and would fail once the host has replaced it`
+    : `its shares could not be flushed (${detail})`;
+}
+
+async function askGuest(
+  { guest }: EnginePorts,
+  target: GuestTarget,
+  command: readonly string[],
+): Promise<{ readonly status: number | null; readonly detail: string }> {
   let output = '';
-  const status = await ports.guest.capture(target.value, {
-    command: sharedMappingCommand,
+  const status = await guest.capture(target, {
+    command,
     stdin: 'none',
-    signal: AbortSignal.timeout(mappingCheckTimeoutMs),
+    signal: AbortSignal.timeout(guestCheckTimeoutMs),
     onOutput({ text }) {
       output = (output + text).slice(-4096);
       return Promise.resolve();
     },
   });
-  if (status.ok && status.value === 0) return null;
-  const detail = sanitizeGuestMessage(output) || 'no answer';
-  return status.ok && status.value === mappingFoundStatus
-    ? `a program has mapped the shared file ${detail} for writing, and could later overwrite newer data with old pages`
-    : `the guest could not be checked for mapped files on its shares (${detail})`;
+  return { status: status.ok ? status.value : null, detail: sanitizeGuestMessage(output) || 'no answer' };
 }
 
 /** Describes the shares of a running node for its saved memory. Undefined if it has none. */
@@ -90,7 +137,7 @@ async function canSaveShares({ hypervisor }: EnginePorts, record: NodeRecord): P
   return transport.ok && transport.value.kind === 'virtiofs' && transport.value.server.supportsMigration;
 }
 
-async function durableIdentity({ nodeFiles }: EnginePorts, source: string): Promise<string | null> {
+export async function durableIdentity({ nodeFiles }: EnginePorts, source: string): Promise<string | null> {
   const probed = await nodeFiles.probeShare(source);
   return probed.problem === null ? probed.durableIdentity : null;
 }

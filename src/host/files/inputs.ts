@@ -41,6 +41,7 @@ export function createManifestFiles(stdin: Readable): ManifestFiles {
     readUserData,
     inspectStepFile: async (file) => (await import('../provision/files.ts')).inspectStepFile(file),
     inspectTree: async (tree) => (await import('../provision/files.ts')).inspectTree(tree),
+    listShare: async (directory) => (await import('../provision/share-listing.ts')).listShare(directory),
     readCertificates: async (file) => (await import('../provision/files.ts')).readCertificates(file),
   };
 }

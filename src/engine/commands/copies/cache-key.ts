@@ -1,11 +1,13 @@
 // Collects what the key of a template covers, for `up --cache` and `plan --cache`.
 import type { NodeName } from '../../../core/base/primitives.ts';
+import type { ShareFiles } from '../../../core/copy/shares.ts';
 import { type PlaybookInputs, type WantedKey, templateKey } from '../../../core/copy/template-key.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
 import type { StoredImage } from '../../../core/image/records.ts';
 import type { Plan } from '../../../core/plan/model.ts';
 import type { Provisioning } from '../../../core/provision/model.ts';
 import { chooseFirmware } from '../../../core/spec/vm.ts';
+import { durableIdentity } from '../../inspect/saved-shares.ts';
 import type { PreflightResult } from '../../preflight/findings.ts';
 import { checkSteps } from '../../provision/preflight.ts';
 import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
@@ -20,6 +22,7 @@ export interface StepFiles {
   readonly provisioning: Provisioning;
   /** By step name. Lacks the playbooks that declare no inputs. */
   readonly playbooks: ReadonlyMap<string, PlaybookInputs>;
+  readonly shares?: readonly ShareFiles[];
 }
 
 export type HostInputs = Readonly<Record<string, string>>;
@@ -55,7 +58,7 @@ export async function computeKey(
   ports: EnginePorts,
   request: StepChoice,
   { plan, images, host }: KeyedLab,
-  { provisioning, playbooks }: StepFiles,
+  { provisioning, playbooks, shares = [] }: StepFiles,
 ): Promise<Result<WantedKey>> {
   const secrets = await checkSteps(ports, provisioning, []);
   if (!secrets.ok) return secrets;
@@ -68,9 +71,23 @@ export async function computeKey(
   const steps = allowedProvisionSteps({ ...request, provisioning });
   const { groups } = provisioning;
   const { byStep, inherited } = secrets.value;
+  const shareIdentities = new Map<string, string>();
+  for (const share of shares) shareIdentities.set(share.host, (await durableIdentity(ports, share.host)) ?? '');
   return ok(
     templateKey(
-      { envelope, runtime, nodes, groups, host, steps, secrets: byStep, inheritedSecrets: inherited, playbooks },
+      {
+        envelope,
+        runtime,
+        nodes,
+        groups,
+        host,
+        steps,
+        secrets: byStep,
+        inheritedSecrets: inherited,
+        playbooks,
+        shares,
+        shareIdentities,
+      },
       { sha256: ports.identifiers.sha256, digestSecret: ports.templates.digestSecret },
     ),
   );

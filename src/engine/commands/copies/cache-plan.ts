@@ -13,6 +13,7 @@ import type { ResolvedLab } from '../../../core/manifest/model.ts';
 import type { Plan } from '../../../core/plan/model.ts';
 import type { CachePlan } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
+import { findShareObstacle } from '../../inspect/saved-shares.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { computeKey, type KeyedLab, probedInputs, type StepFiles, withProbedInputs } from './cache-key.ts';
 import { describeFailures } from './template-saver.ts';
@@ -28,7 +29,9 @@ export async function planCache(ports: EnginePorts, request: CachePlanRequest): 
   const { plan, state, desired } = request;
   const skipped = (miss: Miss): Result<CachePlan> =>
     ok({ result: 'skipped', template: null, ...miss, steps: [], unchecked: [] });
-  const obstacle = findCacheObstacle(state, { desired, scope: plan.scope, wait: 'ready' });
+  const obstacle =
+    findCacheObstacle(state, { desired, scope: plan.scope, wait: 'ready' }) ??
+    (await findShareObstacle(ports, desired));
   if (obstacle !== null) return skipped(obstacle);
   const templates = await ports.templates.list();
   if (!templates.ok) return skipped({ reason: 'cache_unusable', message: describeFailures(templates.failures) });

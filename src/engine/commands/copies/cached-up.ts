@@ -15,6 +15,7 @@ import type { Plan } from '../../../core/plan/model.ts';
 import type { CacheReport, OperationReport } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { allInstances } from '../../../core/state/queries.ts';
+import { findShareObstacle } from '../../inspect/saved-shares.ts';
 import { finishCloudInit } from '../../provision/cloud-init.ts';
 import { holdLock } from '../../runtime/lock.ts';
 import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
@@ -56,7 +57,8 @@ export async function convergeWithCache(
   const budget = ports.templates.budgetBytes();
   if (!budget.ok) return budget;
   if (!prefetch.state.ok) return converge(ports, request, prefetch);
-  const obstacle = findCacheObstacle(prefetch.state.value, request);
+  const obstacle =
+    findCacheObstacle(prefetch.state.value, request) ?? (await findShareObstacle(ports, request.desired));
   if (obstacle !== null) return skip(obstacle);
   const templates = await ports.templates.list();
   if (!templates.ok) return skip({ reason: 'cache_unusable', message: describeFailures(templates.failures) });

@@ -1,15 +1,24 @@
 // Saves the templates of one `up --cache`: checkpoints between its steps, and the finished lab.
 import { displaySize } from '../../../core/base/text.ts';
-import { chooseEvictions, isCheckpointWorthwhile, spaceForCheckpoint } from '../../../core/copy/checkpoints.ts';
+import {
+  chooseEvictions,
+  chooseRefuted,
+  isCheckpointWorthwhile,
+  spaceForCheckpoint,
+} from '../../../core/copy/checkpoints.ts';
+import { findShareWrite } from '../../../core/copy/shares.ts';
 import { isDescribedBy, templateId, type TemplateKey, type WantedKey } from '../../../core/copy/template-key.ts';
 import type { TemplateRecord } from '../../../core/copy/templates.ts';
 import { describeFailure } from '../../../core/errors/catalog.ts';
 import type { Failure } from '../../../core/errors/result.ts';
+import { settingsStepName } from '../../../core/provision/model.ts';
 import { isRunning } from '../../../core/provision/progress.ts';
 import type { CacheReport } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { probeGuests } from '../../inspect/guests.ts';
+import { settleShares } from '../../inspect/saved-shares.ts';
+import { findMemoryBlockers } from '../../preflight/saved-vm.ts';
 import type { BetweenSteps, EnginePorts } from '../../runtime/ports.ts';
 import { type CachedUpRequest, computeKey, type KeyedLab } from './cache-key.ts';
 import { freezeLab } from './freeze.ts';
@@ -50,6 +59,10 @@ export class TemplateSaver {
   /** The size of the last template. The next is at least about as large. */
   #lastBytes = 0;
   #lastProblem = '';
+  /** The number of steps that are known not to have written to a share, or -1 before that is known of the boot. */
+  #cleanSteps = -1;
+  /** Once set, it rules out all later templates of this build. */
+  #shareWrite: Refusal | null = null;
 
   constructor(ports: EnginePorts, build: Build) {
     this.#ports = ports;
@@ -61,6 +74,7 @@ export class TemplateSaver {
     const { clock } = this.#ports;
     const { key, budgetBytes } = this.#build;
     const stepsBefore = (name: string): number => key.steps.findIndex((step) => step.name === name);
+    this.#cleanSteps = origin?.key.steps.length ?? -1;
     let mark: Mark | null = origin && {
       steps: origin.key.steps.length,
       atMs: clock.monotonicMs(),
@@ -131,12 +145,21 @@ export class TemplateSaver {
     const running = Object.values(state.value?.nodes ?? {}).filter(isRunning);
     const { signal } = this.#build.request;
     const answers = await probeGuests(this.#ports, { state: state.value, running, signal, patienceMs });
-    for (const { name, uuid } of running) {
+    for (const record of running) {
+      const { name, uuid } = record;
       const { problem = null, undone: [change] = [] } = answers.get(uuid) ?? {};
       if (problem !== null) return { reason: 'save_failed', problem: `${name} cannot be checked: ${problem}` };
-      if (change === undefined) continue;
-      const what = change.reason === 'mount_missing' ? `unmounted ${change.path}` : "edited Paddock's own entries";
-      return { reason: 'guest_modified', problem: `a step has ${what} on ${name}, which a copy would undo` };
+      if (change !== undefined) {
+        const what = change.reason === 'mount_missing' ? `unmounted ${change.path}` : "edited Paddock's own entries";
+        return { reason: 'guest_modified', problem: `a step has ${what} on ${name}, which a copy would undo` };
+      }
+      if (record.spec.shares.length === 0) continue;
+      // A freeze would silently leave out the memory.
+      const blockers = await findMemoryBlockers(this.#ports, record);
+      const blocker = blockers.ok
+        ? (blockers.value[0] ?? (await settleShares(this.#ports, record)))
+        : describeFailures(blockers.failures);
+      if (blocker !== null) return { reason: 'save_failed', problem: `${name} cannot be saved: ${blocker}` };
     }
     return null;
   }
@@ -145,7 +168,8 @@ export class TemplateSaver {
   async #save(steps: number, kind: 'checkpoint' | 'finished'): Promise<string | Refusal> {
     const { clock, identifiers, templates } = this.#ports;
     const key = { inputs: this.#build.key.inputs, steps: this.#build.key.steps.slice(0, steps) };
-    const refusal = (await this.#checkInputs(key)) ?? (await this.#checkGuests());
+    const refusal =
+      this.#shareWrite ?? this.#checkDeclarations(key) ?? (await this.#checkInputs(key)) ?? (await this.#checkGuests());
     if (refusal !== null) return refusal;
     const failed = (failures: readonly Failure[]): Refusal => ({
       reason: 'save_failed',
@@ -160,6 +184,10 @@ export class TemplateSaver {
       const frozen = await freezeLab(this.#quietPorts(), { command: 'up', ...whole, directory, signal, parallel });
       await this.#correctClocks();
       if (!frozen.ok) return failed(frozen.failures);
+      // The guests have since flushed their caches, and ran until the freeze.
+      const late = this.#build.key.shares.length > 0 ? await this.#checkInputs(key) : null;
+      if (late !== null) return late;
+      this.#cleanSteps = steps;
       if (!isDescribedBy(frozen.value, key))
         return { reason: 'lab_changed', problem: 'another command has changed the lab' };
       const id = templateId(key, identifiers.sha256);
@@ -188,12 +216,21 @@ export class TemplateSaver {
     return { ...this.#ports, events: { emit } };
   }
 
+  #checkDeclarations({ steps }: TemplateKey): Refusal | null {
+    const share = this.#build.key.shares.find(({ inputs }) => inputs === null);
+    if (share === undefined || steps.every(({ name }) => name === settingsStepName)) return null;
+    const problem = `the share ${share.guest} has no inputs. List the files in it that steps read, or set inputs: []`;
+    return { reason: 'undeclared_inputs', problem };
+  }
+
   /** A copy and a playbook read their files when they run, which may be long after the key was computed. */
   async #checkInputs(key: TemplateKey): Promise<Refusal | null> {
     const { request, lab } = this.#build;
     const files = await request.readSteps();
     if (!files.ok) return { reason: 'lab_changed', problem: describeFailures(files.failures) };
-    const { provisioning, playbooks } = files.value;
+    const { provisioning, playbooks, shares = [] } = files.value;
+    const write = findShareWrite(this.#build.key.shares, shares);
+    if (write !== null) return this.#refuseAfterWrite(key, write);
     const undeclared = provisioning.steps.find(
       ({ name, action }) =>
         action.kind === 'playbook' && !playbooks.has(name) && key.steps.some((step) => step.name === name),
@@ -206,6 +243,15 @@ export class TemplateSaver {
     if (current.ok && JSON.stringify(current.value.steps.slice(0, key.steps.length)) === JSON.stringify(key.steps))
       return null;
     return { reason: 'lab_changed', problem: 'a file or secret of a step changed while the steps ran' };
+  }
+
+  async #refuseAfterWrite(key: TemplateKey, problem: string): Promise<Refusal> {
+    const { templates } = this.#ports;
+    this.#shareWrite = { reason: 'share_modified', problem };
+    const listed = await templates.list();
+    for (const { directory } of listed.ok ? chooseRefuted(listed.value, key, this.#cleanSteps) : [])
+      await templates.remove(directory);
+    return this.#shareWrite;
   }
 
   /** The guests' clocks stop while their memory is written. */

@@ -22,6 +22,8 @@ function keyOf(text: string, { imageDigest = 'sha256:1', firmware = 'bios', env 
     secrets: new Map(),
     inheritedSecrets: new Map(),
     playbooks: new Map(),
+    shares: [],
+    shareIdentities: new Map(),
     ...changes,
   };
   return templateKey(source, { sha256, digestSecret: (secret, salt) => sha256(secret + salt), ...digests });
@@ -234,7 +236,7 @@ test.each([
   ['retained_disk', { ...empty, retained: [{ node: 'other', path: '/data' }] }, {}],
   ['node_selection', null, { scope: ['meta'] }],
   ['no_wait', null, { wait: 'running' }],
-  ['shares', null, { desired: resolved(withSteps([], { vars: 'vm_shares: [{ host: /srv, guest: /srv }]' })) }],
+  [undefined, null, { desired: resolved(withSteps([], { vars: 'vm_shares: [{ host: /srv, guest: /srv }]' })) }],
   ['bridge', null, { desired: resolved(withSteps([], { vars: 'vm_network: bridge' })) }],
 ])('the obstacle to caching is %s', (reason, state, changes) => {
   const request = { desired: resolved(manifest), scope: null, wait: 'ready', ...changes };

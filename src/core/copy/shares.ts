@@ -1,0 +1,125 @@
+// What the key of a template covers of the shared directories, and whether a build has written to them.
+import type { Sha256 } from '../base/primitives.ts';
+import { compareText } from '../base/text.ts';
+import type { ProvisionStep } from '../provision/model.ts';
+import { type Part, partsOf } from '../provision/parts.ts';
+
+/** One shared directory at one mount point, as it is on the host now. */
+export interface ShareFiles {
+  readonly host: string;
+  readonly guest: string;
+  /** Named by their paths in the guest. Null if the share declares none. */
+  readonly inputs: readonly Part[] | null;
+  /** The digests of inputs that hold a secret file. */
+  readonly confidential: readonly Part[];
+  /** A node with this share has user data, which may read it during the boot. */
+  readonly hasUserData: boolean;
+  /** Null if neither the build's writes nor its undeclared reads need watching. */
+  readonly listing: ShareListing | null;
+}
+
+/** Has a stamp for each relative path. Any write to a file changes its stamp. */
+export type ShareListing = { readonly problem: null; readonly stamps: Stamps } | { readonly problem: string };
+
+type Stamps = ReadonlyMap<string, string>;
+
+/** Starts the stamp of a directory. */
+export const directoryStamp = 'directory';
+
+/** A template stores at most this many names of a share. */
+const maxNames = 1000;
+
+const versionControl = /(?:^|\/)\.(?:git|hg)\//u;
+
+/**
+ * Covers the inputs and the names of all other files. A step that creates a file only if it is missing, or deletes it if
+ * it exists, writes nothing in one build and would write in the next.
+ */
+export function shareParts(shares: readonly ShareFiles[], sha256: Sha256): readonly Part[] {
+  return shares.flatMap((share) => [
+    ...(share.inputs ?? partsOf([[`the inputs of ${share.guest}`, null]], sha256)),
+    ...(share.listing === null ? [] : [namesPart(share, sha256)]),
+  ]);
+}
+
+function namesPart(share: ShareFiles, sha256: Sha256): Part {
+  const names = undeclaredFiles(share).map(([name]) => name);
+  const groups = new Map<string, string[]>();
+  for (const name of names) {
+    const group = names.length > maxNames ? name.replace(/\/.*/su, '') : name;
+    const members = groups.get(group) ?? [];
+    members.push(name);
+    groups.set(group, members);
+  }
+  return {
+    name: `${share.guest}/`,
+    digest: sha256(JSON.stringify([share.listing?.problem, names])),
+    ...(groups.size <= maxNames && { entries: partsOf(groups, sha256) }),
+  };
+}
+
+/** Sorted by name. */
+function undeclaredFiles(share: ShareFiles): readonly (readonly [name: string, stamp: string])[] {
+  return [...stampsOf(share)]
+    .filter(([name]) => !versionControl.test(name) && !isDeclared(share, `${share.guest}/${name}`))
+    .sort(([a], [b]) => compareText(a, b));
+}
+
+function stampsOf({ listing }: ShareFiles): Stamps {
+  return listing?.problem === null ? listing.stamps : new Map();
+}
+
+function isDeclared({ inputs }: ShareFiles, path: string): boolean {
+  return inputs?.some(({ name }) => path === name || path.startsWith(`${name}/`)) === true;
+}
+
+/** User data may read a share as a step does. Without `inputs`, it may read every file. */
+export function bootParts(shares: readonly ShareFiles[], sha256: Sha256): readonly Part[] {
+  return shares
+    .filter(({ hasUserData }) => hasUserData)
+    .flatMap((share) => {
+      const { guest, inputs, confidential, listing } = share;
+      // This part of the key has no room for the slow digest of a secret.
+      if (inputs === null || confidential.length > 0) {
+        const files = [listing?.problem, undeclaredFiles({ ...share, inputs: null })];
+        return partsOf([[`a file in ${guest} that user data may read`, files]], sha256);
+      }
+      const names = listing === null ? [] : [{ ...namesPart(share, sha256), name: `the list of files in ${guest}` }];
+      return [...inputs, ...names];
+    });
+}
+
+/** Covers the other files whose guest paths a step spells out, such as a token that an earlier build has left. */
+export function mentionedParts(shares: readonly ShareFiles[], step: ProvisionStep, sha256: Sha256): readonly Part[] {
+  const { action, args = [], env } = step;
+  const command = 'command' in action ? action.command : '';
+  const script =
+    action.kind === 'script' ? Array.from(action.bytes, (byte) => String.fromCodePoint(byte)).join('') : '';
+  const texts = [command, script, args, Object.values(env)].flat().filter((text) => typeof text === 'string');
+  const paths = new Set(texts.flatMap((text) => text.match(/\/[\w./+@-]+/gu) ?? []));
+  const found: (readonly [string, string])[] = [];
+  for (const share of shares) {
+    for (const path of paths) {
+      if (!path.startsWith(`${share.guest}/`) || isDeclared(share, path)) continue;
+      const stamp = stampsOf(share).get(path.slice(share.guest.length + 1));
+      if (stamp !== undefined && !stamp.startsWith(directoryStamp)) found.push([path, stamp]);
+    }
+  }
+  return partsOf(found, sha256);
+}
+
+/** Describes a write between two readings of the same shares, or why one cannot be ruled out. Null if there was none. */
+export function findShareWrite(before: readonly ShareFiles[], after: readonly ShareFiles[]): string | null {
+  for (const [index, share] of after.entries()) {
+    const { host } = share;
+    const first = before[index] ?? share;
+    const problem = first.listing?.problem ?? share.listing?.problem ?? null;
+    if (problem !== null) return `writes to the share ${host} cannot be ruled out, because ${problem}`;
+    const [old, current] = [stampsOf(first), stampsOf(share)];
+    const name = [...current.keys(), ...old.keys()].find((each) => old.get(each) !== current.get(each));
+    if (name === undefined) continue;
+    const change = current.has(name) ? 'written' : 'deleted';
+    return `${JSON.stringify(name)} in the share ${host} was ${change} during the build, and a cache hit would not repeat that`;
+  }
+  return null;
+}
