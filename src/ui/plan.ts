@@ -8,7 +8,7 @@ import type { ResolvedLab } from '../core/manifest/model.ts';
 import { blockerFailures } from '../core/plan/blockers.ts';
 import { destructionLines, type LastWritten } from '../core/plan/describe.ts';
 import type { Destruction, AffectedDisk } from '../core/plan/destroy.ts';
-import { canReloadShares, changesNics } from '../core/plan/diff.ts';
+import { addedDiskPaths, changesNics, reloadCommand } from '../core/plan/diff.ts';
 import { describeNic } from '../core/spec/nics.ts';
 import type { Change, Outcome, Plan, PlanNode, PlanSource } from '../core/plan/model.ts';
 import type { AcceleratorReport } from '../core/spec/vm.ts';
@@ -159,7 +159,7 @@ function effectLines(node: PlanNode): readonly string[] {
       : `detaches and retains ${disk}; to reattach it, restore its path in the manifest and recreate the node`,
   );
   return [
-    canReloadShares(node) ? 'reload --shares restarts the VM and keeps all disks; recreate instead:' : null,
+    describeReload(node),
     describeVmEffect(node),
     ...(node.outcome === 'create' ? (node.desired?.spec.disks ?? []).map(describeDataDisk) : []),
     diskEffects.length === 0 ? null : diskEffects.join('; '),
@@ -168,9 +168,16 @@ function effectLines(node: PlanNode): readonly string[] {
       : null,
     ...detached,
     introducedTo === null ? null : `sends the new SSH host key to ${introducedTo}`,
-    node.outcome === 'resize' && changesNics(node) ? 'needs reload afterwards to change the NICs' : null,
     clause('needs up afterwards to apply', node.leaves),
   ].filter((line) => line !== null);
+}
+
+/** The effects of a node with the outcome `recreate` describe that command, even if `reload` avoids it. */
+function describeReload(node: PlanNode): string | null {
+  const command = node.outcome === 'recreate' ? reloadCommand(node) : null;
+  const added = addedDiskPaths(node);
+  const adds = added.length === 0 ? '' : `, adds ${added.join(', ')}`;
+  return command && `${command.join(' ')} restarts the VM${adds} and keeps all disks; recreate instead:`;
 }
 
 /** Lists the NICs and forwards of a new node and the shares of any node. Changes already appear in the diff. */
@@ -191,7 +198,7 @@ function forwardLines(ports: readonly PortForward[]): readonly string[] {
   return ports.length === 0 ? [] : [`forwards ${collapsePortRanges(formatForwards(ports)).join(', ')}`];
 }
 
-function describeVmEffect({ outcome, committed, effects, settled, desired }: PlanNode): string | null {
+function describeVmEffect({ outcome, committed, effects, settled, desired, changes }: PlanNode): string | null {
   if (committed?.phase === 'destroying') return 'an earlier destroy did not finish';
   if (committed?.phase === 'creating' && outcome !== 'create') return 'creation did not finish';
   switch (outcome) {
@@ -202,6 +209,7 @@ function describeVmEffect({ outcome, committed, effects, settled, desired }: Pla
       if (effects.restarts) return 'reload restarts the VM and keeps all disks';
       return settled ? null : 'no restart needed';
     case 'resize':
+      if (changesNics({ changes })) return 'reload applies the sizes and the NICs with one start of the VM';
       return effects.restarts ? 'restarts the VM' : 'no restart needed';
     case 'recreate':
     case 'envelope-drift':
@@ -253,9 +261,10 @@ function suggestedCommands({ nodes, blocked, scope }: Plan): readonly NextComman
   const addTarget = (verb: string, name: string) => targets.set(verb, [...(targets.get(verb) ?? []), name]);
   for (const { name, next, leaves } of nodes) {
     const [verb, ...args] = next ?? [];
+    // A blocker suggests one reload for all of its nodes.
+    if (verb === 'reload' && commands.some((command) => command[0] === verb && command.includes(name))) continue;
     if (verb !== undefined && args.join(' ') === name) addTarget(verb, name);
-    // The blocker already suggests one reload for all nodes with changed shares.
-    else if (next !== null && verb !== 'reload') commands.push(next);
+    else if (next !== null) commands.push(next);
     if (leaves.length > 0) addTarget('up', name);
   }
   // If nothing blocks a plan for the whole lab, `up` needs no node names.

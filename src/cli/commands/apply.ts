@@ -138,7 +138,8 @@ export const recreateCommand: Command = {
 export const reloadCommand: Command = {
   name: 'reload',
   summary: 'Stop nodes and bring them up from the manifest',
-  details: 'Applies changes to vm_nics and vm_interface. Fails if a change in the manifest requires another command.',
+  details:
+    'Adds data disks and changes NICs, together with any changed sizes. Fails if a change requires another command.',
   arguments: [nodesArgument],
   options: [
     { flags: '--shares', description: 'Also apply changes to vm_shares, keeping the disks' },

@@ -30,12 +30,16 @@ interface Suspended {
 
 export interface PlanFailures {
   reload_required: StartOffer & Suspended & { readonly nodes: readonly NodeName[] };
-  resize_required: StartOffer & Suspended & { readonly nodes: readonly NodeName[] };
+  /** The `reloadable` nodes need a restart anyway, with which `reload` also applies their sizes. */
+  resize_required: StartOffer &
+    Suspended & { readonly nodes: readonly NodeName[]; readonly reloadable?: readonly NodeName[] };
   recreate_required: StartOffer &
     Suspended &
     AffectedNodes & {
-      /** The nodes for which `reload --shares` avoids the recreate. */
+      /** The nodes for which `reload` avoids the recreate. */
       readonly reloadable?: readonly NodeName[];
+      /** None of them needs `--shares`. */
+      readonly keepsShares?: boolean;
       /** The changed manifest variables of each node. */
       readonly changedFields: { readonly [node: string]: readonly string[] };
       /** For each node, the manifest settings that would keep its disks from shrinking. */
@@ -92,8 +96,13 @@ export const planTexts = {
   resize_required: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) => `${f.nodes.join(', ')}: the CPU count, memory or disk size changed. This needs a resize`,
-    next: (f) => [...resumeFirst(f), ['resize', ...f.nodes]],
+    message: (f) =>
+      `${f.nodes.join(', ')}: the CPU count, memory or disk size changed. This needs a ${f.reloadable?.length === f.nodes.length ? 'reload, which also changes the NICs' : 'resize'}`,
+    next: ({ nodes, reloadable = [], ...f }) => [
+      ...resumeFirst(f),
+      ...suggestUnlessBlocked('resize', { nodes, blocked: reloadable }),
+      ...suggestUnlessBlocked('reload', { nodes: reloadable, blocked: [] }),
+    ],
     explanation: 'The CPU count, memory or disk size changed. A resize applies the change and keeps all data.',
     commands: ['resize <node>'],
   },
@@ -307,7 +316,9 @@ function describeRequiredRecreate(f: PlanFailures['recreate_required']): string 
   return [
     ...sentence(
       reloadable,
-      'the shares changed. Apply them with reload --shares, which restarts the VM and keeps its disks',
+      f.keepsShares === true
+        ? 'a data disk was added. Attach it with reload, which restarts the VM and keeps its disks'
+        : 'the shares changed. Apply them with reload --shares, which restarts the VM and keeps its disks',
     ),
     ...sentence(
       f.nodes.filter((name) => !reloadable.includes(name)),
@@ -319,7 +330,8 @@ function describeRequiredRecreate(f: PlanFailures['recreate_required']): string 
 /** Users run every suggestion in order, so a node that can be reloaded is left out of the recreate. */
 function suggestReloadOrRecreate(f: PlanFailures['recreate_required']): readonly NextCommand[] {
   const { nodes, blocked, reloadable = [] } = f;
-  const reload = reloadable.length === 0 ? [] : [...resumeFirst(f), ['reload', '--shares', ...reloadable]];
+  const options = f.keepsShares === true ? [] : ['--shares'];
+  const reload = reloadable.length === 0 ? [] : [...resumeFirst(f), ['reload', ...options, ...reloadable]];
   return [...reload, ...suggestUnlessBlocked('recreate', { nodes, blocked: [...blocked, ...reloadable] })];
 }
 

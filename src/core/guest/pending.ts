@@ -6,7 +6,7 @@ import { isReseedDue } from './wake.ts';
 
 /**
  * `control_revoke`: the guest may still accept the key of a previous control node.
- * `devices`: the guest has booted with changed NICs or shares, and has not been configured for them.
+ * `devices`: the guest has booted with changed NICs, disks or shares, and has not been configured for them.
  * `peer_keys`: the guest is the control node and may lack the host key of a peer.
  * `reseed`: the guest runs from saved memory and may repeat random numbers.
  */

@@ -190,7 +190,8 @@ export const variables = {
     default: [{ id: 'data', path: '/data', sizeBytes: defaultDiskBytes, fs: 'auto', persistent: false }],
     defaultHelp: 'one 128 GiB disk at /data',
     change: 'grow',
-    changeHelp: 'resize NODE grows a disk and up applies persistent: true; other changes need recreate NODE',
+    changeHelp:
+      'reload NODE adds a disk, resize NODE grows one and up applies persistent: true; other changes need recreate NODE',
     field: 'disks',
   }),
   vm_shares: variable(shares, {

@@ -1,9 +1,19 @@
 // Defines actions (single mutations) and grants (permission to run them).
 import * as z from 'zod';
 import type { Brand, NodeName } from '../base/primitives.ts';
-import { flag, type Infer, matching, nodeName, nonNegativeInt, positiveInt, text, uuid } from '../base/schema.ts';
+import {
+  flag,
+  type Infer,
+  matching,
+  nodeName,
+  nonNegativeInt,
+  positiveInt,
+  recordOf,
+  text,
+  uuid,
+} from '../base/schema.ts';
 import { type NicLayout, nicLayoutShape } from '../spec/nics.ts';
-import { nodeSpecSchema, portForwardSchema, type ShareSpec } from '../spec/spec.ts';
+import { type DiskSpec, nodeSpecSchema, portForwardSchema, type ShareSpec } from '../spec/spec.ts';
 
 /** `uuid` identifies the VM instance. A recreated node gets a new one. */
 const onNode = { node: nodeName, uuid };
@@ -34,6 +44,12 @@ export const actionSchema = z.lazy(() =>
     action('set_shares', { ...onNode, shares: nodeSpecSchema.shape.shares, savedTag: nonNegativeInt.exactOptional() }),
     // Replaces the added NICs and the interface names of a stopped VM.
     action('set_nics', { ...onNode, ...nicLayoutShape }),
+    // `disks` is the complete list for a stopped VM. A disk that it leaves out is retained. No file changes.
+    action('set_disks', {
+      ...onNode,
+      disks: nodeSpecSchema.shape.disks,
+      diskUuids: recordOf(/^[a-z][a-z0-9-]*$/u, uuid),
+    }),
     // Starts one server process per share, before QEMU connects to them.
     action('start_shares', onNode),
     action('start_vm', onNode),
@@ -105,12 +121,15 @@ export type Grant =
   | { readonly kind: 'start'; readonly node: NodeName }
   | { readonly kind: 'suspend'; readonly node: NodeName }
   | { readonly kind: 'stop'; readonly node: NodeName; readonly force: boolean }
-  /** `shares` and `nicLayout`, if present, replace those of the node while it is stopped. */
+  /** `shares`, `nicLayout` and `disks`, if present, replace those of the node while it is stopped. `disks` only adds. */
   | {
       readonly kind: 'restart';
       readonly node: NodeName;
       readonly shares?: readonly ShareSpec[];
       readonly nicLayout?: NicLayout;
+      readonly disks?: readonly DiskSpec[];
+      /** The node also gets the sizes of the manifest. */
+      readonly resizes?: true;
     }
   | { readonly kind: 'resize'; readonly node: NodeName; readonly allowRestart: boolean }
   | { readonly kind: 'recreate'; readonly node: NodeName }

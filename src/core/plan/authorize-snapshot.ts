@@ -3,7 +3,8 @@ import { fail, type Failed, failure, type Failure, ok, type Result } from '../er
 import { isRekeyDue } from '../guest/wake.ts';
 import { finishRecreateCommand } from '../report/history.ts';
 import { nicLayoutOf } from '../spec/nics.ts';
-import { canonicalJson } from '../spec/spec.ts';
+import { canonicalJson, type DiskSpec } from '../spec/spec.ts';
+import { type DiskLayout, savedLayout } from '../state/disk-layout.ts';
 import { unfinishedRestores } from '../state/disks.ts';
 import type { NodeRecord, LabState } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
@@ -19,13 +20,17 @@ import {
 } from '../state/snapshots.ts';
 import { type Action, type ActionOf, type Authorized, type MutatingCommand } from './actions.ts';
 import { authorizeState } from './authorize-state.ts';
-import { startActions, suspendCleanupActions } from './step-sequences.ts';
+import { addedDiskActions, startActions, suspendCleanupActions } from './step-sequences.ts';
 
 /** Permits writing and deleting the data of one snapshot on one node. The current disk contents stay. */
 export type SnapshotGrant = Authorized<{ readonly snapshot: string; readonly record: NodeRecord }>;
 
 /** Also permits discarding the node's current memory and disk contents. */
-export type RestoreGrant = SnapshotGrant & { readonly saved: SavedNode };
+export type RestoreGrant = SnapshotGrant & {
+  readonly saved: SavedNode;
+  /** Null if the node has the disks that it was saved with. */
+  readonly diskLayout: DiskLayout | null;
+};
 
 export interface AuthorizedSave {
   readonly grants: readonly SnapshotGrant[];
@@ -72,7 +77,8 @@ function saveFailures(record: NodeRecord): readonly Failure[] {
   if (restores.length > 0) return restores;
   if (record.suspended !== undefined) return [failure('node_suspended', { node })];
   // The inherited key, without which Paddock could not log in to such a memory, is deleted after the setup.
-  if (isRekeyDue(record) && recordedPower(record) !== 'stopped')
+  const needsRekey = isRekeyDue(record) && recordedPower(record) !== 'stopped';
+  if (needsRekey || addedDiskActions(record).length > 0)
     return [failure('change_unfinished', { node, change: 'start', next: ['start', node] })];
   return isResizeOpen(record) ? [failure('change_unfinished', { node, change: 'resize', next: ['resize', node] })] : [];
 }
@@ -109,7 +115,15 @@ export function authorizeRestore(
   const protectedNodes = names.filter((node) => state.lab?.applied[node]?.protect === true);
   if (protectedNodes.length > 0)
     return fail(failure('node_protected', { nodes: protectedNodes, command: 'snapshot restore' }));
-  const grants = nodes.map((saved) => ({ snapshot: name, record: state.nodes[saved.name], saved }) as RestoreGrant);
+  const grants = nodes.map(
+    (saved) =>
+      ({
+        snapshot: name,
+        record: state.nodes[saved.name],
+        saved,
+        diskLayout: savedLayout(state, saved),
+      }) as RestoreGrant,
+  );
   return ok({ snapshot, grants });
 }
 
@@ -218,6 +232,7 @@ export function restoreActions(
       ...suspendCleanupActions(grant.record),
       ...(shares === null ? [] : [{ kind: 'set_shares' as const, ...target, ...shares }]),
       ...(rewindsNics(grant) ? [{ kind: 'set_nics' as const, ...target, ...nicLayoutOf(grant.saved) }] : []),
+      ...rewindDiskActions(grant),
       { kind: 'revert_disks', ...target, snapshot: grant.snapshot },
     ];
   });
@@ -229,6 +244,20 @@ export function restoreActions(
     start: authorized(start.filter(isLaunch)),
     setUp: authorized(start.filter((action) => !isLaunch(action))),
   };
+}
+
+/** Saved memory needs the disks that it was saved with. An interrupted addition is finished, so that a file is retained. */
+function rewindDiskActions({ record, diskLayout }: RestoreGrant): readonly Action[] {
+  if (diskLayout === null) return [];
+  return [...addedDiskActions(record), { kind: 'set_disks', node: record.name, uuid: record.uuid, ...diskLayout }];
+}
+
+/** The disks that were added after the snapshot. */
+export function detachedDisks({ record, diskLayout }: RestoreGrant): readonly DiskSpec[] {
+  const detached = record.disks.filter(
+    ({ disk, diskUuid }) => diskLayout !== null && diskLayout.diskUuids[disk] !== diskUuid,
+  );
+  return record.spec.disks.filter(({ id }) => detached.some(({ disk }) => disk === id));
 }
 
 /** The shares that the saved memory needs. Null if the node keeps its current shares. */

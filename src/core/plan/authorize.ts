@@ -6,7 +6,7 @@ import { fail, failure, type Failure, ok, type Result } from '../errors/result.t
 import { nicLayoutOf } from '../spec/nics.ts';
 import type { Authorized, Grant, GrantKind } from './actions.ts';
 import { isProtected, blockerFailures } from './blockers.ts';
-import { canReloadShares, changesNics } from './diff.ts';
+import { addedDiskPaths, changesNics, changesShares, reloadCommand } from './diff.ts';
 import type { Outcome, PlannedCommand, LabPlan, PlanNode } from './model.ts';
 
 interface AuthorizeRequest {
@@ -32,8 +32,8 @@ export function authorize({
 }: AuthorizeRequest): Result<readonly Authorized<Grant>[]> {
   const action = plannedAction(command, plan);
   const decisions = plan.nodes.map((node): PlanDecision => {
-    const reloadsShares = command === 'reload' && shares && canReloadShares(node);
-    return { node, authority: reloadsShares ? { grant: 'restart' } : lookUpAuthority(node, action, plan) };
+    const reloads = command === 'reload' && canReload(node, { shares });
+    return { node, authority: reloads ? { grant: 'restart' } : lookUpAuthority(node, action, plan) };
   });
   const failures = [
     ...unfinishedFailures(decisions),
@@ -45,6 +45,12 @@ export function authorize({
     ...nameFailures(decisions, plan),
   ];
   return failures.length > 0 ? fail(...failures) : ok(decisions.flatMap((each) => planGrants(each, { restart })));
+}
+
+/** Sizes alone are left to `resize`, unless an interrupted command has begun to apply them. */
+function canReload(node: PlanNode, { shares }: { readonly shares: boolean }): boolean {
+  if (node.outcome === 'resize' && node.isResizing === true) return true;
+  return reloadCommand(node) !== null && (shares || !changesShares(node));
 }
 
 /** `recreate` has two rows, because only a whole-lab recreate may change lab-wide settings. */
@@ -174,24 +180,24 @@ function refusalFailure(reason: Refusal, nodes: readonly NodeName[], plan: LabPl
     const suspended = plan.nodes.filter(({ name, committed }) => names.includes(name) && committed?.suspended === true);
     return suspended.length === 0 ? {} : { suspended: suspended.map(({ name }) => name) };
   };
+  const reloads = plan.nodes.filter(({ name, next }) => nodes.includes(name) && next?.[0] === 'reload');
+  const reloadable = reloads.map(({ name }) => name);
   switch (reason) {
     case 'envelope_changed':
       return failure(reason, { nodes, paths: driftPaths(plan), outdatedNodes, blockedNodes });
     case 'whole_recreate_required':
       return failure(reason, { nodes, outdatedNodes, blockedNodes });
     case 'reload_required':
-    case 'resize_required':
       return failure(reason, { nodes, ...suspendedAmong(nodes) });
+    case 'resize_required':
+      return failure(reason, { nodes, ...suspendedAmong(nodes), ...(reloadable.length > 0 && { reloadable }) });
     case 'recreate_required': {
       const blocked = nodes.filter((name) => hasBlocker(name) || cannotGetAddress(name));
-      const reloadable = plan.nodes
-        .filter(({ next }) => next?.[0] === 'reload')
-        .filter(canReloadShares)
-        .map(({ name }) => name);
       return failure(reason, {
         nodes,
         blocked,
         ...(reloadable.length === 0 ? {} : { reloadable, ...suspendedAmong(reloadable) }),
+        ...(reloads.length > 0 && !reloads.some(changesShares) && { keepsShares: true }),
         ...recreateCauses(nodes, plan),
       });
     }
@@ -308,9 +314,11 @@ function planGrants(
   }
   if (authority.grant === 'restart' && node.desired !== null) {
     const { spec } = node.desired;
-    const shares = canReloadShares(node) && { shares: spec.shares };
+    const shares = changesShares(node) && { shares: spec.shares };
     const nics = changesNics(node) && { nicLayout: nicLayoutOf(spec) };
-    return [authorized({ kind: 'restart', node: name, ...shares, ...nics })];
+    const disks = addedDiskPaths(node).length > 0 && { disks: spec.disks };
+    const sizes = node.changes.some(({ needs }) => needs === 'resize') && { resizes: true as const };
+    return [authorized({ kind: 'restart', node: name, ...shares, ...nics, ...disks, ...sizes })];
   }
   return [authorized({ kind: authority.grant, node: name })];
 }

@@ -55,14 +55,46 @@ export function changesNics({ changes }: Pick<PlanNode, 'changes'>): boolean {
   return changes.some(({ needs }) => needs === 'restart');
 }
 
-/** True if only shares make the outcome `recreate`, so that `reload --shares` can keep the disks instead. */
-export function canReloadShares({
-  outcome,
-  committed,
-  changes,
-}: Pick<PlanNode, 'outcome' | 'committed' | 'changes'>): boolean {
-  if (outcome !== 'recreate' || committed?.phase !== 'committed') return false;
-  return changes.every(({ needs, path }) => needs !== 'recreate' || path.startsWith('vm_shares['));
+type ComparedPlanNode = Pick<PlanNode, 'outcome' | 'committed' | 'changes' | 'desired'>;
+
+/**
+ * Returns the `reload` command that applies all changes of a node whose outcome is `resize` or `recreate`, or null. Added
+ * disks and changed shares keep the outcome `recreate`, on which programs rely.
+ */
+export function reloadCommand(node: ComparedPlanNode): readonly string[] | null {
+  const { outcome, committed, changes } = node;
+  if (outcome === 'resize') return changesNics(node) ? ['reload'] : null;
+  if (outcome !== 'recreate' || committed?.phase !== 'committed' || hidesMount(node)) return null;
+  if (changes.some((change) => change.needs === 'recreate' && !isShareChange(change) && !isAddedDisk(change)))
+    return null;
+  return changesShares(node) ? ['reload', '--shares'] : ['reload'];
+}
+
+export function changesShares({ changes }: Pick<PlanNode, 'changes'>): boolean {
+  return changes.some(isShareChange);
+}
+
+/** The mount paths and names of the data disks that the node lacks. */
+export function addedDiskPaths({ changes }: Pick<PlanNode, 'changes'>): readonly string[] {
+  return changes.filter(isAddedDisk).map(({ path }) => path.slice('vm_disks['.length, -1));
+}
+
+function isShareChange({ path }: Change): boolean {
+  return path.startsWith('vm_shares[');
+}
+
+function isAddedDisk({ path, from }: Change): boolean {
+  return path.startsWith('vm_disks[') && from === null;
+}
+
+/** A guest mounts its existing disks and shares at boot, so a disk that setup then mounts above them would hide them. */
+function hidesMount(node: ComparedPlanNode): boolean {
+  const { disks = [], shares = [] } = node.desired?.spec ?? {};
+  const added = addedDiskPaths(node);
+  const mounted = [...disks.map(({ path }) => path), ...shares.map(({ guest }) => guest)].filter(
+    (mount) => !added.includes(mount) && node.changes.every(({ path }) => path !== `vm_shares[${mount}]`),
+  );
+  return mounted.some((mount) => added.some((path) => mount.startsWith(`${path}/`)));
 }
 
 export interface ExistingNode extends CommittedNode {
@@ -180,7 +212,7 @@ function formatDigest({ userDataSha256 }: NodeSpec): string | null {
   return userDataSha256 === null ? null : `sha256:${userDataSha256}`;
 }
 
-/** Matches disks by id. Only growth and enabling `persistent` avoid a recreate. */
+/** Matches disks by id. Only growth and enabling `persistent` avoid the outcome `recreate`. */
 function compareDisks(from: readonly DiskSpec[], to: readonly DiskSpec[]): readonly ClassifiedChange[] {
   const ids = [...new Set([...from, ...to].map((disk) => disk.id))].sort();
   const changes = ids.flatMap((id) => {
@@ -191,7 +223,11 @@ function compareDisks(from: readonly DiskSpec[], to: readonly DiskSpec[]): reado
     return compareValue('recreate', `vm_disks[${(a ?? b)?.path ?? id}]`, before, after);
   });
   // The order of raw disks decides their device names.
-  const [before, after] = [sharedRawDiskOrder(from, to), sharedRawDiskOrder(to, from)];
+  const [before, shared] = [sharedRawDiskOrder(from, to), sharedRawDiskOrder(to, from)];
+  // A disk that is inserted before an existing raw disk would rename it.
+  const wanted = sharedRawDiskOrder(to, to);
+  const isInserted = shared.some((name, index) => wanted[index] !== name);
+  const after = isInserted ? wanted : shared;
   return [...changes, ...compareValue('recreate', 'vm_disks[raw].order', before.join(', '), after.join(', '))];
 }
 

@@ -91,6 +91,8 @@ export interface PlanNode {
   readonly settled: boolean;
   /** The existing instance, even if it is only partly created. Null if there is none. */
   readonly committed: CommittedNode | null;
+  /** An earlier `resize` or `reload` has not finished changing the sizes. */
+  readonly isResizing?: true;
   /** The provisioning steps that concern the node. Absent if there are none. */
   readonly steps?: readonly NodeStepPlan[];
   /** Null for `missing`. */

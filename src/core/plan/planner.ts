@@ -24,7 +24,7 @@ import {
   peerUpdateTiming,
 } from './desired.ts';
 import {
-  canReloadShares,
+  addedDiskPaths,
   changesNics,
   classify,
   compareExisting,
@@ -34,6 +34,7 @@ import {
   findDrift,
   hotplugLimits,
   chooseResizeMode,
+  reloadCommand,
 } from './diff.ts';
 import {
   creationDispositions,
@@ -259,8 +260,12 @@ function planDesired(desired: DesiredNode, context: NodeContext): ClassifiedNode
   const isDone = !effects.starts && effects.removes.length === 0;
   const settled =
     outcome === 'unchanged' && matchesApplied && isDone && existing !== undefined && guestIsSetUp(existing);
-  const leaves = outcome === 'resize' ? changes.flatMap(({ needs, path }) => (needs === 'record' ? [path] : [])) : [];
-  return { name, address, outcome, changes, effects, leaves, settled, committed, desired };
+  const leaves =
+    outcome === 'resize' && !changesNics({ changes })
+      ? changes.flatMap(({ needs, path }) => (needs === 'record' ? [path] : []))
+      : [];
+  const resizing = existing !== undefined && isResizeOpen(existing.record) && { isResizing: true as const };
+  return { name, address, outcome, changes, effects, leaves, settled, committed, desired, ...resizing };
 }
 
 /** Plans a node that was removed from the manifest. */
@@ -323,7 +328,8 @@ function effectsOn(outcome: Exclude<Outcome, 'create'>, change: NodeChange): Eff
   if (to === null || state === null || existing.phase !== 'committed') {
     return destructionEffects(record, existing.compared.spec);
   }
-  if (outcome === 'resize') return resizeEffects(existing, to);
+  if (outcome === 'resize')
+    return { ...resizeEffects(existing, to), ...(needsRestart && { starts: !running, restarts: running }) };
   const disks = diskEffects(replacementDispositions(record, to, state));
   return {
     ...noEffects,
@@ -397,7 +403,11 @@ interface NextContext {
 /** Returns the arguments of the next command to run for a node, if any. */
 function nextCommand(node: Omit<PlanNode, 'next'>, context: NextContext): readonly string[] | null {
   const taken = context.takenAddresses.find((each) => each.node === node.name);
-  if (taken === undefined && canReloadShares(node)) return ['reload', '--shares', node.name];
+  const reload = reloadCommand(node);
+  const isBlocked = node.obstacles.some(
+    (each) => each.kind === 'kept_disk' && addedDiskPaths(node).includes(each.path),
+  );
+  if (taken === undefined && reload !== null && !isBlocked) return [...reload, node.name];
   if (node.settled || node.obstacles.length > 0) return null;
   const { name, outcome, committed, effects } = node;
   if (committed?.phase === 'destroying') return ['destroy', name];

@@ -104,6 +104,14 @@ const table = {
     label: 'changing the NICs',
     milestone: true,
   },
+  set_disks: {
+    resource: null,
+    effect: 'change',
+    recovery: 'repeatable',
+    event: 'data disks changed',
+    label: 'changing the data disks',
+    milestone: true,
+  },
   // Stops any leftover servers first, so it is safe to repeat.
   start_shares: {
     resource: 'shares',

@@ -80,9 +80,11 @@ interface DiskGrowth {
 }
 
 function reattachedDiskGrowth(record: NodeRecord): DiskGrowth {
+  // A disk that a restore detached has no mark when it returns.
+  const mayBeSmaller = ({ outputs }: Resource): boolean => outputs.reattached === true || hasNewDevices(record);
   const { name: node, uuid, spec, disks } = record;
   const images = spec.disks.flatMap(({ id: disk, sizeBytes }): readonly Action[] => {
-    const resource = disks.find((each) => each.disk === disk && each.outputs.reattached === true);
+    const resource = disks.find((each) => each.disk === disk && mayBeSmaller(each));
     const size = resource?.outputs.virtualSizeBytes;
     if (resource === undefined || typeof size !== 'number' || size >= sizeBytes) return [];
     return [{ kind: 'grow_data_disk', node, uuid, disk, diskUuid: resource.diskUuid, sizeBytes }];
@@ -90,17 +92,46 @@ function reattachedDiskGrowth(record: NodeRecord): DiskGrowth {
   return { images, guest: images.length > 0 ? [growGuestStep(record)] : guestGrowthActions(record) };
 }
 
+function hasNewDevices({ guestSetup }: NodeRecord): boolean {
+  return guestSetup.outputs.devicesDue === true;
+}
+
+/** Creates or grows the files of added disks. Every start includes these steps, and so finishes an interrupted `reload`. */
+export function addedDiskActions(record: NodeRecord): readonly Action[] {
+  return hasNewDevices(record) ? [...missingDiskActions(record), ...reattachedDiskGrowth(record).images] : [];
+}
+
+function missingDiskActions(record: NodeRecord): readonly Action[] {
+  return missingResourceActions(record, 'running').filter((action) => 'diskUuid' in action);
+}
+
 /** Starts a stopped VM, sets up its guest and grows its file systems if needed. */
 export function startActions(record: NodeRecord): readonly Action[] {
   const target = { node: record.name, uuid: record.uuid };
   const shares: readonly Action[] = record.spec.shares.length > 0 ? [{ kind: 'start_shares', ...target }] : [];
+  const disks = addedDiskActions(record);
   return [
+    ...disks,
     ...shares,
     { kind: 'start_vm', ...target },
     ...suspendCleanupActions(record),
     { kind: 'set_up_guest', ...target },
-    ...guestGrowthActions(record),
+    ...(disks.some(isGrowth) ? [growGuestStep(record)] : guestGrowthActions(record)),
   ];
+}
+
+function isGrowth({ kind }: Action): boolean {
+  return kind === 'grow_root_disk' || kind === 'grow_data_disk';
+}
+
+/** Surrounds a restart with the disk growth of the resize that is requested in `record`. */
+export function withDiskGrowth(record: NodeRecord, restart: readonly Action[]): readonly Action[] {
+  const disks = diskActions(record);
+  if (disks.length === 0) return restart;
+  const isCovered = (action: Action): boolean =>
+    action.kind === 'grow_guest_disks' ||
+    ('disk' in action && disks.some((each) => 'disk' in each && each.disk === action.disk));
+  return [...disks, ...restart.filter((action) => !isCovered(action)), growGuestStep(record)];
 }
 
 /** Deletes the data of a suspend, which includes a snapshot in each persistent disk. */
@@ -127,7 +158,7 @@ interface ResizeContext {
  */
 export function resizeActions(record: NodeRecord, context: ResizeContext): readonly Action[] {
   const disks = diskActions(record);
-  const start = startActions(record).filter((action) => action.kind !== 'grow_guest_disks');
+  const start = startActions(record).filter((action) => action.kind !== 'grow_guest_disks' && !('disk' in action));
   const guest = disks.length > 0 ? [growGuestStep(record)] : guestGrowthActions(record);
   // A paused VM may never have run. In that case the steps query its sizes.
   const hasRun = context.vm === 'running' || (context.launched && recordedPower(record) === 'running');
@@ -183,7 +214,7 @@ function diskActions(record: NodeRecord): readonly Action[] {
     if (diskUuid === undefined || !grows(disk.sizeBytes, sizes)) return [];
     return [{ kind: 'grow_data_disk', node, uuid, disk: disk.id, diskUuid, sizeBytes: disk.sizeBytes }];
   });
-  return [...root, ...data];
+  return [...missingDiskActions(record), ...root, ...data];
 }
 
 interface ReplacementContext {

@@ -1,7 +1,9 @@
 // Expands grants into authorized steps, including rollbacks.
 import { type Instant, type NodeName, unreachable, type Uuid } from '../base/primitives.ts';
+import { withDevicesDue } from '../guest/pending.ts';
 import { snapshotName } from '../spec/disks.ts';
-import type { PortForward, ShareSpec } from '../spec/spec.ts';
+import type { PortForward } from '../spec/spec.ts';
+import { type DiskLayout, withDisks } from '../state/disk-layout.ts';
 import type { NodeRecord, RetainedDisk, LabState } from '../state/model.ts';
 import { withShares } from '../state/nodes.ts';
 import { settledPower } from '../state/power.ts';
@@ -20,6 +22,7 @@ import {
   startActions,
   stopActions,
   suspendCleanupActions,
+  withDiskGrowth,
 } from './step-sequences.ts';
 
 /** Grants that act on the lifecycle of one node. */
@@ -40,6 +43,8 @@ interface NodeObservation {
   readonly others?: OtherInstances;
   /** New port forwards for a running VM. Absent if unchanged. */
   readonly forwards?: readonly PortForward[];
+  /** The disks after a `reload` that adds some, and the retained disks among them. */
+  readonly newDisks?: DiskLayout & { readonly retained: readonly RetainedDisk[] };
 }
 
 const noOtherInstances: OtherInstances = { replacement: null, superseded: [] };
@@ -126,11 +131,9 @@ function currentInstanceActions(grant: StepGrant, observed: NodeObservation): re
     case 'suspend':
       return [{ kind: 'suspend_vm', ...target }];
     case 'restart':
-      return [
-        { kind: 'stop_vm', ...target, force: false },
-        ...(grant.nicLayout === undefined ? [] : [{ kind: 'set_nics' as const, ...target, ...grant.nicLayout }]),
-        ...startWithShares(record, grant.shares),
-      ];
+      return grant.resizes === true
+        ? withDiskGrowth(record, restartActions(grant, observed))
+        : restartActions(grant, observed);
     case 'resize':
       return resizeActions(record, {
         vm: requireKnownPower(observed),
@@ -151,10 +154,25 @@ function powerOffActions({ record, vm }: NodeObservation, { force }: { readonly 
   return settledPower(record) === 'stopped' && vm === 'not_running' ? [] : [stop];
 }
 
-function startWithShares(record: NodeRecord, shares: readonly ShareSpec[] | undefined): readonly Action[] {
-  if (shares === undefined) return startActions(record);
-  const { name: node, uuid } = record;
-  return [{ kind: 'set_shares', node, uuid, shares }, ...startActions(withShares(record, shares))];
+/** Changes the devices between one stop and one start. */
+function restartActions(
+  { nicLayout, shares }: Extract<Grant, { kind: 'restart' }>,
+  { record, newDisks }: NodeObservation,
+): readonly Action[] {
+  const target = { node: record.name, uuid: record.uuid };
+  const actions: Action[] = [{ kind: 'stop_vm', ...target, force: false }];
+  let changed = record;
+  if (nicLayout !== undefined) actions.push({ kind: 'set_nics', ...target, ...nicLayout });
+  if (shares !== undefined) {
+    actions.push({ kind: 'set_shares', ...target, shares });
+    changed = withShares(changed, shares);
+  }
+  if (newDisks !== undefined) {
+    const { retained, ...layout } = newDisks;
+    actions.push({ kind: 'set_disks', ...target, ...layout });
+    changed = withDevicesDue(withDisks(changed, layout, retained));
+  }
+  return [...actions, ...startActions(changed)];
 }
 
 /** If the replacement is already current, only its start and setup remain. */

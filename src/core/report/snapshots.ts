@@ -1,7 +1,13 @@
 // Describes lab snapshots for `snapshot list` and for confirmation prompts.
 import type { Instant, NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
-import { type AuthorizedSnapshot, rewindsNics, rewoundShares, type RestoreGrant } from '../plan/authorize-snapshot.ts';
+import {
+  type AuthorizedSnapshot,
+  detachedDisks,
+  rewindsNics,
+  rewoundShares,
+  type RestoreGrant,
+} from '../plan/authorize-snapshot.ts';
 import { diskPath } from '../spec/disks.ts';
 import { isPersistentDisk, type LabState } from '../state/model.ts';
 import type { LabSnapshot } from '../state/saved-vm.ts';
@@ -65,14 +71,18 @@ export function restoreLines(
 
 function restoredNodeLines(grant: RestoreGrant): readonly string[] {
   const { record, saved } = grant;
+  const spec = grant.diskLayout ?? record.spec;
   const disks = saved.disks.map(({ disk, sizeBytes }) => {
-    const label = disk === null ? 'root disk' : `disk ${diskPath(record.spec, disk)}`;
-    return `  rewinds  ${isPersistentDisk(record, disk) ? 'persistent ' : ''}${label}, ${displaySize(sizeBytes)}`;
+    const label = disk === null ? 'root disk' : `disk ${diskPath(spec, disk)}`;
+    const isPersistent =
+      isPersistentDisk(record, disk) || spec.disks.some(({ id, persistent }) => id === disk && persistent);
+    return `  rewinds  ${isPersistent ? 'persistent ' : ''}${label}, ${displaySize(sizeBytes)}`;
   });
   const withoutMemory = `  discards memory, and ${saved.wasRunning ? 'boots the node' : 'leaves the node stopped'}`;
   return [
     `node ${record.name} (${record.address}) loses all later changes`,
     ...disks,
+    ...detachedDisks(grant).map(({ path }) => `  detaches disk ${path}, and retains its data`),
     saved.memory === null ? withoutMemory : '  rewinds  memory',
     ...(rewindsNics(grant) ? ['  rewinds  vm_nics and vm_interface'] : []),
     ...shareLines(grant),

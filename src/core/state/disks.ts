@@ -26,7 +26,7 @@ export type NodeDisks = Pick<NodeSpec, 'name' | 'disks'>;
  */
 export function reattachableDisks(state: LabState, { name, disks }: NodeDisks): readonly RetainedDisk[] {
   const current = state.nodes[name];
-  const retained = retainedDisksOf(state, name);
+  const retained = retainedDisksOf(state, name).filter(({ detachedFrom }) => detachedFrom === undefined);
   if (current === undefined || current.phase === 'destroyed') return retained;
   const replacement = state.replacements[name]?.replacement?.record;
   return [
@@ -88,7 +88,7 @@ export function retainDisk(
 }
 
 /** Returns null if the disk is not in the node's spec. */
-function toRetainedDisk(record: NodeRecord, resource: Resource, retainedAt: Instant): RetainedDisk | null {
+export function toRetainedDisk(record: NodeRecord, resource: Resource, retainedAt: Instant): RetainedDisk | null {
   const spec = record.spec.disks.find((each) => each.id === resource.disk);
   if (spec === undefined || resource.diskUuid === null) return null;
   const size = resource.outputs.virtualSizeBytes;
@@ -112,7 +112,7 @@ export function separateDiskHint(wanted: Pick<DiskSpec, 'fs'>): string {
 
 /** Explains why an existing disk does not fit the manifest, or returns null. A disk is never altered to fit. */
 export function retainedDiskProblem(
-  existing: Pick<RetainedDisk, 'path' | 'fs' | 'virtualSizeBytes'>,
+  existing: Pick<RetainedDisk, 'path' | 'fs' | 'virtualSizeBytes' | 'detachedFrom'>,
   wanted: Pick<DiskSpec, 'path' | 'fs' | 'sizeBytes' | 'persistent'>,
 ): RetainedDiskProblem | null {
   const mismatch = (problem: string, setting: string): RetainedDiskProblem => ({
@@ -136,7 +136,7 @@ export function retainedDiskProblem(
     );
   }
   // A manifest edit alone must never make persistent data deletable.
-  if (!wanted.persistent)
+  if (!wanted.persistent && existing.detachedFrom === undefined)
     return mismatch('is persistent, but the manifest does not mark it as persistent', 'persistent: true');
   return null;
 }

@@ -267,6 +267,8 @@ export const retainedDiskSchema = z.lazy(() =>
     virtualSizeBytes: positiveInt,
     file: labPath,
     retainedAt: instant,
+    /** Set if the disk is not persistent. A restore detached it from this instance, and no other instance gets it. */
+    detachedFrom: uuid.exactOptional(),
     ...diskMarksSchema.shape,
   }),
 );

@@ -77,7 +77,7 @@ function pendingResource(kind: Resource['kind'], file: string | null): Resource 
   return { kind, disk: null, diskUuid: null, state: 'pending', file, outputs: {}, error: null };
 }
 
-function dataDiskResource(node: NewNode, disk: string): DataDisk {
+export function dataDiskResource(node: Pick<NewNode, 'spec' | 'diskUuids' | 'retained'>, disk: string): DataDisk {
   const retainedDisk = node.retained.find((each) => each.node === node.spec.name && each.disk === disk);
   const diskUuid = retainedDisk?.diskUuid ?? node.diskUuids[disk];
   if (diskUuid === undefined) throw new Error(`no UUID was generated for disk ${disk}`);
@@ -90,7 +90,11 @@ function dataDiskResource(node: NewNode, disk: string): DataDisk {
     outputs:
       retainedDisk === undefined
         ? {}
-        : { virtualSizeBytes: retainedDisk.virtualSizeBytes, reattached: true, ...diskMarks(retainedDisk) },
+        : {
+            virtualSizeBytes: retainedDisk.virtualSizeBytes,
+            ...(retainedDisk.detachedFrom === undefined && { reattached: true }),
+            ...diskMarks(retainedDisk),
+          },
     error: null,
   };
 }
@@ -270,7 +274,7 @@ export function updateInstance(
 }
 
 /**
- * Changes the shares or NICs of an instance and of its applied configuration together, so that a plan always sees the
+ * Changes the shares, NICs or disks of an instance and of its applied configuration together, so that a plan always sees the
  * devices in effect.
  */
 export function commitDevices(
@@ -285,7 +289,8 @@ export function commitDevices(
   const current = lab?.applied[node];
   const record = findInstance(next, target);
   if (lab === null || current === undefined || record === undefined) return next;
-  const spec = withNicLayout({ ...current.spec, shares: record.spec.shares }, record.spec);
+  const disks = record.spec.disks.map((disk) => current.spec.disks.find(({ id }) => id === disk.id) ?? disk);
+  const spec = withNicLayout({ ...current.spec, disks, shares: record.spec.shares }, record.spec);
   const specHash = hashSpec({ envelope: lab.envelope, node: spec }, sha256);
   const applied = { ...lab.applied, [node]: { ...current, spec, specHash } };
   return { ...next, lab: { ...lab, applied } };

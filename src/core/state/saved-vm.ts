@@ -79,6 +79,8 @@ const savedDiskSchema = z.lazy(() =>
   z.strictObject({
     /** DiskSpec.id, or null for the root disk. */
     disk: text.nullable(),
+    /** Absent for the root disk, and in a snapshot from Paddock 0.4 or older, whose disks cannot be detached. */
+    diskUuid: uuid.exactOptional(),
     sizeBytes: positiveInt,
     marks: diskMarksSchema,
   }),

@@ -3,6 +3,7 @@ import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { clearedReformatOutputs } from '../spec/disks.ts';
 import { nicLayoutOf } from '../spec/nics.ts';
 import { canonicalJson, type NodeSizes } from '../spec/spec.ts';
+import { commitDisks, savedLayout, withDisks } from './disk-layout.ts';
 import { diskMarks, type NodeRecord, type LabState } from './model.ts';
 import { commitDevices, updateInstance, updateNode, withNics } from './nodes.ts';
 import { withProvisioning } from './provisioning.ts';
@@ -61,8 +62,9 @@ export function updateSnapshot(
 export function newSavedNode(record: NodeRecord, observed: Pick<SavedNode, 'wasRunning' | 'diskBytes'>): SavedNode {
   const { name, uuid, spec, provisioning } = record;
   const sizes = observedSpec(record);
-  const disks = allDisks(record).map(({ disk, outputs }) => ({
+  const disks = allDisks(record).map(({ disk, diskUuid, outputs }) => ({
     disk,
+    ...(diskUuid !== null && { diskUuid }),
     sizeBytes: sizes.disks.find(({ id }) => id === disk)?.sizeBytes ?? sizes.rootDiskBytes,
     marks: diskMarks(outputs),
   }));
@@ -108,7 +110,7 @@ export function finishRestore(state: LabState, snapshot: LabSnapshot, nodes: rea
 }
 
 /**
- * Records that a node's disks were reverted. The saved sizes and NICs become its applied configuration, and the sizes
+ * Records that a node's disks were reverted. The saved sizes, NICs and disks become its applied configuration, and the sizes
  * replace an unfinished resize.
  */
 export function revertNode(state: LabState, saved: SavedNode, sha256: Sha256): LabState {
@@ -119,8 +121,26 @@ export function revertNode(state: LabState, saved: SavedNode, sha256: Sha256): L
     return beginResize(reverted, savedSizes(record, saved), { startDue: false });
   };
   const target = { node: saved.name, uuid: saved.uuid };
-  const rewired = commitDevices(state, target, (record) => withNics(record, saved), sha256);
+  const rewired = commitDevices(
+    withSavedDisks(state, saved, sha256),
+    target,
+    (record) => withNics(record, saved),
+    sha256,
+  );
   return commitResize(updateNode(saved.name, revert)(rewired), [saved.name], sha256);
+}
+
+/** A restore has already done this in its own step, so the time of retention is never stored. */
+function withSavedDisks(state: LabState, saved: SavedNode, sha256: Sha256): LabState {
+  const layout = savedLayout(state, saved);
+  const at = state.nodes[saved.name]?.createdAt;
+  return layout === null || at === undefined ? state : commitDisks(state, { name: saved.name, layout, at }, sha256);
+}
+
+/** The node with the data disks that it had when it was saved. */
+export function asSaved(state: LabState, record: NodeRecord, saved: SavedNode): NodeRecord {
+  const layout = savedLayout(state, saved);
+  return layout === null ? record : withDisks(record, layout, state.retained);
 }
 
 function savedSizes({ spec }: NodeRecord, { cpus, memoryBytes, disks }: SavedNode): NodeSizes {

@@ -39,8 +39,8 @@ export const labWarningTexts = {
     `recreate is incomplete: the superseded instance still exists, and ${run(['up', f.node])} deletes it`,
   variables_not_applied: (f: OnNode & { variables: readonly string[] }, run: CommandFormatter) =>
     `${f.variables.join(', ')}: not changed. To apply the manifest, run ${run(['up', f.node])}`,
-  size_not_applied: (f: OnNode, run: CommandFormatter) =>
-    `its size was not changed. To apply the manifest, run ${run(['resize', f.node])}`,
+  disks_detached: (f: OnNode & { paths: readonly string[] }, run: CommandFormatter) =>
+    `${f.paths.join(', ')}: detached and retained, because the snapshot is older. To reattach, run ${run(['reload', f.node])}`,
 
   project_tools_unknown: (f: Caused) => `skipping the tools that the manifest may need: ${describeCauses(f)}`,
   kvm_denied: (f: { problem: 'denied' | 'no_group'; detail: string }) => describeEmulation(f.problem, f.detail),

@@ -13,6 +13,7 @@ import { preflight } from '../preflight/preflight.ts';
 import { disksToReattach } from '../preflight/storage.ts';
 import type { StepInputs } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { addedDisksToReattach } from './added-disks.ts';
 import { type NodeNeed, type Review, recordWithPendingResize } from './needs.ts';
 
 /** The fields of a need that matter to the host. */
@@ -167,12 +168,12 @@ function addWork(work: Work, node: HostNeed, state: LabState | null): void {
     else addLaunch(replacement, {});
     return;
   }
-  const resized = recordWithPendingResize({ need, record, desired, launched });
-  if (resized !== null) {
-    work.resizes.push(resized);
-    addLaunch(resized, { startsIfStopped: isStartDue(resized), stopsFirst: mayRestart(node) });
-  } else if (record !== null) {
-    const instance = grant !== undefined && 'shares' in grant ? withShares(record, grant.shares) : record;
-    addLaunch(instance, { stopsFirst: need === 'restart' || launched === 'other' });
-  }
+  if (record === null) return;
+  work.disksToReattach.push(...addedDisksToReattach(state, node));
+  const resized = recordWithPendingResize(node);
+  const sized = resized ?? record;
+  const instance = grant !== undefined && 'shares' in grant ? withShares(sized, grant.shares) : sized;
+  if (resized !== null) work.resizes.push(instance);
+  if (need === 'resize') addLaunch(instance, { startsIfStopped: isStartDue(instance), stopsFirst: mayRestart(node) });
+  else addLaunch(instance, { stopsFirst: need === 'restart' || launched === 'other' });
 }

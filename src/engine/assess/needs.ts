@@ -31,6 +31,7 @@ import { observeNodes, runningVmWarnings, warnIfMonitorUnavailable } from '../in
 import { checkShareSources } from '../preflight/preflight.ts';
 import { checkSpareMemory } from '../preflight/spare-memory.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { addedDiskRefusals } from './added-disks.ts';
 
 /**
  * - `set_up`: the VM runs, but its guest is not known to be ready.
@@ -121,6 +122,7 @@ export async function decideNeeds(
   // Even a stopped node must not trade working shares for shares that keep it from starting.
   const reloaded = nodes.flatMap(({ grant, desired }) => ('shares' in grant && desired !== null ? [desired.spec] : []));
   refusals.push(...(await checkShareSources(ports, reloaded)));
+  refusals.push(...nodes.flatMap((node) => addedDiskRefusals(review.state, node)));
   if (refusals.length > 0) return fail(...refusals);
   return all(
     await Promise.all(nodes.map(async (node) => decideNeed(ports, await observe(ports, node, survey), survey))),
@@ -322,18 +324,13 @@ export function needsNewInstance({ need, record, others }: NodeNeed): boolean {
 /** Returns the node's record as it will be once its resize has begun, or null if it is not being resized. */
 export function recordWithPendingResize({
   need,
+  grant,
   record,
-  desired,
+  desired = null,
   launched,
-}: Pick<NodeNeed, 'need' | 'record' | 'desired' | 'launched'>): NodeRecord | null {
-  if (need !== 'resize' || record === null || desired === null) return null;
+}: Pick<NodeNeed, 'need' | 'record' | 'launched'> & Partial<NodeNeed>): NodeRecord | null {
+  const resizes = need === 'resize' || (grant !== undefined && 'resizes' in grant);
+  if (!resizes || record === null || desired === null) return null;
   // A VM that an earlier attempt stopped must still be started.
   return beginResize(record, sizesOf(desired.spec), { startDue: launched === 'own' || isStartDue(record) });
-}
-
-/** True if `reload --shares` leaves size changes of this node for `resize` to apply. */
-export function defersResize({ grant, name }: NodeNeed, plan: Plan | null): boolean {
-  if (!('shares' in grant)) return false;
-  const changes = plan?.nodes.find((node) => node.name === name)?.changes ?? [];
-  return changes.some(({ needs }) => needs === 'resize');
 }

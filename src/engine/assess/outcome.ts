@@ -9,7 +9,7 @@ import type { NodeRun } from '../runtime/effects.ts';
 import type { OperationOutcome } from '../runtime/operation.ts';
 import { nodeReport, operationReport, stopWarnings } from '../runtime/report.ts';
 import type { Assessment } from './host.ts';
-import { defersResize, type NodeNeed, type Need } from './needs.ts';
+import type { NodeNeed, Need } from './needs.ts';
 
 /** `outcome` is null if no operation was needed. */
 export function assessedReport(
@@ -35,7 +35,6 @@ export function assessedReport(
     if (plan === null && node.need === 'nothing') warnings.push(...monitorWarnings(node.evidence));
     const variables = planned?.leaves ?? [];
     if (variables.length > 0) warnings.push(warning('variables_not_applied', { node: node.name, variables }));
-    if (defersResize(node, plan)) warnings.push(warning('size_not_applied', { node: node.name }));
     // A guest that needed setup is ready only if the command waited for that step.
     const ready = report.ready && (node.need !== 'set_up' || run?.done.includes('set_up_guest') === true);
     const cleanup = plan !== null && run?.stage === null ? describeRecreateCleanup(node, state) : [];

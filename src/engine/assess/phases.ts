@@ -18,6 +18,7 @@ import type { OperationPlan } from '../runtime/operation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { announceFailures } from '../runtime/report.ts';
 import { type Task, tasksOf, type Phase, hasNoneStopped, stepsOf } from '../runtime/scheduler.ts';
+import { allocateAddedDisks } from './added-disks.ts';
 import type { Assessment } from './host.ts';
 import { type NodeNeed, recordWithPendingResize } from './needs.ts';
 import type { NewInstances } from './new-instances.ts';
@@ -59,7 +60,8 @@ export function planPhases(
   const { needs, plan } = assessment;
   const movesAddress = new Set(plan?.takenAddresses.flatMap(({ node, holder }) => [node, holder]));
   const nodes = needs.map((node) => {
-    const steps = createSteps(withoutLogins(nodeActions(node, instances.get(node.name)), options));
+    const added = allocateAddedDisks(ports, assessment.state, node);
+    const steps = createSteps(withoutLogins(nodeActions(node, instances.get(node.name), added), options));
     return divideSteps(node, steps, { movesAddress: movesAddress.has(node.name) });
   });
   const tasks = (phase: 'early' | 'takeAddress' | 'together'): readonly Task[] =>
@@ -81,13 +83,18 @@ export function planPhases(
   };
 }
 
-function nodeActions(node: NodeNeed, newInstance: NodeRecord | undefined): readonly Authorized<Action>[] {
+function nodeActions(
+  node: NodeNeed,
+  newInstance: NodeRecord | undefined,
+  added: ReturnType<typeof allocateAddedDisks>,
+): readonly Authorized<Action>[] {
   const { need, others } = node;
   if (need === 'nothing') return [];
   const record = recordWithPendingResize(node) ?? node.record ?? newInstance;
   if (record === undefined) throw new Error(`no instance was allocated for ${node.name}`);
   return stepActions(node.grant, {
     record,
+    ...added,
     vm: node.vm,
     launched: node.launched === 'own',
     guest: need === 'set_up' ? 'silent' : 'not_asked',

@@ -178,11 +178,25 @@ export async function findUntrackedDisks(
       if (!image.ok) continue;
       const spec = await findDiskSpec(ports.store, operations, action);
       const { path, fs } = spec ?? { path: `/${disk.replaceAll('-', '/')}`, fs: 'auto' };
-      known.push({ diskUuid, node, disk, path, fs, virtualSizeBytes: image.value.virtualSizeBytes, file, retainedAt });
+      const isDetached = kind === 'create_data_disk' && spec?.persistent === false && wasDetached(operations, action);
+      const owner = isDetached && { detachedFrom: action.uuid };
+      const { virtualSizeBytes } = image.value;
+      known.push({ diskUuid, node, disk, path, fs, virtualSizeBytes, file, retainedAt, ...owner });
       unidentified.delete(file);
     }
   }
   return ok({ known, unidentified: [...unidentified] });
+}
+
+/** True if a restore has taken the disk from the instance that created it. */
+function wasDetached(
+  archive: readonly ArchivedOperation[],
+  created: ActionOf<(typeof ownerStepKinds)[number]>,
+): boolean {
+  const { uuid, disk, diskUuid } = created;
+  return archive
+    .flatMap(({ operation }) => (operation.command === 'snapshot restore' ? operation.steps : []))
+    .some(({ action }) => action.kind === 'set_disks' && action.uuid === uuid && action.diskUuids[disk] !== diskUuid);
 }
 
 function trackedFiles(state: LabState | null, diskUuids: readonly Uuid[]): ReadonlySet<string> {

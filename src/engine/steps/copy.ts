@@ -8,7 +8,7 @@ import { updateInstance } from '../../core/state/nodes.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { withOutputs } from '../../core/state/resources.ts';
 import { snapshotTag, suspendTag } from '../../core/state/saved-vm.ts';
-import { findLabSnapshot } from '../../core/state/snapshots.ts';
+import { asSaved, findLabSnapshot } from '../../core/state/snapshots.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
 import { type Effect, getNodeRecord, type NodeContext } from '../runtime/context.ts';
 import { baseImagePath, frozenPath } from './base-images.ts';
@@ -25,7 +25,7 @@ const freezeNode: Effect<'freeze_node'> = async (context, permit) => {
   if (freezing === undefined || snapshot === undefined || saved === undefined || record.image === null)
     throw new Error(`${context.name} cannot be frozen from snapshot ${permit.snapshot}`);
   const node = describeFrozenNode({ ...freezing, state, snapshot, sha256: ports.identifiers.sha256 }, saved);
-  const files = savedFiles(ports.layout, record, snapshotTag(snapshot.name));
+  const files = savedFiles(ports.layout, asSaved(state, record, saved), snapshotTag(snapshot.name));
   const base = baseImagePath(ports, record.image.digest);
   const result = await ports.hypervisor.freezeVm(permit, {
     ...files,

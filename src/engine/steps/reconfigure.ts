@@ -1,7 +1,8 @@
-// Changes the shares, the NICs or the SSH port of a stopped instance, in its node.json and in the state.
+// Changes the shares, the NICs, the data disks or the SSH port of a stopped instance, in its node.json and in the state.
 import { ok, type Result } from '../../core/errors/result.ts';
 import { withDevicesDue } from '../../core/guest/pending.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
+import { commitDisks, withDisks } from '../../core/state/disk-layout.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { commitDevices, updateInstance, withNics, withShares } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
@@ -19,6 +20,18 @@ const setShares: Effect<'set_shares'> = (context, permit) =>
 /** Replaces the NICs of a stopped VM. The next guest setup configures them. */
 const setNics: Effect<'set_nics'> = (context, permit) =>
   changeDevices(context, permit, (record) => withNics(record, permit));
+
+/** Attaches and detaches the data disks of a stopped VM. Later steps create the files of new disks. */
+const setDisks: Effect<'set_disks'> = async (context, permit) => {
+  const { clock, identifiers } = context.ports;
+  const changed = withDisks(getNodeRecord(context), permit, context.session.state.retained);
+  const written = await rewriteNodeFile(context, permit, changed);
+  if (!written.ok) return written;
+  const change = { name: permit.node, layout: permit, at: clock.now() };
+  return ok({
+    change: (state) => updateInstance(permit, withDevicesDue)(commitDisks(state, change, identifiers.sha256)),
+  });
+};
 
 async function changeDevices(
   context: NodeContext,
@@ -62,7 +75,7 @@ export async function moveBusySshPort(
 /** Call this before the commit, so that repeating an interrupted step also repeats the write. */
 function rewriteNodeFile(
   context: NodeContext,
-  permit: Running<ActionOf<'start_vm' | 'set_shares' | 'set_nics'>>,
+  permit: Running<ActionOf<'start_vm' | 'set_shares' | 'set_nics' | 'set_disks'>>,
   record: NodeRecord,
 ): Promise<Result<void>> {
   const { layout, nodeFiles } = context.ports;
@@ -88,4 +101,4 @@ export async function replaceRemovedMachineType(
   return recordUpdate({ change: updateInstance(permit, (record) => ({ ...record, machine: { ...machine, type } })) });
 }
 
-export const deviceEffects = { set_shares: setShares, set_nics: setNics };
+export const deviceEffects = { set_shares: setShares, set_nics: setNics, set_disks: setDisks };

@@ -2,6 +2,7 @@
 import { ok, type Result } from '../../core/errors/result.ts';
 import { withKeptClock } from '../../core/guest/wake.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
+import { retainedDisksOf } from '../../core/state/disks.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { updateInstance } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
@@ -81,7 +82,13 @@ function countUnfinishedReverts({ operation }: LabState): number {
 const deleteSavedVm: Effect<'delete_saved_vm'> = async (context, permit) => {
   const { hypervisor, layout } = context.ports;
   const record = getNodeRecord(context);
-  const files = savedFiles(layout, record, snapshotTag(permit.snapshot));
+  const { state } = context.session;
+  const saved = findLabSnapshot(state, permit.snapshot)?.nodes.flatMap(({ disks }) => disks) ?? [];
+  const detached = retainedDisksOf(state, record.name)
+    .filter(({ diskUuid }) => saved.some((disk) => disk.diskUuid === diskUuid))
+    .map(({ file }) => layout.absolute(file));
+  const attached = savedFiles(layout, record, snapshotTag(permit.snapshot));
+  const files = { ...attached, disks: [...attached.disks, ...detached] };
   const deleted = await hypervisor.deleteSavedVm(permit, vmTarget(layout, record), files);
   return deleted.ok ? ok({}) : deleted;
 };

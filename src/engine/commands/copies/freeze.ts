@@ -14,7 +14,7 @@ import {
   type SnapshotGrant,
 } from '../../../core/plan/authorize-snapshot.ts';
 import type { LabState } from '../../../core/state/model.ts';
-import { findLabSnapshot, setSnapshot } from '../../../core/state/snapshots.ts';
+import { asSaved, findLabSnapshot, setSnapshot } from '../../../core/state/snapshots.ts';
 import type { Freezing } from '../../runtime/context.ts';
 import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
 import type { StateSession } from '../../runtime/state-session.ts';
@@ -73,17 +73,20 @@ type Authorization = AuthorizedSnapshot<SnapshotGrant>;
 
 function freezeSnapshot(ports: EnginePorts, request: FreezeRequest, name: string): Promise<Result<FrozenLab>> {
   const { command, scope, signal } = request;
-  return runSnapshotCommand<Authorization, Authorization, FrozenLab>(ports, {
+  return runSnapshotCommand<Authorization & { readonly state: LabState }, Authorization, FrozenLab>(ports, {
     command,
     lock: { command, signal, whenFull: 'delete_old_versions' },
-    review: (state) => authorizeFreeze(state, name, scope),
+    review: (state) => {
+      const authorized = authorizeFreeze(state, name, scope);
+      return authorized.ok ? ok({ ...authorized.value, state }) : authorized;
+    },
     discards: () => [],
-    async prepare({ snapshot, grants }) {
+    async prepare({ snapshot, grants, state }) {
       const checks = grants.flatMap((grant) =>
         snapshot.nodes
           .filter(({ uuid }) => uuid === grant.record.uuid)
           .map((saved) => ({ ...saved, memory: copiedMemory(grant.record, saved, request.contents) }))
-          .map((saved) => checkSavedData(ports, { snapshot: name, saved }, grant.record)),
+          .map((saved) => checkSavedData(ports, { snapshot: name, saved }, asSaved(state, grant.record, saved))),
       );
       const problems = (await Promise.all(checks)).flat();
       return problems.length > 0 ? fail(...problems) : ok({ snapshot, grants });

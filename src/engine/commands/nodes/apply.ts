@@ -21,7 +21,7 @@ import { allDisks } from '../../../core/state/resources.ts';
 import type { Confirmation, Identifiers, Processes } from '../../../ports/host.ts';
 import { reportIfNoop, type AssessmentRequest, assess, executeAssessment } from '../../assess/assessment.ts';
 import type { Assessment } from '../../assess/host.ts';
-import { type Review, type Probing, type NodeNeed, recordWithPendingResize, defersResize } from '../../assess/needs.ts';
+import { type Review, type Probing, type NodeNeed, recordWithPendingResize } from '../../assess/needs.ts';
 import { assessedReport } from '../../assess/outcome.ts';
 import { readModificationTimes, findUnresumableReplacements } from '../../inspect/disks.ts';
 import { prefetchGuestProbes, type GuestProbes } from '../../inspect/guests.ts';
@@ -229,7 +229,8 @@ async function requireNoOrphans(
   const created = needs.filter(({ record }) => record === null).map(({ name }) => name);
   if (changed.length === 0) return ok(undefined);
   const registered = await requireRegistered(ports, state, created.length > 0 ? 'all' : changed);
-  return registered.ok ? requireDisksRegistered(ports, state, created) : registered;
+  const extended = needs.filter(({ grant }) => 'disks' in grant).map(({ name }) => name);
+  return registered.ok ? requireDisksRegistered(ports, state, [...created, ...extended]) : registered;
 }
 
 async function execute(
@@ -357,7 +358,13 @@ function finalUpdate(
   { request, prepared }: { readonly request: PlannedRequest; readonly prepared: PreparedPlan },
   runs: ReadonlyMap<NodeName, NodeRun>,
 ): LabState {
-  if (request.command !== 'resize') return commitApplied(state, prepared.plan, appliedNodeNames(state, prepared));
+  if (request.command !== 'resize') {
+    const applied = appliedNodeNames(state, prepared);
+    const reloaded = applied.filter((name) =>
+      prepared.grants.some((grant) => grant.node === name && 'resizes' in grant),
+    );
+    return commitApplied(commitResize(state, reloaded, ports.identifiers.sha256), prepared.plan, applied);
+  }
   const resized = prepared.needs.map((node) => node.name).filter((name) => runs.get(name)?.stage === null);
   return commitResize(state, resized, ports.identifiers.sha256);
 }
@@ -366,19 +373,21 @@ function finalUpdate(
  * A spec counts as applied once the VM has run with it, even if the guest is not ready. A recreate that was rolled back
  * or has not switched instances applies nothing.
  */
-function appliedNodeNames(state: LabState, { needs, plan, inputs }: PreparedPlan): readonly NodeName[] {
+function appliedNodeNames(state: LabState, { needs, inputs }: PreparedPlan): readonly NodeName[] {
   return needs
-    .filter((node) => inputs.portConflicts?.has(node.name) !== true && !defersResize(node, plan))
+    .filter((node) => inputs.portConflicts?.has(node.name) !== true && !hasUnappliedChange(state, node))
     .filter(({ name, need, desired }) => {
-      if (state.nodes[name]?.phase !== 'committed' || hasUnappliedChange(state, name)) return false;
+      if (state.nodes[name]?.phase !== 'committed') return false;
       return need !== 'replace' || state.lab?.applied[name]?.specHash === desired?.specHash;
     })
     .map(({ name }) => name);
 }
 
-/** True if the step that changes the node's port forwards, shares or NICs did not complete. */
-function hasUnappliedChange({ operation }: LabState, name: NodeName): boolean {
-  const kinds: readonly ActionKind[] = ['forward_ports', 'set_shares', 'set_nics'];
+/** True if a step that changes the node's port forwards, devices or sizes did not complete. */
+function hasUnappliedChange({ operation }: LabState, { name, grant }: NodeNeed): boolean {
+  const kinds: ActionKind[] = ['forward_ports', 'set_shares', 'set_nics', 'set_disks'];
+  // The disks grow before the stop, and the next start uses the other sizes.
+  if ('resizes' in grant) kinds.push('stop_vm');
   return (operation?.steps ?? []).some(
     ({ action, state }) => kinds.includes(action.kind) && action.node === name && state !== 'complete',
   );

@@ -5,6 +5,7 @@ import { withSetupDue } from '../../../core/guest/wake.ts';
 import {
   type AuthorizedSnapshot,
   authorizeRestore,
+  detachedDisks,
   rewoundShares,
   restoreActions,
   type RestoreGrant,
@@ -14,6 +15,7 @@ import type { OperationReport } from '../../../core/report/reports.ts';
 import { restoreLines } from '../../../core/report/snapshots.ts';
 import type { NodeRecord, LabState, CommandOption } from '../../../core/state/model.ts';
 import { withShares, updateNode } from '../../../core/state/nodes.ts';
+import { labPaths } from '../../../core/state/paths.ts';
 import { mapResources, withOutputs } from '../../../core/state/resources.ts';
 import { snapshotTag } from '../../../core/state/saved-vm.ts';
 import { revertNode } from '../../../core/state/snapshots.ts';
@@ -75,6 +77,12 @@ async function execute(
       node: record.name,
       warning: warning('shares_detached', { node: record.name }),
     });
+  for (const grant of grants) {
+    const { name: node } = grant.record;
+    const paths = detachedDisks(grant).map(({ path }) => path);
+    if (paths.length > 0)
+      ports.events.emit({ kind: 'warning', node, warning: warning('disks_detached', { node, paths }) });
+  }
   const { stop, revert, start, setUp } = restoreActions(grants, starting);
   const logins = request.wait === 'running' ? [] : setUp;
   // Guests that boot need no common instant. Each keeps its place in the parallel limit until it is ready.
@@ -133,6 +141,15 @@ export async function checkSavedData(
   { snapshot, saved }: Pick<RestoreGrant, 'snapshot' | 'saved'>,
   record: NodeRecord,
 ): Promise<readonly Failure[]> {
+  const deleted = saved.disks.flatMap(({ diskUuid }) =>
+    diskUuid === undefined || record.disks.some((disk) => disk.diskUuid === diskUuid)
+      ? []
+      : [labPaths.dataDisk(diskUuid)],
+  );
+  if (deleted.length > 0)
+    return deleted.map((file) =>
+      failure('snapshot_damaged', { snapshot, node: record.name, file: ports.layout.absolute(file) }),
+    );
   const problems = await checkNodeFiles(ports, record);
   if (problems.length > 0) return problems;
   const disks = await inspectDisks({ name: record.name, ports }, record);
