@@ -445,6 +445,8 @@ export interface SavedFiles {
   readonly directory: string;
   /** The root disk and the data disks. */
   readonly disks: readonly string[];
+  /** For a deletion, the saved disks that the VM no longer has. */
+  readonly detachedDisks?: readonly string[];
   /** Null for a VM that boots with BIOS. */
   readonly firmwareVars: string | null;
 }

@@ -57,7 +57,7 @@ describe.each([
 
 it.each([
   ['share_source', manifest(['/srv/missing'])],
-  ['recreate_required', manifest(['/srv/b'], 'vm_disks: [{ path: /data }]')],
+  ['recreate_required', manifest(['/srv/b'], 'vm_disk: 512MiB')],
 ])('refuses with %s before the VM stops', async (reason, after) => {
   const cli = await editedLab(manifest(['/srv/a']), after);
   expect((await cli.run('reload --shares')).answer).toMatchObject({ reason, left: 'nothing' });
@@ -71,10 +71,11 @@ it('leaves the change pending if the VM does not stop', async () => {
   expect((await cli.run('plan')).answer.nodes).toMatchObject([{ outcome: 'recreate' }]);
 });
 
-it('works on a protected node, and leaves a size change to resize', async () => {
+it('works on a protected node, and applies a size change with the same restart', async () => {
   const cli = await editedLab(manifest([], 'vm_protect: true'), manifest(['/srv/a'], 'vm_protect: true, vm_cpu: 2'));
   expect(await cli.run('reload --shares')).toMatchObject({ exit: 0 });
-  expect((await cli.run('plan')).answer.nodes).toMatchObject([{ outcome: 'resize' }]);
+  expect((await cli.run('plan')).answer.nodes).toMatchObject([{ outcome: 'unchanged' }]);
+  expect([...cli.host.vms.values()]).toMatchObject([{ cpus: 2 }]);
   for (const command of ['resize meta', 'plan --exit-code', 'up'])
     expect(await cli.run(command)).toMatchObject({ exit: 0 });
 });

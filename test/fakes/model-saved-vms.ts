@@ -73,9 +73,9 @@ export function modelSavedVms(host: ModelHost): SavedVms<VmTarget> {
     deleteSavedVm: (_running, { name }, files) =>
       effect(`unsave ${name}`, () => {
         host.files.delete(memoryFile(files));
-        for (const index of files.disks.keys())
-          host.files.delete(labPaths.savedLayer(files.directory, files.tag, index));
-        for (const file of files.disks.filter((disk) => host.files.has(disk)))
+        const disks = [...files.disks, ...(files.detachedDisks ?? [])];
+        for (const index of disks.keys()) host.files.delete(labPaths.savedLayer(files.directory, files.tag, index));
+        for (const file of disks.filter((disk) => host.files.has(disk)))
           update(file, { snapshots: otherSnapshots(file, files.tag) });
         return ok(undefined);
       }),

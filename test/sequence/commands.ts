@@ -16,6 +16,8 @@ import {
   nodeDefinitions,
   type Nodes,
   provision,
+  restoreNode,
+  takeDisk,
 } from './model.ts';
 import type { World } from './world.ts';
 
@@ -44,7 +46,8 @@ interface Context {
 
 const lab = labNames;
 const node = Object.keys(nodeDefinitions);
-const disk = ['/data', 'osd', '/'];
+const added = ['wal', '/added'];
+const disk = ['/data', 'osd', '/', ...added];
 const flag = [false, true];
 const maxSteps = 3;
 const image = (model) => Object.keys(model.images);
@@ -66,7 +69,7 @@ export const commandKinds: Record<string, CommandKind> = {
         provision(model, lab, name);
       }
       lab.awaitsSetup = false;
-      return (world) => bringUp(world, command, model);
+      return (world) => bringUp(world, command.lab, `up ${option('cache', command.cache)}`, model);
     },
   },
   power: {
@@ -86,7 +89,7 @@ export const commandKinds: Record<string, CommandKind> = {
     weight: 2,
     choices: () => ({ lab, node, disk, at: ['end', 'end', ...dataOffsets], zeros: [false, false, ...flag] }),
     apply(command, { model, lab }) {
-      if (lab.nodes[command.node]?.power !== 'running') return null;
+      if (lab.nodes[command.node]?.power !== 'running' || !lab.nodes[command.node].disks[command.disk]) return null;
       const { sizeMiB, blocks } = lab.nodes[command.node].disks[command.disk];
       const offset = command.at === 'end' ? sizeMiB * 2 ** 20 - blockBytes : command.at;
       blocks[offset] = command.zeros ? 0 : nextNumber(model);
@@ -100,13 +103,30 @@ export const commandKinds: Record<string, CommandKind> = {
     apply(command, { model, lab, refuse }) {
       const resized = lab.nodes[command.node];
       if (resized === undefined) return null;
-      for (const path of command.disk === null ? disk : [command.disk]) {
+      for (const path of command.disk === null ? Object.keys(resized.disks) : [command.disk]) {
+        if (!(path in resized.disks)) return null;
         resized.disks[path].sizeMiB += command.byMiB;
         if (resized.disks[path].sizeMiB < model.images[path === '/' ? resized.image : 'base'].sizeMiB) return null;
       }
       if (command.byMiB < 0) refuse('recreate_required');
       if (resized.power === 'suspended') refuse('node_suspended');
       return (world) => world.paddock(command.lab, `resize ${command.node}`);
+    },
+  },
+  addDisks: {
+    feature: 'sizes',
+    weight: 4,
+    choices: () => ({ lab, node, disk: [null, ...added], growsAll: flag }),
+    apply(command, { model, lab, refuse }) {
+      const extended = lab.nodes[command.node];
+      const paths = command.disk === null ? added : [command.disk];
+      if (extended === undefined || paths.some((path) => path in extended.disks)) return null;
+      if (extended.power === 'suspended') refuse('node_suspended');
+      for (const path of paths) extended.disks[path] = takeDisk(lab, command.node, path);
+      if (command.growsAll) for (const each of Object.values(extended.disks)) each.sizeMiB += 1;
+      extended.power = 'running';
+      provision(model, lab, command.node);
+      return (world) => bringUp(world, command.lab, `reload ${command.node}`, model);
     },
   },
   save: {
@@ -131,7 +151,7 @@ export const commandKinds: Record<string, CommandKind> = {
       const nodes = readNodes(command, context);
       if (nodes === null) return null;
       const options = command.diskOnly ? '--disk-only --yes' : '--yes';
-      Object.assign(context.lab.nodes, nodes);
+      for (const [name, saved] of Object.entries(nodes)) restoreNode(context.lab, name, saved);
       return (world) =>
         world.paddock(command.lab, `snapshot restore ${command.snapshot} ${command.node ?? ''} ${options}`);
     },
@@ -193,7 +213,7 @@ export const commandKinds: Record<string, CommandKind> = {
     choices: (model) => ({ lab, node, disk, snapshot: sources(model) }),
     apply(command, { model, lab }) {
       const source = (command.snapshot === null ? lab.nodes : lab.snapshots[command.snapshot])?.[command.node];
-      if (!source || (command.snapshot === null && source.power !== 'stopped')) return null;
+      if (!source?.disks[command.disk] || (command.snapshot === null && source.power !== 'stopped')) return null;
       const file = `../output/${nextNumber(model)}.qcow2`;
       return async (world) => {
         const line = `disk export ${command.node} ${command.disk} ${file} ${option('snapshot', command.snapshot)}`;
@@ -345,9 +365,9 @@ export function predict(before: Model, command: Command) {
 }
 
 /** An adopted node may not know whether a step has run. Paddock then asks the user, who answers from the model. */
-async function bringUp(world: World, { lab, cache }, model: Model, answered = []): Promise<void> {
+async function bringUp(world: World, lab: string, line: string, model: Model, answered = []): Promise<void> {
   try {
-    await world.paddock(lab, `up ${option('cache', cache)}`);
+    await world.paddock(lab, line);
   } catch (error) {
     if (error.reason !== 'step_outcome_unknown') throw error;
     const [{ next, nodes }] = error.failures;
@@ -358,7 +378,7 @@ async function bringUp(world: World, { lab, cache }, model: Model, answered = []
       answered.push(run);
       await world.paddock(lab, `provision ${name} --step ${step} ${option('mark-done', !model.runs.includes(run))}`);
     }
-    await bringUp(world, { lab, cache }, model, answered);
+    await bringUp(world, lab, line, model, answered);
   }
 }
 

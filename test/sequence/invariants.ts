@@ -52,9 +52,13 @@ async function checkDisks(world: World, name: string, lab: Lab, checked: Set<str
   const expected = Object.entries(lab.retained).flatMap(([node, disks]) =>
     Object.keys(disks).map((path) => node + path),
   );
+  expected.push(...lab.abandoned);
   const actual = retained.map(({ node, path }) => node + path);
-  assert.deepEqual(actual.sort(), expected.sort(), `lab ${name} retains [${actual}] instead of [${expected}]`);
-  for (const { node, path, file } of retained)
+  assert.deepEqual(actual.toSorted(), expected.sort(), `lab ${name} retains [${actual}] instead of [${expected}]`);
+  const reattachable = retained.filter(
+    ({ node, path }, index) => lab.retained[node]?.[path] && actual.lastIndexOf(node + path) === index,
+  );
+  for (const { node, path, file } of reattachable)
     await check(`the retained disk ${path} of ${node}.${name}`, join(directory, file), lab.retained[node][path]);
 }
 

@@ -6,13 +6,15 @@ const minSizeMiB = 16;
 export const dataOffsets = [2 ** 21, 2 ** 21 + blockBytes, 2 ** 22];
 export const baseImage: Disk = { sizeMiB: minSizeMiB, blocks: { [dataOffsets[0]]: 255 } };
 
-/** The data disks of each node that a lab can have, in the order of its VM. A raw disk has its name as `path`. */
+/** The data disks that each node can have. A raw disk has its name as `path`. Only `reload` adds those with `isAdded`. */
 export const nodeDefinitions = {
   db: {
     address: '10.10.10.10',
     disks: [
       { path: 'osd', persistent: false },
       { path: '/data', persistent: true },
+      { path: 'wal', persistent: false, isAdded: true },
+      { path: '/added', persistent: true, isAdded: true },
     ],
   },
   web: {
@@ -20,6 +22,8 @@ export const nodeDefinitions = {
     disks: [
       { path: 'osd', persistent: true },
       { path: '/data', persistent: false },
+      { path: 'wal', persistent: true, isAdded: true },
+      { path: '/added', persistent: false, isAdded: true },
     ],
   },
 };
@@ -55,6 +59,8 @@ export interface Lab {
   nodes: Nodes;
   /** By node, and by mount path or name. */
   retained: Record<string, Record<string, Disk>>;
+  /** The node and path of each non-persistent disk that a restore detached from a node that is now gone. */
+  abandoned: string[];
   /** A saved node is null once it has been destroyed or recreated. */
   snapshots: Record<string, Record<string, Node | null>>;
   /** Snapshots that a data disk may still hold although the lab no longer lists them. Their names are not drawn again. */
@@ -92,11 +98,18 @@ export function initialModel(): Model {
 }
 
 export function newLab(nodes: Nodes = {}): Lab {
-  return { nodes: structuredClone(nodes), retained: {}, snapshots: {}, unlisted: [], awaitsSetup: false };
+  return {
+    nodes: structuredClone(nodes),
+    retained: {},
+    abandoned: [],
+    snapshots: {},
+    unlisted: [],
+    awaitsSetup: false,
+  };
 }
 
 export const hasNodes = (lab: Lab) => Object.keys(lab.nodes).length > 0;
-export const isEmpty = (lab: Lab) => !hasNodes(lab) && Object.keys(lab.retained).length === 0;
+export const isEmpty = (lab: Lab) => !hasNodes(lab) && Object.keys(lab.retained).length + lab.abandoned.length === 0;
 
 export function nextNumber(model: Model): number {
   model.counter += 1;
@@ -105,15 +118,33 @@ export function nextNumber(model: Model): number {
 
 export function createNode(model: Model, lab: Lab, name: string, image: string): void {
   const disks = { '/': structuredClone(model.images[image]) };
-  for (const { path } of nodeDefinitions[name].disks)
-    disks[path] = lab.retained[name]?.[path] ?? { sizeMiB: minSizeMiB, blocks: {} };
-  Reflect.deleteProperty(lab.retained, name);
+  for (const { path, isAdded } of nodeDefinitions[name].disks) if (!isAdded) disks[path] = takeDisk(lab, name, path);
   lab.nodes[name] = { image, power: 'running', disks, steps: [] };
 }
 
+/** Returns the node's retained disk, which is then no longer retained, or an empty disk. */
+export function takeDisk(lab: Lab, name: string, path: string): Disk {
+  const { [path]: disk = { sizeMiB: minSizeMiB, blocks: {} }, ...others } = lab.retained[name] ?? {};
+  lab.retained[name] = others;
+  if (Object.keys(others).length === 0) Reflect.deleteProperty(lab.retained, name);
+  return disk;
+}
+
+/** Retains the disks that the saved node lacks. */
+export function restoreNode(lab: Lab, name: string, saved: Node): void {
+  lab.retained[name] = { ...lab.retained[name], ...lab.nodes[name].disks };
+  for (const path of Object.keys(saved.disks)) takeDisk(lab, name, path);
+  lab.nodes[name] = saved;
+}
+
 export function destroyNode(lab: Lab, name: string): void {
-  for (const { path, persistent } of nodeDefinitions[name].disks)
-    if (persistent) lab.retained[name] = { ...lab.retained[name], [path]: lab.nodes[name].disks[path] };
+  for (const { path, persistent } of nodeDefinitions[name].disks) {
+    const disk = lab.nodes[name].disks[path];
+    if (persistent && disk) lab.retained[name] = { ...lab.retained[name], [path]: disk };
+    if (persistent || !lab.retained[name]?.[path]) continue;
+    takeDisk(lab, name, path);
+    lab.abandoned.push(name + path);
+  }
   for (const saved of Object.values(lab.snapshots)) if (name in saved) saved[name] = null;
   Reflect.deleteProperty(lab.nodes, name);
 }
@@ -149,11 +180,13 @@ export function renderManifest(model: Model, lab: Lab): string {
     const node = described.nodes[nodename];
     if (node === undefined) continue;
     const size = (path) => `${node.disks[path].sizeMiB}MiB`;
-    const vm_disks = disks.map(({ path, persistent }) => ({
-      ...(path.startsWith('/') ? { path } : { name: path, fs: 'none' }),
-      persistent,
-      size: size(path),
-    }));
+    const vm_disks = disks
+      .filter(({ path }) => path in node.disks)
+      .map(({ path, persistent }) => ({
+        ...(path.startsWith('/') ? { path } : { name: path, fs: 'none' }),
+        persistent,
+        size: size(path),
+      }));
     hosts[address] = { nodename, vm_image: `local-${node.image}`, vm_disk: size('/'), vm_disks };
   }
   const vm_provision = [];

@@ -6,7 +6,7 @@ import { composeState } from '../../src/api/compose.ts';
 import { labDirectoryOf } from '../../src/host/state/layout.ts';
 import { type ModelHost, modelHost } from '../fakes/model-host.ts';
 import { runInProcess } from '../unit/cli/run-in-process.ts';
-import { type Disk, labNames, nodeDefinitions } from './model.ts';
+import { type Disk, labNames } from './model.ts';
 import type { QemuIo } from './qemu-io.ts';
 
 /** Shared by the sequences of a run. */
@@ -78,7 +78,7 @@ export class World {
   /** The file that the node's VM has open. */
   diskFile({ lab, node, disk }): string {
     const { rootDisk, dataDisks } = this.vmsOf(lab).find(({ config }) => config.name === node).config;
-    return disk === '/' ? rootDisk : dataDisks[nodeDefinitions[node].disks.findIndex(({ path }) => path === disk)].file;
+    return disk === '/' ? rootDisk : dataDisks.find(({ serial }) => serial === disk.replace('/', '')).file;
   }
 
   write(target, offset: number, byte: number) {

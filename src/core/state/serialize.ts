@@ -126,6 +126,8 @@ const nodeFileSchema = storedNodeSchema
     machine: machineRecordSchema.pick({ type: true, arch: true, firmware: true }).nullable(),
     /** The UUID of each data disk, by DiskSpec.id. */
     disks: recordOf(/^[a-z][a-z0-9-]{0,31}$/, uuid),
+    /** The disks that a `reload` was about to create. Their files may never have existed. */
+    plannedDisks: z.array(z.string()).exactOptional(),
   });
 
 /**
@@ -138,6 +140,9 @@ export function encodeNodeFile(record: NodeRecord, deploymentId: Uuid): string {
 
 function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
   const { uuid, name, spec, createdAt, labSettings, machine, image, sshPort, disks } = record;
+  const plannedDisks = disks
+    .filter(({ state }) => record.phase === 'committed' && state === 'pending')
+    .map(({ disk }) => disk);
   return {
     format: nodeFileFormat(record),
     deploymentId,
@@ -154,6 +159,7 @@ function toNodeFile(record: NodeRecord, deploymentId: Uuid): NodeFile {
     ...(record.origin && { origin: record.origin }),
     ...(record.macSeed && { macSeed: record.macSeed }),
     disks: Object.fromEntries(disks.map(({ disk, diskUuid }) => [disk, diskUuid])),
+    ...(plannedDisks.length > 0 && { plannedDisks }),
   };
 }
 

@@ -66,11 +66,21 @@ async function scanNodeDirectory(ports: NodeScanPorts, folder: string): Promise<
   const present = await presentFiles(ports, folder, file);
   return {
     folder,
-    file,
+    file: withoutUncreatedDisks(file, present),
     present,
     publicKey: key.ok ? key.value.publicKey : null,
     hasRun: (log.kind === 'file' && log.sizeBytes > 0) || isCompleteCopy(file, present),
     ...vmStatus,
+  };
+}
+
+/** The plan then shows such a disk as added, and `reload` creates it. */
+function withoutUncreatedDisks(file: NodeFile, present: FoundNode['present']): NodeFile {
+  const uncreated = (file.plannedDisks ?? []).filter((id) => !present.disks.has(id));
+  return {
+    ...file,
+    spec: { ...file.spec, disks: file.spec.disks.filter(({ id }) => !uncreated.includes(id)) },
+    disks: Object.fromEntries(Object.entries(file.disks).filter(([id]) => !uncreated.includes(id))),
   };
 }
 

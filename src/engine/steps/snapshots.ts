@@ -84,11 +84,10 @@ const deleteSavedVm: Effect<'delete_saved_vm'> = async (context, permit) => {
   const record = getNodeRecord(context);
   const { state } = context.session;
   const saved = findLabSnapshot(state, permit.snapshot)?.nodes.flatMap(({ disks }) => disks) ?? [];
-  const detached = retainedDisksOf(state, record.name)
+  const detachedDisks = retainedDisksOf(state, record.name)
     .filter(({ diskUuid }) => saved.some((disk) => disk.diskUuid === diskUuid))
     .map(({ file }) => layout.absolute(file));
-  const attached = savedFiles(layout, record, snapshotTag(permit.snapshot));
-  const files = { ...attached, disks: [...attached.disks, ...detached] };
+  const files = { ...savedFiles(layout, record, snapshotTag(permit.snapshot)), detachedDisks };
   const deleted = await hypervisor.deleteSavedVm(permit, vmTarget(layout, record), files);
   return deleted.ok ? ok({}) : deleted;
 };

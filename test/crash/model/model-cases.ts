@@ -31,6 +31,20 @@ const withVariable = (line: string) => `${oneNode}      ${line}\n`;
 const forwarding = withVariable('vm_ports: ["8080:80"]');
 const sharing = withVariable('vm_shares: [{ host: /srv/a, guest: /mnt/a }]');
 
+const withDisks = (added: string, more = '') => `all:
+  vars: { vm_image: local-mini, vm_mem: 256MiB }
+  hosts:
+    10.10.10.10: { nodename: meta, vm_disks: [{ path: /data, size: 1GiB }, ${added}], ${more} }
+`;
+const addedDisks = '{ path: /added, size: 1GiB, persistent: true }, { name: wal, size: 1GiB, fs: none }';
+const extended = withDisks(addedDisks, 'vm_nics: [dmz], vm_cpu: 3').replace('1GiB', '2GiB');
+
+async function extendedSinceSnapshot(it: Lab): Promise<void> {
+  await bringUp(it, withDisks(''));
+  valueOf(await saveSnapshot(it.ports, labSnapshot));
+  valueOf(await converge(it.ports, upRequest(extended, { command: 'reload' })));
+}
+
 const nothing = () => Promise.resolve();
 
 const labSnapshot = { ...stateRequest(), name: 'base', diskOnly: false };
@@ -191,6 +205,24 @@ export const modelCases: readonly ModelCase[] = [
     name: 'reload with a new NIC',
     before: (it) => bringUp(it, oneNode),
     run: (ports) => converge(ports, upRequest(withVariable('vm_nics: [dmz]'), { command: 'reload' })),
+  },
+  {
+    name: 'reload with new disks, a NIC and sizes',
+    before: (it) => bringUp(it, withDisks('')),
+    run: (ports) => converge(ports, upRequest(extended, { command: 'reload' })),
+  },
+  {
+    name: 'restore that detaches disks',
+    before: extendedSinceSnapshot,
+    run: (ports) => restoreSnapshot(ports, labSnapshot),
+  },
+  {
+    name: 'reload that reattaches and grows disks',
+    before: async (it) => {
+      await extendedSinceSnapshot(it);
+      valueOf(await restoreSnapshot(it.ports, labSnapshot));
+    },
+    run: (ports) => converge(ports, upRequest(withDisks(addedDisks.replaceAll('1GiB', '3GiB')), { command: 'reload' })),
   },
   { name: 'up with UEFI', before: nothing, run: (ports) => converge(withUefi(ports), upRequest(oneNode)) },
   {

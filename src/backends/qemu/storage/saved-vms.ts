@@ -43,7 +43,7 @@ import { acceleratorOf } from '../process/process-table.ts';
 import { connectSocket, hasReleasedDisks } from '../monitor/qmp.ts';
 import { parseLoadError } from '../monitor/replies.ts';
 import { compareWithSnapshot } from './snapshot-table.ts';
-import { applySnapshot, deleteSnapshot, takeSnapshot } from './snapshots.ts';
+import { applySnapshot, deleteOfflineSnapshot, deleteSnapshot, takeSnapshot } from './snapshots.ts';
 import { detectFormat } from './volumes.ts';
 
 /** Pausing a VM flushes its disks. */
@@ -199,8 +199,10 @@ async function loadMemory(target: VmTarget, request: LoadRequest): Promise<Resul
 
 /** Deletes the memory file first, because deleting a snapshot needs free space. */
 async function deleteSavedVm(target: VmTarget, files: SavedFiles, host: QemuHost): Promise<Result<void>> {
-  const { tag, directory } = files;
-  const layers = [...files.disks, files.firmwareVars].map((_file, index) => labPaths.savedLayer(directory, tag, index));
+  const { tag, directory, detachedDisks = [] } = files;
+  const layers = [...files.disks, ...detachedDisks, files.firmwareVars].map((_file, index) =>
+    labPaths.savedLayer(directory, tag, index),
+  );
   const saved = [labPaths.savedMemory(directory, tag), labPaths.savedVars(directory, tag)];
   for (const path of [...saved, ...layers.flatMap((layer) => [layer, `${layer}.new`])]) {
     const code = await rm(path, { force: true }).then(() => null, errorCodeOrText);
@@ -212,6 +214,11 @@ async function deleteSavedVm(target: VmTarget, files: SavedFiles, host: QemuHost
   for (const file of (await classifyFiles(files)).images) {
     if ((await fileSize(file)) === null) continue;
     const deleted = await deleteSnapshot({ target, file, snapshot: tag }, host);
+    if (!deleted.ok) return deleted;
+  }
+  for (const file of detachedDisks) {
+    if ((await fileSize(file)) === null) continue;
+    const deleted = await deleteOfflineSnapshot({ file, snapshot: tag }, host);
     if (!deleted.ok) return deleted;
   }
   return ok(undefined);

@@ -39,6 +39,16 @@ export async function deleteSnapshot(disk: SnapshotRequest, host: QemuHost): Pro
   return changeSnapshot(disk, 'blockdev-snapshot-delete-internal-sync', '-d', host);
 }
 
+/** Like `deleteSnapshot`, for an image that no VM has open. */
+export async function deleteOfflineSnapshot(
+  disk: Omit<SnapshotRequest, 'target'>,
+  host: QemuHost,
+): Promise<Result<void>> {
+  const exists = await hasSnapshot(disk, host);
+  if (!exists.ok) return exists;
+  return exists.value ? changeOffline(disk, '-d', host) : ok(undefined);
+}
+
 /** Reverts an offline image, then grows it because reverting also restores the old size. Safe to repeat. */
 export async function restoreSnapshot(
   restore: { readonly file: string; readonly snapshot: string; readonly sizeBytes: number },
@@ -58,7 +68,10 @@ export function applySnapshot(disk: Omit<SnapshotRequest, 'target'>, host: QemuH
   return changeOffline(disk, '-a', host);
 }
 
-async function hasSnapshot({ file, snapshot }: SnapshotRequest, host: QemuHost): Promise<Result<boolean>> {
+async function hasSnapshot(
+  { file, snapshot }: Omit<SnapshotRequest, 'target'>,
+  host: QemuHost,
+): Promise<Result<boolean>> {
   const image = await inspectImage(file, host);
   return image.ok ? ok(image.value.snapshots.some(({ name }) => name === snapshot)) : image;
 }
