@@ -8,12 +8,12 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 const manifest = (disks: string, more: string) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_disk: 1GiB }
   hosts:
-    10.10.10.10: { nodename: db, vm_disks: [${disks}, { name: osd, size: 8MiB, fs: none }${more}
+    10.10.10.10: { nodename: db, vm_disks: [${disks}, { name: osd, size: 16MiB, fs: none }${more}
 `;
 const original = manifest('{ path: /data, size: 32MiB, fs: ext4 }', '], vm_mem: 256MiB }');
 const extended = manifest(
   '{ path: /added, size: 32MiB, fs: ext4 }, { path: /data, size: 96MiB, fs: ext4 }',
-  ', { name: wal, size: 8MiB, fs: none }], vm_mem: 320MiB, vm_nics: [dmz] }',
+  ', { name: wal, size: 16MiB, fs: none }], vm_mem: 320MiB, vm_nics: [dmz] }',
 );
 
 const oldData = '/root/file /data/file /dev/vdb';
