@@ -21,7 +21,7 @@ const newData = '/added/file /dev/vdc';
 const sum = (files: string) => `sync; echo 3 >/proc/sys/vm/drop_caches; sha256sum ${files}`;
 const fill = (files: string) => `for f in ${files}; do dd if=/dev/urandom of=$f bs=1M count=4; done; ${sum(files)}`;
 const serials = 'for disk in /sys/block/vd*; do cat $disk/serial; echo; done | grep -v paddock';
-const addresses = 'readlink -f /sys/block/vd[ab] /sys/class/net/eth[01]';
+const addresses = 'for device in /sys/block/vd[ab] /sys/class/net/eth[01]; do readlink -f $device; done';
 
 withRealQemu(() => {
   let lab: Lab;
