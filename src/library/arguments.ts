@@ -20,6 +20,7 @@ const rules = {
   cache: flag,
   cwd: text,
   delayMs: amount,
+  deletePersistent: flag,
   diskOnly: flag,
   env: [
     'an object with string values',

@@ -20,7 +20,10 @@ const commands = {
   resize: { accepts: ['nodes', 'expectPlan', 'restart', 'parallel'], readsManifest: true },
   reload: { accepts: ['nodes', 'provision', 'expectPlan', 'shares', 'parallel'], readsManifest: true },
   provision: { accepts: ['nodes', 'step', 'markDone', 'parallel'], readsManifest: true },
-  recreate: { accepts: ['nodes', 'provision', 'expectPlan', 'yes', 'approve', 'parallel'], readsManifest: true },
+  recreate: {
+    accepts: ['nodes', 'provision', 'cache', 'deletePersistent', 'expectPlan', 'yes', 'approve', 'parallel'],
+    readsManifest: true,
+  },
   start: { accepts: ['nodes', 'parallel'] },
   stop: { accepts: ['nodes', 'force', 'parallel'] },
   restart: { accepts: ['nodes', 'parallel'] },

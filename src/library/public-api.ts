@@ -79,7 +79,7 @@ export interface StepOptions {
 }
 
 export interface CacheOptions {
-  /** Starts an empty lab from the last template that fits, and saves new ones. `plan` only previews that. The default is `vm_cache`. */
+  /** Starts an empty or recreated lab from the last template that fits, and saves new ones. `plan` only previews that. The default is `vm_cache`. */
   readonly cache?: boolean | undefined;
 }
 
@@ -97,6 +97,11 @@ export interface ApprovalOptions extends CallOptions {
   readonly approve?:
     | ((request: { readonly command: string; readonly lines: readonly string[] }) => boolean | Promise<boolean>)
     | undefined;
+}
+
+export interface RecreateOptions extends ApplyOptions, StepOptions, CacheOptions, ApprovalOptions {
+  /** Also deletes the persistent and retained disks of the nodes. A node that keeps such a disk cannot use the cache. */
+  readonly deletePersistent?: boolean | undefined;
 }
 
 export interface ClockOptions {
@@ -126,7 +131,7 @@ export interface Lab extends AsyncDisposable {
   up(options?: ApplyOptions & StepOptions & CacheOptions): Promise<Operation>;
   resize(options?: ApplyOptions & { readonly restart?: boolean }): Promise<Operation>;
   reload(options?: ApplyOptions & StepOptions & { readonly shares?: boolean }): Promise<Operation>;
-  recreate(options?: ApplyOptions & StepOptions & ApprovalOptions): Promise<Operation>;
+  recreate(options?: RecreateOptions): Promise<Operation>;
   /** Runs the pending steps of the manifest. */
   provision(options?: ProvisionOptions): Promise<Operation>;
   start(options?: NodeOptions & ParallelOptions): Promise<Operation>;
@@ -273,6 +278,8 @@ export interface CacheResult {
   readonly notSaved: string | null;
   /** The checkpoints that the call saved, each with its number of steps. */
   readonly checkpoints?: readonly { readonly id: string; readonly steps: number }[];
+  /** The nodes that booted because they kept these persistent disks, while others could use the cache. */
+  readonly booted?: readonly { readonly node: string; readonly disks: readonly string[] }[];
 }
 
 /** What `up` would do with `cache`. For `prefix`, the reason explains the first step that is not cached. */

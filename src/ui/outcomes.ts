@@ -168,12 +168,13 @@ export function retryCommand(
   { arguments: names, options }: Repeated,
 ): NextCommand | null {
   if (report.status === 'complete') return null;
-  // The cache serves only an empty lab.
-  const isEmpty = report.nodes.every(({ state }) => state === 'destroyed');
-  const cache = options.cache === true && !isEmpty ? undefined : options.cache;
+  if (report.cache?.rebuild !== undefined) return report.cache.rebuild;
+  // For `up`, the cache serves only an empty lab.
+  const isTooLate = command === 'up' && report.nodes.some(({ state }) => state !== 'destroyed');
+  const cache = options.cache === true && isTooLate ? undefined : options.cache;
   const args = [...command.split(' '), ...repeatedFlags({ ...options, cache })];
   // These cannot be combined with node names.
-  if (command === 'purge' || options.deletePersistent === true) return args;
+  if (command === 'purge' || (command === 'destroy' && options.deletePersistent === true)) return args;
   // The nodes of a snapshot succeed or fail together.
   if (command.startsWith('snapshot ')) return [...args, ...names];
   // The remaining steps must run in order on all nodes. After a step has failed, repeating `recreate` or `reload` would

@@ -8,7 +8,7 @@ export interface Replacement {
   readonly end: number;
   readonly variable: string;
   /** The script fails if the variable is not set, as on a node that was added without it. */
-  readonly isRequired: boolean;
+  readonly isRequired?: boolean;
 }
 
 const fixedText = /\\.|`(?:[^`\\]|\\.)*`|\$\{[^}]*\}|\$\w+|\$[#$]/suy;
@@ -48,7 +48,7 @@ export function withVariables(text: string, replacements: readonly Replacement[]
   if (!isShellText(text) || /\bIFS=|\b(?:declare|typeset) +-\w*f/u.test(text)) return null;
   const quoting = scan(text);
   let result = text;
-  for (const { start, end, variable, isRequired } of replacements.toReversed()) {
+  for (const { start, end, variable, isRequired = false } of replacements.toReversed()) {
     const kinds = new Set(quoting.slice(start, end));
     if (kinds.size !== 1 || kinds.has('fixed')) return null;
     const needsBraces = isRequired || /^[\w[$]/u.test(result.slice(end, end + 1));

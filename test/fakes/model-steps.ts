@@ -18,8 +18,10 @@ export function modelRunStep(host: ModelHost): Guest['runStep'] {
     if (host.vms.get(uuid)?.state !== 'running')
       return fail(failure('guest_not_ready', { node: name, waitedMs: null, lastError: 'connection refused' }));
     if (typeof work !== 'string' && !evidence.has(id)) {
-      if (work.isFirst && evidence.has(work.key)) return ok(evidence.get(work.key));
-      evidence.set(work.key, { kind: 'earlier', id });
+      // A mark is on the disk of one VM. The sequence test passes the evidence of that disk alone.
+      const mark = host.steps.isOfOneDisk ? work.key : `${uuid} ${work.key}`;
+      if (work.isFirst && evidence.has(mark)) return ok(evidence.get(mark));
+      evidence.set(mark, { kind: 'earlier', id });
       evidence.set(id, runOnce(host, `${name} ${work.variables.PADDOCK_STEP}`));
       onOutput(`${JSON.stringify(work.variables)}\n`);
     }

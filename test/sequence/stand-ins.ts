@@ -132,7 +132,12 @@ function standInGuest(real, host, io) {
     assert.equal(vm?.state, 'running', `${method} is called on ${target.name}, which is not running`);
     const before = (await io.readDocument(vm.config.rootDisk)) ?? { marker: [], evidence: [] };
     const guests = new Map([[target.uuid, before.marker]]);
-    const steps = { ...modelHost().steps, ends: host.steps.ends, evidence: new Map(before.evidence) };
+    const steps = {
+      ...modelHost().steps,
+      ends: host.steps.ends,
+      evidence: new Map(before.evidence),
+      isOfOneDisk: true,
+    };
     const result = await modelGuest({ ...host, guests, steps })[method](target, ...args);
     const after = { marker: guests.get(target.uuid), evidence: [...steps.evidence] };
     if (JSON.stringify(after) !== JSON.stringify(before)) await io.writeDocument(vm.config.rootDisk, after);

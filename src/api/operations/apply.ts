@@ -33,7 +33,9 @@ interface ApplyRequest extends ManifestRequest, ChangeRequest, WaitRequest {
   readonly provision?: boolean | undefined;
   /** `up` only: removes a new node that fails to start. */
   readonly rollback?: boolean | undefined;
-  /** `up` uses and saves templates, and `plan` predicts their use. If absent, `vm_cache` decides. */
+  /** `recreate` only: also deletes the persistent and retained disks of the selected nodes. */
+  readonly deletePersistent?: boolean | undefined;
+  /** `up` and `recreate` use and save templates, and `plan` predicts their use. If absent, `vm_cache` decides. */
   readonly cache?: boolean | undefined;
   /** `resize` only: restarts nodes even if a live resize is possible. */
   readonly restart?: boolean | undefined;
@@ -172,11 +174,13 @@ async function applyManifest(
     wait: request.wait === false ? 'running' : 'ready',
     restart: request.restart === true,
     shares: request.shares === true,
+    deletePersistent: command === 'recreate' && request.deletePersistent === true,
+    cache: request.cache,
     parallel: request.parallel,
     signal,
   };
   let report: Result<OperationReport>;
-  if (command === 'up' && usesCache(command, { option: request.cache, desired, state })) {
+  if (usesCache(command, { option: request.cache, desired, state })) {
     const { convergeWithCache } = await import('../../engine/commands/copies/cached-up.ts');
     report = await convergeWithCache(ports, { ...planned, readSteps: () => readSteps(ports, manifest, env) }, prefetch);
   } else {

@@ -127,12 +127,27 @@ export const resizeCommand: Command = {
 export const recreateCommand: Command = {
   name: 'recreate',
   summary: 'Rebuild nodes, erasing their root disks',
-  details: 'Keeps persistent disks. Asks for confirmation.',
+  details: 'Keeps persistent disks, unless --delete-persistent is given. Asks for confirmation.',
   arguments: [nodesArgument],
-  options: [fileOption, yesOption, expectPlanOption, noWaitOption, noProvisionOption, stepParallelOption],
-  examples: ['paddock recreate node-2', 'paddock recreate --yes'],
+  options: [
+    fileOption,
+    yesOption,
+    expectPlanOption,
+    noWaitOption,
+    noProvisionOption,
+    { flags: '--cache', description: 'Rebuild from the cache, and save checkpoints while building the rest' },
+    noCacheOption,
+    { flags: '--delete-persistent', description: 'Also delete the persistent and retained disks of these nodes' },
+    stepParallelOption,
+  ],
+  examples: ['paddock recreate node-2', 'paddock recreate --yes', 'paddock recreate --cache'],
   showsProgress: true,
-  run: (invocation) => runApply(invocation, 'recreate'),
+  run: (invocation) =>
+    flag(invocation, 'deletePersistent') && invocation.options['wait'] === false
+      ? usageError(
+          '--delete-persistent deletes the disks once the new guests are ready, so it cannot be used with --no-wait',
+        )
+      : runApply(invocation, 'recreate'),
 };
 
 export const reloadCommand: Command = {
@@ -162,6 +177,7 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
     ...shared.value,
     file: textOption(invocation, 'file'),
     cache: cacheOption(invocation),
+    deletePersistent: flag(invocation, 'deletePersistent'),
     rollback: flag(invocation, 'rollback'),
     restart: flag(invocation, 'restart'),
     shares: flag(invocation, 'shares'),

@@ -1,7 +1,7 @@
 // The archive format: a tar file with a description, the files of a frozen lab, and their checksums, in that order.
 import * as z from 'zod';
 import { type Infer, matching, nodeName, parseJson, positiveInt, text, validate } from '../base/schema.ts';
-import { frozenFiles, frozenLabSchema } from '../copy/model.ts';
+import { frozenFiles, type FrozenLab, frozenLabSchema } from '../copy/model.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { findLabProblem } from './lab-checks.ts';
 
@@ -13,9 +13,15 @@ export const maxTextBytes = 4 * 2 ** 20;
 
 /**
  * Increase the version with every change that an earlier release would refuse or misread, and keep reading the earlier
- * versions. Version 2 has other digests for `copy` steps, which Paddock 0.3 would take for edits.
+ * versions. Version 2 has other digests for `copy` steps, which Paddock 0.3 would take for edits. Version 3 lets a
+ * node have its own `macSeed`.
  */
-export const archiveFormat = { format: 'paddock-lab', version: 2 } as const;
+export const archiveFormat = { format: 'paddock-lab', version: 3 } as const;
+
+/** The oldest version that can describe the lab. */
+export function archiveVersionFor({ nodes }: FrozenLab): number {
+  return nodes.some(({ macSeed }) => macSeed !== undefined) ? 3 : 2;
+}
 
 const headSchema = z.object({ format: z.literal(archiveFormat.format), version: positiveInt, writtenBy: text });
 

@@ -25,14 +25,18 @@ export function describeFrozenLab(inputs: FreezeInputs, uuids: readonly Uuid[]):
   if (lab === null) throw new Error('the state has no lab');
   const saved = inputs.snapshot.nodes.filter(({ uuid }) => uuids.includes(uuid));
   const isCopied = (node: string | null): boolean => saved.some(({ name }) => name === node);
-  const macSeed = saved.map(({ name }) => inputs.state.nodes[name]?.macSeed).find((seed) => seed !== undefined);
+  const seeds = saved.map(({ name }) => inputs.state.nodes[name]?.macSeed ?? lab.id);
+  const [macSeed = lab.id] = seeds;
   return {
     envelope: lab.envelope,
     runtime: lab.runtime,
     control: isCopied(lab.control) ? lab.control : null,
     ...(lab.groups && { groups: lab.groups.map(({ name, nodes }) => ({ name, nodes: nodes.filter(isCopied) })) }),
-    macSeed: macSeed ?? lab.id,
-    nodes: saved.map((node) => describeFrozenNode(inputs, node)),
+    macSeed,
+    nodes: saved.map((node, index) => {
+      const own = seeds[index] ?? macSeed;
+      return { ...describeFrozenNode(inputs, node), ...(own !== macSeed && { macSeed: own }) };
+    }),
   };
 }
 

@@ -30,6 +30,8 @@ const frozenNodeSchema = inheritanceSchema.extend({
   ),
 
   firstShareTag: nonNegativeInt,
+  /** Present if it differs from the lab's, as in a node that was rebuilt from the template of another lab. */
+  macSeed: uuid.exactOptional(),
   provisioning: nodeProvisioningSchema.exactOptional(),
   bootTimeoutSeconds: positiveInt.exactOptional(),
 });

@@ -12,7 +12,7 @@ interface NewIdentity {
   readonly createdAt: Instant;
   readonly sshPort: number;
   readonly macSeed: Uuid;
-  /** The absolute path of the lab's own base image. */
+  /** The absolute path of the base image. */
   readonly imagePath: string;
 }
 
@@ -37,7 +37,7 @@ export function copiedNodeRecord(node: FrozenNode, { newUuid, macSeed, imagePath
   return {
     ...marked,
     origin: { ...originOf(node), ...(applied.protect && { wasProtected: true }) },
-    macSeed,
+    macSeed: node.macSeed ?? macSeed,
     ...(firstShareTag > 0 && { firstShareTag }),
     ...(provisioning && { provisioning }),
     ...(bootTimeoutSeconds !== undefined && { bootTimeoutSeconds }),

@@ -82,6 +82,7 @@ interface Digests {
 
 /** The first input of every key. Templates that share it belong to the same lab. */
 export const nodeListInput = 'the list of nodes';
+export const groupsInput = 'the groups';
 
 export const formatInput = 'the template format';
 
@@ -103,7 +104,7 @@ export function templateKey(source: KeySource, { sha256, digestSecret }: Digests
     'vm_image of all.vars': envelope.image,
     vm_accel: runtime.accel,
     // Steps receive the groups as variables.
-    'the groups': [...groups],
+    [groupsInput]: [...groups],
   };
   const inputs = [
     ...nodeInputs(source.nodes),

@@ -1,6 +1,6 @@
 // Defines actions (single mutations) and grants (permission to run them).
 import * as z from 'zod';
-import type { Brand, NodeName } from '../base/primitives.ts';
+import type { Brand, NodeName, Uuid } from '../base/primitives.ts';
 import {
   flag,
   type Infer,
@@ -115,7 +115,8 @@ export type Authorized<T> = T & Brand<'Authorized'>;
 
 /** What a command may do with one node. */
 export type Grant =
-  | { readonly kind: 'create'; readonly node: NodeName }
+  /** `givenUp` lists the persistent disks that are deleted once the new guest is ready, instead of being reattached. */
+  | { readonly kind: 'create'; readonly node: NodeName; readonly givenUp?: readonly DiskRef[] }
   /** `up` on an unchanged node: starts it if needed and finishes its setup and cleanup. */
   | { readonly kind: 'converge'; readonly node: NodeName }
   | { readonly kind: 'start'; readonly node: NodeName }
@@ -132,7 +133,7 @@ export type Grant =
       readonly resizes?: true;
     }
   | { readonly kind: 'resize'; readonly node: NodeName; readonly allowRestart: boolean }
-  | { readonly kind: 'recreate'; readonly node: NodeName }
+  | { readonly kind: 'recreate'; readonly node: NodeName; readonly givenUp?: readonly DiskRef[] }
   | { readonly kind: 'destroy'; readonly node: NodeName; readonly force: boolean; readonly deletePersistent: boolean }
   /** Deletes all retained disks, or the one that the user names. */
   | { readonly kind: 'delete_retained'; readonly node: null }
@@ -142,6 +143,15 @@ export type Grant =
   | { readonly kind: 'restore_disk' | 'delete_snapshot'; readonly node: NodeName };
 
 export type GrantKind = Grant['kind'];
+
+export interface DiskRef {
+  readonly disk: string;
+  readonly diskUuid: Uuid;
+}
+
+export function givenUpDisks(grant: Grant | undefined): readonly DiskRef[] {
+  return grant !== undefined && 'givenUp' in grant ? grant.givenUp : [];
+}
 
 /** Commands that need a grant from one of the authorize*.ts modules. */
 export type MutatingCommand = Infer<typeof mutatingCommandSchema>;

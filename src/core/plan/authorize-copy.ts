@@ -31,6 +31,7 @@ type Actions = readonly Authorized<Action>[];
 const startKinds: ReadonlySet<Action['kind']> = new Set([
   'start_shares',
   'start_vm',
+  'discard_memory',
   'set_up_guest',
   'grow_guest_disks',
 ]);

@@ -4,8 +4,9 @@ import { failure, type Failure } from '../errors/result.ts';
 import type { SharedPolicy } from '../spec/spec.ts';
 import type { NodeRecord, RegistrationStatus, LabState } from '../state/model.ts';
 import { hasSucceeded } from '../state/operations.ts';
+import type { DiskRef } from './actions.ts';
 import { compareEnvelope } from './diff.ts';
-import { findDiskMismatches } from './disks.ts';
+import { disksToKeep, findDiskMismatches } from './disks.ts';
 import type { UnfinishedChange, DesiredNode, Blocker, PlanNode } from './model.ts';
 import { creationBegan } from './step-kinds.ts';
 import { sharedAddress } from './address-conflicts.ts';
@@ -114,12 +115,19 @@ export function findUnfinishedChange(
  */
 type RecreateMode = 'resume' | 'finish' | 'fresh';
 
-/** Decides how a recreate continues from an interrupted one. `lost` lists the instances whose files are missing. */
+interface WantedReplacement {
+  readonly desired: DesiredNode;
+  readonly shared: SharedPolicy;
+  /** The instances whose files are missing. */
+  readonly lost: ReadonlySet<Uuid>;
+  readonly givenUp: readonly DiskRef[];
+}
+
+/** Decides how a recreate continues from an interrupted one. */
 export function chooseRecreateMode(
   state: LabState | null,
-  wanted: { readonly desired: DesiredNode; readonly shared: SharedPolicy; readonly lost: ReadonlySet<Uuid> },
+  { desired, shared, lost, givenUp }: WantedReplacement,
 ): RecreateMode {
-  const { desired, shared, lost } = wanted;
   const { name } = desired.spec;
   const replacement = state?.replacements[name];
   if (state === null || replacement === undefined) return 'fresh';
@@ -129,7 +137,12 @@ export function chooseRecreateMode(
   if (instance === undefined || applied?.specHash !== desired.specHash) return 'fresh';
   if (lost.has(instance.uuid)) return 'fresh';
   if (compareEnvelope(instance.labSettings, shared).length > 0) return 'fresh';
-  if (next !== null) return 'resume';
+  // A template has the results of steps that may have been edited since.
+  if (instance.origin !== undefined) return 'fresh';
+  const has = (disk: DiskRef): boolean => instance.disks.some(({ diskUuid }) => diskUuid === disk.diskUuid);
+  if (next !== null)
+    return disksToKeep(state, desired.spec, givenUp).every(has) && !givenUp.some(has) ? 'resume' : 'fresh';
+  if (givenUp.length > 0) return 'fresh';
   // A successful --no-wait recreate also leaves a superseded instance. Repeating it requests a new instance.
   if (hasSucceeded(state, findCreatingOperation(state, name))) return 'fresh';
   return superseded.some((record) => record.phase === 'destroying') ? 'finish' : 'fresh';

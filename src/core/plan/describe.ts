@@ -4,7 +4,7 @@ import { displaySize } from '../base/text.ts';
 import { settingsStepName } from '../provision/model.ts';
 import type { LabState } from '../state/model.ts';
 import { dependentSnapshots } from '../state/snapshots.ts';
-import type { Grant } from './actions.ts';
+import { givenUpDisks, type Grant } from './actions.ts';
 import { chooseRecreateMode } from './blockers.ts';
 import type { Destruction, AffectedDisk } from './destroy.ts';
 import {
@@ -28,12 +28,13 @@ export function replacementLines(
     const planned = plan.nodes.find(({ name }) => name === grant.node);
     if (planned === undefined || planned.desired === null) return [];
     const { name, address, desired } = planned;
+    const givenUp = givenUpDisks(grant);
     if (grant.kind === 'create') {
-      return [`node ${name} (${address}) is created`, ...diskLines(creationDispositions(desired.spec, state))];
+      return [`node ${name} (${address}) is created`, ...diskLines(creationDispositions(desired.spec, state, givenUp))];
     }
     const current = state?.nodes[name];
     if (grant.kind !== 'recreate' || state === null || current === undefined) return [];
-    const mode = chooseRecreateMode(state, { desired, shared: plan, lost });
+    const mode = chooseRecreateMode(state, { desired, shared: plan, lost, givenUp });
     const superseded = state.replacements[name]?.superseded ?? [];
     const leftovers = diskLines(superseded.flatMap((instance) => supersededDispositions(instance, [current])));
     if (mode === 'finish') {
@@ -46,7 +47,7 @@ export function replacementLines(
         ...persistentDisks.map((disk) => formatDisposition(disk, written)),
       ];
     }
-    const disks = replacementDispositions(current, desired.spec, state);
+    const disks = replacementDispositions(current, desired.spec, state, givenUp);
     const title = address === current.address ? address : `${current.address}, then ${address}`;
     return [
       `node ${name} (${title})`,

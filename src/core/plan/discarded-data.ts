@@ -2,13 +2,14 @@
 import type { Uuid } from '../base/primitives.ts';
 import { persistentDisks } from '../state/disks.ts';
 import type { NodeRecord, Operation, LabState } from '../state/model.ts';
-import type { Grant } from './actions.ts';
+import { givenUpDisks, type Grant } from './actions.ts';
 
 export function discardedByGrants(state: LabState | null, grants: readonly Grant[]): readonly Uuid[] {
   const discarded: Uuid[] = [];
   for (const grant of grants) {
     if (grant.kind === 'purge' || grant.kind === 'delete_retained')
       discarded.push(...(state?.retained ?? []).map(({ diskUuid }) => diskUuid));
+    discarded.push(...givenUpDisks(grant).map(({ diskUuid }) => diskUuid));
     const record = grant.node === null ? undefined : state?.nodes[grant.node];
     if (record === undefined || record.phase === 'destroyed') continue;
     if (grant.kind === 'destroy') discarded.push(...(grant.deletePersistent ? allDataOf(record) : [record.uuid]));

@@ -1,9 +1,10 @@
 // Determines what happens to each disk when a node is created or recreated.
 import { isRawDisk } from '../spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
-import { retainedDiskProblem, retainedDisksOf, reattachableDisks } from '../state/disks.ts';
+import { type NodeDisks, retainedDiskProblem, retainedDisksOf, reattachableDisks } from '../state/disks.ts';
 import type { NodeRecord, RetainedDisk, LabState } from '../state/model.ts';
 import { type Resource, allDisks } from '../state/resources.ts';
+import type { DiskRef } from './actions.ts';
 import type { Deletable, RetainedDiskProblem, DiskMismatch } from './model.ts';
 import { teardownActions } from './step-sequences.ts';
 
@@ -24,7 +25,11 @@ export interface DiskDisposition {
 }
 
 /** Covers the disks of a new or partly created node. */
-export function creationDispositions(spec: NodeSpec, state: LabState | null): readonly DiskDisposition[] {
+export function creationDispositions(
+  spec: NodeSpec,
+  state: LabState | null,
+  givenUp: readonly DiskRef[] = [],
+): readonly DiskDisposition[] {
   const root: DiskDisposition = {
     end: 'made',
     path: null,
@@ -32,7 +37,9 @@ export function creationDispositions(spec: NodeSpec, state: LabState | null): re
     currentBytes: null,
     targetBytes: spec.rootDiskBytes,
   };
-  return [root, ...newDispositions(spec.disks, state === null ? [] : reattachCandidates(spec, state))];
+  if (state === null) return [root, ...newDispositions(spec.disks, [])];
+  const candidates = reattachCandidates(spec, state, givenUp);
+  return [root, ...newDispositions(spec.disks, candidates), ...givenUpDispositions(spec, state, givenUp)];
 }
 
 /** Covers the existing disks of a recreated node, then the added ones. */
@@ -40,13 +47,32 @@ export function replacementDispositions(
   current: NodeRecord,
   to: NodeSpec,
   state: LabState,
+  givenUp: readonly DiskRef[] = [],
 ): readonly DiskDisposition[] {
-  const candidates = reattachableDisks(state, to);
+  const candidates = reattachableDisks(state, to, givenUp);
   const reattached = matchRetainedDisks(to.disks, candidates).map(({ disk }) => disk);
-  const old = allDisks(current).flatMap((resource) => existingDisposition(resource, { current, to, reattached }));
+  const old = allDisks(current).flatMap((resource) =>
+    existingDisposition(resource, { current, to, reattached, givenUp }),
+  );
   const inUse = new Set(old.filter(({ end }) => end === 'kept' || end === 'replaced').map(({ path }) => path));
   const added = to.disks.filter(({ path }) => !inUse.has(path));
-  return [...old, ...newDispositions(added, candidates)];
+  const detached = givenUpDispositions(to, state, givenUp).filter(({ file }) =>
+    old.every((disk) => disk.file !== file),
+  );
+  return [...old, ...newDispositions(added, candidates), ...detached];
+}
+
+function givenUpDispositions(spec: NodeSpec, state: LabState, givenUp: readonly DiskRef[]): readonly DiskDisposition[] {
+  const disks = reattachableDisks(state, spec);
+  return givenUp
+    .flatMap(({ diskUuid }) => disks.find((disk) => disk.diskUuid === diskUuid) ?? [])
+    .map(({ path, file, virtualSizeBytes }) => ({
+      end: 'deleted',
+      path,
+      file,
+      currentBytes: virtualSizeBytes,
+      targetBytes: null,
+    }));
 }
 
 /** Covers the disks of a superseded instance, except those that a surviving instance uses. */
@@ -60,8 +86,8 @@ export function supersededDispositions(
 }
 
 /** A resumed creation reattaches only the disks that it originally chose. */
-function reattachCandidates(spec: NodeSpec, state: LabState): readonly RetainedDisk[] {
-  const candidates = reattachableDisks(state, spec);
+function reattachCandidates(spec: NodeSpec, state: LabState, givenUp: readonly DiskRef[]): readonly RetainedDisk[] {
+  const candidates = reattachableDisks(state, spec, givenUp);
   const current = state.nodes[spec.name];
   if (current === undefined || current.phase === 'destroyed') return candidates;
   const chosen = new Set(current.disks.filter(wasReattached).map(({ diskUuid }) => diskUuid));
@@ -83,11 +109,12 @@ interface ReplacementContext {
   readonly to: NodeSpec | null;
   /** Disks that the replacement reattaches. */
   readonly reattached: readonly RetainedDisk[];
+  readonly givenUp?: readonly DiskRef[];
 }
 
 function existingDisposition(
   resource: Resource,
-  { current, to, reattached }: ReplacementContext,
+  { current, to, reattached, givenUp = [] }: ReplacementContext,
 ): readonly DiskDisposition[] {
   if (!mayExist(resource)) return [];
   if (resource.kind === 'root_disk') {
@@ -102,7 +129,8 @@ function existingDisposition(
   const targetBytes = successor?.sizeBytes ?? null;
   const match = reattached.find(({ disk }) => disk === oldSpec.id);
   if (targetBytes !== null && match?.diskUuid === resource.diskUuid) return [{ ...details, end: 'kept', targetBytes }];
-  if (retains(current, resource)) return [{ ...details, end: 'set_aside', targetBytes: null }];
+  const isGivenUp = givenUp.some(({ diskUuid }) => diskUuid === resource.diskUuid);
+  if (retains(current, resource) && !isGivenUp) return [{ ...details, end: 'set_aside', targetBytes: null }];
   const isReplaced = targetBytes !== null && match === undefined;
   return [
     isReplaced ? { ...details, end: 'replaced', targetBytes } : { ...details, end: 'deleted', targetBytes: null },
@@ -132,6 +160,16 @@ export function findDiskMismatches(spec: Pick<NodeSpec, 'name' | 'disks'>, state
   return matchRetainedDisks(spec.disks, reattachableDisks(state, spec)).flatMap(({ disk, problem }) =>
     problem === null ? [] : [{ path: disk.path, ...problem, deletable: whenDeletable(state, disk) }],
   );
+}
+
+/** The existing disks that a new instance of the node takes over. */
+export function disksToKeep(
+  state: LabState | null,
+  spec: NodeDisks,
+  givenUp: readonly DiskRef[],
+): readonly RetainedDisk[] {
+  if (state === null) return [];
+  return matchRetainedDisks(spec.disks, reattachableDisks(state, spec, givenUp)).map(({ disk }) => disk);
 }
 
 interface DiskMatch {

@@ -13,14 +13,16 @@ export function creationActions(record: NodeRecord, vm: 'running' | 'not_running
   const startIndex = creation.findIndex((action) => action.kind === 'start_vm');
   const before = startIndex === -1 ? creation.length : startIndex;
   const growth = reattachedDiskGrowth(record);
-  const preparation = [...growth.images, ...memoryActions(record)];
-  return [...creation.slice(0, before), ...preparation, ...creation.slice(before), ...growth.guest];
+  return [...creation.slice(0, before), ...growth.images, ...creation.slice(before), ...growth.guest];
 }
 
 /** The memory of a copy's source matches its disks only until a VM has been started on them. */
-function memoryActions(record: NodeRecord): readonly Action[] {
+function launchActions(record: NodeRecord): readonly Action[] {
+  const target = { node: record.name, uuid: record.uuid };
+  const start: Action = { kind: 'start_vm', ...target };
   const isDue = Boolean(record.origin?.memory) && record.suspended === undefined && wasNeverStarted(record);
-  return isDue ? [{ kind: 'attach_memory', node: record.name, uuid: record.uuid }] : [];
+  if (!isDue) return [start, ...suspendCleanupActions(record)];
+  return [{ kind: 'attach_memory', ...target }, start, { kind: 'discard_memory', ...target }];
 }
 
 /** Each resource and the step that creates it, in order. */
@@ -46,7 +48,11 @@ function missingResourceActions(record: NodeRecord, vm: 'running' | 'not_running
       // Never create over a reattached disk, even if a step on it failed.
       .filter((resource) => resource.kind === kind && resource.outputs.reattached !== true)
       .filter((resource) => resource.state !== 'complete' || (processResources.includes(kind) && vm !== 'running'))
-      .flatMap((resource) => [...rollbackActions(record, resource), createResourceAction(record, stepKind, resource)]),
+      .flatMap((resource) =>
+        kind === 'vm'
+          ? launchActions(record)
+          : [...rollbackActions(record, resource), createResourceAction(record, stepKind, resource)],
+      ),
   );
 }
 

@@ -8,7 +8,15 @@ import type { NodeRecord, RetainedDisk, LabState } from '../state/model.ts';
 import { withShares } from '../state/nodes.ts';
 import { settledPower } from '../state/power.ts';
 import { stopDiscardsMemory } from '../state/suspension.ts';
-import { type Action, type ActionOf, type Authorized, type Grant, noNode } from './actions.ts';
+import {
+  type Action,
+  type ActionOf,
+  type Authorized,
+  type DiskRef,
+  givenUpDisks,
+  type Grant,
+  noNode,
+} from './actions.ts';
 import { sharedAddress } from './address-conflicts.ts';
 import {
   creationActions,
@@ -51,7 +59,14 @@ const noOtherInstances: OtherInstances = { replacement: null, superseded: [] };
 
 /** Returns the steps for a grant in execution order. */
 export function stepActions(grant: Authorized<StepGrant>, observed: NodeObservation): readonly Authorized<Action>[] {
-  return actionsOf(grant, observed).map((action) => action as Authorized<Action>);
+  // A disk that the new instance does not take over is retained first, so an interruption leaves it in place.
+  const deletions = givenUpDisks(grant).map((disk) => retainedDiskRemoval(grant.node, disk));
+  return [...actionsOf(grant, observed), ...deletions].map((action) => action as Authorized<Action>);
+}
+
+/** A retained disk has no instance, so its own UUID identifies the step. */
+function retainedDiskRemoval(node: NodeName, { disk, diskUuid }: DiskRef): Action {
+  return { kind: 'remove_retained_disk', node, uuid: diskUuid, disk, diskUuid };
 }
 
 interface LabContext {
@@ -65,10 +80,7 @@ export function labCleanupActions(
   grant: Authorized<Extract<Grant, { kind: 'purge' | 'delete_retained' }>>,
   { retained, uuid }: LabContext,
 ): readonly Authorized<Action>[] {
-  const disks = retained.map(
-    // A retained disk has no instance, so its own UUID identifies the step.
-    ({ node, disk, diskUuid }): Action => ({ kind: 'remove_retained_disk', node, uuid: diskUuid, disk, diskUuid }),
-  );
+  const disks = retained.map((disk) => retainedDiskRemoval(disk.node, disk));
   const home: readonly Action[] = grant.kind === 'purge' ? [{ kind: 'erase_home', node: noNode, uuid }] : [];
   return [...disks, ...home].map((action) => action as Authorized<Action>);
 }

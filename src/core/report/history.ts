@@ -213,14 +213,14 @@ export function finishRecreateCommand(
     : ['recreate', node];
 }
 
-/** Rebuilds the command line for these nodes. `--delete-persistent` takes no node arguments. */
+/** Rebuilds the command line for these nodes. `destroy --delete-persistent` takes no node arguments. */
 function originalCommand(operation: Operation, nodes: readonly string[]): readonly string[] {
   const options = originalOptions(operation);
   const { command, asked, scope } = operation;
   // A snapshot command cannot be repeated for only some of its nodes.
   if (asked?.snapshot !== undefined)
     return [...command.split(' '), asked.snapshot, ...(asked.whole ? [] : scope), ...options];
-  return [command, ...(options.includes('--delete-persistent') ? [] : nodes), ...options];
+  return [command, ...(command === 'destroy' && options.includes('--delete-persistent') ? [] : nodes), ...options];
 }
 
 /** If no options were stored, `--force` is inferred from the steps. */

@@ -146,6 +146,7 @@ export interface CacheReport {
     | 'template_unusable'
     | 'lab_has_nodes'
     | 'retained_disk'
+    | 'persistent_disk'
     | 'node_selection'
     | 'no_wait'
     | 'shares'
@@ -163,9 +164,20 @@ export interface CacheReport {
     | 'guest_modified'
     | 'share_modified'
     | 'save_failed'
+    | 'part_of_lab'
     | null;
   /** The checkpoints that this command saved, each with its number of steps. The budget may since have evicted some. */
   readonly checkpoints: readonly { readonly id: string; readonly steps: number }[];
+  /** The nodes that booted although others could use the cache. */
+  readonly booted?: readonly BootedNode[];
+  /** After a failed step, the arguments of the command that rebuilds the nodes from the cache. */
+  readonly rebuild?: readonly string[];
+}
+
+export interface BootedNode {
+  readonly node: NodeName;
+  /** The paths of the persistent disks that it kept. */
+  readonly disks: readonly string[];
 }
 
 /** What `up --cache` would do. With `prefix`, the reason and the message explain the first step that is not cached. */

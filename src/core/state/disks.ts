@@ -1,7 +1,7 @@
 // Rules for persistent data disks: which disks outlive an instance, and which a new instance can reattach.
 import type { Instant } from '../base/primitives.ts';
 import { failure, type FailureOf } from '../errors/result.ts';
-import type { ActionOf } from '../plan/actions.ts';
+import type { ActionOf, DiskRef } from '../plan/actions.ts';
 import type { RetainedDiskProblem } from '../plan/model.ts';
 import { diskPath, isRawDisk } from '../spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
@@ -24,7 +24,15 @@ export type NodeDisks = Pick<NodeSpec, 'name' | 'disks'>;
  * Lists the disks that a new instance of a node could reattach, in order of preference: those of the current instance,
  * those of an unfinished replacement, and then retained disks.
  */
-export function reattachableDisks(state: LabState, { name, disks }: NodeDisks): readonly RetainedDisk[] {
+export function reattachableDisks(
+  state: LabState,
+  spec: NodeDisks,
+  givenUp: readonly DiskRef[] = [],
+): readonly RetainedDisk[] {
+  return survivingDisks(state, spec).filter(({ diskUuid }) => givenUp.every((disk) => disk.diskUuid !== diskUuid));
+}
+
+function survivingDisks(state: LabState, { name, disks }: NodeDisks): readonly RetainedDisk[] {
   const current = state.nodes[name];
   const retained = retainedDisksOf(state, name).filter(({ detachedFrom }) => detachedFrom === undefined);
   if (current === undefined || current.phase === 'destroyed') return retained;

@@ -1,5 +1,6 @@
 // The assessment of every command that creates, starts, changes, stops or deletes nodes: from grants to needs, and
 // from needs to an operation.
+import type { FrozenLab } from '../../core/copy/model.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { type Result, ok } from '../../core/errors/result.ts';
 import { plannedLab } from '../../core/guest/setup.ts';
@@ -38,6 +39,8 @@ export async function assess<R extends Review>(
 /** The part of an operation that depends on the command instead of the nodes. */
 interface CommandPart extends Pick<OperationPlan, 'savedManifest' | 'onOpen' | 'onClose'>, PhaseOptions, RunOptions {
   readonly header: Omit<OperationPlan['header'], 'scope'>;
+  /** The new instances that are copies. */
+  readonly template?: FrozenLab | null;
 }
 
 /** Records and runs the operation that meets the needs. The caller must hold the lock. */
@@ -54,7 +57,7 @@ export async function executeAssessment(
   const stored = await storeBaseImages(ports, assessment.findings);
   if (!stored.ok) return markNothingChanged(stored);
   if (!grants.some(deletesData)) await storeMissingBaseImages(ports, state);
-  const instances = await allocateInstances(ports, state, assessment);
+  const instances = await allocateInstances(ports, state, assessment, command.template);
   if (!instances.ok) return instances;
   // A resize applies only sizes. Peers, names and roles keep their applied values.
   const lab = plan === null || command.header.command === 'resize' ? null : plannedLab(plan, state);

@@ -9,20 +9,16 @@ import type { EnginePorts } from '../runtime/ports.ts';
 
 const maxPortAttempts = 50;
 
-/**
- * Gives the forwards of a copied node their own host ports, and adds those to `reserved`. With `keep`, a fixed forward
- * gets the port in the manifest, even if the source had moved it.
- */
+/** Gives the forwards of a copied node their own host ports, and adds those to `reserved`. */
 export async function reassignHostPorts(
   ports: Pick<EnginePorts, 'resources' | 'events'>,
   applied: AppliedNode,
-  { fixed, reserved }: { fixed: 'move' | 'keep'; reserved: number[] },
+  reserved: number[],
 ): Promise<Result<AppliedNode>> {
   // The source's ports appear to be free while it is stopped.
   reserved.push(...applied.ports.map(({ hostPort }) => hostPort), ...Object.values(applied.hostPorts ?? {}));
   const chosen: Record<string, number> = {};
   for (const forward of applied.ports) {
-    if (fixed === 'keep' && !isAutomatic(forward)) continue;
     const port = await freeHostPort(ports, forward, reserved);
     if (!port.ok) return port;
     chosen[formatForward(forward)] = port.value;

@@ -1,5 +1,6 @@
 // Checks that the host can provide what the nodes need: free ports, tools, images, memory and disk space. Read-only.
 import { type Result, ok, fail } from '../../core/errors/result.ts';
+import { givenUpDisks } from '../../core/plan/actions.ts';
 import type { Plan } from '../../core/plan/model.ts';
 import { automaticPort, type NodeSpec, type PortForward } from '../../core/spec/spec.ts';
 import { chosenPorts, isMovable, onChosenPort } from '../../core/state/host-ports.ts';
@@ -161,7 +162,7 @@ function addWork(work: Work, node: HostNeed, state: LabState | null): void {
   };
   if (desired !== null && (record === null || need === 'replace')) {
     const replacement = record === null ? null : (node.others?.replacement ?? null);
-    work.disksToReattach.push(...disksToReattach(desired.spec, state));
+    work.disksToReattach.push(...disksToReattach(desired.spec, state, givenUpDisks(grant)));
     if (record !== null) work.replaces.push({ current: record, spec: desired.spec, launched: launched !== 'none' });
     // An unfinished replacement is checked like a partly created node.
     if (replacement === null) work.creates.push(desired.spec);

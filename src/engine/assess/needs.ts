@@ -3,7 +3,7 @@ import { type NodeName, type Uuid, unreachable } from '../../core/base/primitive
 import { type Result, fail, all, type Failure, failure, ok } from '../../core/errors/result.ts';
 import { type LabView, plannedLab } from '../../core/guest/setup.ts';
 import { isReseedDue } from '../../core/guest/wake.ts';
-import type { Authorized, Grant } from '../../core/plan/actions.ts';
+import { type Authorized, givenUpDisks, type Grant } from '../../core/plan/actions.ts';
 import { suspensionFailures, chooseRecreateMode } from '../../core/plan/blockers.ts';
 import { chooseResizeMode, hotplugLimits } from '../../core/plan/diff.ts';
 import type { Plan, DesiredNode } from '../../core/plan/model.ts';
@@ -297,7 +297,7 @@ async function decideConvergence(
   const guest = isRunning ? await checkGuest(ports, record, { state, lab, probe: probes.get(record.uuid) }) : ok(null);
   const isReady = guest.ok && guest.value === 'nothing';
   if (grant.kind === 'recreate') {
-    const mode = chooseRecreateMode(state, { desired, shared: plan, lost: unresumable });
+    const mode = chooseRecreateMode(state, { desired, shared: plan, lost: unresumable, givenUp: givenUpDisks(grant) });
     if (mode === 'resume') return needs('replace');
     // A guest that failed to come up is replaced instead of being waited for again.
     if (mode === 'fresh' || (record.guestSetup.state === 'error' && !isReady))

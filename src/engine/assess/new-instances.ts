@@ -1,12 +1,14 @@
 // Allocates the identities of the instances that a plan creates.
-import type { NodeName } from '../../core/base/primitives.ts';
+import type { NodeName, Uuid } from '../../core/base/primitives.ts';
+import type { FrozenLab } from '../../core/copy/model.ts';
+import { copiedNodeRecord } from '../../core/copy/records.ts';
 import { type Result, ok } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
+import { givenUpDisks } from '../../core/plan/actions.ts';
 import { appliedNode } from '../../core/plan/desired.ts';
-import { matchRetainedDisks } from '../../core/plan/disks.ts';
+import { disksToKeep } from '../../core/plan/disks.ts';
 import type { Plan } from '../../core/plan/model.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
-import { reattachableDisks } from '../../core/state/disks.ts';
 import type { NodeRecord, LabState, ReplacementInstance, LabRecord } from '../../core/state/model.ts';
 import { newNodeRecord } from '../../core/state/nodes.ts';
 import type { Additions } from '../../core/state/operations.ts';
@@ -20,11 +22,15 @@ import { needsNewInstance } from './needs.ts';
 /** The instances that an operation creates, either as new nodes or as replacements. */
 export type NewInstances = ReadonlyMap<NodeName, NodeRecord>;
 
-/** Chooses the UUIDs, SSH port and machine type of each new instance. A replacement keeps the node's SSH port. */
+/**
+ * Chooses the UUIDs, SSH port and machine type of each new instance. A replacement keeps the node's SSH port. The nodes
+ * of `template` become copies, whose files must be in the lab already.
+ */
 export async function allocateInstances(
   ports: EnginePorts,
   state: LabState,
   { needs, findings, plan }: Assessment,
+  template: FrozenLab | null = null,
 ): Promise<Result<NewInstances>> {
   const instances = new Map<NodeName, NodeRecord>();
   if (findings === null || plan === null) return ok(instances);
@@ -32,26 +38,41 @@ export async function allocateInstances(
     state,
     needs.flatMap(({ forwards }) => forwards),
   );
-  const macSeed = Object.values(state.nodes).find(({ phase }) => phase !== 'destroyed')?.macSeed;
-  for (const { spec } of needs.filter(needsNewInstance).flatMap((node) => node.desired ?? [])) {
-    const current = state.nodes[spec.name];
-    const currentPort = current === undefined || current.phase === 'destroyed' ? null : current.sshPort;
+  const existing = Object.values(state.nodes).filter(({ phase }) => phase !== 'destroyed');
+  for (const { desired, grant } of needs.filter(needsNewInstance)) {
+    if (desired === null) continue;
+    const { spec } = desired;
+    const current = existing.find(({ name }) => name === spec.name);
+    const currentPort = current?.sshPort ?? null;
     const sshPort = currentPort === null ? await ports.resources.freeLoopbackPort(reserved) : ok(currentPort);
     if (!sshPort.ok) return sshPort;
     reserved.push(sshPort.value);
     const image = findings.images.get(spec.name);
     if (image === undefined) throw new Error(`preflight found no image for ${spec.name}`);
+    const own = { createdAt: ports.clock.now(), sshPort: sshPort.value };
+    const labSettings = { envelope: plan.envelope, runtime: plan.runtime };
+    const frozen = template?.nodes.find(({ applied }) => applied.spec.name === spec.name);
+    if (template !== null && frozen !== undefined) {
+      // Forwards and protection are not in the key of a template, so they must come from this manifest.
+      const node = { ...frozen, applied: appliedNode(desired), labSettings };
+      const newUuid = (): Uuid => ports.identifiers.uuid();
+      instances.set(
+        spec.name,
+        copiedNodeRecord(node, { ...own, newUuid, macSeed: template.macSeed, imagePath: image.file }),
+      );
+      continue;
+    }
     const record = newNodeRecord({
+      ...own,
       spec,
       uuid: ports.identifiers.uuid(),
-      createdAt: ports.clock.now(),
-      labSettings: { envelope: plan.envelope, runtime: plan.runtime },
+      labSettings,
       machine: pinnedMachine(image, findings),
       image: { selector: spec.image, digest: image.digest, path: image.file },
-      sshPort: sshPort.value,
       diskUuids: Object.fromEntries(spec.disks.map((disk) => [disk.id, ports.identifiers.uuid()])),
-      retained: matchRetainedDisks(spec.disks, reattachableDisks(state, spec)).map(({ disk }) => disk),
+      retained: disksToKeep(state, spec, givenUpDisks(grant)),
     });
+    const macSeed = (current ?? existing[0])?.macSeed;
     instances.set(spec.name, macSeed === undefined ? record : { ...record, macSeed });
   }
   return ok(instances);

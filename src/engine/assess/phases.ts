@@ -1,5 +1,6 @@
 // Turns the needs of the nodes into steps, and orders them in phases.
 import type { Uuid } from '../../core/base/primitives.ts';
+import { mayComeFromTemplate } from '../../core/copy/cache-scope.ts';
 import type { Authorized, Action, ActionKind, ActionOf } from '../../core/plan/actions.ts';
 import { type StepKind, stepKinds } from '../../core/plan/step-kinds.ts';
 import {
@@ -47,7 +48,8 @@ interface NodeSteps {
  * 1. New nodes get their host keys, so that the control node's setup receives them all. Nodes that swap addresses
  *    release their old address.
  * 2. If they all did, those nodes start. Only then does the state show a rollback which old addresses are free.
- * 3. Guests that continue from memory, or that are suspended, do so at one instant.
+ * 3. Guests that continue from memory, or that are suspended, do so at one instant. The nodes from a template do so
+ *    only if the files of all of them are complete.
  * 4. The main phase, with each node's reformats and rollback.
  * 5. The control node receives the host keys that changed. Lab-wide deletions run if every node succeeded.
  */
@@ -75,7 +77,7 @@ export function planPhases(
     phases: [
       { tasks: tasks('early') },
       { tasks: takeAddress, needs: takeAddress.map(({ node }) => node) },
-      { tasks: tasks('together'), together: true },
+      { tasks: tasks('together'), together: true, needs: nodes.filter(isCopy).map(({ node }) => node.name) },
       { tasks: nodes.map((node) => mainTask(ports, node, options)) },
       ...closing,
     ],
@@ -117,6 +119,13 @@ function divideSteps(
   const lengthThrough = (kind: ActionKind): number => steps.findIndex(({ action }) => action.kind === kind) + 1;
   const none = { node, early: [], takeAddress: [], together: [], main: [] };
   const started = lengthThrough('start_vm');
+  if (steps.some(attachesMemory) && !movesAddress)
+    return {
+      ...none,
+      early: steps.slice(0, started - 1),
+      together: steps.slice(started - 1, started),
+      main: steps.slice(started),
+    };
   if (movesAddress && started > 0)
     return {
       ...none,
@@ -130,9 +139,17 @@ function divideSteps(
   return { ...none, early: steps.slice(0, keyed), main: steps.slice(keyed) };
 }
 
+function attachesMemory({ action }: NodeStep): boolean {
+  return action.kind === 'attach_memory';
+}
+
+function isCopy({ early }: NodeSteps): boolean {
+  return early.some(attachesMemory);
+}
+
 function continuesFromMemory({ need, record, evidence }: NodeNeed): boolean {
   const isPaused = evidence?.kind === 'running' && evidence.paused && !needsReboot(evidence);
-  return need === 'start' && (isPaused || record?.suspended !== undefined);
+  return record?.suspended === undefined ? need === 'start' && isPaused : need === 'start' || need === 'create';
 }
 
 function allSteps({ early, takeAddress, together, main }: NodeSteps): readonly NodeStep[] {
@@ -156,7 +173,7 @@ function mainTask(ports: EnginePorts, steps: NodeSteps, options: PhaseOptions): 
 }
 
 function resultOf({ need }: NodeNeed, actions: readonly Action[]): StepKind['result'] {
-  const last = actions.findLast(({ kind }) => kind !== 'discard_memory');
+  const last = actions.findLast(({ kind }) => kind !== 'discard_memory' && kind !== 'remove_retained_disk');
   const result = last === undefined ? undefined : stepKinds[last.kind].result;
   // Finishing the disk growth of an earlier command is not reported as a resize.
   return result === 'resized' && need !== 'resize' ? 'ready' : result;
@@ -195,7 +212,10 @@ function rollbackActions(
   if (grant.kind === 'recreate' && need === 'replace')
     return withoutLogins(recreateRollbackActions(grant, state, { vm: vm === 'running' ? vm : 'not_running' }), options);
   if (grant.kind !== 'create' || record !== null) return [];
-  return options.onFailure === 'undo' || failedOnShareSource(run) ? creationRollbackActions(grant, state) : [];
+  const isUnusableCopy = state.nodes[grant.node]?.origin !== undefined && run.failures.some(mayComeFromTemplate);
+  return options.onFailure === 'undo' || failedOnShareSource(run) || isUnusableCopy
+    ? creationRollbackActions(grant, state)
+    : [];
 }
 
 /** A wrong share path always rolls back. The VM never ran, and keeping the node would block the corrected manifest. */

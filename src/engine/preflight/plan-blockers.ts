@@ -28,7 +28,7 @@ export async function addFileBlockers(
   const created = plan.nodes.flatMap(({ outcome, committed, desired }) =>
     outcome === 'create' && committed === null && desired !== null ? [desired.spec] : [],
   );
-  const retained = created.flatMap((spec) => disksToReattach(spec, state));
+  const retained = created.flatMap((spec) => disksToReattach(spec, state, []));
   const sharing = [...created, ...starting.map(({ spec }) => spec)].filter(({ shares }) => shares.length > 0);
   if (starting.length + retained.length + sharing.length === 0) return plan;
   const ports = await loadPorts();

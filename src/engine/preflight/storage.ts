@@ -1,6 +1,7 @@
 // Preflight checks of free space, node files and retained disks.
 import { failure, type Failure } from '../../core/errors/result.ts';
 import type { ImageInfo } from '../../core/image/facts.ts';
+import type { DiskRef } from '../../core/plan/actions.ts';
 import { matchRetainedDisks, whenDeletable } from '../../core/plan/disks.ts';
 import type { RetainedDiskProblem } from '../../core/plan/model.ts';
 import { describeShrinkage } from '../../core/spec/disks.ts';
@@ -174,9 +175,13 @@ async function detectFileSystem(
 }
 
 /** Returns the retained disks that a node created from this spec would attach. */
-export function disksToReattach(spec: NodeSpec, state: LabState | null): readonly DiskToReattach[] {
+export function disksToReattach(
+  spec: NodeSpec,
+  state: LabState | null,
+  givenUp: readonly DiskRef[],
+): readonly DiskToReattach[] {
   if (state === null) return [];
-  return matchRetainedDisks(spec.disks, reattachableDisks(state, spec)).map(({ disk, wanted }) => ({
+  return matchRetainedDisks(spec.disks, reattachableDisks(state, spec, givenUp)).map(({ disk, wanted }) => ({
     disk,
     wanted,
     deletable: whenDeletable(state, disk),

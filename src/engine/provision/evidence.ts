@@ -13,15 +13,17 @@ const maxListingLength = 4 * 2 ** 20;
 
 /**
  * Names the mark of a step. A copy keeps the name. Root and the login user cannot replace each other's files. The mark of
- * a step that runs once covers its contents, so that it never passes for that of another step with the same name.
+ * a step that runs once covers its contents, so that it never passes for that of another step with the same name. A mark
+ * on `site` for another node names that node's VM, because a node that is rebuilt from a template repeats its instance ID.
  */
 export function evidenceKey(
   { name, sudo, rerun, digests }: ProvisionStep,
-  records: readonly NodeRecord[],
+  { records, site }: { readonly records: readonly NodeRecord[]; readonly site: NodeRecord },
   sha256: Sha256,
 ): string {
   const contents = rerun === 'never' ? records.map((record) => digests.get(record.name)) : [];
-  return sha256(JSON.stringify([name, sudo, records.map(instanceIdOf), ...contents]));
+  const instances = records.map((record) => (record.uuid === site.uuid ? instanceIdOf(record) : record.uuid));
+  return sha256(JSON.stringify([name, sudo, instances, ...contents]));
 }
 
 /** Paddock 0.3 named a mark after the VM that ran the step, and left out the contents. */
@@ -59,11 +61,11 @@ export async function recoverEvidenceKey(
   const marks: readonly string[] = listing.match(/^(?:[0-9a-f]{64}|disowned)$/gmu) ?? [];
   const { sha256 } = identifiers;
   const keysOf = (each: ProvisionStep): readonly string[] => [
-    evidenceKey(each, [record], sha256),
+    evidenceKey(each, { records: [record], site: record }, sha256),
     ...legacyKeys(each, record, sha256),
   ];
   const own = keysOf(step).find((key) => marks.includes(key));
   if (own !== undefined) return own;
   const known = new Set(steps.flatMap(keysOf));
-  return marks.every((mark) => known.has(mark)) ? evidenceKey(step, [record], sha256) : null;
+  return marks.every((mark) => known.has(mark)) ? evidenceKey(step, { records: [record], site: record }, sha256) : null;
 }

@@ -67,7 +67,7 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
       ...stepVariables(context, step),
     },
     timeoutSeconds: step.timeoutSeconds,
-    key: evidenceKey({ ...step, sudo }, records, context.ports.identifiers.sha256),
+    key: evidenceKey({ ...step, sudo }, { records, site }, context.ports.identifiers.sha256),
     isFirst: hasNoResult && step.rerun === 'never' && forced !== step.name,
     hasSecrets: secrets.byStep.has(step.name) || nodeSecrets !== undefined || provisioning.proxyPasswords.length > 0,
   });

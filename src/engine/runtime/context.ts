@@ -160,6 +160,7 @@ export function requestedOptions(request: PlannedRequest | StateRequest): Comman
           ['--no-wait', request.wait === 'running'],
         ]
       : [
+          ['--delete-persistent', request.deletePersistent === true],
           ['--restart', request.restart === true],
           ['--shares', request.shares === true],
           ['--rollback', request.onFailure === 'undo'],

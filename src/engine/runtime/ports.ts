@@ -2,6 +2,7 @@
 import type { Uuid } from '../../core/base/primitives.ts';
 import type { Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
+import type { PersistentDeletion } from '../../core/plan/authorize-persistent.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import type { Provisioning } from '../../core/provision/model.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
@@ -83,6 +84,10 @@ export interface PlannedRequest extends RunOptions {
   readonly restart?: boolean;
   /** `reload` only: also apply changed shares. */
   readonly shares?: boolean;
+  /** `recreate` only. */
+  readonly deletePersistent?: PersistentDeletion;
+  /** The option as given, for the commands that the output suggests. */
+  readonly cache?: boolean | undefined;
   /** Whether to roll back a new node that fails before its VM has run. A failed recreate is always rolled back. */
   readonly onFailure: 'keep' | 'undo';
   /** The manifest's steps. Absent without a manifest. */

@@ -47,3 +47,7 @@ export async function labWithTemplate(text: string, changes = {}): Promise<Lab> 
   valueOf(await cachedUp(source.ports, text, changes));
   return labWithCacheOf(source);
 }
+
+export function cachedRecreate(ports, text: string, changes = {}) {
+  return cachedUp(ports, text, { command: 'recreate', ...changes });
+}

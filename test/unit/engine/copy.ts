@@ -17,7 +17,6 @@ export function copyInto(ports, frozen, changes = {}) {
     command: 'clone',
     frozen,
     directory: frozenDirectory,
-    fixedPorts: 'move',
     signal,
     ...changes,
   });

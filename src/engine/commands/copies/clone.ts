@@ -38,7 +38,7 @@ export async function cloneLab(
     if (!frozen.ok) return frozen;
     const lab = request.isTemporary ? withoutProtection(frozen.value) : frozen.value;
     const copy = { ...options, frozen: lab, directory, keepClock };
-    const created = await createCopy(target, { ...copy, fixedPorts: 'move' });
+    const created = await createCopy(target, copy);
     return created.ok ? ok({ frozen: frozen.value, created: created.value }) : created;
   });
   if (!copied.ok) return copied;

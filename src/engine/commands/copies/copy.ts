@@ -26,8 +26,6 @@ export interface CopyRequest extends RunOptions {
   readonly frozen: FrozenLab;
   /** Holds the files of `frozen`. */
   readonly directory: string;
-  /** Whether the forwards with a fixed host port move to free ports. */
-  readonly fixedPorts: 'move' | 'keep';
   /** Leaves the clocks of guests with memory at the frozen instant. */
   readonly keepClock?: boolean;
 }
@@ -169,7 +167,7 @@ function markComplete(record: NodeRecord): NodeRecord {
 
 async function allocate(
   ports: EnginePorts,
-  { frozen, fixedPorts, keepClock = false }: CopyRequest,
+  { frozen, keepClock = false }: CopyRequest,
 ): Promise<Result<{ readonly lab: LabRecord; readonly created: readonly NodeRecord[] }>> {
   const newUuid = (): Uuid => ports.identifiers.uuid();
   const { nodes, macSeed, ...settings } = frozen;
@@ -178,7 +176,7 @@ async function allocate(
   const applied: Record<string, AppliedNode> = {};
   const created: NodeRecord[] = [];
   for (const node of nodes) {
-    const moved = await reassignHostPorts(ports, node.applied, { fixed: fixedPorts, reserved });
+    const moved = await reassignHostPorts(ports, node.applied, reserved);
     if (!moved.ok) return moved;
     const sshPort = await ports.resources.freeLoopbackPort(reserved);
     if (!sshPort.ok) return sshPort;

@@ -63,7 +63,7 @@ async function createLab(ports: ImportPorts, request: UnpackRequest): Promise<Re
   const { lab: frozen, changes } = unpacked.value;
   for (const change of changes) ports.events.emit({ kind: 'warning', ...change });
   const report = await request.withLab(() =>
-    createCopy(ports, { command: 'import', frozen, directory, fixedPorts: 'move', signal, parallel }),
+    createCopy(ports, { command: 'import', frozen, directory, signal, parallel }),
   );
   return report.ok ? ok({ report: report.value, changes }) : report;
 }

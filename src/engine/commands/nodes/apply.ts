@@ -1,9 +1,11 @@
 // The commands that apply a manifest: `up`, `reload`, `resize` and `recreate`.
 import type { NodeName } from '../../../core/base/primitives.ts';
+import type { FrozenLab } from '../../../core/copy/model.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { ActionKind } from '../../../core/plan/actions.ts';
 import { authorize } from '../../../core/plan/authorize.ts';
+import { authorizeDeletion } from '../../../core/plan/authorize-persistent.ts';
 import { replacementLines } from '../../../core/plan/describe.ts';
 import { appliedDiffers, effectiveControlNode, commitApplied } from '../../../core/plan/desired.ts';
 import { discardedByGrants } from '../../../core/plan/discarded-data.ts';
@@ -43,12 +45,17 @@ interface ReviewedPlan extends Review {
   readonly userData: PlannedRequest['userData'];
 }
 
-type PreparedPlan = ReviewedPlan & Assessment;
+export type PreparedPlan = ReviewedPlan & Assessment;
+
+interface ConvergeRequest extends PlannedRequest {
+  /** Called under the lock, after every check. Links the files of the new nodes that are to be copies, and returns those. */
+  readonly chooseTemplate?: (prepared: PreparedPlan) => Promise<Result<FrozenLab | null>>;
+}
 
 /** Plans the change, checks it against the VMs and the host, fetches missing images, applies it under the lock, and provisions. */
 export async function converge(
   labPorts: EnginePorts,
-  request: PlannedRequest,
+  request: ConvergeRequest,
   prefetched?: Prefetch,
 ): Promise<Result<OperationReport>> {
   const { state: stored, probes } = prefetched ?? (await startPrefetch(labPorts, request));
@@ -89,29 +96,6 @@ export async function converge(
   };
   const report = await withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
   return report.ok ? provisionAfter(ports, request, report.value) : report;
-}
-
-/**
- * Runs the checks of `converge` without reporting them, and fetches missing images. Returns null if a check fails.
- * Does not change the lab.
- */
-export async function previewConverge(
-  ports: EnginePorts,
-  request: PlannedRequest,
-  state: LabState | null,
-): Promise<Result<{ readonly plan: Plan; readonly findings: PreflightResult } | null>> {
-  const { signal } = request;
-  const silent = { ...ports, events: { emit: () => undefined } };
-  const reviewed = reviewPlan(silent, request, state);
-  if (!reviewed.ok || !(await checkPlannedSteps(silent, request, reviewed.value)).ok) return ok(null);
-  let prepared = await prepare(silent, reviewed.value, { signal });
-  if (missingImagesOf(prepared).length > 0) {
-    const fetched = await fetchImages(ports, missingImagesOf(prepared), signal);
-    if (!fetched.ok) return markNothingChanged(fetched);
-    prepared = await prepare(silent, reviewed.value, { signal });
-  }
-  const findings = prepared.ok ? prepared.value.findings : null;
-  return ok(findings?.missingImages.length === 0 ? { plan: reviewed.value.plan, findings } : null);
 }
 
 /** Work that starts while the manifest is loading, because guests are slow to respond. */
@@ -171,7 +155,8 @@ function reviewPlan(ports: EnginePorts, request: PlannedRequest, state: LabState
       ...(request.command === 'up' ? suggestStart(failures, plan.value, withExitedVms(ports, state)) : failures),
     );
   }
-  return ok({ state, plan: plan.value, grants: grants.value, userData: request.userData });
+  const reviewed = { state, plan: plan.value, userData: request.userData };
+  return ok({ ...reviewed, grants: authorizeDeletion(grants.value, reviewed, request.deletePersistent) });
 }
 
 const driftReasons = new Set<Failure['reason']>([
@@ -236,13 +221,16 @@ async function requireNoOrphans(
 async function execute(
   ports: EnginePorts,
   session: StateSession,
-  request: PlannedRequest,
+  request: ConvergeRequest,
   prepared: PreparedPlan,
 ): Promise<Result<OperationReport>> {
+  const template = (await request.chooseTemplate?.(prepared)) ?? ok(null);
+  if (!template.ok) return markNothingChanged(template);
   const before = session.state;
   const { source, planHash } = prepared.plan;
   const result = await executeAssessment(ports, session, prepared, {
     ...request,
+    template: template.value,
     header: {
       command: request.command,
       asked: requestedOptions(request),
@@ -302,7 +290,7 @@ async function fetchImages(
 /** `recreate` also prompts if it would only create nodes, because the user may have selected the wrong lab. */
 async function recreateQuestion(
   ports: EnginePorts,
-  { command, expectPlan, wait, scope, skipsSteps }: PlannedRequest,
+  { command, expectPlan, wait, scope, skipsSteps, cache, deletePersistent }: PlannedRequest,
   { state, plan, grants }: ReviewedPlan,
 ): Promise<Confirmation | null> {
   if (grants.length === 0) return null;
@@ -321,6 +309,8 @@ async function recreateQuestion(
       command,
       '--yes',
       ...expectPlanArgs,
+      ...(cache === undefined ? [] : [cache ? '--cache' : '--no-cache']),
+      ...(deletePersistent === true ? ['--delete-persistent'] : []),
       ...(wait === 'ready' ? [] : ['--no-wait']),
       ...(skipsSteps === true ? ['--no-provision'] : []),
       ...(scope ?? []),

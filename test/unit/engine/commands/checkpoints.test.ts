@@ -99,11 +99,11 @@ test('a failed build keeps its earlier checkpoints, but none with a part of the 
   expect(runsOnMeta(it)).toEqual(['quick', 'slow2', 'last']);
 });
 
-test.each([0, 1])('a build mentions purge only if it fails: step status %i', async (status) => {
+test.each([0, 1])('a build names the command that rebuilds only if it fails: step status %i', async (status) => {
   const it = lab();
   it.host.steps.ends.set('db-1 slow2', [{ kind: 'exit', status }]);
-  await build(it);
-  expect(it.ports.seen.some(({ kind, text }) => kind === 'note' && text.includes('purge'))).toBe(status !== 0);
+  const { cache } = await build(it);
+  expect(cache.rebuild).toEqual(status === 0 ? undefined : ['recreate', '--cache', '--delete-persistent']);
 });
 
 test('no checkpoint falls between the nodes of a serial step, or follows a playbook without inputs', async () => {

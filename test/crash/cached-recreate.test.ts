@@ -1,0 +1,64 @@
+import { expect, test } from 'vitest';
+import { cachedRecreate, cachedUp, withTimes } from '../unit/engine/cached-lab.ts';
+import { lab, valueOf } from '../unit/engine/lab.ts';
+import { apply, statuses, withSteps } from '../unit/engine/provision/steps-lab.ts';
+import { cloneLab } from './model/clone-lab.ts';
+import { killedLabs } from './model/killed-labs.ts';
+
+const manifestWith = (last: string) => withSteps(['name: slow, run: one', `name: last, run: ${last}`]);
+const stateOf = ({ store }) => store.history.at(-1);
+const running = ({ host }) => [...host.vms].flatMap(([uuid, { state }]) => (state === 'running' ? uuid : [])).sort();
+const hasFile = ({ host }, { diskUuid }) => [...host.files.keys()].some((file) => file.includes(diskUuid));
+
+function expectSettled(it, label: string) {
+  const { nodes, replacements } = stateOf(it);
+  expect([running(it), replacements], label).toEqual([
+    Object.values(nodes)
+      .map(({ uuid }) => uuid)
+      .sort(),
+    {},
+  ]);
+}
+
+test.each([
+  { name: 'the whole lab', changes: { deletePersistent: true } },
+  { name: 'a lab with a kept disk', changes: {} },
+  { name: 'one node', changes: { scope: ['db-1'] } },
+])(
+  'a rebuild of $name, killed at any point, leaves the old node or the new one, and the persistent disk',
+  async ({ changes }) => {
+    const begun = lab();
+    valueOf(await cachedUp(withTimes(begun.ports), manifestWith('two')));
+    const old = stateOf(begun).nodes.meta;
+    const [disk] = old.disks;
+    const command = (ports) => cachedRecreate(ports, manifestWith('three'), changes);
+    for await (const { killed, label } of killedLabs(begun, command, { stride: 37, minPoints: 50 })) {
+      const meta = stateOf(killed).nodes.meta;
+      const mayBeDeleted = changes.deletePersistent && meta.uuid !== old.uuid && meta.guestSetup.state === 'complete';
+      expect(mayBeDeleted || hasFile(killed, disk), label).toBe(true);
+
+      const [continued, kept, repeated] = [1, 2, 3].map((pid) =>
+        cloneLab(killed, killed.ports.processes.self().pid + pid),
+      );
+      expect(await apply(continued.ports, manifestWith('three')), label).toMatchObject({
+        value: { status: 'complete' },
+      });
+      expectSettled(continued, label);
+      const { nodes, retained } = stateOf(continued);
+      const known = [...nodes.meta.disks, ...retained].some(({ diskUuid }) => diskUuid === disk.diskUuid);
+      expect(known, label).toBe(hasFile(continued, disk));
+      expect(known || mayBeDeleted, label).toBe(true);
+
+      // A recreate without the options keeps the disk of the instance that `up` would have kept.
+      valueOf(await apply(kept.ports, manifestWith('three'), { command: 'recreate' }));
+      expect(stateOf(kept).nodes.meta.disks[0].diskUuid, label).toBe(nodes.meta.disks[0].diskUuid);
+
+      // The step is edited again, so nothing of the killed command may be reused.
+      const report = valueOf(await cachedRecreate(repeated.ports, manifestWith('four'), changes));
+      expect(statuses(report).last, label).toBe(changes.scope ? 'done' : 'done done');
+      expectSettled(repeated, label);
+      expect([hasFile(repeated, disk), stateOf(repeated).retained], label).toEqual([!changes.deletePersistent, []]);
+    }
+  },
+  900_000,
+);
