@@ -1,5 +1,5 @@
 // Computes the plan for a lab without changing it.
-import { usesCache } from '../core/copy/cache-setting.ts';
+import { predictsRebuild, usesCache } from '../core/copy/cache-setting.ts';
 import { plainCommand } from '../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { Notice } from '../core/manifest/diagnostics.ts';
@@ -12,7 +12,7 @@ import { isOutdatedState } from '../core/recovery/adopt.ts';
 import { operationNote } from '../core/report/history.ts';
 import { hasWritableShare } from '../core/spec/share-access.ts';
 import { cacheNotices, lockNotices, sandboxNotices, type SharingNode } from '../core/spec/share-semantics.ts';
-import type { CachePlan } from '../core/report/reports.ts';
+import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
 import type { LabState } from '../core/state/model.ts';
 import { describeWarning } from '../core/warnings/catalog.ts';
 import { addFileBlockers } from '../engine/preflight/plan-blockers.ts';
@@ -40,6 +40,7 @@ export interface CheckedPlan extends Awaited<ReturnType<typeof checkPlanImages>>
   readonly note: string | null;
   readonly notices: readonly Notice[];
   readonly cache?: CachePlan;
+  readonly rebuild?: RebuildPlan;
   /** An option overrides `vm_cache: true`, so the suggested commands need it too. */
   readonly avoidsCache?: true;
 }
@@ -106,18 +107,23 @@ export async function planLab(
   const notices = [...(desired?.notices ?? []), ...warnings, ...limits];
   const result = { ...withImages, note: operationNote(labState, ports.processes), notices };
   if (cache?.option === false && desired?.cache === true) return ok({ ...result, avoidsCache: true });
-  if (cache === undefined || !usesCache('up', { option: cache.option, desired, state: labState })) return ok(result);
+  const choice = { option: cache?.option, desired, state: labState };
+  const [forUp, forRebuild] = [usesCache('up', choice), predictsRebuild(result.plan, choice)];
+  if (cache === undefined || !(forUp || forRebuild)) return ok(result);
   const cachePorts = await cache.ports();
   if (!cachePorts.ok) return cachePorts;
-  const { planCache } = await import('../engine/commands/copies/cache-plan.ts');
+  const { planCache, planRebuild } = await import('../engine/commands/copies/cache-plan.ts');
   const request = {
     plan: result.plan,
     state: labState,
     desired,
     readSteps: () => readSteps(ports, manifest.value, env),
   };
-  const predicted = await planCache(withImageUrls(cachePorts.value, desired?.imageUrls), request);
-  return predicted.ok ? ok({ ...result, cache: predicted.value }) : predicted;
+  const withUrls = withImageUrls(cachePorts.value, desired?.imageUrls);
+  const predicted = forUp ? await planCache(withUrls, request) : null;
+  if (predicted?.ok === false) return predicted;
+  const rebuild = forRebuild ? await planRebuild(withUrls, request) : null;
+  return ok({ ...result, ...(predicted && { cache: predicted.value }), ...(rebuild && { rebuild }) });
 }
 
 /** Finding the share server runs a program, and two checks need the answer. */

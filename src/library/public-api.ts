@@ -213,6 +213,8 @@ export interface Plan {
   }[];
   /** Present with the option `cache`, or if `vm_cache` applies. */
   readonly cache?: CachePlan | undefined;
+  /** Present for a lab that exists: with `cache`, or with `vm_cache` after an edit that needs a rebuild. */
+  readonly rebuild?: RebuildPlan | undefined;
   /** Absent if the manifest has no steps. */
   readonly steps?: readonly Step[] | undefined;
 }
@@ -287,6 +289,12 @@ export interface CachePlan extends Pick<CacheResult, 'result' | 'template' | 're
   readonly steps: readonly { readonly name: string; readonly cached: boolean; readonly willRun: boolean }[];
   /** The inputs that a plan cannot know, such as the version of QEMU. */
   readonly unchecked: readonly string[];
+}
+
+/** What `recreate` would do with `cache`. */
+export interface RebuildPlan extends CachePlan {
+  /** A node that is not cached boots. One that keeps a persistent disk always does. */
+  readonly nodes: readonly { readonly name: string; readonly cached: boolean; readonly keptDisks: readonly string[] }[];
 }
 
 export interface Inventory {

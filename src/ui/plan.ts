@@ -12,14 +12,14 @@ import { addedDiskPaths, changesNics, reloadCommand } from '../core/plan/diff.ts
 import { describeNic } from '../core/spec/nics.ts';
 import type { Change, Outcome, Plan, PlanNode, PlanSource } from '../core/plan/model.ts';
 import type { AcceleratorReport } from '../core/spec/vm.ts';
-import type { CachePlan } from '../core/report/reports.ts';
+import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
 import type { DestructionDocument, MissingImage, PlanDocument, ValidateDocument } from '../core/report/schemas.ts';
 import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import { type InvocationOptions, formatCommand } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
 import { missingImageLine, outOfSupportLines } from './images.ts';
-import { cachePlanLines, plannedSteps, stepPlanLines } from './steps.ts';
+import { cachePlanLines, plannedSteps, rebuildPlanLines, stepPlanLines } from './steps.ts';
 
 interface PlanView {
   /** Set if the lab belongs to another project. `remedy` is the command line that creates a separate lab. */
@@ -31,6 +31,7 @@ interface PlanView {
   /** Describes another operation that is running or was interrupted. */
   readonly note: string | null;
   readonly cache?: CachePlan | undefined;
+  readonly rebuild?: RebuildPlan | undefined;
   readonly avoidsCache?: boolean | undefined;
 }
 
@@ -51,7 +52,7 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
     ),
     diffLines(plan.nodes, color),
     section('Steps:', stepPlanLines(steps, view.commandOptions)),
-    section('Cache:', view.cache === undefined ? [] : cachePlanLines(view.cache)),
+    section('Cache:', cacheLines(plan, view)),
     section(
       'paddock up is blocked:',
       plan.blocked.map(({ reason, message }) => `  ${reason}: ${message}`),
@@ -77,9 +78,17 @@ function nextLines(plan: Plan, view: PlanView): readonly string[] {
   return [`next: ${otherProject.remedy}`, ...heading, ...alternatives];
 }
 
-function cacheFlags(command: string | undefined, { cache, avoidsCache }: PlanView): readonly string[] {
+function cacheLines({ scope }: Plan, { cache, rebuild }: PlanView): readonly string[] {
+  if (rebuild !== undefined) return rebuildPlanLines(rebuild, scope);
+  return cache === undefined ? [] : cachePlanLines(cache, 'up --cache');
+}
+
+function cacheFlags(command: string | undefined, { cache, rebuild, avoidsCache }: PlanView): readonly string[] {
   if (avoidsCache === true) return command === 'up' || command === 'recreate' ? ['--no-cache'] : [];
-  return command === 'up' && cache !== undefined && cache.result !== 'skipped' ? ['--cache'] : [];
+  // Without `cache`, the prediction comes from `vm_cache`, and no command needs a flag.
+  if (cache === undefined) return [];
+  const predicted = command === 'up' ? cache : command === 'recreate' ? rebuild : undefined;
+  return predicted === undefined || predicted.result === 'skipped' ? [] : ['--cache'];
 }
 
 function headerLines({ source, scope, envelope, runtime, control }: Plan, { probed }: PlanView): readonly string[] {
@@ -287,7 +296,7 @@ function summarize(nodes: readonly PlanNode[], stepCount: number): string {
 /** `accelerator.asked` is the value of `vm_accel`. A node's `leaves` lists the changes that need a later `up`. */
 export function planJson(
   plan: Plan,
-  { probed, commandOptions: options, note, missingImages = [], cache }: PlanView,
+  { probed, commandOptions: options, note, missingImages = [], cache, rebuild }: PlanView,
 ): PlanDocument {
   return {
     planHash: plan.planHash,
@@ -299,6 +308,7 @@ export function planJson(
     nodes: plan.nodes.map((node) => nodeJson(node, options)),
     ...(plan.steps && { steps: plannedSteps(plan) }),
     ...(cache && { cache }),
+    ...(rebuild && { rebuild }),
     ...(missingImages.length === 0 ? {} : { missingImages }),
     blocked: plan.blocked.map((block) => ({ ...block, next: block.next.map((next) => formatCommand(next, options)) })),
     note,

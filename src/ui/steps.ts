@@ -3,7 +3,7 @@ import { oneLine } from '../core/base/text.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { Plan } from '../core/plan/model.ts';
 import type { StepStatus } from '../core/provision/model.ts';
-import type { CachePlan, StepsReport } from '../core/report/reports.ts';
+import type { CachePlan, RebuildPlan, StepsReport } from '../core/report/reports.ts';
 import type { PlanDocument } from '../core/report/schemas.ts';
 import { formatCommand, type InvocationOptions } from './errors.ts';
 import { formatTable } from './format.ts';
@@ -93,9 +93,23 @@ function skippedStepNotes(
   );
 }
 
+/** The lines of `plan --cache` in a lab that exists. */
+export function rebuildPlanLines(rebuild: RebuildPlan, scope: readonly string[] | null): readonly string[] {
+  const command = ['recreate', ...(scope ?? []), '--cache'].join(' ');
+  const booting = rebuild.template === null ? [] : rebuild.nodes.filter(({ cached }) => !cached);
+  const lines = booting.map(
+    ({ name, keptDisks }) =>
+      `${name} boots, because it keeps ${keptDisks.join(' and ')}; --delete-persistent deletes such disks`,
+  );
+  return [...cachePlanLines(rebuild, command), ...lines.map((line) => `  ${oneLine(line)}`)];
+}
+
 /** The lines of `plan --cache`. */
-export function cachePlanLines({ result, template, message, steps, unchecked }: CachePlan): readonly string[] {
-  const start = template === null ? `${result}: ${message}` : `up --cache starts from template ${template}`;
+export function cachePlanLines(plan: CachePlan | RebuildPlan, command: string): readonly string[] {
+  const { result, template, message, steps, unchecked } = plan;
+  const outcome =
+    'nodes' in plan ? `${command} boots ${plan.nodes.map(({ name }) => name).join(', ') || 'no node'}` : result;
+  const start = template === null ? `${outcome}: ${message}` : `${command} starts from template ${template}`;
   const firstToRun = steps.find(({ cached }) => !cached);
   const stepLines = steps.map((step) => {
     const remark = step.cached

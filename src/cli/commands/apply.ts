@@ -56,7 +56,7 @@ export const planCommand: Command = {
   arguments: [nodesArgument],
   options: [
     fileOption,
-    { flags: '--cache', description: 'Show which steps up --cache would take from the cache' },
+    { flags: '--cache', description: 'Show which steps up or recreate would take from the cache' },
     noCacheOption,
     { flags: '--exit-code', description: 'Exit with status 10 if changes are pending' },
   ],

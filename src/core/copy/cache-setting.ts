@@ -1,6 +1,7 @@
 // Decides from `--cache`, `--no-cache` and `vm_cache` whether a command turns to the cache.
 import type { ResolvedLab } from '../manifest/model.ts';
-import type { PlannedCommand } from '../plan/model.ts';
+import type { Plan, PlannedCommand } from '../plan/model.ts';
+import { settingsStepName } from '../provision/model.ts';
 import { existingNodeNames } from '../state/groups.ts';
 import type { LabState } from '../state/model.ts';
 
@@ -16,5 +17,21 @@ export function usesCache(command: PlannedCommand, { option, desired, state }: C
   if (command !== 'up' && command !== 'recreate') return false;
   if (option !== undefined) return option;
   if (desired?.cache !== true) return false;
-  return command === 'recreate' || state === null || existingNodeNames(state).length === 0;
+  return command === 'recreate' || !hasNodes(state);
+}
+
+/** With `vm_cache` alone, a plan predicts a rebuild only if a node needs one, or a finished step was edited. */
+export function predictsRebuild({ nodes }: Plan, choice: CacheChoice): boolean {
+  if (!hasNodes(choice.state) || !usesCache('recreate', choice)) return false;
+  if (choice.option === true) return true;
+  return nodes.some(
+    ({ outcome, steps = [] }) =>
+      outcome === 'recreate' ||
+      outcome === 'envelope-drift' ||
+      steps.some(({ name, status, manual }) => status === 'changed' && manual !== true && name !== settingsStepName),
+  );
+}
+
+function hasNodes(state: LabState | null): boolean {
+  return state !== null && existingNodeNames(state).length > 0;
 }

@@ -300,6 +300,15 @@ const blocked = z.strictObject({
 
 export type MissingImage = Infer<typeof missingImage>;
 
+const cachePlan = z.strictObject({
+  result: z.enum(['hit', 'prefix', 'miss', 'skipped']),
+  template: z.string().nullable(),
+  reason: z.string().nullable().describe('Why the first step that is not cached has to run'),
+  message: z.string(),
+  steps: z.array(z.strictObject({ name: z.string(), cached: z.boolean(), willRun: z.boolean() })),
+  unchecked: z.array(z.string()).describe('The inputs that a plan cannot know'),
+});
+
 /** Output of `plan --json`. */
 export const planDocumentSchema = z.strictObject({
   lab: z.string().optional().describe('Name of the lab; absent for a lab directory that has no name'),
@@ -318,17 +327,15 @@ export const planDocumentSchema = z.strictObject({
   envelope: z.strictObject({ ...envelopeFields, drift: z.array(change) }),
   nodes: z.array(node),
   steps: z.array(plannedStep).optional().describe('Provisioning steps in order; absent when there are none'),
-  cache: z
-    .strictObject({
-      result: z.enum(['hit', 'prefix', 'miss', 'skipped']),
-      template: z.string().nullable(),
-      reason: z.string().nullable().describe('Why the first step that is not cached has to run'),
-      message: z.string(),
-      steps: z.array(z.strictObject({ name: z.string(), cached: z.boolean(), willRun: z.boolean() })),
-      unchecked: z.array(z.string()).describe('The inputs that a plan cannot know'),
+  cache: cachePlan
+    .optional()
+    .describe('What up would take from the cache; present with --cache, or with vm_cache in a new lab'),
+  rebuild: cachePlan
+    .extend({
+      nodes: z.array(z.strictObject({ name: z.string(), cached: z.boolean(), keptDisks: z.array(z.string()) })),
     })
     .optional()
-    .describe('Present with --cache'),
+    .describe('What recreate would take from the cache in a lab that exists'),
   missingImages: missingImagesSchema,
   blocked: z.array(blocked).describe('Reasons why up would be refused'),
   notices: noticesSchema,

@@ -1,5 +1,6 @@
-// `plan --cache`: predicts which template `up --cache` would use. It neither writes nor runs QEMU.
+// `plan --cache`: predicts which template `up` or `recreate` would use. It neither writes nor runs QEMU.
 import type { NodeName } from '../../../core/base/primitives.ts';
+import { type CacheScope, chooseBootCheckpoint, findCacheScope } from '../../../core/copy/cache-scope.ts';
 import {
   chooseTemplate,
   explainRemainingSteps,
@@ -10,11 +11,15 @@ import {
 import { all, ok, type Result } from '../../../core/errors/result.ts';
 import type { StoredImage } from '../../../core/image/records.ts';
 import type { ResolvedLab } from '../../../core/manifest/model.ts';
+import { disksToKeep } from '../../../core/plan/disks.ts';
 import type { Plan } from '../../../core/plan/model.ts';
-import type { CachePlan } from '../../../core/report/reports.ts';
+import type { ProvisionStep } from '../../../core/provision/model.ts';
+import { noSettings } from '../../../core/provision/settings.ts';
+import type { CachePlan, RebuildPlan } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { findShareObstacle } from '../../inspect/saved-shares.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
+import { allowedProvisionSteps } from '../guests/provision.ts';
 import { computeKey, type KeyedLab, probedInputs, type StepFiles, withProbedInputs } from './cache-key.ts';
 import { describeFailures } from './template-saver.ts';
 
@@ -27,14 +32,58 @@ interface CachePlanRequest {
 
 export async function planCache(ports: EnginePorts, request: CachePlanRequest): Promise<Result<CachePlan>> {
   const { plan, state, desired } = request;
-  const skipped = (miss: Miss): Result<CachePlan> =>
-    ok({ result: 'skipped', template: null, ...miss, steps: [], unchecked: [] });
   const obstacle =
     findCacheObstacle(state, { desired, scope: plan.scope, wait: 'ready' }) ??
     (await findShareObstacle(ports, desired));
-  if (obstacle !== null) return skipped(obstacle);
+  return obstacle === null ? predictBest(ports, request, predictLab) : ok(skipped(obstacle));
+}
+
+/** What `recreate --cache` would do with the nodes of the plan. A problem with the cache is part of the answer. */
+export async function planRebuild(ports: EnginePorts, request: CachePlanRequest): Promise<RebuildPlan> {
+  const { plan, state, desired } = request;
+  const specs = plan.nodes.flatMap((node) => node.desired?.spec ?? []);
+  const scope = findCacheScope(state, {
+    desired,
+    wait: 'ready',
+    newNodes: new Map(specs.map(({ name }) => [name, []])),
+  });
+  const predicted = 'reason' in scope ? ok(skipped(scope)) : await predictScope(ports, request, scope);
+  const cache = predicted.ok
+    ? predicted.value
+    : skipped({ reason: 'check_failed', message: describeFailures(predicted.failures) });
+  const copied = 'reason' in scope || cache.template === null ? [] : scope.nodes;
+  const nodes = specs.map((spec) => ({
+    name: spec.name,
+    cached: copied.includes(spec.name),
+    keptDisks: disksToKeep(state, spec, []).map(({ path }) => path),
+  }));
+  return { ...cache, nodes };
+}
+
+async function predictScope(
+  ports: EnginePorts,
+  request: CachePlanRequest,
+  { nodes, isWholeLab }: CacheScope,
+): Promise<Result<CachePlan>> {
+  const { desired } = request;
+  const copied = desired && { ...desired, nodes: desired.nodes.filter(({ spec }) => nodes.includes(spec.name)) };
+  const obstacle = await findShareObstacle(ports, copied);
+  if (obstacle !== null) return ok(skipped(obstacle));
+  return predictBest(ports, request, isWholeLab ? predictLab : predictNodes(nodes));
+}
+
+function skipped(miss: Miss): CachePlan {
+  return { result: 'skipped', template: null, ...miss, steps: [], unchecked: [] };
+}
+
+async function predictBest(
+  ports: EnginePorts,
+  request: CachePlanRequest,
+  predict: Predictor,
+): Promise<Result<CachePlan>> {
+  const { plan } = request;
   const templates = await ports.templates.list();
-  if (!templates.ok) return skipped({ reason: 'cache_unusable', message: describeFailures(templates.failures) });
+  if (!templates.ok) return ok(skipped({ reason: 'cache_unusable', message: describeFailures(templates.failures) }));
   const files = await request.readSteps();
   if (!files.ok) return files;
   const { images, missing } = await findImages(ports, plan);
@@ -81,13 +130,37 @@ async function findImages(
 
 type Prediction = Omit<CachePlan, 'unchecked'>;
 
-async function predict(
+type Predictor = typeof predictLab;
+
+/** A part of a lab starts from the boot checkpoint, and runs all of its steps. */
+function predictNodes(nodes: readonly NodeName[]): Predictor {
+  return async (ports, templates, lab, files) => {
+    const provisioning = { ...files.provisioning, steps: [] };
+    const key = await computeKey(ports, upChoice, lab, { ...files, provisioning });
+    if (!key.ok) return key;
+    const hasWork = (step: ProvisionStep, node: NodeName): boolean =>
+      (step.digests.get(node) ?? noSettings) !== noSettings;
+    const due = allowedProvisionSteps({ ...upChoice, provisioning: files.provisioning });
+    const steps = due
+      .filter((step) => lab.plan.nodes.some(({ name }) => hasWork(step, name)))
+      .map(({ name }) => ({ name, cached: false, willRun: true }));
+    const chosen = chooseBootCheckpoint(templates, key.value, nodes);
+    if ('reason' in chosen) return ok({ result: 'miss', template: null, ...chosen, steps });
+    const hasSteps = due.some((step) => nodes.some((node) => hasWork(step, node)));
+    const message = 'a part of a lab can use only the boot checkpoint';
+    return ok({ result: hasSteps ? 'prefix' : 'hit', template: chosen.id, reason: null, message, steps });
+  };
+}
+
+const upChoice = { command: 'up', wait: 'ready' } as const;
+
+async function predictLab(
   ports: EnginePorts,
   templates: readonly Template[],
   lab: KeyedLab,
   files: StepFiles,
 ): Promise<Result<Prediction>> {
-  const key = await computeKey(ports, { command: 'up', wait: 'ready' }, lab, files);
+  const key = await computeKey(ports, upChoice, lab, files);
   if (!key.ok) return key;
   const chosen = chooseTemplate(templates, key.value);
   const done = 'reason' in chosen ? 0 : chosen.record.key.steps.length;
