@@ -1,6 +1,7 @@
 // Templates: their stored form, when `up --cache` may use them, and which one it chooses.
 import * as z from 'zod';
 import { type Infer, instant, nonNegativeInt, text } from '../base/schema.ts';
+import { oneLine } from '../base/text.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
 import { settingsStepName } from '../provision/model.ts';
 import { changedParts } from '../provision/parts.ts';
@@ -201,7 +202,7 @@ const maxNamedChanges = 3;
 
 function listChanges(names: readonly string[]): string {
   const more = names.length > maxNamedChanges ? ` and ${names.length - maxNamedChanges} more` : '';
-  return `${names.slice(0, maxNamedChanges).join(', ')}${more}`;
+  return `${oneLine(names.slice(0, maxNamedChanges).join(', '))}${more}`;
 }
 
 function describeInputChanges(inputs: readonly KeyInput[]): Miss {

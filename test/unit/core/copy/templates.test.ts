@@ -109,6 +109,14 @@ describe('a miss names', () => {
   });
 });
 
+test('a miss escapes the control characters of a file name', () => {
+  const withFile = (digest) => {
+    const declared = [{ name: 'roles', digest, entries: [{ name: 'a\nb', digest }] }];
+    return keyOf(playbook, { playbooks: new Map([['p', { declared, confidential: [] }]]) });
+  };
+  expect(choose(withFile('1'), withFile('2')).message).toContain(String.raw`(roles/a\nb)`);
+});
+
 test('only the slow digest sees a secret or the value of an extra variable, once for all steps', () => {
   const text = withSteps([...steps, 'name: p, playbook: p.yml, extra_vars: { password: hunter3 }']);
   const secrets = new Map(['a', 'b'].map((name) => [name, { PASSWORD: 'hunter2' }]));
