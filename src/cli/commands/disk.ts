@@ -120,7 +120,7 @@ const diskDeleteSnapshotCommand: Command = {
 
 const diskDeleteCommand: Command = {
   name: 'disk delete',
-  summary: 'Delete a disk that was retained from a destroyed node',
+  summary: 'Delete a retained disk',
   arguments: diskArguments,
   options: [yesOption],
   examples: ['paddock disk delete meta /data'],

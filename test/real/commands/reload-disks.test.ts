@@ -78,7 +78,8 @@ withRealQemu(() => {
 
   test('the older snapshot restores its memory, and the new disks are retained', async () => {
     await lab.guest('db', fill(oldData));
-    const { retained } = await lab.json('snapshot restore before --yes');
+    expect((await lab.check('snapshot restore before --yes')).stderr).toContain('wal, /added');
+    const { retained } = await lab.json('status');
     expect(retained.map(({ path }) => path)).toEqual(['wal', '/added']);
     await expectOriginal(lab);
   });

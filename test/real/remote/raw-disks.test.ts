@@ -36,6 +36,13 @@ test('raw disks keep their order and their data on a server', async () => {
   expect(await inGuest('head -c 8 /dev/vdb')).toBe('written\n');
 });
 
+test('reload adds a raw disk on a server', async () => {
+  hosts.write('paddock.yml', `${manifest('32MiB')}        - { name: added, size: 16MiB, fs: none }\n`);
+  await check('reload store', { timeoutMs: 400_000 });
+  expect(await inGuest('head -c 8 /dev/vdb; cat /sys/block/vdd/serial')).toBe('written\nadded');
+  hosts.write('paddock.yml', manifest('32MiB'));
+});
+
 test('a retained raw disk is exported to the client and deleted by its name', async () => {
   await check('destroy --yes');
   expect((await json('disk list')).disks).toMatchObject([{ path: 'wal', fs: 'none', state: 'kept' }]);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import type { ModelCli } from './model-cli.ts';
+import { withDocuments } from '../engine/with-documents.ts';
+import { type ModelCli, modelCli } from './model-cli.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
 const manifest = (disks: readonly string[], more = '') =>
@@ -85,4 +86,15 @@ test.each(['start', 'up', 'snapshot restore old --yes'])('%s creates the disk of
   await succeed(cli, 'reload');
   expect(attached(cli).map(({ file }) => cli.host.files.has(file))).toEqual([true, true, true]);
   await succeed(cli, 'plan --exit-code');
+});
+
+test('an adoption leaves out the disk that a killed reload did not create', async () => {
+  const killed = await editedLab(manifest([osd, data, wal]));
+  expect(await killed.killedAt('reload', 'before hypervisor.createDisk')).not.toBeNull();
+  const cli = modelCli(withDocuments(killed, []));
+  cli.manifests.set('paddock.yml', manifest([osd, data, wal]));
+  for (const line of ['recover --adopt --yes', 'start']) await succeed(cli, line);
+  expect(serials(cli)).toEqual(['osd', 'srv-data']);
+  await succeed(cli, 'reload');
+  expect(serials(cli)).toEqual(['osd', 'wal', 'srv-data']);
 });
