@@ -13,7 +13,7 @@ import {
   uuid,
 } from '../base/schema.ts';
 import { type NicLayout, nicLayoutShape } from '../spec/nics.ts';
-import { type DiskSpec, nodeSpecSchema, portForwardSchema, type ShareSpec } from '../spec/spec.ts';
+import { type DiskSpec, diskSpecSchema, nodeSpecSchema, portForwardSchema, type ShareSpec } from '../spec/spec.ts';
 
 /** `uuid` identifies the VM instance. A recreated node gets a new one. */
 const onNode = { node: nodeName, uuid };
@@ -35,7 +35,8 @@ export const actionSchema = z.lazy(() =>
     action('write_node_record', onNode),
     action('create_host_key', onNode),
     action('create_root_disk', onNode),
-    action('create_data_disk', onDisk),
+    // A copy has no saved manifest, so `spec` tells an adoption what the disk is.
+    action('create_data_disk', { ...onDisk, spec: diskSpecSchema.exactOptional() }),
     action('write_seed', onNode),
     action('create_firmware_vars', onNode),
     // Makes a new copy a suspended node, with the memory of its source.

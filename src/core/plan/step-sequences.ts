@@ -75,7 +75,9 @@ function rollbackActions(record: NodeRecord, resource: Resource): readonly Actio
 
 function createResourceAction(record: NodeRecord, kind: (typeof creationOrder)[number][1], resource: Resource): Action {
   const target = { node: record.name, uuid: record.uuid };
-  return kind === 'create_data_disk' ? { kind, ...target, ...diskOf(resource) } : { kind, ...target };
+  if (kind !== 'create_data_disk') return { kind, ...target };
+  const spec = record.origin && record.spec.disks.find(({ id }) => id === resource.disk);
+  return { kind, ...target, ...diskOf(resource), ...(spec && { spec }) };
 }
 
 interface DiskGrowth {

@@ -223,6 +223,8 @@ async function findDiskSpec(
   const creation = archive.find(({ operation }) =>
     operation.steps.some(({ action }) => action.kind === 'create_data_disk' && action.diskUuid === diskUuid),
   );
+  for (const { action } of creation?.operation.steps ?? [])
+    if (action.kind === 'create_data_disk' && action.diskUuid === diskUuid && action.spec) return action.spec;
   const manifest = creation === undefined ? null : await store.readSavedManifest(creation.operation);
   const nodes = manifest === null ? [] : (parseSavedManifest(manifest)?.nodes ?? []);
   return nodes.find(({ spec }) => spec.name === node)?.spec.disks.find(({ id }) => id === disk) ?? null;
