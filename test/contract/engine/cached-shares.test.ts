@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeEach, expect, test } from 'vitest';
 import { loadManifest } from '../../../src/api/manifest.ts';
 import { readSteps } from '../../../src/api/provisioning.ts';
-import { ok } from '../../../src/core/errors/result.ts';
+import { failure, ok } from '../../../src/core/errors/result.ts';
 import { shareInUseStatus } from '../../../src/core/guest/share-use.ts';
 import { renderSavedManifest } from '../../../src/core/manifest/render.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';
@@ -36,12 +36,18 @@ function manifestOf({ options = ', inputs: [conf]', second = 'two', vars = '' } 
 }
 
 /** `effects` are keyed by a step's name, by `boot`, or by `flush` for the guest's check before a save. */
-async function build(effects = {}, text = manifestOf(), { supportsMigration = true, directory = 'first' } = {}) {
+async function build(
+  effects = {},
+  text = manifestOf(),
+  { supportsMigration = true, directory = 'first', canLoad = true, maxFiles } = {},
+) {
   write('paddock.yml', text);
   const manifest = valueOf(await loadManifest(files, { file: null, cwd }));
   last = labWithCacheOf(last);
   const { ports, host } = last;
   host.files.set(cwd, `folder ${directory}`);
+  if (!canLoad) host.failing.set('load meta', [failure('saved_memory_unusable', { node: 'meta', problem: 'x' })]);
+  const manifests = { ...files.manifests, listShare: (root) => listShare(root, maxFiles) };
   const server = { ...valueOf(await ports.hypervisor.shareServer()), supportsMigration };
   const after =
     (effect, method) =>
@@ -58,7 +64,7 @@ async function build(effects = {}, text = manifestOf(), { supportsMigration = tr
   const launch = after(() => effects.boot, ports.hypervisor.launch);
   const hypervisor = { ...ports.hypervisor, launch, shareServer: async () => ok(server) };
   const { desired, userData } = manifest;
-  const changes = { desired, userData, readSteps: () => readSteps(files, manifest, {}) };
+  const changes = { desired, userData, readSteps: () => readSteps({ ...files, manifests }, manifest, {}) };
   const { cache } = valueOf(await cachedUp(withTimes({ ...ports, guest, hypervisor }), text, changes));
   const ran = host.steps.runs.flatMap((run) => (run.startsWith('meta ') ? run.slice(5) : []));
   return { ...cache, checkpoints: cache.checkpoints.map(({ steps }) => steps), ran };
@@ -171,6 +177,21 @@ test('a replaced directory misses once', async () => {
   await build();
   expect(await build({}, manifestOf(), { directory: 'second' })).toMatchObject({ reason: 'share_changed' });
   expect(await build({}, manifestOf(), { directory: 'second' })).toMatchObject({ result: 'hit' });
+});
+
+test('a template that cannot be loaded is replaced', async () => {
+  await build();
+  expect(await build({}, manifestOf(), { canLoad: false })).toMatchObject({
+    reason: 'template_unusable',
+    ran: allSteps,
+  });
+  expect(await build()).toMatchObject({ result: 'hit' });
+});
+
+test('a share that is too large to watch prevents templates only if it is writable', async () => {
+  expect(await build({}, manifestOf(), { maxFiles: 2 })).toMatchObject({ checkpoints: [], notSaved: 'share_modified' });
+  const readonly = manifestOf().replace('readonly: false', 'readonly: true');
+  expect(await build({}, readonly, { maxFiles: 2 })).toMatchObject({ notSaved: null });
 });
 
 test('a listing follows no link and stops at its limit', async () => {
