@@ -17,10 +17,7 @@ function openProject() {
   const path = (name: string) => join(cwd, name);
   const write = (name: string, text: string) => writeFileSync(path(name), text);
   const read = (name: string) => readFileSync(path(name), 'utf8');
-  const rebuild = async (option = '--cache') => {
-    await lab.check('purge --yes');
-    return lab.json(`up ${option}`.trim());
-  };
+  const rebuild = (words = '--cache') => lab.json(`recreate --yes ${words}`);
   return { lab, path, write, read, rebuild };
 }
 
@@ -103,7 +100,10 @@ withRealQemu(() => {
       const second = await rebuild();
       expect(second.cache).toMatchObject({ ...unsaved, template: first.cache.checkpoints[0].id, checkpoints: [] });
       await expectJoined(second);
-      await expectJoined(await rebuild(''));
+      const worker = await rebuild('worker --cache');
+      expect([worker.cache.template, stepsRun(worker)]).toEqual([first.cache.checkpoints[0].id, ['join']]);
+      expect(await lab.guest('worker', 'cat ~/token')).toBe(await lab.guest('master', 'cat /vagrant/token'));
+      await expectJoined(await rebuild('--no-cache'));
     });
 
     test('identical contents and an open file prevent a template, and a new checkout misses once', async () => {
@@ -114,7 +114,9 @@ withRealQemu(() => {
       expect((await lab.json('up --cache')).cache).toMatchObject({ notSaved: 'share_modified' });
 
       withStep('setsid sleep 900 </vagrant/same >/dev/null 2>&1 & sleep 1');
-      expect((await rebuild()).cache).toMatchObject({ result: 'prefix', notSaved: 'save_failed' });
+      const { stdout, stderr } = await lab.check('recreate --yes --cache --json');
+      expect(JSON.parse(stdout).cache).toMatchObject({ result: 'prefix', notSaved: 'save_failed' });
+      expect(stderr).toContain('uses /vagrant/same');
 
       renameSync(path(''), `${path('')}.old`);
       mkdirSync(path(''));
