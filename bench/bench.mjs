@@ -25,7 +25,7 @@ const suites = [
   { groups: ['memory'], measure: memoryRows },
   { groups: ['simulation'], measure: simulationRows },
   { groups: ['up', 'noop-up'], measure: upRows, bootsGuests: true },
-  { groups: ['exec', 'restore', 'resume', 'clone', 'vagrant'], measure: debianRows, bootsGuests: true },
+  { groups: ['exec', 'restore', 'resume', 'clone', 'vagrant-up', 'vagrant'], measure: debianRows, bootsGuests: true },
   { groups: ['restore-scale'], measure: restoreScaleRows, bootsGuests: true },
   { groups: ['provision'], measure: provisionRows, bootsGuests: true },
   { groups: ['cache'], measure: cacheRows, bootsGuests: true },
@@ -128,7 +128,9 @@ async function upRows(groups) {
 }
 
 async function debianRows(groups) {
-  const { paddock, vagrant, logins, skipReason } = await runProgram('debian', guestRounds, minimumBoots, ...groups);
+  // On its own, a round of `vagrant-up` is one pair of boots.
+  const boots = groups.every((group) => group === 'vagrant-up') ? guestRounds : minimumBoots;
+  const { paddock, vagrant, logins, skipReason } = await runProgram('debian', guestRounds, boots, ...groups);
   const rows = [];
   if (groups.includes('exec')) {
     rows.push(ratioRow('repeated exec true', { samples: paddock.exec, baseline: logins, target: targets.exec }));
@@ -155,7 +157,11 @@ async function debianRows(groups) {
     );
   }
   if (skipReason !== null) print(`skipped Vagrant: ${skipReason}`);
-  else if (groups.includes('vagrant')) rows.push(...vagrantRows(paddock, vagrant));
+  else if (groups.some((group) => group.startsWith('vagrant'))) {
+    const firstUp = { samples: paddock.firstUp, baseline: vagrant.firstUp, target: targets.upAgainstVagrant };
+    rows.push(ratioRow('Vagrant: first up', firstUp));
+    if (groups.includes('vagrant')) rows.push(...vagrantRows(paddock, vagrant));
+  }
   return rows;
 }
 
@@ -172,7 +178,6 @@ function firstExecRow(command, times) {
 function vagrantRows(paddock, vagrant) {
   const row = (name, samples, baseline, target) => ratioRow(`Vagrant: ${name}`, { samples, baseline, target });
   return [
-    row('first up', paddock.firstUp, vagrant.firstUp),
     row('up with nothing to do', paddock.noopUp, vagrant.noopUp),
     row('status', paddock.status, vagrant.status),
     row('remote command', paddock.remote, vagrant.remote),

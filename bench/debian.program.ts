@@ -6,9 +6,9 @@ import { debianManifest, type Runner, run, warmMemory } from './labs.ts';
 import { openVagrant, type VagrantPeer, vagrantSkipReason } from './vagrant/peer.ts';
 
 /**
- * Measures the `exec`, `restore`, `resume`, `clone` and `vagrant` groups. Each boot of a new Debian node is a sample of the
- * first `up`, and the last node serves all other measurements. The arguments are the number of rounds, the number of boots and
- * the selected groups. Prints the times as JSON.
+ * Measures the `exec`, `restore`, `resume`, `clone`, `vagrant-up` and `vagrant` groups. Each boot of a new Debian node is a
+ * sample of the first `up`, and the last node serves all other measurements. The arguments are the number of rounds, the number
+ * of boots and the selected groups. Prints the times as JSON.
  */
 const rounds = Number(process.argv[2]);
 const boots = Number(process.argv[3]);
@@ -27,13 +27,15 @@ interface Tool extends Runner {
   readonly times: Record<string, number[]>;
 }
 
-const skipReason = selected.has('vagrant') ? vagrantSkipReason() : null;
-if (skipReason !== null) selected.delete('vagrant');
+if (selected.has('vagrant')) selected.add('vagrant-up');
+const skipReason = selected.has('vagrant-up') ? vagrantSkipReason() : null;
+if (skipReason !== null) for (const group of ['vagrant', 'vagrant-up']) selected.delete(group);
 const results = { paddock: {}, vagrant: {}, logins: [] as number[], skipReason };
-if (['restore', 'resume', 'clone', 'vagrant'].some((group) => selected.has(group))) {
+if (['restore', 'resume', 'clone', 'vagrant-up'].some((group) => selected.has(group))) {
   for (let boot = 1; boot < boots; boot += 1) await withNewGuests();
 }
-if (selected.size > 0) await withNewGuests(measureSelected);
+const onlyBoots = [...selected].every((group) => group === 'vagrant-up');
+if (selected.size > 0) await withNewGuests(onlyBoots ? undefined : measureSelected);
 process.stdout.write(`${JSON.stringify(results)}\n`);
 
 /** Times the first `up` of each tool, and passes the tools to `use`, Paddock first. */
@@ -44,7 +46,7 @@ async function withNewGuests(use?: (lab: Lab, tools: readonly Tool[]) => Promise
     const paddock = paddockTool(lab);
     const tools = [paddock];
     await measureFirstUp(paddock);
-    if (selected.has('vagrant')) {
+    if (selected.has('vagrant-up')) {
       await waitUntilIdle(paddock);
       peer = await openVagrant(lab);
       const vagrant = vagrantTool(peer);
