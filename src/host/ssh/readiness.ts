@@ -1,4 +1,5 @@
 // Waits until a booting guest accepts an SSH login, and optionally runs a script in that same session.
+import { existsSync } from 'node:fs';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { splitSessionOutput, checkEndMarker, checkAndRunCommand } from '../../core/guest/commands.ts';
 import type { GuestInfo, GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
@@ -24,10 +25,11 @@ const maxRetryDelayMs = 400;
 /** The delay as a fraction of the wait so far. A slow boot suggests a busy host, where logins take CPU from guests. */
 const retryFraction = 1 / 60;
 /**
- * Once the guest's network is up, this many logins skip the banner probe, which costs a slow guest about 100 ms.
- * If the server takes longer to start, probing is cheaper than more failed logins.
+ * Once the guest's network is up, this many logins skip the banner probe, for which the server starts a process. So does
+ * every login after one that found no server.
  */
 const loginsWithoutProbe = 15;
+const noServerPattern = /Connection (?:closed|reset) by /u;
 const refusalMessage = 'Permission denied';
 /** A booting guest refuses all logins for a while. After this long, even under emulation, it has lost the login key. */
 const maxRefusedMs = 120_000;
@@ -36,7 +38,10 @@ const maxRefusedMs = 120_000;
  * once 15 s have accumulated. After a second refusal, each pause outlasts the penalty of one attempt.
  */
 const refusedPauseMs = 6500;
-/** A first login starts a user session, which is slow on a busy emulated guest. The timeout doubles up to this limit. */
+/**
+ * A first login starts a user session, which is slow on an emulated guest. A login that the server has accepted gets this
+ * long, and the timeout of other logins doubles up to it.
+ */
 const maxLoginMs = 80_000;
 /** A session without a script ends once sudo has started. Its login is not worth a longer wait. */
 const skipTimeoutMs = 3000;
@@ -47,6 +52,11 @@ interface WaitOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
   readonly work?: OnReadyScript | undefined;
+}
+
+interface LoginOptions extends WaitOptions {
+  /** Extends the timeout of a session that runs a script, once the server has accepted its login. */
+  readonly graceMs?: number;
 }
 
 /** Waits for the SSH server, then retries the login until it succeeds, the guest's identity is wrong or time runs out. */
@@ -62,7 +72,7 @@ export async function waitForGuest(
   let loginTimeoutMs = checkTimeoutMs;
   const remainingMs = (): number => Math.max(0, options.timeoutMs - (clock.monotonicMs() - start));
   for (let attempt = 0, leftMs = options.timeoutMs; leftMs > 0; attempt += 1, leftMs = remainingMs()) {
-    if (attempt === 0 || attempt >= loginsWithoutProbe) {
+    if (attempt === 0 || (attempt >= loginsWithoutProbe && !noServerPattern.test(lastError))) {
       const until = attempt === 0 ? 'answer' : 'greeting';
       const banner = await waitForBanner(target.port, { clock, timeoutMs: leftMs, signal: options.signal, until });
       if (options.signal.aborted)
@@ -73,7 +83,8 @@ export async function waitForGuest(
       }
     }
     const timeoutMs = Math.max(1000, Math.min(loginTimeoutMs, remainingMs()));
-    const checked = await logIn(deps, target, { timeoutMs, signal: options.signal, work: options.work });
+    const graceMs = Math.max(0, Math.min(maxLoginMs, remainingMs()) - timeoutMs);
+    const checked = await logIn(deps, target, { ...options, timeoutMs, graceMs });
     const retry = checked.ok ? undefined : checked.failures.find((each) => each.reason === 'guest_not_ready');
     if (retry === undefined) return checked;
     lastError = retry.lastError;
@@ -104,14 +115,14 @@ function retryDelayMs(elapsedMs: number): number {
 async function logIn(
   deps: ConnectionDependencies,
   target: GuestTarget,
-  { work, ...limits }: WaitOptions,
+  { work, ...limits }: LoginOptions,
 ): Promise<Result<ReadyGuest>> {
   if (work !== undefined) return checkAndRunScript(deps, target, { ...limits, work });
   const checked = await checkGuest(deps, target, limits);
   return checked.ok ? ok({ info: checked.value, scriptResult: null }) : checked;
 }
 
-interface SessionOptions extends WaitOptions {
+interface SessionOptions extends LoginOptions {
   readonly work: OnReadyScript;
 }
 
@@ -122,10 +133,11 @@ interface SessionOptions extends WaitOptions {
 export async function checkAndRunScript(
   deps: ConnectionDependencies,
   target: GuestTarget,
-  { timeoutMs, signal, work }: SessionOptions,
+  options: SessionOptions,
 ): Promise<Result<ReadyGuest>> {
+  const { timeoutMs, work } = options;
   const startedMs = Date.parse(deps.clock.now());
-  const session = await openSession(deps, target, { work, signal, timeoutMs });
+  const session = await openSession(deps, target, options);
   const check = await session.waitForCheck();
   if (check === 'timeout') {
     await session.close();
@@ -171,20 +183,24 @@ interface Session {
 async function openSession(
   deps: ConnectionDependencies,
   target: GuestTarget,
-  { work, signal, timeoutMs }: SessionOptions,
+  { work, signal, timeoutMs, graceMs = 0 }: SessionOptions,
 ): Promise<Session> {
   const command = checkAndRunCommand(await readGuestScript(deps, 'run-script'));
   const closing = new AbortController();
   const input = createDeferred<Uint8Array>();
   const check = createDeferred<{ readonly stdout: string }>();
-  const ended = runAndKeepLogin(deps, target, (connected) => ({
-    ...sshRequest(deps, connected, command, Math.ceil(timeoutMs / 1000)),
-    stdin: input.promise,
-    timeoutMs: timeoutMs + scriptSessionTimeoutMs(work),
-    maxStdoutBytes,
-    onLine: collectUntilMarker(check.resolve),
-    signal: AbortSignal.any([signal, closing.signal]),
-  }));
+  let socket: string | undefined;
+  const ended = runAndKeepLogin(deps, target, (connected) => {
+    socket = connected.control?.socket;
+    return {
+      ...sshRequest(deps, connected, command, Math.ceil(timeoutMs / 1000)),
+      stdin: input.promise,
+      timeoutMs: timeoutMs + graceMs + scriptSessionTimeoutMs(work),
+      maxStdoutBytes,
+      onLine: collectUntilMarker(check.resolve),
+      signal: AbortSignal.any([signal, closing.signal]),
+    };
+  });
   const within = async <T>(limitMs: number, outcome: Promise<T>): Promise<T | 'timeout'> => {
     const timer = new AbortController();
     const timeout = deps.clock.sleep(limitMs, timer.signal).then(() => 'timeout' as const);
@@ -197,7 +213,12 @@ async function openSession(
     await ended;
   };
   return {
-    waitForCheck: () => within(timeoutMs, Promise.race([check.promise, ended.then(() => 'ended' as const)])),
+    async waitForCheck() {
+      const outcome = Promise.race([check.promise, ended.then(() => 'ended' as const)]);
+      const first = await within(timeoutMs, outcome);
+      // ssh creates its control socket after authentication.
+      return first === 'timeout' && socket !== undefined && existsSync(socket) ? within(graceMs, outcome) : first;
+    },
     send: input.resolve,
     ended,
     close,

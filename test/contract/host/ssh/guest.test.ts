@@ -90,6 +90,21 @@ describe('awaitReady', () => {
     expect(asked).toHaveLength(1);
   });
 
+  it('does not probe a guest again while its logins find no server', async () => {
+    const reset = output(255, '', 'Connection reset by 127.0.0.1 port 2222');
+    const { programs } = fakeSsh(...Array(40).fill(reset), output(0, `${uuid}\n`));
+    let probes = 0;
+    server.on('connection', () => {
+      probes += 1;
+    });
+    const real = createClock();
+    // Only the wait between probes takes real time.
+    const clock: typeof real = { ...real, sleep: (ms, abort) => real.sleep(ms >= 1000 ? 60_000 : 0, abort) };
+    const guest = createTestGuest(programs, undefined, clock);
+    expect((await guest.awaitReady(target(), { timeoutMs: 600_000, signal })).ok).toBe(true);
+    expect(probes).toBe(1);
+  });
+
   it('reports the last error on timeout', async () => {
     const { programs } = fakeSsh(output(255, '', 'dba@127.0.0.1: Permission denied (publickey).'));
     const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 800, signal });

@@ -87,6 +87,21 @@ describe.skipIf(!linux)('a guest session', () => {
     expect(JSON.stringify(visited)).toMatch(phrase);
   });
 
+  it.each([
+    ['waits longer for a login that the server has accepted', 'touch "$socket"', true],
+    ['gives up a login that the server has not accepted', ':', false],
+  ])('%s', async (_, accept, ok) => {
+    bench.program(
+      'ssh',
+      `for word; do case $word in -O) exit ;; ControlPath=\\"*) eval "socket=\${word#*=}" ;; esac; done
+${accept}; sleep 2; printf '%s\\n' ${fixtureTarget.uuid} 1 'paddock: seen'`,
+    );
+    const world = { ...bench.world, socketPrefix: () => join(bench.folder, 'vm') };
+    const work: OnReadyScript = { script: 'report', timeoutMs: 1000, input: () => Promise.resolve(null) };
+    const options = { timeoutMs: 1000, graceMs: 20_000, signal: new AbortController().signal, work };
+    expect(await checkAndRunScript(world, fixtureTarget, options)).toMatchObject({ ok });
+  });
+
   it('keeps the inspection result if root access is denied', async () => {
     bench.program('sudo', 'echo "sudo: a password is required" >&2; exit 1');
     expect(await visit('exit 0\n')).toMatchObject({
