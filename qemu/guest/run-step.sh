@@ -15,6 +15,7 @@
 # The file ID is the evidence. Its lock is held while the step runs, which continues if the connection drops. The file
 # KEY names the step's latest attempt, in case the host loses its state.
 # Global SUDO_UID: set by sudo, and only read.
+# Global FIXED_ADDRESSES: set by the host if address space randomization is off, and only read.
 # Global PADDOCK_LAUNCH: set only in the environment of the step's first process.
 # Global PRINTER: the process that prints the step's output, if there is one.
 # Global REPLY: the result of read_outcome and read_centiseconds.
@@ -26,6 +27,9 @@ MEMORY_DIR=/run/paddock-steps
 NL='
 '
 PRINTER=''
+# mksh never closes the first descriptor that `exec` replaces, which must not be the lock or the pipe.
+exec 4</dev/null
+exec 4<&-
 
 main() {
   if [ "$1" = start ]; then start "$2"; else follow "$2" "$1"; fi
@@ -144,9 +148,9 @@ run() {
   collect "$record.pipe" "$output" &
   collector=$!
   exec 4>"$record.pipe"
-  # The launch text holds secrets, so it is not an argument.
+  # The launch text holds secrets, so it is not an argument. linux64 turns address space randomization on again.
   # shellcheck disable=SC2016  # for the inner shell
-  PADDOCK_LAUNCH=$launch setsid sh -c \
+  PADDOCK_LAUNCH=$launch setsid ${FIXED_ADDRESSES:+linux64} sh -c \
     'echo "session $$" >&9; exec 9>&-; umask 022; set -- "$@" "$PADDOCK_LAUNCH"; unset PADDOCK_LAUNCH; eval "$3"' \
     paddock "$record.in" "$NL" </dev/null >&4 2>&1 3<&- 4>&-
   status="exit $?"

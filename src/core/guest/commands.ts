@@ -2,6 +2,7 @@
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { betweenListings } from './login-files.ts';
 import { instanceIdFile, parseInterfaces, parseMarker, type ObservedGuest } from './results.ts';
+import { fastShell } from './shell.ts';
 import { guestPath, remoteCommand } from './ssh.ts';
 
 /** The marker file, in which the guest records its completed setup stages. */
@@ -179,8 +180,8 @@ export const checkEndMarker = 'paddock: seen';
  * check. If the host then sends no script, nothing runs. The output ends with the listings of the login files.
  */
 export function checkAndRunCommand(runner: string): readonly string[] {
-  const text = betweenListings(`${guestCheckScript} && echo '${checkEndMarker}' && sudo -n sh -c "$1" paddock`);
-  return ['sh', '-c', text, 'paddock', withoutComments(runner)];
+  const text = betweenListings(`${guestCheckScript} && echo '${checkEndMarker}' && "$@"`);
+  return fastShell(text, scriptCommand(runner, []));
 }
 
 interface SessionOutput {
@@ -253,7 +254,7 @@ export const scriptEnd = '\nexit\n';
 
 /** The guest command that runs a script from stdin as root. `runner` is the text of run-script.sh. */
 export function scriptCommand(runner: string, args: readonly string[]): readonly string[] {
-  return ['sudo', '-n', 'sh', '-c', withoutComments(runner), 'paddock', ...args];
+  return ['sudo', '-n', ...fastShell(withoutComments(runner), args)];
 }
 
 /** The first line of input for run-script.sh. */

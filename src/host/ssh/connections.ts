@@ -1,7 +1,7 @@
 // Reuses SSH connections across commands. A connection serves one command at a time, so the server's session limit is
 // never reached and closing a connection disturbs no other command. A read-only probe precedes each use, and replaces a
-// connection that is dead or out of date. A user's command is therefore never retried. A step can end with the
-// probe's listing, which then stands in for the probe of the step that follows at once.
+// connection that is dead or out of date. A user's command is therefore never retried. A check or a step ends with
+// the probe's listing, which then stands in for the probe of the step that follows at once.
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -47,11 +47,11 @@ const reuseTimeoutMs = 3000;
 const loginTimeoutMs = 120_000;
 const controlTimeoutMs = 5000;
 const queuePollMs = 50;
-/** How long the listing of a finished step counts as a probe. */
+/** How long the listing of a finished check or step counts as a probe. */
 const listingLifetimeMs = 2000;
 const maxProbeOutputBytes = 128 * 1024;
 
-/** When each connection of this process last showed unchanged login files at the end of a step, by socket. */
+/** When each connection of this process last showed unchanged login files after a check or a step, by socket. */
 const listedAtMs = new Map<string, number>();
 
 interface PooledCommand {
@@ -119,7 +119,10 @@ export async function checkPooled(
     result.ok && result.value.exitStatus === 0
       ? verifyCheckOutput(deps, target, result.value.stdout, startedMs)
       : toCheckFailure(target, checkTimeoutMs, result);
-  if (connection !== null) await release(deps, prefix, connection);
+  if (connection !== null) {
+    listedAtMs.set(connection.socket, deps.clock.monotonicMs());
+    await release(deps, prefix, connection);
+  }
   return info;
 }
 

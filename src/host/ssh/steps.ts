@@ -2,6 +2,7 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { listLoginFiles, splitLoginFiles } from '../../core/guest/login-files.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
+import { fastShell } from '../../core/guest/shell.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import { parseStepEnd, renderStepInput, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
 import type { GuestTarget, StepRequest } from '../../ports/guest.ts';
@@ -22,16 +23,7 @@ export async function runStepInGuest(
   const runner = (await readGuestScript(deps, 'run-step')).replaceAll(/^ *(?:#.*\n)?/gmu, '');
   // Root can follow and stop a step of any user.
   const sudo = launch?.sudo === false ? [] : ['sudo', '-n'];
-  const command = [
-    ...sudo,
-    'sh',
-    '-c',
-    runner,
-    'paddock',
-    typeof work === 'string' ? work : 'start',
-    id,
-    listLoginFiles,
-  ];
+  const command = [...sudo, ...fastShell(runner, [typeof work === 'string' ? work : 'start', id, listLoginFiles])];
   const input = launch === null ? {} : { stdin: await buildInput(deps, launch) };
   let stderr = '';
   let confirm: (answer: string) => void;

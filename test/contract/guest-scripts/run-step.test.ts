@@ -3,6 +3,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
+import { fastShell } from '../../../src/core/guest/shell.ts';
 import { copyCommand } from '../../../src/core/provision/copy-command.ts';
 import { executeCommand, parseStepEnd, renderStepInput, shellStep } from '../../../src/core/provision/launch.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
@@ -24,8 +25,10 @@ function session(mode, id, input) {
   const runner = readFileSync(join(shippedScripts, 'run-step.sh'), 'utf8')
     .replace('/var/lib/paddock/steps', at('disk'))
     .replace('/run/paddock-steps', at('memory'));
-  const options = { cwd: root, input, encoding: 'utf8', timeout: 25_000 };
-  const { stdout, stderr, signal } = spawnSync('sh', ['-c', runner, 'paddock', mode, id], options);
+  const [program, ...args] = fastShell(runner, [mode, id]);
+  const env = { ...process.env, PATH: `${root}:${process.env['PATH']}` };
+  const options = { cwd: root, env, input, encoding: 'utf8', timeout: 25_000 };
+  const { stdout, stderr, signal } = spawnSync(program, args, options);
   expect(signal).toBeNull();
   return { stdout, end: parseStepEnd(stderr) };
 }
@@ -44,6 +47,18 @@ test('output through /dev/stderr and /dev/stdout arrives in order', () => {
     stdout: '1\n2\n3\n4',
     end: { kind: 'exit', status: 3 },
   });
+});
+
+const printPersonalities = step('cat /proc/$PPID/personality /proc/self/personality');
+
+test('the runner has fixed addresses where the host allows that, and the step has random addresses', () => {
+  const runner = shell('linux64 -R cat /proc/self/personality || echo 00000000');
+  expect(start(printPersonalities)).toEqual({ stdout: `${runner}00000000\n`, end: success });
+});
+
+test('a step runs in a guest that cannot turn off address space randomization', () => {
+  writeFileSync(at('linux64'), '#!/bin/sh\necho denied >&2; exit 1\n', { mode: 0o755 });
+  expect(start(printPersonalities)).toEqual({ stdout: '00000000\n00000000\n', end: success });
 });
 
 test('the output is kept until the host has confirmed it', () => {

@@ -40,6 +40,11 @@ test('lines written to /dev/stderr are shown, also on an older mini image and af
   expect(await asRoot('ls /var/lib/paddock/steps')).not.toMatch(/\.(?:out|in|pipe)$/mu);
 });
 
+test('only the runner holds the lock of an attempt, although mksh leaks a descriptor', async () => {
+  const run = 'sleep 1; ls -l /proc/[0-9]*/fd 2>/dev/null | grep -c "/var/lib/paddock/steps/[0-9a-f-]*$"';
+  expect((await provision([{ name: 'holders', sudo: true, run }])).lines).toEqual(['1']);
+});
+
 test('a timeout ends the sudo commands of a step and of a script', async () => {
   const run = `sudo sh -c "trap '' TERM; echo began; sleep 987; touch /late"`;
   expect(await provision([{ name: 't', run, timeout: '5s' }], 1)).toMatchObject({

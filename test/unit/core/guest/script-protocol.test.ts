@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { parseScriptOutput } from '../../../../src/core/guest/results.ts';
 import { splitSessionOutput, scriptCommand, scriptHeader } from '../../../../src/core/guest/commands.ts';
+import { fastShell } from '../../../../src/core/guest/shell.ts';
 
 describe('scriptCommand', () => {
   it('puts the runner, without its comments, before the arguments', () => {
     expect(scriptCommand('#!/bin/sh\n# why\nset -u # kept\n  # kept too\n', ['/data', 'a b'])).toEqual([
-      ...['sudo', '-n', 'sh', '-c', 'set -u # kept\n  # kept too\n', 'paddock'],
-      ...['/data', 'a b'],
+      ...['sudo', '-n'],
+      ...fastShell('set -u # kept\n  # kept too\n', ['/data', 'a b']),
     ]);
   });
 });
