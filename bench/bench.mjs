@@ -30,6 +30,7 @@ const suites = [
   { groups: ['provision'], measure: provisionRows, bootsGuests: true },
   { groups: ['cache'], measure: cacheRows, bootsGuests: true },
   { groups: ['node-cache', 'purge'], measure: cachedNodeRows, bootsGuests: true },
+  { groups: ['rebuild-node'], measure: rebuiltNodeRows, bootsGuests: true },
   { groups: ['remote'], measure: remoteRows, bootsGuests: true },
   { groups: ['network'], measure: networkRows, bootsGuests: true },
 ];
@@ -218,9 +219,15 @@ async function cacheRows() {
   return [
     firstUpRow('up --cache of examples/postgres, cold', [cold], [firstUp], targets.firstCache),
     firstUpRow('up --cache of examples/postgres, warm', warm, [firstUp], targets.warmCache),
-    firstUpRow('up --cache of examples/postgres, edited', edited, [firstUp], targets.editedCache),
+    firstUpRow('recreate --cache of examples/postgres, edited', edited, [firstUp], targets.editedCache),
     { name: 'checkpoints of examples/postgres', detail: `${(checkpointBytes / 2 ** 20).toFixed(0)} MiB` },
   ];
+}
+
+async function rebuiltNodeRows() {
+  const { booted, cached } = await runProgram('rebuilt-node', guestRounds);
+  const name = 'recreate NODE --cache until answer, against recreate NODE';
+  return [ratioRow(name, { samples: cached, baseline: [booted], target: targets.rebuiltNode })];
 }
 
 async function cachedNodeRows(groups) {

@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { openExampleLab } from '../test/lab/packages/example-lab.ts';
 import { timed } from './baseline.ts';
-import { type Runner, run, runUp, warmMemory } from './labs.ts';
+import { type Runner, run, runRebuild, runUp, warmMemory } from './labs.ts';
 
 /**
  * Times the first `up` of examples/postgres, the `up --cache` that saves it, `up --cache` from that template, and
- * `up --cache` after an edit of the last step. The argument is the number of warm and edited rounds. Prints the times
+ * `recreate --cache` after an edit of the last step. The argument is the number of warm and edited rounds. Prints the times
  * and the size of the first build's checkpoints as JSON.
  */
 const rounds = Number(process.argv[2]);
@@ -28,9 +28,11 @@ try {
   const checkpointBytes = templates.reduce((sum, { checkpoint, bytes }) => sum + (checkpoint ? bytes : 0), 0);
   for (let round = 0; round < rounds; round += 1) times.warm.push(await timeUp('hit'));
   const manifest = readFileSync(lab.manifest, 'utf8');
+  await runUp(runner, 'hit');
   for (let round = 1; round <= rounds; round += 1) {
     writeFileSync(lab.manifest, manifest.replace('grep -q', `grep -qm${round}`));
-    times.edited.push(await timeUp('prefix'));
+    warmMemory(warmMiB);
+    times.edited.push(await timed(() => runRebuild(runner, ['--delete-persistent'])));
   }
   process.stdout.write(`${JSON.stringify({ ...times, checkpointBytes })}\n`);
 } finally {

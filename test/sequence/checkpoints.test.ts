@@ -64,13 +64,21 @@ test.each(isFull ? ['10G', '2M', '6M'] : ['10G'])(
     const model = initialModel();
     model.steps.push(...[252, 253].map((byte) => ({ name: `step-${byte}`, offset: 2 ** 23, byte, isInBlock: true })));
     for (const node of nodes) createNode(model, model.labs.a, node, 'base');
-    let savedRuns = 0;
-    for (const [index, each] of fc.sample(change, { seed, numRuns: isFull ? 30 : 6 }).entries()) {
+    const rounds = isFull ? 30 : 6;
+    let [savedRuns, isKept] = [0, false];
+    for (const [index, each] of fc.sample(change, { seed, numRuns: rounds }).entries()) {
       const failing = applyChange(model.steps, each, index + 1);
       writeFileSync(join(world.paths.project, 'paddock.yml'), renderManifest(model, model.labs.a));
       const label = `${JSON.stringify(each)} gave ${JSON.stringify(model.steps)}`;
-      const plan = (await world.paddock('a', 'plan --cache')).cache;
-      const cached = await build(world, 'a', 'up --cache', failing);
+      // Lab b is empty, so its plan also predicts the rebuild of lab a.
+      const plan = (await world.paddock('b', 'plan --cache')).cache;
+      const cached = await build(
+        world,
+        'a',
+        isKept ? 'recreate --cache --delete-persistent --yes' : 'up --cache',
+        failing,
+      );
+      isKept = index % 3 !== 2 && index < rounds - 1;
       const fresh = await build(world, 'b', 'up', failing);
       const skipped = plan.steps.filter((step) => step.cached).map(({ name }) => name);
       expect([...skipped, ...cached.runs], label).toEqual(fresh.runs);
@@ -86,7 +94,7 @@ test.each(isFull ? ['10G', '2M', '6M'] : ['10G'])(
             world.diskFile({ lab, ...disk }),
             contents,
           );
-        await world.paddock(lab, 'purge --yes');
+        if (lab === 'b' || !isKept) await world.paddock(lab, 'purge --yes');
       }
       savedRuns += skipped.length;
     }

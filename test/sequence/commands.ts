@@ -5,6 +5,7 @@ import {
   blockBytes,
   createNode,
   dataOffsets,
+  deleteRetained,
   destroyNode,
   hasNodes,
   isEmpty,
@@ -249,6 +250,25 @@ export const commandKinds: Record<string, CommandKind> = {
       createNode(model, lab, command.node, command.image);
       provision(model, lab, command.node);
       return (world) => world.paddock(command.lab, `recreate ${command.node} --yes`);
+    },
+  },
+  rebuild: {
+    feature: 'cache',
+    weight: 5,
+    choices: () => ({ lab, node: [null, ...node], deletePersistent: [false, true, true] }),
+    apply(command, { model, lab }) {
+      const names = selected(lab, command.node);
+      // The manifest always has db, so a recreate of the whole lab would create it.
+      if (names.length === 0 || (command.node === null && !names.includes('db'))) return null;
+      for (const name of names) {
+        const { image } = lab.nodes[name];
+        destroyNode(lab, name);
+        if (command.deletePersistent) deleteRetained(lab, name);
+        createNode(model, lab, name, image);
+        provision(model, lab, name);
+      }
+      const options = `--cache ${option('delete-persistent', command.deletePersistent)} --yes`;
+      return (world) => world.paddock(command.lab, `recreate ${command.node ?? ''} ${options}`);
     },
   },
   destroy: {

@@ -149,6 +149,11 @@ export function destroyNode(lab: Lab, name: string): void {
   Reflect.deleteProperty(lab.nodes, name);
 }
 
+export function deleteRetained(lab: Lab, name: string): void {
+  Reflect.deleteProperty(lab.retained, name);
+  lab.abandoned = lab.abandoned.filter((disk) => !disk.startsWith(name));
+}
+
 /** Runs each step that the node has not finished. Its snapshots learn of renames and edits too. */
 export function provision(model: Model, lab: Lab, name: string): void {
   const node = lab.nodes[name];

@@ -137,13 +137,19 @@ withRealQemu(() => {
       expect(served()).toHaveLength(downloads);
     });
 
-    test('after an edit of the last step, the lab is rebuilt from a checkpoint and replicates', async () => {
-      await paddock('purge', '--yes');
+    test('after an edit of the last step, one command rebuilds the lab from a checkpoint, and it replicates', async () => {
       writeFileSync(lab.manifest, readFileSync(lab.manifest, 'utf8').replace('grep -q', 'grep -Fq'));
-      const steps = await stepsRunBy('up', '--cache');
+      const steps = await stepsRunBy('recreate', '--cache', '--delete-persistent', '--yes');
       expect([steps.includes('streaming pg-2'), steps.includes('install pg-1')]).toEqual([true, false]);
       await write("CREATE TABLE notes (id serial, note text); INSERT INTO notes (note) VALUES ('edited')");
       await expectOnStandby(['edited']);
+    });
+
+    test('without --delete-persistent, a rebuild keeps the rows', async () => {
+      const { cache } = JSON.parse(await paddock('recreate', '--cache', '--yes', '--json'));
+      expect(cache).toMatchObject({ result: 'skipped', reason: 'persistent_disk' });
+      await write("INSERT INTO notes (note) VALUES ('kept')");
+      await expectOnStandby(['edited', 'kept']);
     });
   });
 });
