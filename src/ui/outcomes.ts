@@ -168,7 +168,7 @@ export function retryCommand(
   { arguments: names, options }: Repeated,
 ): NextCommand | null {
   if (report.status === 'complete') return null;
-  if (report.cache?.rebuild !== undefined) return report.cache.rebuild;
+  if (report.cache?.rebuildCommand !== undefined) return report.cache.rebuildCommand;
   // For `up`, the cache serves only an empty lab.
   const isTooLate = command === 'up' && report.nodes.some(({ state }) => state !== 'destroyed');
   const cache = options.cache === true && isTooLate ? undefined : options.cache;

@@ -171,7 +171,7 @@ export interface CacheReport {
   /** The nodes that booted although others could use the cache. */
   readonly booted?: readonly BootedNode[];
   /** After a failed step, the arguments of the command that rebuilds the nodes from the cache. */
-  readonly rebuild?: readonly string[];
+  readonly rebuildCommand?: readonly string[];
 }
 
 export interface BootedNode {

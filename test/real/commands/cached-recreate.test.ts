@@ -15,7 +15,7 @@ function manifestOf(last: string): string {
   ];
   const hosts = {
     '10.10.10.10': { nodename: 'meta', vm_disks: [{ path: '/data', size: '1GiB', persistent: true }] },
-    '10.10.10.11': { nodename: 'peer', vm_ports: ['0:80'] },
+    '10.10.10.11': { nodename: 'peer', vm_ports: [80] },
   };
   const vars = { vm_image: 'local-mini', vm_cpu: 1, vm_mem: '256MiB', vm_disk: '1GiB', vm_disks: [], vm_provision };
   return JSON.stringify({ all: { vars, hosts } });
@@ -39,7 +39,7 @@ withRealQemu(() => {
     afterAll(() => lab.close(() => rmSync(cache, { recursive: true, force: true })));
 
     test('is the next command after a failed build', async () => {
-      const { next } = await lab.json('up --cache', { exit: 5 });
+      const { next } = await lab.json('up --cache', { exit: 1 });
       expect(next.at(-1)).toMatch(/recreate --cache --delete-persistent$/u);
       first = {
         tokens: [await sh('meta', `cat ${token}`), await sh('peer', `cat ${token}`)],
@@ -60,7 +60,7 @@ withRealQemu(() => {
     });
 
     test('takes one node from its own boot checkpoint, while the other keeps running', async () => {
-      await sh('meta', 'echo alive >/dev/shm/alive || sudo sh -c "echo alive >/dev/shm/alive"');
+      await sh('meta', 'sudo sh -c "echo alive >/dev/shm/alive"');
       expect((await lab.json('recreate peer --cache --yes')).cache).toMatchObject({ result: 'prefix', saved: null });
       expect(await bootId('peer')).toBe(first.boots[1]);
       expect(await sh('peer', `cat ${token}`)).not.toBe(first.tokens[1]);

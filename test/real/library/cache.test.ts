@@ -32,5 +32,10 @@ test('a second temporary lab starts from the template of the first, and runs no 
   expect(await first.up({ cache: false, provision: false })).not.toHaveProperty('cache');
   await first.dispose();
   expect(await second.node('meta').exec(['hostname'])).toMatchObject({ stdout: 'meta\n' });
+  await second.node('meta').exec(['touch', 'junk']);
+  expect((await second.plan({ cache: true })).rebuild).toMatchObject({ nodes: [{ name: 'meta' }] });
+  const rebuilt = await second.recreate({ deletePersistent: true, yes: true });
+  expect(rebuilt).toMatchObject({ nodes: [{ action: 'recreated' }], cache: { result: 'hit', template: miss.saved } });
+  expect(await second.node('meta').exec(['ls'])).toMatchObject({ stdout: expect.not.stringContaining('junk') });
   await second.dispose();
 }, 600_000);

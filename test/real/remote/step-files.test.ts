@@ -59,6 +59,15 @@ test('steps keep their options and the variables of their node', async () => {
   expect(await inGuest('ls later')).toBe('later\n');
 });
 
+test('recreate rebuilds the lab from the template on the server', async () => {
+  expect((await json('plan --cache')).rebuild).toMatchObject({
+    result: 'hit',
+    nodes: [{ name: 'meta', cached: true }],
+  });
+  expect((await json('recreate --delete-persistent --yes', { timeoutMs: 400_000 })).cache.result).toBe('hit');
+  expect(await inGuest('test ! -e later; cat shell')).toBe('a b primary 3\n');
+});
+
 test('a project that is too large stops a recreate, and a chmod is an edit', async () => {
   await shell('truncate -s 300M large; chmod 600 conf/key');
   expect(await json('recreate --yes', { exit: 2 })).toMatchObject({ reason: 'step_file_unusable' });

@@ -57,7 +57,11 @@ export async function lookUpTemplate(
 }
 
 export function unusableTemplate({ id }: Template, failures: readonly Failure[]): CacheLookup {
-  const message = `template ${id} cannot be used: ${describeFailures(failures)}`;
+  // The remedy for a suspended node does not apply to a template.
+  const problems = failures.map((each) =>
+    each.reason === 'saved_memory_unusable' ? `the memory of ${each.node}: ${each.problem}` : describeFailures([each]),
+  );
+  const message = `template ${id} cannot be used: ${problems.join('; ')}`;
   return { result: 'miss', reason: 'template_unusable', message, start: null };
 }
 

@@ -137,7 +137,7 @@ class CachedBuild {
       ...saving,
       checkpoints: this.#saver?.checkpoints ?? [],
       ...(this.#booted.length > 0 && { booted: this.#booted }),
-      ...(rebuild !== null && { rebuild }),
+      ...(rebuild !== null && { rebuildCommand: rebuild }),
     };
     return { ...report, cache };
   }

@@ -103,7 +103,7 @@ test.each([0, 1])('a build names the command that rebuilds only if it fails: ste
   const it = lab();
   it.host.steps.ends.set('db-1 slow2', [{ kind: 'exit', status }]);
   const { cache } = await build(it);
-  expect(cache.rebuild).toEqual(status === 0 ? undefined : ['recreate', '--cache', '--delete-persistent']);
+  expect(cache.rebuildCommand).toEqual(status === 0 ? undefined : ['recreate', '--cache', '--delete-persistent']);
 });
 
 test('no checkpoint falls between the nodes of a serial step, or follows a playbook without inputs', async () => {
