@@ -49,7 +49,7 @@ withRealQemu(() => {
     });
 
     test('rebuilds the lab from the checkpoint before the edited step', async () => {
-      await sh('meta', 'touch junk /data/junk');
+      await sh('meta', 'sudo touch junk /data/junk');
       writeFileSync(lab.manifest, manifestOf('echo fixed >last'));
       const report = await lab.json('recreate --cache --delete-persistent --yes');
       expect(report).toMatchObject({ cache: { result: 'prefix', saved: expect.any(String) }, retained: [] });
@@ -68,7 +68,7 @@ withRealQemu(() => {
     });
 
     test('boots a node that keeps its disk, and says why', async () => {
-      await sh('meta', 'echo row >/data/rows');
+      await sh('meta', 'echo row | sudo tee /data/rows');
       const { stderr } = await lab.check('recreate --cache --yes');
       expect(stderr).toContain('meta keeps /data');
       expect(await bootId('meta')).not.toBe(first.boots[0]);
