@@ -40,3 +40,7 @@ fullTest('a node from a template and its clone get disks', () => {
   const cached = { ...up, cache: true };
   return expectValid([cached, { ...cached, lab: 'b' }, { ...add, lab: 'b' }, { ...clone(null, 'c'), lab: 'b' }]);
 });
+
+fullTest('a rebuild that gives up persistent disks also deletes the detached ones', () =>
+  expectValid([...detach, { kind: 'rebuild', ...db, deletePersistent: true }, add]),
+);

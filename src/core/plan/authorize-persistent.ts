@@ -1,6 +1,6 @@
 // Extends the grants of `recreate` to the deletion of persistent disks.
 import type { Uuid } from '../base/primitives.ts';
-import { reattachableDisks } from '../state/disks.ts';
+import { lastingDisks } from '../state/disks.ts';
 import type { LabState } from '../state/model.ts';
 import type { Authorized, Grant } from './actions.ts';
 import type { LabPlan } from './model.ts';
@@ -20,7 +20,7 @@ export function authorizeDeletion(
     const isNew = grant.kind === 'recreate' || (grant.kind === 'create' && committed?.phase !== 'creating');
     if (!isNew || desired === null) return grant;
     const disks = new Map(
-      reattachableDisks(state, desired.spec).map(({ disk, diskUuid }) => [diskUuid, { disk, diskUuid }]),
+      lastingDisks(state, desired.spec).map(({ disk, diskUuid }) => [diskUuid, { disk, diskUuid }]),
     );
     const givenUp = [...disks.values()].filter(({ diskUuid }) => deletion === true || deletion.includes(diskUuid));
     return { ...grant, givenUp };

@@ -1,7 +1,13 @@
 // Determines what happens to each disk when a node is created or recreated.
 import { isRawDisk } from '../spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
-import { type NodeDisks, retainedDiskProblem, retainedDisksOf, reattachableDisks } from '../state/disks.ts';
+import {
+  lastingDisks,
+  type NodeDisks,
+  retainedDiskProblem,
+  retainedDisksOf,
+  reattachableDisks,
+} from '../state/disks.ts';
 import type { NodeRecord, RetainedDisk, LabState } from '../state/model.ts';
 import { type Resource, allDisks } from '../state/resources.ts';
 import type { DiskRef } from './actions.ts';
@@ -63,7 +69,7 @@ export function replacementDispositions(
 }
 
 function givenUpDispositions(spec: NodeSpec, state: LabState, givenUp: readonly DiskRef[]): readonly DiskDisposition[] {
-  const disks = reattachableDisks(state, spec);
+  const disks = lastingDisks(state, spec);
   return givenUp
     .flatMap(({ diskUuid }) => disks.find((disk) => disk.diskUuid === diskUuid) ?? [])
     .map(({ path, file, virtualSizeBytes }) => ({

@@ -32,6 +32,11 @@ export function reattachableDisks(
   return survivingDisks(state, spec).filter(({ diskUuid }) => givenUp.every((disk) => disk.diskUuid !== diskUuid));
 }
 
+/** The disks that outlive the current instance of a node. A disk can appear twice. */
+export function lastingDisks(state: LabState, spec: NodeDisks): readonly RetainedDisk[] {
+  return [...survivingDisks(state, spec), ...retainedDisksOf(state, spec.name)];
+}
+
 function survivingDisks(state: LabState, { name, disks }: NodeDisks): readonly RetainedDisk[] {
   const current = state.nodes[name];
   const retained = retainedDisksOf(state, name).filter(({ detachedFrom }) => detachedFrom === undefined);
