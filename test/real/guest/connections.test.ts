@@ -146,7 +146,9 @@ withRealQemu(() => {
     test('a killed QEMU ends the command with an error, and stop leaves no connections', async () => {
       const { finished } = await startLongCommand();
       for (const { name, pid } of lab.vms()) if (name === 'meta') process.kill(pid, 'SIGKILL');
-      expect(await finished).toMatchObject({ exit: 255, stderr: 'The connection to meta was lost.\n' });
+      const { exit, stderr } = await finished;
+      expect([exit, stderr.split('\n')[0]]).toEqual([255, 'The connection to meta was lost.']);
+      expect(stderr).toContain('start meta');
       await lab.check('up');
       expect(await shell('hostname')).toBe('meta');
       expect(poolFiles()).not.toEqual([]);
