@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { stop } from '../../src/engine/commands/nodes/lifecycle.ts';
 import { cachedRecreate, cachedUp, withTimes } from '../unit/engine/cached-lab.ts';
-import { lab, valueOf } from '../unit/engine/lab.ts';
+import { lab, reasonsOf, stateRequest, valueOf } from '../unit/engine/lab.ts';
 import { apply, statuses, withSteps } from '../unit/engine/provision/steps-lab.ts';
 import { cloneLab } from './model/clone-lab.ts';
 import { killedLabs } from './model/killed-labs.ts';
@@ -9,6 +10,16 @@ const manifestWith = (last: string) => withSteps(['name: slow, run: one', `name:
 const stateOf = ({ store }) => store.history.at(-1);
 const running = ({ host }) => [...host.vms].flatMap(([uuid, { state }]) => (state === 'running' ? uuid : [])).sort();
 const hasFile = ({ host }, { diskUuid }) => [...host.files.keys()].some((file) => file.includes(diskUuid));
+
+/** As after any kill during a shutdown, a command may first ask for `stop`. */
+async function afterStopIfAsked({ ports }, command) {
+  const result = await command(ports);
+  if (!reasonsOf(result).includes('operation_interrupted')) return result;
+  const [[verb, ...scope]] = result.failures[0].next;
+  expect(verb).toBe('stop');
+  valueOf(await stop(ports, stateRequest({ scope: scope.length === 0 ? null : scope })));
+  return command(ports);
+}
 
 function expectSettled(it, label: string) {
   const { nodes, replacements } = stateOf(it);
@@ -34,13 +45,13 @@ test.each([
     const command = (ports) => cachedRecreate(ports, manifestWith('three'), changes);
     for await (const { killed, label } of killedLabs(begun, command, { stride: 37, minPoints: 50 })) {
       const meta = stateOf(killed).nodes.meta;
-      const mayBeDeleted = changes.deletePersistent && meta.uuid !== old.uuid && meta.guestSetup.state === 'complete';
+      const mayBeDeleted = changes.deletePersistent && meta.uuid !== old.uuid && meta.guest !== null;
       expect(mayBeDeleted || hasFile(killed, disk), label).toBe(true);
 
       const [continued, kept, repeated] = [1, 2, 3].map((pid) =>
         cloneLab(killed, killed.ports.processes.self().pid + pid),
       );
-      expect(await apply(continued.ports, manifestWith('three')), label).toMatchObject({
+      expect(await afterStopIfAsked(continued, (ports) => apply(ports, manifestWith('three'))), label).toMatchObject({
         value: { status: 'complete' },
       });
       expectSettled(continued, label);
@@ -50,11 +61,13 @@ test.each([
       expect(known || mayBeDeleted, label).toBe(true);
 
       // A recreate without the options keeps the disk of the instance that `up` would have kept.
-      valueOf(await apply(kept.ports, manifestWith('three'), { command: 'recreate' }));
+      valueOf(await afterStopIfAsked(kept, (ports) => apply(ports, manifestWith('three'), { command: 'recreate' })));
       expect(stateOf(kept).nodes.meta.disks[0].diskUuid, label).toBe(nodes.meta.disks[0].diskUuid);
 
       // The step is edited again, so nothing of the killed command may be reused.
-      const report = valueOf(await cachedRecreate(repeated.ports, manifestWith('four'), changes));
+      const report = valueOf(
+        await afterStopIfAsked(repeated, (ports) => cachedRecreate(ports, manifestWith('four'), changes)),
+      );
       expect(statuses(report).last, label).toBe(changes.scope ? 'done' : 'done done');
       expectSettled(repeated, label);
       expect([hasFile(repeated, disk), stateOf(repeated).retained], label).toEqual([!changes.deletePersistent, []]);

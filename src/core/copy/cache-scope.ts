@@ -53,7 +53,7 @@ export function findCacheScope(state: LabState | null, { desired, wait, newNodes
 
 export function describeBooted(booted: readonly BootedNode[]): string {
   const kept = booted.map(({ node, disks }) => `${node} keeps ${disks.join(' and ')}`).join(', ');
-  return `${kept}, and a node with a kept disk must boot. To delete such disks and use the cache, add --delete-persistent`;
+  return `${kept}, and a node with a kept disk must boot. recreate --delete-persistent deletes such disks, and can use the cache`;
 }
 
 /** Guest setup tells a guest about its peers, so the other nodes of the checkpoint need not match. */

@@ -145,7 +145,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
 /** A node that needs a new instance has run no step. */
 function withSteps(node: Omit<PlanNode, 'next'>, { provisioning, state }: PlanRequest): Omit<PlanNode, 'next'> {
   if (provisioning === undefined) return node;
-  const keepsInstance = node.outcome === 'unchanged' || node.outcome === 'resize';
+  const keepsInstance = node.outcome === 'unchanged' || node.outcome === 'resize' || reloadCommand(node) !== null;
   const steps = planNodeSteps(provisioning, node.name, keepsInstance ? state?.nodes[node.name] : null);
   return steps.length === 0 ? node : { ...node, steps, settled: node.settled && !hasOpenSteps(steps) };
 }

@@ -111,7 +111,12 @@ class CachedBuild {
     else if (saver === null) saving = { saved: null, notSaved: 'part_of_lab' };
     else if (needsSave) saving = await saver.saveFinishedLab();
     const rebuild = this.#rebuildCommand(finished);
-    if (rebuild !== null) this.#note('note: up would continue this lab without the cache');
+    if (rebuild !== null) {
+      const disks = rebuild.includes('--delete-persistent')
+        ? ', and deletes the persistent disks that this build made'
+        : '';
+      this.#note(`note: recreate starts again from the cache${disks}. To continue this lab instead, run up`);
+    }
     return this.#withCache(finished, saving, rebuild);
   }
 
