@@ -19,9 +19,9 @@ case "$last" in
     set --
     ;;
   *'paddock: begin'*)
-    # The words of the guest's own command line: sudo -n sh -c TEXT paddock, then those of the script.
+    # The words of the guest's own command line: sudo -n sh -c LAUNCHER paddock TEXT, then those of the script.
     eval "set -- $last"
-    shift 6
+    shift 7
     ;;
   *)
     say

@@ -75,7 +75,7 @@ describe('folders', () => {
   test('the implicit /vagrant stays, and a note names its cost', async () => {
     const result = await convert('');
     expect(result.vars.vm_shares).toEqual([{ host: '.', guest: '/vagrant', readonly: false }]);
-    expect(messageOf(result, 'synced_folder /vagrant')).toContain('up --cache');
+    expect(messageOf(result, 'synced_folder /vagrant')).toContain('the cache');
   });
 
   test('a writable subfolder is a share, unless up would refuse it beside /vagrant', async () => {

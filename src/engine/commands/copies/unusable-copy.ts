@@ -74,9 +74,10 @@ async function destroyCopies(
     const { state } = locked.heldLock;
     const { lab, retained } = state;
     const instances = existingInstances(state);
+    // A copy that never ran has been rolled back already.
+    if (instances.length + retained.length === 0) return ok(true);
     if (lab === null || retained.length > 0 || instances.some(({ uuid }) => !copiedData.includes(uuid)))
       return ok(false);
-    if (instances.length === 0) return ok(true);
     const applied = mapValues(lab.applied, (node) => ({ ...node, protect: false }));
     const unprotected = await locked.heldLock.commit((current) => ({ ...current, lab: { ...lab, applied } }));
     if (!unprotected.ok) return unprotected;

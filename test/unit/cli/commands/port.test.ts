@@ -164,22 +164,22 @@ describe('an automatic port', () => {
 
 describe('the forwards of a copy', () => {
   /** Reassigns the ports of a stopped lab, while its source holds port 8080. */
-  async function reassign(cli, fixed) {
+  async function reassign(cli) {
     await cli.succeed('stop');
     const state = cli.state();
     const reserved = [state.nodes.db.sshPort];
-    const db = valueOf(await reassignHostPorts(cli.ports, state.lab.applied.db, { fixed, reserved }));
+    const db = valueOf(await reassignHostPorts(cli.ports, state.lab.applied.db, reserved));
     const next = { ...state, version: state.version + 1, lab: { ...state.lab, applied: { db } } };
     valueOf(await cli.store.commit(state, next));
     expect(reserved).toEqual(expect.arrayContaining(Object.values(db.hostPorts)));
-    if (fixed === 'move') cli.busy.add(8080);
+    cli.busy.add(8080);
     await cli.succeed('start');
   }
 
   test('move without drift, until the forward is edited', async () => {
     const cli = await labWith(['8080:80', 5432]);
     const automatic = await cli.port('db 5432');
-    await reassign(cli, 'move');
+    await reassign(cli);
     const to = await cli.port('db 80');
     expect(await cli.port('db 5432')).not.toBe(automatic);
     expect(cli.warnings('forward_moved_in_copy')).toMatchObject([{ forward: '127.0.0.1:8080:80', to }]);
@@ -195,21 +195,13 @@ describe('the forwards of a copy', () => {
 
   test('move again if another copy chose the same port', async () => {
     const cli = await labWith(['8080:80']);
-    await reassign(cli, 'move');
+    await reassign(cli);
     const first = await cli.port('db 80');
     await cli.succeed('stop');
     cli.busy.add(first);
     await cli.succeed('start');
     expect([8080, first]).not.toContain(await cli.port('db 80'));
     await cli.expectNoDrift();
-  });
-
-  test('return to the ports of the manifest with keep', async () => {
-    const cli = await labWith(['8080:80', 5432]);
-    await reassign(cli, 'move');
-    cli.busy.clear();
-    await reassign(cli, 'keep');
-    expect(await cli.port('db 80')).toBe(8080);
   });
 });
 

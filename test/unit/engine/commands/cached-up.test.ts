@@ -91,6 +91,15 @@ test('memory that one node cannot load replaces all nodes and the template', asy
   expect(it.store.history.at(-1)?.retained).toEqual([]);
 });
 
+test('a lab boots if none of its nodes can load its memory', async () => {
+  const it = await labWithTemplate(manifest);
+  for (const node of ['meta', 'db-1'])
+    it.host.failing.set(`load ${node}`, [failure('saved_memory_unusable', { node, problem: 'x' })]);
+  const report = valueOf(await cachedUp(it.ports, manifest));
+  expect(report).toMatchObject({ status: 'complete', cache: { reason: 'template_unusable' }, retained: [] });
+  expect(it.host.steps.runs).toEqual(allRuns);
+});
+
 test('an unusable copy is replaced even if the command may not discard older data', async () => {
   const it = await labWithTemplate(manifest);
   it.host.failing.set('load db-1', [failure('saved_memory_unusable', { node: 'db-1', problem: 'x' })]);
