@@ -227,7 +227,7 @@ async function cacheRows() {
 async function rebuiltNodeRows() {
   const { booted, cached } = await runProgram('rebuilt-node', guestRounds);
   const name = 'recreate NODE --cache until answer, against recreate NODE';
-  return [ratioRow(name, { samples: cached, baseline: [booted], target: targets.rebuiltNode })];
+  return [firstUpRow(name, cached, [booted], targets.rebuiltNode)];
 }
 
 async function cachedNodeRows(groups) {

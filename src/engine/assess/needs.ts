@@ -193,6 +193,9 @@ function findRefusals(ports: EnginePorts, node: GrantedNode, { evidence }: Surve
     if (vm?.kind === 'unknown' && (needsKnownVm || isOutOfReach(vm))) failures.push(unknownVmFailure(name, vm));
   }
   if (record === null) return failures;
+  // The rollback of a copy releases its layers with its root disk, so the creation cannot continue.
+  if (grant.kind === 'create' && record.origin !== undefined && record.rootDisk.state === 'destroyed')
+    failures.push(failure('destruction_unfinished', { nodes: [name] }));
   if (grant.kind === 'destroy') {
     // Checked in advance, because a partly destroyed node is unusable.
     const safe = requireNoDiskLoss(ports, record, grant.deletePersistent || grant.force ? 'none' : 'kept');
