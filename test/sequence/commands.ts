@@ -268,7 +268,10 @@ export const commandKinds: Record<string, CommandKind> = {
         provision(model, lab, name);
       }
       const options = `--cache ${option('delete-persistent', command.deletePersistent)} --yes`;
-      return (world) => world.paddock(command.lab, `recreate ${command.node ?? ''} ${options}`);
+      return async (world) => {
+        const { cache } = await world.paddock(command.lab, `recreate ${command.node ?? ''} ${options}`);
+        world.log.push(`# cache ${cache.result}`);
+      };
     },
   },
   destroy: {
