@@ -101,6 +101,9 @@ test('the template survives an edit of a manual step, but not of args, vm_env or
     message: expect.stringMatching(/step \S+ changed/u),
   });
   expect(await inGuest('b', 'cat user')).toBe("dba|primary|it's $HOME\n");
-  expect(await rebuild({}, 'abc')).toMatchObject({ result: 'prefix', message: expect.stringContaining('secret TOKEN') });
+  expect(await rebuild({}, 'abc')).toMatchObject({
+    result: 'prefix',
+    message: expect.stringContaining('secret TOKEN'),
+  });
   expect(await inGuest('b', 'cat length')).toBe('3\n');
 });
