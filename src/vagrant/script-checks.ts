@@ -115,11 +115,16 @@ const aptInstall = /\bapt(?:-get)?(?:\s+-\S+)*\s+install\b|^[ \t-]{0,80}(?:ansib
 const aptUpdate = /\bapt(?:-get)?(?:\s+-\S+)*\s+update\b|\b(?:update.cache|cache_valid_time)\b/u;
 
 /** Most boxes come with package lists, and cloud images do not. A playbook can install packages on every machine. */
-export function packageListStep(context: MachineContext, lab: readonly MachineContext[]): Step | null {
+export function packageListSteps(machines: readonly MachineContext[], lab: readonly MachineContext[]): readonly Step[] {
   const tasks = lab.flatMap(searchedLines).filter(({ user }) => user === 'ansible' || user === 'ansible_local');
   const task = tasks.some(({ text }) => aptUpdate.test(text))
     ? undefined
     : tasks.find(({ text }) => aptInstall.test(text));
+  return machines.flatMap((context) => packageListStep(context, task) ?? []);
+}
+
+/** `task` installs packages in a playbook that never updates the lists. */
+function packageListStep(context: MachineContext, task: Line | undefined): Step | null {
   const first =
     searchedLines(context).find(
       (line) =>

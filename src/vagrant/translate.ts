@@ -22,7 +22,7 @@ import { type MachineContext, type Overrides, type Project } from './project.ts'
 import { translateProvisioners } from './provisioners.ts';
 import type { Recording } from './recording.ts';
 import { renderHeader, renderInventory } from './render.ts';
-import { checkScripts, packageListStep, passwordLoginStep } from './script-checks.ts';
+import { checkScripts, packageListSteps, passwordLoginStep } from './script-checks.ts';
 import { withKeyVariables, withoutPrivateKeys } from './secrets.ts';
 import type { Step } from './steps.ts';
 
@@ -142,9 +142,10 @@ function translateMachines(
   const sequence: readonly Step[] = [
     ...passwords.map((step) => ({ ...step, machines: contexts.map(({ machine }) => machine.name) })),
     ...translated.flatMap(({ setupSteps }) => setupSteps),
-    ...contexts
-      .filter((context) => !isRedHatFamily(images.get(context) ?? null))
-      .flatMap((context) => packageListStep(context, contexts) ?? []),
+    ...packageListSteps(
+      contexts.filter((context) => !isRedHatFamily(images.get(context) ?? null)),
+      contexts,
+    ),
     ...translated.flatMap(({ steps }) => steps),
   ];
   return {

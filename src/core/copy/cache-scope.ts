@@ -2,7 +2,7 @@
 import type { NodeName } from '../base/primitives.ts';
 import { failureTexts } from '../errors/catalog.ts';
 import type { Failure } from '../errors/result.ts';
-import type { ResolvedLab } from '../manifest/model.ts';
+import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import type { DiskRef } from '../plan/actions.ts';
 import { disksToKeep } from '../plan/disks.ts';
 import type { BootedNode } from '../report/reports.ts';
@@ -14,6 +14,8 @@ import { chooseTemplate, findCacheObstacle, type Miss, type Template, type Usabl
 export interface CacheScope {
   /** The nodes that may come from a template. Never empty. */
   readonly nodes: readonly NodeName[];
+  /** The same nodes, as the manifest defines them. */
+  readonly copied: readonly ResolvedNode[];
   /** Any template may then be used, and the build is saved. Otherwise the nodes start from the boot checkpoint. */
   readonly isWholeLab: boolean;
   readonly booted: readonly BootedNode[];
@@ -48,7 +50,7 @@ export function findCacheScope(state: LabState | null, { desired, wait, newNodes
     (state === null || existingNodeNames(state).every((name) => nodes.includes(name))) &&
     // The steps of a template ran on a working network.
     (state?.lab?.networkFaults ?? []).length === 0;
-  return { nodes, isWholeLab, booted };
+  return { nodes, copied, isWholeLab, booted };
 }
 
 export function describeBooted(booted: readonly BootedNode[]): string {

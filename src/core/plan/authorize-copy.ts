@@ -1,7 +1,7 @@
 // Decides whether a lab may become a copy of another lab, and builds the actions that create its nodes.
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import type { LabState, NodeRecord } from '../state/model.ts';
-import { allInstances } from '../state/queries.ts';
+import { existingInstances } from '../state/queries.ts';
 import type { Action, Authorized } from './actions.ts';
 import { creationActions, teardownActions, wasNeverStarted } from './step-sequences.ts';
 
@@ -20,10 +20,6 @@ export function isUnfinishedCopy(state: LabState | null): boolean {
   const isUnfinished = (record: NodeRecord): boolean =>
     record.origin !== undefined && record.phase !== 'committed' && record.process === null && wasNeverStarted(record);
   return records.length > 0 && records.every(isUnfinished);
-}
-
-function existingInstances(state: LabState): readonly NodeRecord[] {
-  return allInstances(state).filter(({ phase }) => phase !== 'destroyed');
 }
 
 type Actions = readonly Authorized<Action>[];

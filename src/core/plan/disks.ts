@@ -56,7 +56,7 @@ export function replacementDispositions(
   givenUp: readonly DiskRef[] = [],
 ): readonly DiskDisposition[] {
   const candidates = reattachableDisks(state, to, givenUp);
-  const reattached = matchRetainedDisks(to.disks, candidates).map(({ disk }) => disk);
+  const reattached = disksToKeep(state, to, givenUp);
   const old = allDisks(current).flatMap((resource) =>
     existingDisposition(resource, { current, to, reattached, givenUp }),
   );

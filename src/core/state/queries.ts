@@ -84,3 +84,7 @@ export function reservedPorts(state: LabState, planned: readonly PortForward[]):
   const chosen = applied.flatMap(({ hostPorts = {} }) => Object.values(hostPorts));
   return [...allInstances(state).flatMap(({ sshPort }) => sshPort ?? []), ...forwarded, ...chosen];
 }
+
+export function existingInstances(state: LabState): readonly NodeRecord[] {
+  return allInstances(state).filter(({ phase }) => phase !== 'destroyed');
+}

@@ -1,11 +1,11 @@
 // Decides where the data disks that a `reload` adds come from: a retained disk, or a new file.
 import { failure, type Failure } from '../../core/errors/result.ts';
-import { matchRetainedDisks, whenDeletable } from '../../core/plan/disks.ts';
 import type { StepGrant } from '../../core/plan/steps.ts';
 import { finishRecreateCommand } from '../../core/report/history.ts';
 import { addedDisks, attachableDisks, type DiskLayout, extendedLayout } from '../../core/state/disk-layout.ts';
 import type { LabState, NodeRecord, RetainedDisk } from '../../core/state/model.ts';
 import type { DiskToReattach } from '../preflight/findings.ts';
+import { matchDisksToReattach } from '../preflight/storage.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 interface Reloaded {
@@ -15,13 +15,7 @@ interface Reloaded {
 
 export function addedDisksToReattach(state: LabState | null, { grant, record }: Reloaded): readonly DiskToReattach[] {
   if (state === null || record === null || grant === undefined || !('disks' in grant)) return [];
-  return matchRetainedDisks(addedDisks(record, grant.disks), attachableDisks(state, record)).map(
-    ({ disk, wanted }) => ({
-      disk,
-      wanted,
-      deletable: whenDeletable(state, disk),
-    }),
-  );
+  return matchDisksToReattach(state, addedDisks(record, grant.disks), attachableDisks(state, record));
 }
 
 /** Chooses the UUIDs of the new disks. Returns no fields if the node gets no disk. */

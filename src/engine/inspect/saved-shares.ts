@@ -4,7 +4,7 @@ import type { Miss } from '../../core/copy/templates.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
 import { settleSharesCommand, shareInUseStatus } from '../../core/guest/share-use.ts';
 import { mappingFoundStatus, sharedMappingCommand } from '../../core/guest/shared-mappings.ts';
-import type { ResolvedLab } from '../../core/manifest/model.ts';
+import type { ResolvedNode } from '../../core/manifest/model.ts';
 import { recordedShareTransport } from '../../core/spec/shares.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { SavedMemory, SavedShares } from '../../core/state/saved-vm.ts';
@@ -16,8 +16,8 @@ import { replacedSourceWarnings, selectShareTransport, shareServerWarnings } fro
 const guestCheckTimeoutMs = 60_000;
 
 /** Returns why this host cannot save the memory of new nodes with these shares, or null. */
-export async function findShareObstacle(ports: EnginePorts, desired: ResolvedLab | null): Promise<Miss | null> {
-  const sharing = (desired?.nodes ?? []).map(({ spec }) => spec).filter(({ shares }) => shares.length > 0);
+export async function findShareObstacle(ports: EnginePorts, nodes: readonly ResolvedNode[]): Promise<Miss | null> {
+  const sharing = nodes.map(({ spec }) => spec).filter(({ shares }) => shares.length > 0);
   if (sharing.length === 0) return null;
   const server = await ports.hypervisor.shareServer();
   for (const spec of sharing) {

@@ -181,7 +181,15 @@ export function disksToReattach(
   givenUp: readonly DiskRef[],
 ): readonly DiskToReattach[] {
   if (state === null) return [];
-  return matchRetainedDisks(spec.disks, reattachableDisks(state, spec, givenUp)).map(({ disk, wanted }) => ({
+  return matchDisksToReattach(state, spec.disks, reattachableDisks(state, spec, givenUp));
+}
+
+export function matchDisksToReattach(
+  state: LabState,
+  disks: readonly DiskSpec[],
+  candidates: readonly RetainedDisk[],
+): readonly DiskToReattach[] {
+  return matchRetainedDisks(disks, candidates).map(({ disk, wanted }) => ({
     disk,
     wanted,
     deletable: whenDeletable(state, disk),

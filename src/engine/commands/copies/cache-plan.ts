@@ -34,7 +34,7 @@ export async function planCache(ports: EnginePorts, request: CachePlanRequest): 
   const { plan, state, desired } = request;
   const obstacle =
     findCacheObstacle(state, { desired, scope: plan.scope, wait: 'ready' }) ??
-    (await findShareObstacle(ports, desired));
+    (await findShareObstacle(ports, desired?.nodes ?? []));
   return obstacle === null ? predictBest(ports, request, predictLab) : ok(skipped(obstacle));
 }
 
@@ -63,10 +63,8 @@ export async function planRebuild(ports: EnginePorts, request: CachePlanRequest)
 async function predictScope(
   ports: EnginePorts,
   request: CachePlanRequest,
-  { nodes, isWholeLab }: CacheScope,
+  { nodes, copied, isWholeLab }: CacheScope,
 ): Promise<Result<CachePlan>> {
-  const { desired } = request;
-  const copied = desired && { ...desired, nodes: desired.nodes.filter(({ spec }) => nodes.includes(spec.name)) };
   const obstacle = await findShareObstacle(ports, copied);
   if (obstacle !== null) return ok(skipped(obstacle));
   return predictBest(ports, request, isWholeLab ? predictLab : predictNodes(nodes));

@@ -83,8 +83,7 @@ class CachedBuild {
     const newNodes = new Map(needs.filter(needsNewInstance).map(({ name, grant }) => [name, givenUpDisks(grant)]));
     const scope = findCacheScope(state, { ...request, newNodes });
     if ('reason' in scope) return this.#skip(scope);
-    const copied = request.desired?.nodes.filter(({ spec }) => scope.nodes.includes(spec.name)) ?? [];
-    const obstacle = await findShareObstacle(this.#ports, request.desired && { ...request.desired, nodes: copied });
+    const obstacle = await findShareObstacle(this.#ports, scope.copied);
     if (obstacle !== null) return this.#skip(obstacle);
     if (findings === null) throw new Error('a node is created only after preflight');
     const lab = { plan, images: findings.images, host: hostInputs(this.#ports, findings.host) };

@@ -5,8 +5,7 @@ import { frozenFiles } from '../../../core/copy/model.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { allDataOf, discardedByGrants } from '../../../core/plan/discarded-data.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
-import type { LabState, NodeRecord } from '../../../core/state/model.ts';
-import { allInstances } from '../../../core/state/queries.ts';
+import { allInstances, existingInstances } from '../../../core/state/queries.ts';
 import { holdLock } from '../../runtime/lock.ts';
 import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
 import { converge, type PreparedPlan } from '../nodes/apply.ts';
@@ -49,10 +48,6 @@ export async function bootInsteadOfCopies(
   const confirmed = discardedByGrants(prepared.state, prepared.grants);
   const discardGuard = allowOnly([...confirmed, ...copiedData, ...added.map(({ uuid }) => uuid)]);
   return converge({ ...ports, discardGuard }, { ...repeated, deletePersistent: [...confirmed, ...copiedData] });
-}
-
-function existingInstances(state: LabState): readonly NodeRecord[] {
-  return allInstances(state).filter(({ phase }) => phase !== 'destroyed');
 }
 
 /** This command has checked or created that data, so it does not matter how the lab was selected. */
