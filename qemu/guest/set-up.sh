@@ -9,6 +9,7 @@
 #   sum COMMAND          prints a checksum of the managed files, given the login user's HOME
 #   list COMMAND         optional; prints `CHECKSUM FILE` for each of them, so that setup can print `rewrote FILE`
 #   seed TEXT            optional; reseeds the random number generator first, and prints `unseeded` if that fails
+#   closed               optional; the node has no internet access, and its memory was loaded
 #   key LINE             optional; the input of replace_keys, which runs next and prints `rekeyed` if it succeeds
 #   keep STAGE DIGEST    a completed stage, which is copied to the marker
 #   stage STAGE DIGEST   a stage to run; the lines up to the next `stage` are its input
@@ -38,6 +39,7 @@ main() {
       sum) checksum_command=$value ;;
       list) list_command=$value ;;
       seed) seed=$value ;;
+      closed) forget_gateway </dev/null ;;
       key) printf '%s\n' "$value" >>"$WORK_DIR/keys" ;;
       keep) kept_stages="${kept_stages}stage $value ok$NL" ;;
       stage)

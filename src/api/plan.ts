@@ -5,6 +5,7 @@ import { fail, failure, type Failure, ok, type Result } from '../core/errors/res
 import type { Notice } from '../core/manifest/diagnostics.ts';
 import { expandGroups } from '../core/manifest/groups.ts';
 import type { ManifestLocation } from '../core/manifest/loaded.ts';
+import { closedNodeWarnings } from '../core/network/internet.ts';
 import { blockedBy } from '../core/plan/planner.ts';
 import type { Plan } from '../core/plan/model.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
@@ -14,7 +15,7 @@ import { hasWritableShare } from '../core/spec/share-access.ts';
 import { cacheNotices, lockNotices, sandboxNotices, type SharingNode } from '../core/spec/share-semantics.ts';
 import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
 import type { LabState } from '../core/state/model.ts';
-import { describeWarning } from '../core/warnings/catalog.ts';
+import { describeWarning, type Warning } from '../core/warnings/catalog.ts';
 import { addFileBlockers } from '../engine/preflight/plan-blockers.ts';
 import { computePlan } from '../engine/commands/nodes/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
@@ -39,6 +40,8 @@ export interface CheckedPlan extends Awaited<ReturnType<typeof checkPlanImages>>
   /** Describes a running or interrupted operation that may make the plan stale. */
   readonly note: string | null;
   readonly notices: readonly Notice[];
+  /** The ways out of the nodes that are closed after the plan. */
+  readonly warnings: readonly Warning[];
   readonly cache?: CachePlan;
   readonly rebuild?: RebuildPlan;
   /** An option overrides `vm_cache: true`, so the suggested commands need it too. */
@@ -99,13 +102,14 @@ export async function planLab(
   const lookup = withImageUrls(await ports.inspection(), desired?.imageUrls);
   const withImages = await checkPlanImages(lookup, { ...checked, blocked }, labState);
   const at = desired?.nodes.find(({ spec }) => hasWritableShare(spec))?.at;
-  const warnings = shares.warnings.flatMap((each): Notice[] => {
+  const shareNotices = shares.warnings.flatMap((each): Notice[] => {
     const { reason, message } = describeWarning(each, plainCommand);
     return at === undefined ? [] : [{ level: 'warning', reason, at, message }];
   });
   const limits = await shareLimitNotices(inspection, desired?.nodes ?? [], checked, labState);
-  const notices = [...(desired?.notices ?? []), ...warnings, ...limits];
-  const result = { ...withImages, note: operationNote(labState, ports.processes), notices };
+  const notices = [...(desired?.notices ?? []), ...shareNotices, ...limits];
+  const warnings = closedNodeWarnings(labState, { selected: checked.nodes, plan: checked });
+  const result = { ...withImages, note: operationNote(labState, ports.processes), notices, warnings };
   if (cache?.option === false && desired?.cache === true) return ok({ ...result, avoidsCache: true });
   const choice = { option: cache?.option, desired, state: labState };
   const [forUp, forRebuild] = [usesCache('up', choice), predictsRebuild(result.plan, choice)];

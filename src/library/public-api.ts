@@ -243,8 +243,12 @@ export interface Status {
     readonly ssh: { readonly host: string; readonly port: number; readonly user: string } | null;
     /** Forwarded ports, as `ADDRESS:HOSTPORT:[GUESTADDRESS:]GUESTPORT`, followed by `/udp` for a UDP forward. */
     readonly ports: readonly string[];
+    /** Present if the node is closed by `vm_internet: false`. */
+    readonly internet?: false | undefined;
     readonly warnings: readonly string[];
   }[];
+  /** The ways out of the closed nodes. Absent if there are none. */
+  readonly warnings?: readonly string[] | undefined;
   /** Absent before the lab is created. */
   readonly network?: { readonly faults: readonly NetworkFault[] } | undefined;
 }

@@ -254,6 +254,7 @@ export interface ListedVm {
   /** The disk paths that the VM was launched with. */
   readonly disks: readonly string[];
   readonly accelerator: MachineRecord['accelerator'] | null;
+  readonly hasInternet: boolean;
 }
 
 /** The capabilities of the installed QEMU. They are queried, never inferred from its version. */

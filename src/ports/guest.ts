@@ -121,6 +121,8 @@ export interface GuestTarget {
   readonly inheritedKey?: string;
   /** The public host key of a copy's source, which is pinned only until the guest has its own. */
   readonly inheritedHostKey?: string;
+  /** Present for a closed node. */
+  readonly internet?: false;
   /** Leads to the port if it is on a server. */
   readonly proxyCommand?: string;
   /** The node's `vm_boot_timeout`, which replaces the default limits of a wait for its login. */

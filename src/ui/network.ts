@@ -78,3 +78,12 @@ function switchState(observed: NetworkStatus['switch']): string {
   if (observed === null) return 'starts with the first node';
   return `${observed.state.replace('_', ' ')}${observed.pid === null ? '' : ` (pid ${observed.pid})`}`;
 }
+
+/** Names the nodes without internet access, and their remaining ways out. */
+export function closedNodeLines(
+  closed: readonly { readonly name: string }[],
+  warnings: readonly string[],
+): readonly string[] {
+  const summary = `no internet: ${closed.map(({ name }) => name).join(', ')} (ssh -A and ssh -R still open a way out)`;
+  return [...(closed.length === 0 ? [] : [summary]), ...warnings.map((warning) => `warning: ${warning}`)];
+}

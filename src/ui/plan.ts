@@ -8,7 +8,7 @@ import type { ResolvedLab } from '../core/manifest/model.ts';
 import { blockerFailures } from '../core/plan/blockers.ts';
 import { destructionLines, type LastWritten } from '../core/plan/describe.ts';
 import type { Destruction, AffectedDisk } from '../core/plan/destroy.ts';
-import { addedDiskPaths, changesNics, reloadCommand } from '../core/plan/diff.ts';
+import { addedDiskPaths, changesNics, internetChange, reloadCommand } from '../core/plan/diff.ts';
 import { describeNic } from '../core/spec/nics.ts';
 import type { Change, Outcome, Plan, PlanNode, PlanSource } from '../core/plan/model.ts';
 import type { AcceleratorReport } from '../core/spec/vm.ts';
@@ -16,10 +16,13 @@ import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
 import type { DestructionDocument, MissingImage, PlanDocument, ValidateDocument } from '../core/report/schemas.ts';
 import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
+import type { Warning } from '../core/warnings/catalog.ts';
 import { type InvocationOptions, formatCommand } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
 import { missingImageLine, outOfSupportLines } from './images.ts';
+import { closedNodeLines } from './network.ts';
 import { cachePlanLines, plannedSteps, rebuildPlanLines, stepPlanLines } from './steps.ts';
+import { warningMessages, warningsJson } from './warnings.ts';
 
 interface PlanView {
   /** Set if the lab belongs to another project. `remedy` is the command line that creates a separate lab. */
@@ -33,6 +36,7 @@ interface PlanView {
   readonly cache?: CachePlan | undefined;
   readonly rebuild?: RebuildPlan | undefined;
   readonly avoidsCache?: boolean | undefined;
+  readonly warnings?: readonly Warning[];
 }
 
 /** Renders a plan as a diff, followed by its blockers, the commands that apply it, and a one-line summary. */
@@ -51,6 +55,7 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
       plan.drift.map((change) => `  ~ ${formatChange(change)}`),
     ),
     diffLines(plan.nodes, color),
+    closedNodeLines(plan.nodes.filter(isClosed), warningMessages(view.warnings ?? [], view.commandOptions)),
     section('Steps:', stepPlanLines(steps, view.commandOptions)),
     section('Cache:', cacheLines(plan, view)),
     section(
@@ -100,6 +105,11 @@ function headerLines({ source, scope, envelope, runtime, control }: Plan, { prob
     `control:     ${control ?? 'none'}`,
     `accelerator: ${runtime.accel === 'tcg' ? 'tcg' : `${runtime.accel}, ${probe}`}`,
   ];
+}
+
+/** A node that the plan has yet to close is still open. */
+function isClosed(node: PlanNode): boolean {
+  return node.desired?.spec.internet === false && internetChange(node) === null;
 }
 
 function sourceName(source: PlanSource): string {
@@ -218,7 +228,7 @@ function describeVmEffect({ outcome, committed, effects, settled, desired, chang
       if (effects.restarts) return 'reload restarts the VM and keeps all disks';
       return settled ? null : 'no restart needed';
     case 'resize':
-      if (changesNics({ changes })) return 'reload applies the sizes and the NICs with one start of the VM';
+      if (changesNics({ changes })) return 'reload applies the sizes and the network with one start of the VM';
       return effects.restarts ? 'restarts the VM' : 'no restart needed';
     case 'recreate':
     case 'envelope-drift':
@@ -296,7 +306,7 @@ function summarize(nodes: readonly PlanNode[], stepCount: number): string {
 /** `accelerator.asked` is the value of `vm_accel`. A node's `leaves` lists the changes that need a later `up`. */
 export function planJson(
   plan: Plan,
-  { probed, commandOptions: options, note, missingImages = [], cache, rebuild }: PlanView,
+  { probed, commandOptions: options, note, missingImages = [], cache, rebuild, warnings = [] }: PlanView,
 ): PlanDocument {
   return {
     planHash: plan.planHash,
@@ -310,6 +320,7 @@ export function planJson(
     ...(cache && { cache }),
     ...(rebuild && { rebuild }),
     ...(missingImages.length === 0 ? {} : { missingImages }),
+    ...(warnings.length > 0 && warningsJson(warnings, options)),
     blocked: plan.blocked.map((block) => ({ ...block, next: block.next.map((next) => formatCommand(next, options)) })),
     note,
   };
@@ -329,6 +340,7 @@ function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nod
     }),
     ...(desired !== null && desired.ports.length > 0 && { ports: formatForwards(desired.ports) }),
     ...(desired !== null && desired.spec.shares.length > 0 && { shares: desired.spec.shares }),
+    ...(isClosed(node) && { internet: false as const }),
     specHash: desired?.specHash ?? null,
     settled,
     leaves,
@@ -345,7 +357,10 @@ export function validateText(manifest: ValidateDocument): string {
   return [
     `${sourceName(source)}: valid, ${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'}`,
     ...nodes.flatMap((node) => [
-      row(node, `${describeSpec(node)}${node.protect ? ', protected' : ''}`),
+      row(
+        node,
+        `${describeSpec(node)}${node.protect ? ', protected' : ''}${node.internet === false ? ', no internet' : ''}`,
+      ),
       ...[...node.disks.map(describeDataDisk), ...forwardLines(node.ports), ...node.shares.map(describeShare)].map(
         (detail) => row({ name: '', address: '' }, detail),
       ),

@@ -38,8 +38,8 @@ export function otherProjectOf({ conflict }: LabChoice, file: string | null): Ot
 }
 
 export function planOutcome(planned: Planned, { commandOptions, color, otherProject }: PlanContext): Outcome {
-  const { plan, missingImages, note, notices, probed, cache, rebuild, avoidsCache } = planned;
-  const view = { probed, commandOptions, note, missingImages, otherProject, cache, rebuild, avoidsCache };
+  const { plan, missingImages, note, notices, probed, cache, rebuild, avoidsCache, warnings } = planned;
+  const view = { probed, commandOptions, note, missingImages, otherProject, cache, rebuild, avoidsCache, warnings };
   return withNotices(success({ json: planJson(plan, view), text: planText(plan, { ...view, color }) }), notices);
 }
 

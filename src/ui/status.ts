@@ -15,7 +15,7 @@ import type { RetainedDisk } from '../core/state/model.ts';
 import { type OrphanedNode, describeOrphanedDisk, describeOrphanedNode } from '../core/state/orphans.ts';
 import { type InvocationOptions, formatCommand, failureJson } from './errors.ts';
 import { collapsePortRanges, describeShare, formatTable } from './format.ts';
-import { networkLines } from './network.ts';
+import { closedNodeLines, networkLines } from './network.ts';
 import { stepReportLines, countStepsRun } from './steps.ts';
 import { warningMessages, warningsJson } from './warnings.ts';
 
@@ -29,6 +29,10 @@ export function statusText(report: StatusReport, options: InvocationOptions): st
     ...acceleratorLines(nodes),
     ...nodes.flatMap((node) => nodeDetails(node, options)),
     ...(report.network === undefined ? [] : networkLines(report.network, options)),
+    ...closedNodeLines(
+      nodes.filter(({ internet }) => internet === false),
+      warningMessages(report.warnings ?? [], options),
+    ),
     ...report.retained.map(retainedDiskLine),
     ...report.unregistered.map(orphanLine),
     ...report.unregisteredDisks.map((disk) => `orphaned disk: ${describeOrphanedDisk(disk)}`),
@@ -126,7 +130,7 @@ export function statusJson(report: StatusReport, options: InvocationOptions): ob
     guest: node.guest && { ...node.guest, undone: warningMessages(node.guest.undone, options) },
     ...warningsJson(node.warnings, options),
   }));
-  return { ...report, nodes };
+  return { ...report, nodes, ...(report.warnings && warningsJson(report.warnings, options)) };
 }
 
 /** Renders the result of a command such as `up`: a table of nodes, warnings, repairs and a summary. */

@@ -38,6 +38,7 @@ export function modelHypervisor(host: ModelHost): Hypervisor {
         identity,
         disks: [config.rootDisk, ...config.dataDisks.map(({ file }) => file)],
         accelerator: config.machine.accelerator,
+        hasInternet: config.internet !== false,
       })),
     ...queryMethods(host),
     ...diskMethods(host),

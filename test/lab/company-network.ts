@@ -9,7 +9,7 @@ import { until } from './until.ts';
 const timeoutMs = 30 * 60_000;
 
 /** Starts a program that uses no TypeScript syntax on the lab's network, and waits for its first line of output. */
-export async function startServer(lab: Lab, file: string, args: readonly string[]) {
+export async function startServer(lab: Pick<Lab, 'enterNetwork'>, file: string, args: readonly string[]) {
   const node = [process.execPath, '--input-type=module', '-e', readFileSync(file, 'utf8')];
   const [program = '', ...rest] = [...lab.enterNetwork, ...node, ...args];
   const child = spawn(program, rest, { stdio: ['ignore', 'pipe', 'inherit'] });

@@ -130,6 +130,19 @@ export const commandKinds: Record<string, CommandKind> = {
       return (world) => bringUp(world, command.lab, `reload ${command.node}`, model);
     },
   },
+  close: {
+    feature: 'copies',
+    weight: 2,
+    choices: () => ({ lab, node }),
+    apply(command, { model, lab }) {
+      const toggled = lab.nodes[command.node];
+      if (toggled === undefined || toggled.power === 'suspended') return null;
+      toggled.isClosed = !toggled.isClosed;
+      toggled.power = 'running';
+      provision(model, lab, command.node);
+      return (world) => bringUp(world, command.lab, `reload ${command.node}`, model);
+    },
+  },
   save: {
     feature: 'snapshots',
     weight: 4,
@@ -261,10 +274,11 @@ export const commandKinds: Record<string, CommandKind> = {
       // The manifest always has db, so a recreate of the whole lab would create it.
       if (names.length === 0 || (command.node === null && !names.includes('db'))) return null;
       for (const name of names) {
-        const { image } = lab.nodes[name];
+        const { image, isClosed } = lab.nodes[name];
         destroyNode(lab, name);
         if (command.deletePersistent) deleteRetained(lab, name);
         createNode(model, lab, name, image);
+        lab.nodes[name].isClosed = isClosed;
         provision(model, lab, name);
       }
       const options = `--cache ${option('delete-persistent', command.deletePersistent)} --yes`;
@@ -412,7 +426,11 @@ function readNodes({ snapshot, node = null }, { lab, refuse }: Context): Nodes |
   if (lab.awaitsSetup && entries.some(([, each]) => each?.power === 'running')) return null;
   if (entries.some(([, each]) => each === null)) refuse('snapshot_unusable');
   if (entries.some(([, each]) => each?.power === 'suspended')) refuse('node_suspended');
-  return entries.length === 0 ? null : structuredClone(Object.fromEntries(entries.filter(([, each]) => each !== null)));
+  if (entries.length === 0) return null;
+  const nodes = structuredClone(Object.fromEntries(entries.filter(([, each]) => each !== null)));
+  // A node that is closed now is closed in its snapshots too.
+  for (const [name, each] of Object.entries(nodes)) each.isClosed ||= lab.nodes[name]?.isClosed;
+  return nodes;
 }
 
 function forgetSnapshots(lab: Lab): void {

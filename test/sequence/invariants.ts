@@ -42,6 +42,10 @@ async function checkDisks(world: World, name: string, lab: Lab, checked: Set<str
   const directory = world.labDirectory(name);
   const { operation, retained } = await world.readState(name);
   assert(operation === null, `lab ${name} has an unfinished operation`);
+  for (const { config } of world.vmsOf(name)) {
+    const isClosed = lab.nodes[config.name].isClosed === true;
+    assert.equal(config.internet === false, isClosed, `${config.name}.${name} is ${isClosed ? 'open' : 'closed'}`);
+  }
   const bases = listFiles(join(directory, 'bases')).map(stamp);
   const check = async (subject, file, disk) => {
     if (isNew(checked, [disk, stamp(file), bases])) await world.expectDisk(subject, file, disk);

@@ -51,6 +51,7 @@ export interface Node {
   /** The finished steps, as the last manifest that the node has seen defined them. */
   steps: Step[];
   wasAdopted?: boolean;
+  isClosed?: boolean;
 }
 
 export type Nodes = Record<string, Node>;
@@ -192,7 +193,13 @@ export function renderManifest(model: Model, lab: Lab): string {
         persistent,
         size: size(path),
       }));
-    hosts[address] = { nodename, vm_image: `local-${node.image}`, vm_disk: size('/'), vm_disks };
+    hosts[address] = {
+      nodename,
+      vm_image: `local-${node.image}`,
+      vm_disk: size('/'),
+      vm_disks,
+      vm_internet: !node.isClosed,
+    };
   }
   const vm_provision = [];
   for (const { name, offset, byte, isInBlock } of model.steps) {

@@ -2,7 +2,7 @@
 import { basename, join, resolve } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { CopyRequest } from '../../core/guest/commands.ts';
-import type { Forwarding } from '../../core/guest/session.ts';
+import { type Forwarding, outwardOptions } from '../../core/guest/session.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
@@ -99,6 +99,8 @@ export function runSession(request: SessionRequest, context: OperationContext): 
   return withGuest({ node, command }, context, async (ports, guest) => {
     if (session.forwarding?.agent === true && (env['SSH_AUTH_SOCK'] ?? '') === '')
       ports.events.emit({ kind: 'note', text: '-A has no agent to forward, because SSH_AUTH_SOCK is not set' });
+    for (const option of guest.internet === false ? outwardOptions(session.forwarding) : [])
+      ports.events.emit({ kind: 'warning', node: guest.name, warning: warning('way_out_ssh', { option }) });
     const startMs = ports.clock.monotonicMs();
     const terminal = command === 'ssh' ? 'auto' : 'never';
     const exit = await ports.guest.run(guest, argv, { ...session, terminal, signal });

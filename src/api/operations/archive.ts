@@ -33,7 +33,7 @@ export async function exportLab(
 }
 
 export async function importLab(
-  request: ArchiveRequest & { readonly start: boolean; readonly allowsBridge: boolean },
+  request: ArchiveRequest & { readonly start: boolean; readonly allowsBridge: boolean; readonly internet: boolean },
   context: OperationContext,
 ): Promise<Result<ImportReport>> {
   const engine = await import('../../engine/commands/copies/import.ts');

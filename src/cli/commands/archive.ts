@@ -39,10 +39,11 @@ const importCommand: Command = {
   arguments: [{ name: 'file', required: true, variadic: false, description: 'Archive that export wrote' }],
   options: [
     { flags: '--no-start', description: 'Leave the nodes stopped' },
+    { flags: '--no-internet', description: 'Set vm_internet: false on every node before its first boot' },
     { flags: '--bridge', description: "Keep the archive's vm_network: bridge" },
     stepParallelOption,
   ],
-  examples: ['paddock import lab.tar.gz --lab demo'],
+  examples: ['paddock import lab.tar.gz --lab demo', 'paddock import lab.tar.gz --lab demo --no-internet'],
   showsProgress: true,
   async run(invocation) {
     const shared = sharedRequest(invocation);
@@ -51,6 +52,7 @@ const importCommand: Command = {
       ...shared.value,
       start: invocation.options['start'] !== false,
       allowsBridge: flag(invocation, 'bridge'),
+      internet: invocation.options['internet'] !== false,
     };
     const imported = await operations.import(request, invocation);
     return imported.ok ? importOutcome(imported.value, suggestionContext(invocation)) : imported;

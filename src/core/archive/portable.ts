@@ -56,6 +56,8 @@ export interface ImportHost {
   readonly hasAccelerator: boolean;
   /** The user has agreed to the host's bridge. */
   readonly allowsBridge: boolean;
+  /** False closes every node. True leaves each as it was exported. */
+  readonly internet: boolean;
   readonly sha256: Sha256;
 }
 
@@ -74,7 +76,8 @@ export function fitToHost(
     const report: Report = (change) => changes.push({ node: spec.name, warning: change });
     // Only a manifest can remove the protection, and the user may have none.
     if (protect) report(warning('protection_not_imported', {}));
-    return { ...node, applied: { ...node.applied, protect: false, ports: localForwards(ports, report) } };
+    const fitted = host.internet ? spec : { ...spec, internet: false };
+    return { ...node, applied: { ...node.applied, spec: fitted, protect: false, ports: localForwards(ports, report) } };
   });
   return { lab: withPolicy({ ...lab, nodes }, policy, host.sha256), changes };
 }

@@ -29,7 +29,13 @@ interface Suspended {
 }
 
 export interface PlanFailures {
-  reload_required: StartOffer & Suspended & { readonly nodes: readonly NodeName[] };
+  reload_required: StartOffer &
+    Suspended & {
+      readonly nodes: readonly NodeName[];
+      readonly variables: readonly string[];
+      /** The closed nodes to which the manifest gives internet access. */
+      readonly opened?: readonly NodeName[];
+    };
   /** The `reloadable` nodes need a restart anyway, with which `reload` also applies their sizes. */
   resize_required: StartOffer &
     Suspended & { readonly nodes: readonly NodeName[]; readonly reloadable?: readonly NodeName[] };
@@ -87,17 +93,18 @@ export const planTexts = {
   reload_required: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) =>
-      `${f.nodes.join(', ')}: vm_nics or vm_interface changed. This needs a restart, which keeps all disks`,
+    message: ({ nodes, variables, opened }) =>
+      `${nodes.join(', ')}: ${variables.join(', ')} changed. This needs a restart, which keeps all disks${opened === undefined ? '' : `. It gives ${opened.join(', ')} internet access; to prevent that, set vm_internet: false`}`,
     next: (f) => [...resumeFirst(f), ['reload', ...f.nodes]],
-    explanation: 'The NICs or their names changed. A reload restarts the node with the change and keeps all data.',
+    explanation:
+      'The NICs, their names or vm_internet changed. A reload restarts the node with the change and keeps all data.',
     commands: ['reload <node>'],
   },
   resize_required: {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `${f.nodes.join(', ')}: the CPU count, memory or disk size changed. This needs a ${f.reloadable?.length === f.nodes.length ? 'reload, which also changes the NICs' : 'resize'}`,
+      `${f.nodes.join(', ')}: the CPU count, memory or disk size changed. This needs a ${f.reloadable?.length === f.nodes.length ? 'reload, which also applies the network changes' : 'resize'}`,
     next: ({ nodes, reloadable = [], ...f }) => [
       ...resumeFirst(f),
       ...suggestUnlessBlocked('resize', { nodes, blocked: reloadable }),

@@ -13,6 +13,7 @@ interface StepOnNodes {
 export interface ProvisionFailures {
   bad_step: ValueLocation & { readonly rule: string };
   bad_setting: ValueLocation & { readonly rule: string };
+  proxy_unreachable: ValueLocation;
   unknown_step_host: {
     readonly at: Position;
     readonly step: string;
@@ -46,6 +47,13 @@ export const provisionTexts = {
   bad_setting: {
     ...valueError((f) => f.rule),
     explanation: 'The value of a guest setting, such as vm_proxy, is not valid. The error states the rule.',
+  },
+  proxy_unreachable: {
+    ...valueError(
+      () => 'a node with vm_internet: false cannot reach this proxy. Use a proxy on a peer, or set vm_proxy: none',
+    ),
+    explanation:
+      'A node with vm_internet: false reaches only its peers. Its vm_proxy must be none, or the name or address of a peer.',
   },
   unknown_step_host: {
     ...positionedError((f) => `step ${f.step}: no group or node is named "${f.name}"${didYouMean(f.nearest)}`),

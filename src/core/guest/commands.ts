@@ -215,6 +215,7 @@ export const guestScripts = {
     'set-up-report',
     'clock',
     'entropy',
+    'set-up-gateway',
     'set-up-names',
     'boot-nics',
     'set-up-nics',

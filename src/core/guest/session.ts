@@ -40,3 +40,11 @@ export function findRelativeSocket({ local, remote }: Forwarding): string | unde
   const hostEnds = [...local.map((each) => each.split(':')[0]), ...remote.map((each) => each.split(':').at(-1))];
   return hostEnds.find((end) => end !== undefined && end.indexOf('/') > 0);
 }
+
+/** The options that let the guest connect to something outside it. */
+export function outwardOptions(forwarding: Forwarding | undefined): readonly ('-A' | '-R')[] {
+  const options: ('-A' | '-R')[] = [];
+  if (forwarding?.agent === true) options.push('-A');
+  if (forwarding !== undefined && forwarding.remote.length > 0) options.push('-R');
+  return options;
+}

@@ -233,6 +233,8 @@ interface RuntimeInputs {
   readonly listsFiles?: boolean;
   /** Fresh entropy for the guest's kernel, if it needs a reseed. */
   readonly seed?: string | undefined;
+  /** The guest of a closed node runs from saved memory, which may have the routes of an open node. */
+  readonly forgetsGateway?: boolean;
   /** Set if the guest is a copy that needs its own keys. */
   readonly keys?: OwnKeys | undefined;
 }
@@ -260,6 +262,7 @@ export function renderSetupInput(desired: DesiredSetup, stages: StageSelection, 
     `sum ${filesChecksumCommand}`,
     ...(inputs.listsFiles === true ? [`list ${filesListCommand}`] : []),
     ...(inputs.seed === undefined ? [] : [`seed ${inputs.seed}`]),
+    ...(inputs.forgetsGateway === true ? ['closed'] : []),
     ...(inputs.keys === undefined ? [] : keyLines(inputs.keys)),
     ...stages.keep.map((stage) => `keep ${stage} ${desired.stages[stage].digest}`),
     ...stages.run.flatMap((stage) => [

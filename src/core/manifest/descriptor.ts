@@ -60,7 +60,7 @@ type InPlaceChange<F> = F extends keyof NodeSizes
   ? 'resize' | 'grow'
   : F extends 'aliases'
     ? 'record'
-    : F extends 'interface'
+    : F extends 'interface' | 'internet'
       ? 'restart'
       : never;
 

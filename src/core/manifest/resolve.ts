@@ -14,6 +14,7 @@ import type { ResolvedLab, ResolvedNode } from './model.ts';
 import { resolveEnvironment, resolveSteps, resolveSettings } from './provisioning.ts';
 import { checkAddresses, checkMounts, checkRootDiskSize, checkUnique } from './validate.ts';
 import { checkNics } from './validate-nics.ts';
+import { checkClosedProxies } from './validate-proxy.ts';
 import {
   cpuRange,
   type DerivedField,
@@ -44,6 +45,7 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
   const { managed, skipped } = resolveHosts(manifest, report, notify);
   const resolved = managed.map((host) => ({ ...host, node: resolveNode(host, report) }));
   for (const error of [...checkAddresses(managed), ...checkUnique(resolved), ...checkNics(managed)]) report(error);
+  for (const error of checkClosedProxies(resolved)) report(error);
   const adminAddress = resolveAdminAddress(manifest, managed, skipped, report);
   const [first] = managed;
   if (first === undefined) return null;

@@ -331,6 +331,14 @@ export const variables = {
     default: false,
     change: 'none',
   }),
+  vm_internet: variable(boolean, {
+    help: 'With false, the node reaches only its peers: no internet, no host and no outside DNS.',
+    example: 'false',
+    default: true,
+    change: 'restart',
+    field: 'internet',
+    omitDefault: true,
+  }),
 };
 
 type Variables = typeof variables;

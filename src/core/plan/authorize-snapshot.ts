@@ -2,7 +2,7 @@
 import { fail, type Failed, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { isRekeyDue } from '../guest/wake.ts';
 import { finishRecreateCommand } from '../report/history.ts';
-import { nicLayoutOf } from '../spec/nics.ts';
+import { type NicLayout, nicLayoutOf, restoredNicLayout } from '../spec/nics.ts';
 import { canonicalJson, type DiskSpec } from '../spec/spec.ts';
 import { type DiskLayout, savedLayout } from '../state/disk-layout.ts';
 import { unfinishedRestores } from '../state/disks.ts';
@@ -228,10 +228,11 @@ export function restoreActions(
   const revert = grants.flatMap((grant): readonly Action[] => {
     const target = { node: grant.record.name, uuid: grant.record.uuid };
     const shares = rewoundShares(grant);
+    const nics = rewoundNics(grant);
     return [
       ...suspendCleanupActions(grant.record),
       ...(shares === null ? [] : [{ kind: 'set_shares' as const, ...target, ...shares }]),
-      ...(rewindsNics(grant) ? [{ kind: 'set_nics' as const, ...target, ...nicLayoutOf(grant.saved) }] : []),
+      ...(nics === null ? [] : [{ kind: 'set_nics' as const, ...target, ...nics }]),
       ...rewindDiskActions(grant),
       { kind: 'revert_disks', ...target, snapshot: grant.snapshot },
     ];
@@ -270,9 +271,10 @@ export function rewoundShares({
   return shares === undefined ? { shares: [] } : { shares: shares.specs, savedTag: shares.firstTag };
 }
 
-/** Saved memory needs the NICs that it was saved with, and the saved disks are configured for them. */
-export function rewindsNics({ record, saved }: RestoreGrant): boolean {
-  return canonicalJson(nicLayoutOf(record.spec)) !== canonicalJson(nicLayoutOf(saved));
+/** Saved memory needs the NICs that it was saved with, and the saved disks are configured for them. Null if the node has them. */
+export function rewoundNics({ record, saved }: RestoreGrant): NicLayout | null {
+  const restored = restoredNicLayout(record.spec, saved);
+  return canonicalJson(nicLayoutOf(record.spec)) === canonicalJson(restored) ? null : restored;
 }
 
 function authorized(actions: readonly Action[]): Actions {

@@ -6,7 +6,7 @@ import { fail, failure, type Failure, ok, type Result } from '../errors/result.t
 import { nicLayoutOf } from '../spec/nics.ts';
 import type { Authorized, Grant, GrantKind } from './actions.ts';
 import { isProtected, blockerFailures } from './blockers.ts';
-import { addedDiskPaths, changesNics, changesShares, reloadCommand } from './diff.ts';
+import { addedDiskPaths, changesNics, changesShares, internetChange, reloadCommand } from './diff.ts';
 import type { Outcome, PlannedCommand, LabPlan, PlanNode } from './model.ts';
 
 interface AuthorizeRequest {
@@ -131,8 +131,9 @@ function plannedAction(command: PlannedCommand, plan: LabPlan): PlannedAction {
 function lookUpAuthority(node: PlanNode, action: PlannedAction, plan: LabPlan): Authority {
   const { outcome, effects, committed } = node;
   if (action === 'up' && outcome === 'unchanged' && changesNics(node)) {
-    // `up` never restarts a node, but it can change the NICs of a node that it boots anyway.
-    return effects.starts && committed?.suspended !== true ? restart : { refuse: 'reload_required' };
+    // `up` never restarts a node, but it can change the NICs of a node that it boots anyway. It never opens a closed node.
+    const boots = effects.starts && committed?.suspended !== true;
+    return boots && internetChange(node) !== 'opens' ? restart : { refuse: 'reload_required' };
   }
   const authority: Authority = authorityTable[action][outcome];
   if (!('refuse' in authority) || authority.ifAllOutdatedSelected === undefined || plan.outdatedNodes.length === 0)
@@ -187,8 +188,13 @@ function refusalFailure(reason: Refusal, nodes: readonly NodeName[], plan: LabPl
       return failure(reason, { nodes, paths: driftPaths(plan), outdatedNodes, blockedNodes });
     case 'whole_recreate_required':
       return failure(reason, { nodes, outdatedNodes, blockedNodes });
-    case 'reload_required':
-      return failure(reason, { nodes, ...suspendedAmong(nodes) });
+    case 'reload_required': {
+      const refused = plan.nodes.filter(({ name }) => nodes.includes(name));
+      const restarts = refused.flatMap(({ changes }) => changes.filter(({ needs }) => needs === 'restart'));
+      const variables = [...new Set(restarts.map(({ path }) => path.replace(/\[.*/su, '')))];
+      const opened = refused.filter((node) => internetChange(node) === 'opens').map(({ name }) => name);
+      return failure(reason, { nodes, variables, ...(opened.length > 0 && { opened }), ...suspendedAmong(nodes) });
+    }
     case 'resize_required':
       return failure(reason, { nodes, ...suspendedAmong(nodes), ...(reloadable.length > 0 && { reloadable }) });
     case 'recreate_required': {

@@ -50,9 +50,16 @@ export function classify({ committed, isWanted, drifts, changes }: Difference): 
   return changesNics({ changes }) ? 'recreate' : 'create';
 }
 
-/** True if the node's NICs or their names differ from the manifest. Only a restart applies that. */
+/** True if the node's NICs, their names or its internet access differ from the manifest. Only a restart applies that. */
 export function changesNics({ changes }: Pick<PlanNode, 'changes'>): boolean {
   return changes.some(({ needs }) => needs === 'restart');
+}
+
+/** Tells whether the plan gives internet access to an existing node, or takes it away. */
+export function internetChange({ changes }: Pick<PlanNode, 'changes'>): 'opens' | 'closes' | null {
+  const change = changes.find(({ path }) => path === 'vm_internet');
+  if (change === undefined) return null;
+  return change.to === false ? 'closes' : 'opens';
 }
 
 type ComparedPlanNode = Pick<PlanNode, 'outcome' | 'committed' | 'changes' | 'desired'>;

@@ -162,6 +162,8 @@ export interface ProvisionedHost {
   /** Ansible's name for the node. */
   readonly hostKey: string;
   readonly address: string;
+  /** Present if the manifest closes the node. */
+  readonly internet?: false;
   /** The standard proxy variables. Empty without a proxy. */
   readonly proxyVariables: Variables;
 }

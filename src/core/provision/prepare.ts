@@ -55,6 +55,7 @@ export function prepareProvisioning(lab: ResolvedLab, inputs: StepInputs): Provi
     nodes: lab.nodes.map((node) => ({
       name: node.spec.name,
       hostKey: node.hostKey,
+      ...(node.spec.internet === false && { internet: false as const }),
       address: node.spec.address,
       proxyVariables: proxyVariables(lab, node, env),
     })),

@@ -17,8 +17,12 @@ import type { SizeProgress } from '../state/resize.ts';
 import type { FailedCommand, StepState } from '../state/step-status.ts';
 import type { Warning } from '../warnings/catalog.ts';
 
-/** A report as it appears in JSON, where the warnings of each node are messages. */
-export type WithWarningText<Report extends { readonly nodes: readonly object[] }> = Omit<Report, 'nodes'> & {
+/** A report as it appears in JSON, where warnings are messages. */
+export type WithWarningText<Report extends { readonly nodes: readonly object[] }> = Omit<
+  Report,
+  'nodes' | 'warnings'
+> & {
+  readonly warnings?: readonly string[];
   readonly nodes: readonly (Omit<Report['nodes'][number], 'warnings'> & { readonly warnings: readonly string[] })[];
 };
 
@@ -37,6 +41,8 @@ export interface StatusReport {
   readonly nodes: readonly NodeStatus[];
   /** Absent if there is no lab. */
   readonly network?: NetworkReport;
+  /** The ways out of the closed nodes. Absent if there are none. */
+  readonly warnings?: readonly Warning[];
   readonly retained: readonly RetainedDisk[];
   /** Node directories and VMs of this lab that are missing from the state. */
   readonly unregistered: readonly OrphanedNode[];
@@ -89,6 +95,8 @@ export interface NodeStatus {
   /** Forwards of the running VM, `ADDRESS:HOSTPORT:GUESTPORT`. */
   readonly ports: readonly string[];
   readonly shares: readonly ShareSpec[];
+  /** Present if the node is closed, and so is its VM if it has one. */
+  readonly internet?: false;
   readonly pid: number | null;
   /** An unfinished resize and the command that resumes it. */
   readonly resize: { readonly sizes: readonly SizeProgress[]; readonly next: NextCommand } | null;

@@ -269,6 +269,10 @@ const node = z.strictObject({
       'Requested port forwards, in the format of status, with auto for a host port that Paddock picks; absent when there are none',
     ),
   shares: nodeSpecSchema.shape.shares.optional().describe('Requested shares; absent when there are none'),
+  internet: z
+    .literal(false)
+    .optional()
+    .describe('Present if the node is closed and stays so, or will be created closed'),
   specHash: hash.nullable().describe('Hash of the requested configuration; null if the outcome is missing'),
   settled: z.boolean().describe('True if up would change neither the node nor its entry in the state'),
   leaves: z.array(z.string()).describe('Changed fields that the next command leaves for a later up to apply'),
@@ -337,6 +341,10 @@ export const planDocumentSchema = z.strictObject({
     .optional()
     .describe('What recreate would take from the cache in a lab that exists'),
   missingImages: missingImagesSchema,
+  warnings: z.array(z.string()).optional().describe('The ways out of closed nodes; absent when there are none'),
+  warningDetails: z
+    .array(z.strictObject({ reason: z.string(), message: z.string(), next: z.array(z.string()) }))
+    .optional(),
   blocked: z.array(blocked).describe('Reasons why up would be refused'),
   notices: noticesSchema,
   note: z.string().nullable().describe('Describes a running or interrupted operation'),

@@ -4,10 +4,11 @@ import { displaySize } from '../base/text.ts';
 import {
   type AuthorizedSnapshot,
   detachedDisks,
-  rewindsNics,
   rewoundShares,
   type RestoreGrant,
 } from '../plan/authorize-snapshot.ts';
+import { hasInternet, type NicLayout } from '../spec/nics.ts';
+import { canonicalJson } from '../spec/spec.ts';
 import { diskPath } from '../spec/disks.ts';
 import { isPersistentDisk, type LabState } from '../state/model.ts';
 import type { LabSnapshot } from '../state/saved-vm.ts';
@@ -84,9 +85,18 @@ function restoredNodeLines(grant: RestoreGrant): readonly string[] {
     ...disks,
     ...detachedDisks(grant).map(({ path }) => `  detaches disk ${path}, and retains its data`),
     saved.memory === null ? withoutMemory : '  rewinds  memory',
-    ...(rewindsNics(grant) ? ['  rewinds  vm_nics and vm_interface'] : []),
+    ...nicLines(grant),
     ...shareLines(grant),
   ];
+}
+
+function nicLines({ record: { spec }, saved }: RestoreGrant): readonly string[] {
+  const lines: string[] = [];
+  const devices = ({ nics = [], interface: name = '' }: NicLayout): string => canonicalJson({ nics, name });
+  if (devices(spec) !== devices(saved)) lines.push('  rewinds  vm_nics and vm_interface');
+  if (hasInternet(spec) && !hasInternet(saved)) lines.push('  rewinds  vm_internet to false');
+  if (!hasInternet(spec) && hasInternet(saved)) lines.push('  keeps    vm_internet: false');
+  return lines;
 }
 
 function shareLines(grant: RestoreGrant): readonly string[] {

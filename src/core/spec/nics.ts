@@ -1,6 +1,6 @@
 // A node's NICs on the lab's networks.
 import * as z from 'zod';
-import { type Infer, text } from '../base/schema.ts';
+import { flag, type Infer, text } from '../base/schema.ts';
 
 /** The reserved name of the network that has the inventory addresses. */
 export const inventoryNetwork = 'inventory';
@@ -26,17 +26,32 @@ export const nicLayoutShape = {
   nics: z.array(nicSpecSchema).exactOptional(),
   /** The name of the interface that has the inventory address. */
   interface: text.exactOptional(),
+  /** False if the management NIC reaches neither the host nor the outside. Otherwise absent. */
+  internet: flag.exactOptional(),
 };
 
 export type NicLayout = Infer<z.ZodObject<typeof nicLayoutShape>>;
 
-export function nicLayoutOf({ nics, interface: name }: NicLayout): NicLayout {
-  return { ...(nics && { nics }), ...(name !== undefined && { interface: name }) };
+export function nicLayoutOf({ nics, interface: name, internet }: NicLayout): NicLayout {
+  return {
+    ...(nics && { nics }),
+    ...(name !== undefined && { interface: name }),
+    ...(internet === false && { internet }),
+  };
+}
+
+export function hasInternet({ internet }: Pick<NicLayout, 'internet'>): boolean {
+  return internet !== false;
+}
+
+/** The layout after a return to saved data. A node that is closed now stays closed. */
+export function restoredNicLayout(current: NicLayout, saved: NicLayout): NicLayout {
+  return nicLayoutOf(hasInternet(current) ? saved : { ...saved, internet: false });
 }
 
 /** Replaces the whole layout, so a field that `layout` lacks is removed. */
 export function withNicLayout<Spec extends NicLayout>(spec: Spec, layout: NicLayout): Spec {
-  const { nics: _nics, interface: _name, ...rest } = spec;
+  const { nics: _nics, interface: _name, internet: _internet, ...rest } = spec;
   return { ...rest, ...nicLayoutOf(layout) } as Spec;
 }
 

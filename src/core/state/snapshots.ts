@@ -1,7 +1,7 @@
 // Queries and state transitions for lab snapshots.
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { clearedReformatOutputs } from '../spec/disks.ts';
-import { nicLayoutOf } from '../spec/nics.ts';
+import { nicLayoutOf, restoredNicLayout } from '../spec/nics.ts';
 import { canonicalJson, type NodeSizes } from '../spec/spec.ts';
 import { commitDisks, savedLayout, withDisks } from './disk-layout.ts';
 import { diskMarks, type NodeRecord, type LabState } from './model.ts';
@@ -124,7 +124,7 @@ export function revertNode(state: LabState, saved: SavedNode, sha256: Sha256): L
   const rewired = commitDevices(
     withSavedDisks(state, saved, sha256),
     target,
-    (record) => withNics(record, saved),
+    (record) => withNics(record, restoredNicLayout(record.spec, saved)),
     sha256,
   );
   return commitResize(updateNode(saved.name, revert)(rewired), [saved.name], sha256);

@@ -3,6 +3,7 @@ import type { CommandFormatter } from '../errors/classes.ts';
 import { archiveWarningTexts } from './archive.ts';
 import { diskWarningTexts } from './disks.ts';
 import { guestWarningTexts } from './guest.ts';
+import { internetWarningTexts } from './internet.ts';
 import { labWarningTexts } from './lab.ts';
 import { shareWarningTexts } from './shares.ts';
 import { vmWarningTexts } from './vm.ts';
@@ -18,6 +19,7 @@ const warningTexts = {
   ...archiveWarningTexts,
   ...shareWarningTexts,
   ...guestWarningTexts,
+  ...internetWarningTexts,
 };
 
 type WarningReason = keyof typeof warningTexts;

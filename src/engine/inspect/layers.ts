@@ -2,18 +2,17 @@
 import { diskPath, rootDiskPath } from '../../core/spec/disks.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
-import { decodeNodeFile } from '../../core/state/serialize.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { readNodeFile } from './node-file.ts';
 
 /** Compares each layer with the size at which its disk was created, which node.json records. */
 export async function layerWarnings(ports: EnginePorts, record: NodeRecord): Promise<readonly Warning[]> {
-  const { hypervisor, layout, nodeFiles } = ports;
+  const { hypervisor, layout } = ports;
   const { origin } = record;
   if (origin === undefined || record.phase !== 'committed') return [];
-  const probe = await nodeFiles.probe(layout.absolute(labPaths.nodeRecord(record.folder)));
-  const created = decodeNodeFile(probe.kind === 'file' ? (probe.text ?? '') : '');
-  if ('problem' in created) return [];
+  const created = await readNodeFile(ports, record);
+  if (created === null) return [];
   const warnings: Warning[] = [];
   for (const { id, sizeBytes } of [{ id: null, sizeBytes: created.spec.rootDiskBytes }, ...created.spec.disks]) {
     const name = id === null ? origin.rootLayer : origin.dataLayers[id];

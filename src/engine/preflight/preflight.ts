@@ -3,6 +3,7 @@ import { fail, failure, type Failure, ok, type Result } from '../../core/errors/
 import { catalogFirmware, findCatalogImage } from '../../core/image/catalog.ts';
 import { checkBridge } from '../../core/network/bridge.ts';
 import { multicastGroup } from '../../core/spec/devices.ts';
+import { hasInternet } from '../../core/spec/nics.ts';
 import { type NodeShares, shareOverlaps } from '../../core/spec/shares.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
@@ -128,7 +129,8 @@ const checkNameServer: Check = {
   name: 'DNS',
   needs: 'a name server for the guests',
   run: async ({ hypervisor, events }, needs) => {
-    if (specsToLaunch(needs).every(({ name }) => needs.withOwnDns?.includes(name) === true)) return [];
+    const open = specsToLaunch(needs).filter(hasInternet);
+    if (open.every(({ name }) => needs.withOwnDns?.includes(name) === true)) return [];
     const checked = await hypervisor.checkNameServer('quick');
     if (checked.ok && checked.value !== null) return [];
     const unusable = checked.ok ? undefined : checked.failures.find((each) => each.reason === 'name_server_unusable');

@@ -136,6 +136,7 @@ export function guestTarget(record: NodeRecord): Result<GuestTarget> {
     user: record.labSettings.envelope.user,
     port: record.sshPort,
     ...(record.bootTimeoutSeconds !== undefined && { bootTimeoutMs: record.bootTimeoutSeconds * 1000 }),
+    ...(record.spec.internet === false && { internet: false as const }),
     ...(record.origin && { instanceId: record.origin.instanceId }),
     ...(inherited && {
       inheritedKey: `../${labPaths.frozenFile(inherited.loginKey)}`,

@@ -22,6 +22,7 @@ import {
 } from '../../core/guest/setup.ts';
 import { ignoreKeptClock, isReseedDue, keptClockOutputs } from '../../core/guest/wake.ts';
 import { isWarningOf, storedWarning } from '../../core/guest/warnings.ts';
+import { hasInternet } from '../../core/spec/nics.ts';
 import {
   type GuestRecord,
   type GuestStage,
@@ -243,6 +244,7 @@ async function prepareSetup(
     {
       user,
       seed,
+      forgetsGateway: seed !== undefined && !hasInternet(getNodeRecord(context).spec),
       keys,
       loginKey: loginKey.value,
       listsFiles: hasEditedFiles(desired, guestInfo),

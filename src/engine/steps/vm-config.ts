@@ -10,6 +10,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import { requestedSpec } from '../../core/state/resize.ts';
 import type { PrivateTransport, VmConfig, VmNic } from '../../ports/backend.ts';
 import { selectFirmware } from '../inspect/firmware.ts';
+import { readNodeFile } from '../inspect/node-file.ts';
 import { getLab, type NodeContext, shareSockets, macOf } from '../runtime/context.ts';
 
 /** Combines a node's state with the preflight results. */
@@ -28,10 +29,13 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
   const hostSize = { hostCpus: resources.cpus(), hostMemoryBytes: resources.memory().totalBytes };
   const firmware = await selectFirmware(context.ports, record, features);
   if (!firmware.ok) return firmware;
+  // A state that was restored from an older copy must not reopen a node that was closed since.
+  const wasClosed = (await readNodeFile(context.ports, record))?.spec.internet === false;
 
   return ok({
     ...spec,
     ...hypervisor.hotplugLimits({ ...spec, ...hostSize, arch: machine.arch, features }),
+    ...(wasClosed && { internet: false }),
     name: record.name,
     uuid: record.uuid,
     // The machine type stays pinned, but the accelerator is the one that works on this host now.

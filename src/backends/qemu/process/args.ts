@@ -1,6 +1,7 @@
 // Builds the QEMU command line of a VM. Pure: the same configuration always gives the same arguments.
 import type { Uuid } from '../../../core/base/primitives.ts';
 import { rootSerial, seedSerial } from '../../../core/spec/devices.ts';
+import { hasInternet } from '../../../core/spec/nics.ts';
 import { relaySockets, type VmSockets } from '../../../core/spec/vm.ts';
 import type {
   HotplugLimits,
@@ -142,11 +143,16 @@ function firmwareArgv(firmware: VmConfig['firmware']): readonly string[] {
 }
 
 /** systemd 256 and later read drop-ins for their units from SMBIOS, from the first boot on. Other guests ignore them. */
-function systemdArgv({ machine }: VmConfig): readonly string[] {
+function systemdArgv(config: VmConfig): readonly string[] {
   // Cloud images lock root, so emergency mode would otherwise offer no shell. Only the lab's owner can open the console.
   const dropIns = new Map([['emergency.service', '[Service]\nEnvironment=SYSTEMD_SULOGIN_FORCE=1\n']]);
   // An emulated guest on a busy host can need more than the default of 90 s to find a partition.
-  if (machine.accelerator === 'tcg') dropIns.set('dev-.device', '[Unit]\nJobRunningTimeoutSec=300\n');
+  if (config.machine.accelerator === 'tcg') dropIns.set('dev-.device', '[Unit]\nJobRunningTimeoutSec=300\n');
+  // On recent Ubuntu releases, netplan makes the boot wait for a name server, which a closed node never gets.
+  if (!hasInternet(config)) {
+    const command = '/usr/lib/systemd/systemd-networkd-wait-online --any';
+    dropIns.set('systemd-networkd-wait-online.service', `[Service]\nExecStart=\nExecStart=${command}\n`);
+  }
   return [...dropIns].flatMap(([unit, text]) => {
     const credential = `systemd.unit-dropin.${unit}=${Buffer.from(text).toString('base64')}`;
     return ['-smbios', `type=11,value=io.systemd.credential.binary:${credential}`];
@@ -246,8 +252,10 @@ function networkArgv(config: VmConfig, searchDomains: readonly string[]): readon
   const udp = management.forwards.filter((forward) => !isTcp(forward));
   const hostfwd = [ssh, ...udp].map((forward) => ({ str: forwardRule(forward) }));
   const search = searchDomains.length === 0 ? {} : { dnssearch: searchDomains.map((str) => ({ str })) };
+  // A restricted network still advertises an IPv6 router, through which connections would hang instead of failing.
+  const access = hasInternet(config) ? search : { restrict: true, ipv6: false };
   return [
-    ...jsonOption('-netdev', { type: 'user', id: 'management', hostfwd, ...search }),
+    ...jsonOption('-netdev', { type: 'user', id: 'management', hostfwd, ...access }),
     ...nicArgv('management', management.mac),
     ...labNicArgv(nics[0]),
   ];

@@ -13,8 +13,13 @@ export function listVms(processes: Processes): readonly ListedVm[] {
     const uuid = option('-uuid') as Uuid;
     if (!isVmProcess({ executable: identity.executable, argv }, uuid)) return [];
     const name = option('-name') as NodeName;
-    return [{ name, uuid, identity, disks: diskFiles(argv), accelerator: acceleratorOf(argv) }];
+    const hasInternet = !argv.some(isRestrictedNetwork);
+    return [{ name, uuid, identity, disks: diskFiles(argv), accelerator: acceleratorOf(argv), hasInternet }];
   });
+}
+
+function isRestrictedNetwork(arg: string): boolean {
+  return arg.startsWith('{"type":"user",') && arg.includes('"restrict":true');
 }
 
 interface ProcessCommand {

@@ -19,6 +19,7 @@ interface ImportRequest extends RunOptions {
   readonly file: string;
   readonly start: boolean;
   readonly allowsBridge: boolean;
+  readonly internet: boolean;
   /** Registers the lab and runs `create`. Called only for an archive that has passed every check. */
   readonly withLab: <T>(create: () => Promise<Result<T>>) => Promise<Result<T>>;
 }
@@ -82,7 +83,7 @@ async function checkHost(
 async function fit(
   ports: ImportPorts,
   description: ArchiveDescription,
-  { directory, allowsBridge }: UnpackRequest,
+  { directory, allowsBridge, internet }: UnpackRequest,
 ): Promise<Result<UnpackedLab>> {
   const { hypervisor, resources, identifiers, archives } = ports;
   const arch = guestArch(description.lab);
@@ -94,6 +95,7 @@ async function fit(
     arch: resources.arch(),
     hasAccelerator: accelerator.ok,
     allowsBridge,
+    internet,
     sha256: identifiers.sha256,
   });
   const resets = await fitFirmwareVars(ports, lab, { directory, features: features.value });

@@ -8,6 +8,7 @@ import type { Provisioning } from '../../../core/provision/model.ts';
 import { isRunning, recordResult, type Selection, Tally } from '../../../core/provision/progress.ts';
 import { planStep } from '../../../core/provision/status.ts';
 import type { OperationReport, StepsReport, NodeReport } from '../../../core/report/reports.ts';
+import { hasInternet } from '../../../core/spec/nics.ts';
 import { existingNodeNames } from '../../../core/state/groups.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { checkSteps, type DueStep } from '../../provision/preflight.ts';
@@ -91,6 +92,8 @@ export async function provisionSteps(
   const absent = busy.filter((name) => !existingNodeNames(state.value).includes(name));
   if (absent.length > 0) return fail(failure('not_created', { nodes: absent, blocked: [] }));
   if (busy.length > 0 && !request.markDone) {
+    const open = busy.filter((name) => awaitsClosing(state.value, request.provisioning, name));
+    if (open.length > 0) return fail(failure('reload_required', { nodes: open, variables: ['vm_internet'] }));
     const { findGuests } = await import('./access.ts');
     const guests = await findGuests(ports, { scope: busy, command, signal: request.signal });
     if (!guests.ok) return guests;
@@ -111,6 +114,11 @@ export async function provisionSteps(
   );
   if (!request.markDone || request.step === null || report.provisioning === undefined) return ok(report);
   return ok({ ...report, provisioning: { ...report.provisioning, markedDone: request.step } });
+}
+
+/** A step must not run with internet access that its manifest denies. */
+function awaitsClosing(state: LabState, { nodes }: Provisioning, name: NodeName): boolean {
+  return nodes.some((node) => node.name === name && !hasInternet(node)) && hasInternet(state.nodes[name]?.spec ?? {});
 }
 
 function selectSteps(

@@ -8,6 +8,7 @@ import { authorize } from '../../../core/plan/authorize.ts';
 import { authorizeDeletion } from '../../../core/plan/authorize-persistent.ts';
 import { replacementLines } from '../../../core/plan/describe.ts';
 import { appliedDiffers, effectiveControlNode, commitApplied } from '../../../core/plan/desired.ts';
+import { internetChange } from '../../../core/plan/diff.ts';
 import { discardedByGrants } from '../../../core/plan/discarded-data.ts';
 import type { CurrentPlan } from '../../../core/plan/hash.ts';
 import type { Plan, PlannedCommand } from '../../../core/plan/model.ts';
@@ -20,6 +21,7 @@ import { recordedPower } from '../../../core/state/power.ts';
 import { allInstances } from '../../../core/state/queries.ts';
 import { commitResize } from '../../../core/state/resize.ts';
 import { allDisks } from '../../../core/state/resources.ts';
+import { warning } from '../../../core/warnings/catalog.ts';
 import type { Confirmation, Identifiers, Processes } from '../../../ports/host.ts';
 import { reportIfNoop, type AssessmentRequest, assess, executeAssessment } from '../../assess/assessment.ts';
 import type { Assessment } from '../../assess/host.ts';
@@ -174,10 +176,13 @@ function suggestStart(
   state: LabState | null,
 ): readonly Failure[] {
   const records = nodes.flatMap(({ name, committed }) => (committed === null ? [] : (state?.nodes[name] ?? [])));
+  // `start` would boot these with internet access.
+  const closing = nodes.filter((node) => internetChange(node) === 'closes').map(({ name }) => name);
   // A failure already suggests `resume` for these.
   const resumed = failures.flatMap((each) => ('suspended' in each ? each.suspended : []));
+  const excluded = [...closing, ...resumed];
   const stopped = records.filter(
-    (record) => record.phase === 'committed' && recordedPower(record) === 'stopped' && !resumed.includes(record.name),
+    (record) => record.phase === 'committed' && recordedPower(record) === 'stopped' && !excluded.includes(record.name),
   );
   if (stopped.length === 0) return failures;
   const isWholeLab = scope === null && stopped.length === records.length;
@@ -227,6 +232,10 @@ async function execute(
   const template = (await request.chooseTemplate?.(prepared)) ?? ok(null);
   if (!template.ok) return markNothingChanged(template);
   const before = session.state;
+  for (const node of prepared.plan.nodes) {
+    if (request.command !== 'resize' && internetChange(node) === 'opens')
+      ports.events.emit({ kind: 'warning', node: node.name, warning: warning('node_opened', {}) });
+  }
   const { source, planHash } = prepared.plan;
   const result = await executeAssessment(ports, session, prepared, {
     ...request,

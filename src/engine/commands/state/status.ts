@@ -4,6 +4,7 @@ import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
 import { guestWarnings } from '../../../core/guest/warnings.ts';
 import { staleHostsWarnings } from '../../../core/guest/setup.ts';
+import { closedNodeWarnings } from '../../../core/network/internet.ts';
 import { sharedAddressWarnings } from '../../../core/plan/address-conflicts.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import { adoptionNote } from '../../../core/recovery/adopt.ts';
@@ -16,6 +17,7 @@ import {
 } from '../../../core/recovery/evidence.ts';
 import { destructionWarnings, operationNote, recreateWarnings } from '../../../core/report/history.ts';
 import type { GuestAnswer, NodeStatus, StatusReport } from '../../../core/report/reports.ts';
+import { hasInternet } from '../../../core/spec/nics.ts';
 import type { VmExit } from '../../../core/spec/vm.ts';
 import type { LabRecord, NodeRecord, LabState } from '../../../core/state/model.ts';
 import { isAdoptable, type OrphanedNode } from '../../../core/state/orphans.ts';
@@ -23,7 +25,7 @@ import { labPaths } from '../../../core/state/paths.ts';
 import { settledPower } from '../../../core/state/power.ts';
 import { activeForwards, nonCurrentInstances, recordedState } from '../../../core/state/queries.ts';
 import { resizeProgress } from '../../../core/state/resize.ts';
-import type { Warning } from '../../../core/warnings/catalog.ts';
+import { type Warning, warning } from '../../../core/warnings/catalog.ts';
 import type { VmInfo } from '../../../ports/backend.ts';
 import { diskFileWarnings } from '../../inspect/disks.ts';
 import { probeGuests, type GuestProbeOptions } from '../../inspect/guests.ts';
@@ -83,11 +85,13 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   const isInNewerState = (uuid: string | undefined): boolean =>
     state.value.registration === 'newer' && existing.some((record) => record.uuid === uuid);
   const network = await inspectNetwork(ports, labState);
+  const warnings = closedNodeWarnings(labState, { selected: records });
   return ok({
     deployment: labStatus(labState?.lab ?? null, state.value),
     note: note ?? operationNote(labState, ports.processes) ?? orphanNote(orphans.value.found),
     nodes,
     ...(network !== null && { network }),
+    ...(warnings.length > 0 && { warnings }),
     retained: labState?.retained ?? [],
     unregistered: orphans.value.found.filter(
       ({ made: identity }) => !isInNewerState(identity?.uuid) && isSelected(identity?.name),
@@ -187,6 +191,8 @@ async function nodeStatus(
   const diskWarnings = await diskFileWarnings(ports, record, evidence.kind);
   const stopRequested = isBeingStopped(state, record) || record.vm.outputs.isShuttingDown === true;
   const details = { live, exit: exitCause, lacksDisks: diskWarnings.length > 0, shutdownRequested: stopRequested };
+  const isClosed = !hasInternet(spec) && !hasOpenVm(ports, instance);
+  const openWarnings = hasInternet(spec) || isClosed ? [] : [warning('closed_node_open', { node: record.name })];
   const hasSsh = sshPort !== null && (state?.lab ?? null) !== null;
   return {
     name: record.name,
@@ -203,11 +209,17 @@ async function nodeStatus(
     ssh: hasSsh ? { host: '127.0.0.1', port: sshPort, user: record.labSettings.envelope.user } : null,
     ports: evidence.kind === 'running' ? activeForwards(instance) : [],
     shares: spec.shares,
+    ...(isClosed && { internet: false as const }),
     pid: evidence.kind === 'running' ? evidence.pid : null,
     resize: pendingResize(record),
     guest,
-    warnings: [...diskWarnings, ...(await nodeWarnings(ports, state, node))],
+    warnings: [...openWarnings, ...diskWarnings, ...(await nodeWarnings(ports, state, node))],
   };
+}
+
+/** Reads the VM's command line, because a state that was restored from a copy can disagree with it. */
+function hasOpenVm({ hypervisor }: EnginePorts, { uuid }: NodeRecord): boolean {
+  return hypervisor.listVms().some((vm) => vm.uuid === uuid && vm.hasInternet);
 }
 
 function observedNodeState({ record, evidence }: ObservedNode): NodeStatus['observed'] {

@@ -65,6 +65,18 @@ test('builds the exact arguments for an amd64 node without firmware', () => {
   ]);
 });
 
+test('a closed node has a restricted network without IPv6, and waits for no name server', () => {
+  const open = lines(vmArgv(sampleVm, machineProfiles.amd64));
+  const closed = lines(vmArgv({ ...sampleVm, internet: false }, machineProfiles.amd64, ['corp.test']));
+  expect(closed.filter((line) => !open.includes(line))).toEqual([
+    dropIn(
+      'systemd-networkd-wait-online.service',
+      '[Service]\nExecStart=\nExecStart=/usr/lib/systemd/systemd-networkd-wait-online --any\n',
+    ),
+    '-netdev {"type":"user","id":"management","hostfwd":[{"str":"tcp:127.0.0.1:40122-:22"}],"restrict":true,"ipv6":false}',
+  ]);
+});
+
 const arm64Vm: VmConfig = {
   ...sampleVm,
   machine: { ...sampleVm.machine, type: 'virt-7.2', arch: 'arm64', firmware: 'uefi' },

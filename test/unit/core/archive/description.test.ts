@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { archiveFormat, parseDescription } from '../../../../src/core/archive/description.ts';
+import { archiveFormat, archiveVersionFor, parseDescription } from '../../../../src/core/archive/description.ts';
 import { fitToHost, withoutHost } from '../../../../src/core/archive/portable.ts';
 import { frozenFiles } from '../../../../src/core/copy/model.ts';
 import { hashSpec } from '../../../../src/core/spec/spec.ts';
 import { formatForwards } from '../../../../src/core/state/queries.ts';
 import { sampleFrozenLab, sha256 } from '../../../fakes/frozen-lab.ts';
 
-const host = { arch: 'amd64', hasAccelerator: true, allowsBridge: false, sha256 };
+const host = { arch: 'amd64', hasAccelerator: true, allowsBridge: false, internet: true, sha256 };
 const attempt = {
   id: '00000000-0000-4000-8000-0000000000aa',
   step: 'deploy',
@@ -111,6 +111,13 @@ describe('an imported lab', () => {
     const { lab, db, changes } = fit(() => undefined);
     expect(db.applied.specHash).toBe(hashSpec({ envelope: lab.envelope, node: db.applied.spec }, sha256));
     expect(changes).toEqual([]);
+  });
+
+  test('has only closed nodes with --no-internet, which Paddock 0.4 must not read', () => {
+    const { lab, db } = fit(() => undefined, { internet: false });
+    expect(lab.nodes.map(({ applied }) => applied.spec.internet)).toEqual([false, false]);
+    expect(db.applied.specHash).toBe(hashSpec({ envelope: lab.envelope, node: db.applied.spec }, sha256));
+    expect(archiveVersionFor(lab)).toBe(3);
   });
 
   test('gets no share, public port, bridge or protection from the archive', () => {

@@ -1,0 +1,48 @@
+// Closed nodes, which have `vm_internet: false`: their management network leads neither to the host nor beyond it.
+import type { NodeName } from '../base/primitives.ts';
+import type { Plan } from '../plan/model.ts';
+import { hasInternet } from '../spec/nics.ts';
+import { hasWritableShare } from '../spec/share-access.ts';
+import type { NodeSpec, PortForward } from '../spec/spec.ts';
+import type { LabState } from '../state/model.ts';
+import { type Warning, warning } from '../warnings/catalog.ts';
+
+interface ConnectedNode {
+  readonly spec: NodeSpec;
+  readonly ports: readonly PortForward[];
+}
+
+interface Selection {
+  readonly selected: readonly { readonly name: NodeName }[];
+  /** Describes the lab after this plan. */
+  readonly plan?: Plan;
+}
+
+/** Warns about each remaining way out of the selected closed nodes, and about forwards that work only inwards. */
+export function closedNodeWarnings(state: LabState | null, { selected, plan }: Selection): readonly Warning[] {
+  const nodes = connectedNodes(state, plan);
+  const closed = nodes.filter(({ spec }) => !hasInternet(spec) && selected.some(({ name }) => name === spec.name));
+  if (closed.length === 0) return [];
+  const names = (some: readonly ConnectedNode[]): readonly NodeName[] => some.map(({ spec }) => spec.name);
+  const open = nodes.filter(({ spec }) => hasInternet(spec));
+  const writers = closed.filter(({ spec }) => hasWritableShare(spec));
+  const withUdp = closed.filter(({ ports }) => ports.some(({ protocol }) => protocol === 'udp'));
+  const warnings: Warning[] = [];
+  if (open.length > 0) warnings.push(warning('way_out_peer', { nodes: names(open) }));
+  if (writers.length > 0) warnings.push(warning('way_out_share', { nodes: names(writers) }));
+  if ((plan ?? state?.lab)?.runtime.network === 'bridge') warnings.push(warning('way_out_bridge', {}));
+  else if (state?.lab?.hostLink === true) warnings.push(warning('way_out_host_link', {}));
+  if (withUdp.length > 0) warnings.push(warning('udp_replies_dropped', { nodes: names(withUdp) }));
+  return warnings;
+}
+
+function connectedNodes(state: LabState | null, plan: Plan | undefined): readonly ConnectedNode[] {
+  const nodes = new Map<NodeName, ConnectedNode>();
+  for (const { name, spec, phase } of Object.values(state?.nodes ?? {})) {
+    if (phase !== 'destroyed') nodes.set(name, { spec, ports: state?.lab?.applied[name]?.ports ?? [] });
+  }
+  for (const { name, desired } of plan?.nodes ?? []) {
+    if (desired !== null) nodes.set(name, desired);
+  }
+  return [...nodes.values()];
+}

@@ -1,0 +1,25 @@
+// Warnings about closed nodes, which have `vm_internet: false`.
+import type { CommandFormatter } from '../errors/classes.ts';
+import type { OnNode } from './fields.ts';
+
+interface OnNodes {
+  readonly nodes: readonly string[];
+}
+
+export const internetWarningTexts = {
+  way_out_peer: (f: OnNodes) =>
+    `closed nodes can get out through an open peer: ${f.nodes.join(', ')}. Set vm_internet: false there too`,
+  way_out_share: (f: OnNodes) =>
+    `${f.nodes.join(', ')} can change files on the host through a writable share, despite vm_internet: false`,
+  way_out_bridge: () => "closed nodes reach the host, and any network that it routes to, through the lab's bridge",
+  way_out_host_link: (_: object, run: CommandFormatter) =>
+    `closed nodes reach the host through the host link. To remove it, run ${run(['network', 'disconnect'])}`,
+  way_out_ssh: (f: { option: '-A' | '-R' }) =>
+    `ssh ${f.option} lets this closed node reach ${f.option === '-A' ? 'your SSH agent' : 'the outside'} until the session ends`,
+  udp_replies_dropped: (f: OnNodes) =>
+    `the UDP forwards of ${f.nodes.join(', ')} deliver datagrams, but a closed node cannot send replies through them`,
+  closed_node_open: (f: OnNode, run: CommandFormatter) =>
+    `the state has vm_internet: false, but this VM runs with internet access. To close it, run ${run(['restart', f.node])}`,
+  node_opened: () =>
+    'the node was closed and gets internet access, because the manifest has no vm_internet: false for it',
+};

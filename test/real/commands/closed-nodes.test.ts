@@ -1,0 +1,158 @@
+/** @module-tag root */
+// The servers' own logs show what a node reaches, after each way of starting its VM.
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
+import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { openOutside } from '../../lab/outside.ts';
+import { spawnCommand } from '../../lab/run-command.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+
+const manifest = ({ internet = true, peer = '' }) => `all:
+  vars:
+    vm_image: local-mini
+    vm_cpu: 1
+    vm_mem: 256MiB
+    vm_disk: 1GiB
+    vm_disks: []
+    vm_provision: [{ name: mark, run: echo ran >>mark }]
+  hosts:
+    10.10.10.10: { nodename: box, vm_internet: ${internet}, vm_ports: [22, 7000/udp] }
+    ${peer}
+`;
+
+let lab: Lab;
+let cache = '';
+let lastOpenVersion = 0;
+let outside: Awaited<ReturnType<typeof openOutside>>;
+const box = (of: Lab) => (script) => of.guest('box', script, { sudo: true });
+const edit = (options) => writeFileSync(lab.manifest, manifest(options));
+const onNetwork = (...argv) => spawnCommand([...lab.enterNetwork, ...argv], { cwd: '/', env: lab.env }).finished;
+
+async function expectClosed(of = lab) {
+  await outside.expectClosed(box(of));
+  expect((await of.json('status box')).nodes[0].internet).toBe(false);
+}
+
+async function expectNoRoute(of = lab) {
+  expect(await box(of)('ip route show default; ip -6 route | grep default; true')).not.toContain('default');
+}
+
+withRealQemu(() => {
+  beforeAll(async () => {
+    cache = mkdtempSync(join(tmpdir(), 'paddock-closed-'));
+    copyMiniImages(prepareMiniImage(), cache);
+    const plain = openLab({ manifest: manifest({}), cache, isolateNetwork: true });
+    const resolver = join(plain.folder, 'resolv.conf');
+    writeFileSync(resolver, 'nameserver 127.0.0.1\n');
+    const under = ['unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/resolv.conf && exec "$@"', resolver];
+    lab = plain.with({ under, timeoutMs: 400_000 });
+    outside = await openOutside(lab.enterNetwork);
+  });
+  afterAll(async () => {
+    outside.stop();
+    await lab.close(() => rmSync(cache, { recursive: true, force: true }));
+  });
+
+  test('an open node reaches every server, also once the manifest closes it', async () => {
+    expect((await lab.json('up --cache')).cache.saved).not.toBeNull();
+    await lab.check('snapshot save open');
+    edit({ internet: false });
+    expect((await lab.runJson('up')).json.reason).toBe('reload_required');
+    expect((await lab.json('status')).nodes[0]).not.toHaveProperty('internet');
+    await outside.expectOpen(box(lab));
+  });
+
+  test('reload closes it and keeps its disk', async () => {
+    lastOpenVersion = lab.state().version;
+    await lab.check('reload');
+    await expectNoRoute();
+    await expectClosed();
+    expect(await lab.guest('box', 'cat mark')).toBe('ran\n');
+  });
+
+  test('an adoption keeps it closed when only the state of the open node is readable', async () => {
+    const state = join(lab.home, 'state');
+    const newer = readdirSync(state).filter((name) => Number(/^(\d+)\.json$/u.exec(name)?.[1]) > lastOpenVersion);
+    for (const name of newer) {
+      rmSync(join(state, name));
+      writeFileSync(join(state, name), 'damaged');
+    }
+    await lab.check('recover --adopt --yes');
+    await lab.check('restart');
+    await expectClosed();
+  });
+
+  test('cp and forwards work, and a UDP forward delivers', async () => {
+    await lab.check(['cp', lab.manifest, 'box:copy']);
+    expect(await lab.guest('box', 'cat copy')).toContain('vm_internet: false');
+    const port = (guest) => lab.output(['port', 'box', guest], { trim: true });
+    const banner = await onNetwork('bash', '-c', 'head -1 </dev/tcp/127.0.0.1/$0', await port('22'));
+    expect(banner.stdout).toContain('SSH-2.0');
+    const unbound = async () => Number(await lab.guest('box', `awk '/^Udp: [0-9]/ { print $3 }' /proc/net/snmp`));
+    const before = await unbound();
+    await onNetwork('bash', '-c', 'echo x >/dev/udp/127.0.0.1/$0', await port('7000/udp'));
+    expect(await unbound()).toBe(before + 1);
+  });
+
+  test('a restore of an open snapshot keeps it closed, with or without memory', async () => {
+    await lab.check('snapshot restore open --yes');
+    await expectNoRoute();
+    await expectClosed();
+    await lab.check('snapshot restore open --disk-only --yes');
+    await expectClosed();
+  });
+
+  test('a resume keeps it closed', async () => {
+    await lab.check('suspend');
+    await lab.check('resume');
+    await expectClosed();
+  });
+
+  test.each(['clone copy', 'clone copy --snapshot open'])('%s is closed', async (command) => {
+    await lab.check(command);
+    await expectClosed(lab.named('copy'));
+    await lab.named('copy').check('purge --yes');
+  });
+
+  test('the cache uses only the template of a closed lab', async () => {
+    expect((await lab.json('recreate --cache --yes')).cache).toMatchObject({
+      result: 'miss',
+      message: expect.stringContaining('vm_internet'),
+    });
+    await expectClosed();
+    expect((await lab.json('recreate --cache --yes')).cache.result).toBe('hit');
+    await expectClosed();
+  });
+
+  test('an adoption without a state keeps it closed', async () => {
+    const state = join(lab.home, 'state');
+    for (const name of readdirSync(state)) rmSync(join(state, name), { recursive: true });
+    await lab.check('recover --adopt --yes');
+    await lab.check('restart');
+    await expectClosed();
+  });
+
+  test('it reaches a peer, about which status warns', async () => {
+    edit({ internet: false, peer: '10.10.10.11: { nodename: peer }' });
+    await lab.check('up');
+    expect(await lab.guest('box', 'ssh peer hostname')).toBe('peer\n');
+    const { warningDetails } = await lab.json('status');
+    expect(warningDetails.map(({ reason }) => reason)).toEqual(['way_out_peer', 'udp_replies_dropped']);
+    await lab.check('destroy peer --yes');
+  });
+
+  test('reload opens it again, and import --no-internet closes a copy of that', async () => {
+    edit({});
+    await lab.check('reload');
+    await outside.expectOpen(box(lab));
+    await lab.check('export lab.tar.gz');
+    await lab.check('stop');
+    const [imported, before] = [lab.named('imported'), outside.lines.length];
+    await imported.check('import lab.tar.gz --no-internet');
+    await expectClosed(imported);
+    expect(outside.lines.slice(before)).toEqual([]);
+  });
+});

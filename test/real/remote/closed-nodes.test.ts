@@ -1,0 +1,42 @@
+/** @module-tag root */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { openOutside } from '../../lab/outside.ts';
+import { remoteCli } from '../../lab/remote-cli.ts';
+import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
+
+const manifest = (internet) => `all:
+  vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [], vm_internet: ${internet} }
+  hosts:
+    10.10.10.10: { nodename: box }
+`;
+
+let hosts: RemoteHosts;
+let outside: Awaited<ReturnType<typeof openOutside>>;
+const { check, json, guest } = remoteCli(() => hosts);
+const box = (script) => guest('box', script, { sudo: true });
+const slow = { timeoutMs: 400_000 };
+
+beforeAll(async () => {
+  hosts = await openRemoteHosts();
+  hosts.setServerResolver('127.0.0.1');
+  outside = await openOutside(hosts.enterServerNetwork);
+});
+afterAll(async () => {
+  outside.stop();
+  await hosts.close();
+});
+
+test("a closed node of a remote lab reaches none of the server's networks", async () => {
+  hosts.write('paddock.yml', manifest(true));
+  await check('up --remote server', slow);
+  await outside.expectOpen(box);
+  await check('snapshot save open', slow);
+
+  hosts.write('paddock.yml', manifest(false));
+  await check('reload', slow);
+  await outside.expectClosed(box);
+  await check('snapshot restore open --yes', slow);
+  await outside.expectClosed(box);
+  expect((await json('status')).nodes[0].internet).toBe(false);
+  expect((await check('ssh -A box true')).stderr).toContain('ssh -A lets this closed node');
+});
