@@ -95,13 +95,16 @@ filter_loopback_line() {
 # Input lines: `address ADDRESS`, then the input of configure_nics. Prints `paddock-interface MAC NAME` for each NIC,
 # because the names that the host saw before setup may have changed.
 stage_address() {
-  local wanted tries=0 nics='' line path mac
+  local wanted tries=0 nics='' line path mac is_unplugged=''
   read -r _ wanted
   while read -r line; do nics=$nics$line$NL; done
   configure_nics "$nics" >"$WORK_DIR/output" 2>&1 || warn "the NICs cannot be configured ($(last_error))"
   for path in /sys/class/net/*; do
     if [ -e "$path/device" ] && read -r mac <"$path/address"; then echo "paddock-interface $mac ${path##*/}"; fi
+    if lacks_carrier "$path"; then is_unplugged=1; fi
   done
+  # The host reports a link that it has taken down.
+  [ -z "$is_unplugged" ] || return 0
   until has_address "$wanted"; do
     tries=$((tries + 1))
     [ "$tries" -le 10 ] || {

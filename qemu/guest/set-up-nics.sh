@@ -251,8 +251,16 @@ has_all_addresses() {
   local mac addresses address
   while read -r _ mac _ addresses; do
     nics_find "$mac" || return 1
+    if lacks_carrier "/sys/class/net/$REPLY"; then continue; fi
     for address in $addresses; do nics_has_address "$REPLY" "$address" || return 1; done
   done <"$NICS_FILE"
+}
+
+# lacks_carrier PATH: a network manager adds the addresses of such a NIC only when the carrier returns. An interface
+# that is administratively down has no readable carrier, and does not count.
+lacks_carrier() {
+  local carrier
+  [ -e "$1/device" ] && read -r carrier 2>/dev/null <"$1/carrier" && [ "$carrier" = 0 ]
 }
 
 # A network manager adds the addresses in the background, unless it has not started yet. Deleting an old IPv4 address

@@ -34,6 +34,7 @@ const rules = {
   input: ['a string or a Uint8Array', (value) => typeof value === 'string' || types.isUint8Array(value)],
   keepClock: flag,
   lab: text,
+  linkDown: flag,
   lossPercent: amount,
   manifest: ['YAML text or an object', (value) => typeof value === 'string' || isRecord(value)],
   markDone: flag,

@@ -161,8 +161,11 @@ export interface Lab extends AsyncDisposable {
   };
   /** Each method returns all active faults. */
   readonly network: {
-    /** Cuts the nodes off from the rest of the lab. `exec` still reaches them. */
-    partition(nodes: readonly string[], options?: CallOptions & NetworkOptions): Promise<readonly NetworkFault[]>;
+    /** Cuts the nodes off from the rest of the lab. `exec` still reaches them. With `linkDown`, their NICs lose the carrier. */
+    partition(
+      nodes: readonly string[],
+      options?: CallOptions & NetworkOptions & { readonly linkDown?: boolean },
+    ): Promise<readonly NetworkFault[]>;
     /** Delays or drops the packets that the node sends. */
     delay(
       node: string,
@@ -322,7 +325,12 @@ export interface NetworkOptions {
 
 /** Without `network`, a fault affects all networks. */
 export type NetworkFault =
-  | { readonly kind: 'partition'; readonly nodes: readonly string[]; readonly network?: string }
+  | {
+      readonly kind: 'partition';
+      readonly nodes: readonly string[];
+      readonly network?: string;
+      readonly linkDown?: true;
+    }
   | {
       readonly kind: 'delay';
       readonly node: string;

@@ -1,4 +1,5 @@
 // The interfaces through which the engine inspects the host's network devices and supervises a lab's switch.
+import type { Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { HostNetworkState } from '../core/network/bridge.ts';
 import type { SwitchStatus } from '../core/report/reports.ts';
@@ -20,8 +21,9 @@ export interface LabSwitch {
   /**
    * Connects the VMs and the host, and applies their conditions. Starts a switch unless a recent enough one responds.
    * Idempotent. The lab works without the host link, so a link that cannot start fails only if it is the `purpose`.
+   * The same holds for a carrier that cannot be set. `inspect` then reports its node as pending.
    */
-  connect(lock: LockCheck, config: SwitchConfig, purpose?: 'capture' | 'host link'): Promise<Result<void>>;
+  connect(lock: LockCheck, config: SwitchConfig, purpose?: ConnectPurpose): Promise<Result<void>>;
   /** Terminates the switch and the host link, and deletes their files, if no VM needs them. */
   stopIfUnused(lock: LockCheck, config: SwitchConfig): Promise<Result<void>>;
   /**
@@ -29,6 +31,15 @@ export interface LabSwitch {
    * no switch that can capture responds.
    */
   capture(filter: CaptureFilter, signal: AbortSignal, onBatch: (batch: CaptureBatch) => void): Promise<boolean>;
+}
+
+export type ConnectPurpose = 'capture' | 'host link' | 'carrier' | StartPurpose | undefined;
+
+interface StartPurpose {
+  /** The VM that the caller is starting. The carriers of other starting VMs are left to their own steps. */
+  readonly starting: Uuid;
+  /** The VM was just launched without saved memory, so all of its NICs have a carrier. */
+  readonly isNew: boolean;
 }
 
 export interface SwitchConfig {

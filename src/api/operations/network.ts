@@ -23,12 +23,13 @@ interface Faults {
 }
 
 export async function partition(
-  request: NetworkRequest & { readonly nodes: readonly string[] },
+  request: NetworkRequest & { readonly nodes: readonly string[]; readonly linkDown?: boolean | undefined },
   context: OperationContext,
 ): Promise<Result<Faults>> {
   const scope = await selectNodes(request, context);
   if (!scope.ok) return scope;
-  return changeFaults({ kind: 'partition', nodes: scope.value ?? request.nodes, network: request.network }, context);
+  const { network, linkDown = false } = request;
+  return changeFaults({ kind: 'partition', nodes: scope.value ?? request.nodes, network, linkDown }, context);
 }
 
 export async function delay(request: DelayRequest, context: OperationContext): Promise<Result<Faults>> {

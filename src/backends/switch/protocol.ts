@@ -11,7 +11,7 @@ export const controlFlag = '--paddock-switch';
  */
 export const featureLevel = 2;
 
-export interface PortConfig extends LinkConditions {
+export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
   /** The Unix socket on which the VM listens. */
   readonly socket: string;
   /** Absent for the inventory network. */
@@ -20,6 +20,8 @@ export interface PortConfig extends LinkConditions {
   readonly node?: string;
   /** Marks the host's port, which does not keep the switch alive. The switch ends the link through this monitor. */
   readonly hostMonitor?: string;
+  /** The NIC's actual carrier, absent if it is up. A switch of any level only stores this and reports it back. */
+  readonly carrier?: 'down' | 'unknown';
 }
 
 /** Null matches every port. The inventory network is the empty string. */

@@ -16,10 +16,10 @@ import type { Processes } from '../../ports/host.ts';
 import type {
   CaptureBatch,
   CaptureFilter,
+  ConnectPurpose,
   HostNetwork,
   LabSwitch,
   SwitchConfig,
-  SwitchMember,
 } from '../../ports/network.ts';
 import { encodeMessage, poll, sendRequest } from '../control-socket.ts';
 import { ensureSocketDirectory } from '../qemu/files.ts';
@@ -27,6 +27,7 @@ import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
 import { findSwitchNics, flushTransmitQueue, isMulticastInUse } from '../qemu/network/private-network.ts';
 import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
 import { readBatches } from './capture.ts';
+import { changeCarriers, type Link, planCarriers } from './carriers.ts';
 import { findHostLinks, type HostLinkLaunch, hostLinkFiles, hostPort, launchHostLink } from './host-link.ts';
 import { controlFlag, featureLevel, type Message, parseMessage, type PortConfig, requiredLevel } from './protocol.ts';
 
@@ -44,13 +45,8 @@ export interface SwitchHost {
   readonly script: string;
 }
 
-interface Link extends SwitchMember {
-  readonly port: PortConfig;
-  readonly emulator: string;
-}
-
 interface ConnectRequest extends SwitchConfig {
-  readonly purpose: Parameters<LabSwitch['connect']>[2];
+  readonly purpose: ConnectPurpose;
 }
 
 interface CaptureRequest {
@@ -77,8 +73,10 @@ export function createLabSwitch(host: SwitchHost): LabSwitch {
 
 function findLinks({ members }: SwitchConfig, { processes }: SwitchHost): readonly Link[] {
   return members.flatMap((member) =>
-    findSwitchNics(member.vm, processes).map(({ socket, network, emulator }) => ({
+    findSwitchNics(member.vm, processes).map(({ socket, netdev, network, emulator }) => ({
       ...member,
+      netdev,
+      network,
       emulator,
       port: { socket, ...(network !== inventoryNetwork && { network }), ...member.conditionsOn(network) },
     })),
@@ -123,19 +121,23 @@ function runtimeDirectories(links: readonly Link[], { directory }: SwitchHost): 
 }
 
 async function connectLinks(config: ConnectRequest, lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
-  const links = findLinks(config, host);
-  const [first] = links;
+  const wanted = findLinks(config, host);
+  const [first] = wanted;
   if (first === undefined) return ok(undefined);
   const { directory } = host;
   const created = ensureSocketDirectory(controlSocket(directory));
   if (!created.ok) return created;
   const { hostSubnet, purpose } = config;
   const subnet = hostSubnet !== null && (await tapState(hostSubnet, host)) !== 'missing' ? hostSubnet : null;
-  const ports = links.map(({ port, vm }): PortConfig => ({ ...port, node: vm.name }));
-  if (subnet !== null) ports.push(hostPort(directory));
-  const configure = (): Promise<Message | null> => request(directory, { ports });
-  const level = purpose === 'capture' ? featureLevel : requiredLevel(ports);
-  if (!(await hasUsableSwitch(level, host)) || (await configure()) === null) {
+  const current = await querySwitch(host);
+  let links = planCarriers(wanted, current, purpose);
+  const ports = (): readonly PortConfig[] => [
+    ...links.map(({ port, vm }) => ({ ...port, node: vm.name })),
+    ...(subnet === null ? [] : [hostPort(directory)]),
+  ];
+  const configure = (): Promise<Message | null> => request(directory, { ports: ports() });
+  const level = purpose === 'capture' ? featureLevel : requiredLevel(ports());
+  if (current === null || (current.level ?? 1) < level || (await configure()) === null) {
     const stopped = await stopSwitches(runtimeDirectories(links, host), lock, host);
     if (!stopped.ok) return stopped;
     const orphaned = new Set(links.filter(({ isStarting }) => !isStarting).map(({ vm }) => vm));
@@ -143,11 +145,14 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
     const launched = await runIfLockHeld(lock, () => launchSwitch(configure, host));
     if (!launched.ok) return launched;
   }
+  const carriers = await changeCarriers(links, purpose);
+  ({ links } = carriers);
   const linked = await applyHostLink({ subnet, emulator: first.emulator, reconnect: configure }, lock, host);
   const isComplete = (reply: Message | null): boolean =>
     pendingNodes(links, reply).length === 0 && (subnet === null || !linked.ok || hasHostPort(reply));
   // The switch keeps retrying a link that takes longer, and `inspect` reports it meanwhile.
   await poll(async () => isComplete(await configure()), linkTimeoutMs);
+  if (purpose === 'carrier') return carriers.result;
   return purpose === 'host link' ? linked : ok(undefined);
 }
 
@@ -189,15 +194,14 @@ async function capture({ filter, signal, onBatch }: CaptureRequest, { directory 
 }
 
 /** Only asks, because a switch of a lower level must never receive the configuration. */
-async function hasUsableSwitch(level: number, host: SwitchHost): Promise<boolean> {
-  let actual = 0;
+async function querySwitch(host: SwitchHost): Promise<Message | null> {
+  let reply: Message | null = null;
   const ask = async (): Promise<boolean> => {
-    const reply = await request(host.directory, {});
-    if (reply !== null) actual = reply.level ?? 1;
+    reply = await request(host.directory, {});
     return reply !== null;
   };
   await poll(ask, replyTimeoutMs, () => findSwitches(host.directory, host).length > 0);
-  return actual >= level;
+  return reply;
 }
 
 async function launchSwitch(configure: () => Promise<Message | null>, host: SwitchHost): Promise<Result<void>> {

@@ -10,6 +10,7 @@ import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, type OptionSpec, usageError } from '../command.ts';
 import {
   fileOption,
+  flag,
   manifestLocation,
   nodeArgument,
   nodesArgument,
@@ -31,14 +32,14 @@ function selectedNetwork(invocation: Invocation): { readonly network?: string } 
 const partitionCommand: Command = {
   name: 'network partition',
   summary: 'Cut nodes off from the rest of the lab',
-  details: 'The named nodes still reach each other. SSH from the host keeps working.',
+  details: 'The named nodes still reach each other, unless their links are down. SSH from the host keeps working.',
   arguments: [{ ...nodesArgument, required: true, description: 'Node or group names' }],
-  options: [networkOption],
-  examples: ['paddock network partition node-1 node-2', 'paddock network partition node-1 --network dmz'],
+  options: [networkOption, { flags: '--link-down', description: "Also take the carrier of the nodes' NICs down" }],
+  examples: ['paddock network partition node-1 node-2', 'paddock network partition node-1 --network dmz --link-down'],
   run: async (invocation) =>
     faultsOutcome(
       await operations['network partition'](
-        { nodes: invocation.arguments, ...selectedNetwork(invocation) },
+        { nodes: invocation.arguments, linkDown: flag(invocation, 'linkDown'), ...selectedNetwork(invocation) },
         invocation,
       ),
     ),

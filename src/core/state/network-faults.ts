@@ -10,7 +10,13 @@ export const maxDelayMs = 60_000;
 export type NetworkFault = Infer<typeof networkFaultSchema>;
 export const networkFaultSchema = z.lazy(() =>
   z.discriminatedUnion('kind', [
-    z.strictObject({ kind: z.literal('partition'), nodes: z.array(nodeName), network: text.exactOptional() }),
+    z.strictObject({
+      kind: z.literal('partition'),
+      nodes: z.array(nodeName),
+      network: text.exactOptional(),
+      // The nodes' NICs also have no carrier.
+      linkDown: z.literal(true).exactOptional(),
+    }),
     z.strictObject({
       kind: z.literal('delay'),
       node: nodeName,
@@ -27,6 +33,8 @@ export interface LinkConditions {
   readonly partition: number;
   readonly delayMs: number;
   readonly lossPercent: number;
+  /** Absent while the NIC has a carrier. */
+  readonly carrier?: 'down';
 }
 
 /** The nodes that have a NIC on each network. */
@@ -39,7 +47,12 @@ export function linkConditions(all: readonly NetworkFault[], node: NodeName, net
     partition: faults.findIndex((fault) => fault.kind === 'partition' && fault.nodes.includes(node)) + 1,
     delayMs: delay?.delayMs ?? 0,
     lossPercent: delay?.lossPercent ?? 0,
+    ...(hasLinkDown(faults, node) && { carrier: 'down' }),
   };
+}
+
+export function hasLinkDown(faults: readonly NetworkFault[], node: NodeName): boolean {
+  return faults.some((fault) => fault.kind === 'partition' && fault.linkDown === true && fault.nodes.includes(node));
 }
 
 /** The faults that the switch applies. It does not carry the inventory network of a bridged lab. */
@@ -107,7 +120,10 @@ export function updateFaults<Lab extends { readonly networkFaults?: readonly Net
 
 export function describeFault(fault: NetworkFault): string {
   const where = fault.network === undefined ? '' : ` on network ${fault.network}`;
-  if (fault.kind === 'partition') return `${fault.nodes.join(', ')} partitioned from the other nodes${where}`;
+  if (fault.kind === 'partition') {
+    const effect = fault.linkDown === true ? 'disconnected (link down)' : 'partitioned from the other nodes';
+    return `${fault.nodes.join(', ')} ${effect}${where}`;
+  }
   const loss = fault.lossPercent === 0 ? '' : ` with ${fault.lossPercent}% loss`;
   return `${fault.node} delayed by ${fault.delayMs} ms${loss}${where}`;
 }

@@ -7,6 +7,7 @@ import { type Evidence, unknownVmFailure } from '../../core/recovery/evidence.ts
 import type { AcceleratorReport } from '../../core/spec/vm.ts';
 import { leavesNoData, shutdownTimeoutPolicy } from '../../core/state/disks.ts';
 import type { NodeRecord, LabState } from '../../core/state/model.ts';
+import { activeFaults, hasLinkDown } from '../../core/state/network-faults.ts';
 import { updateInstance, updateNode, promoteReplacement } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { recordedPower } from '../../core/state/power.ts';
@@ -78,13 +79,19 @@ const startVm: Effect<'start_vm'> = async (context, permit, record) => {
   const loaded = await endSuspension(context, permit, record, from);
   if (!loaded.ok) return loaded;
   // A failure must not fail this step and cause a rollback. `withSwitchRepair` retries and reports it.
-  const connect = () => context.ports.labSwitch.connect(permit, switchConfig(context.ports, context.session.state));
-  // A guest that continues from memory needs its peers at once. Otherwise the switch starts while the guest boots.
-  if (hasMemory) await connect();
+  const connect = () =>
+    context.ports.labSwitch.connect(permit, switchConfig(context.ports, context.session.state), {
+      starting: permit.uuid,
+      isNew: from === 'launched' && !hasMemory,
+    });
+  // A guest that continues from memory needs its peers at once, and a link that is down must never appear to be up.
+  // Otherwise the switch starts while the guest boots.
+  const connectsFirst = hasMemory || hasLinkDown(activeFaults(context.session.state.lab), context.name);
+  if (connectsFirst) await connect();
   await awaitOtherNodes(context);
   const resumed = await resumeVm(context, permit, vmTarget(context.ports.layout, getNodeRecord(context)));
   if (!resumed.ok) return resumed;
-  if (!hasMemory) await connect();
+  if (!connectsFirst) await connect();
   const at = context.ports.clock.now();
   return ok({
     outputs: { power: 'running', isShuttingDown: null },

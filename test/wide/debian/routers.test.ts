@@ -10,6 +10,8 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const timeoutMs = 60 * 60_000;
 const convergence = { timeout: 180_000, interval: 2000 };
+/** OSPF's dead interval, less the hello interval that may have passed before the fault. */
+const earliestDeadTimerMs = 13_000;
 let lab: Lab;
 
 const linkToR2 = async (which: Lab) => /dev (\S+)/u.exec(await which.guest('r1', 'ip route get 10.255.0.2'))?.[1];
@@ -40,6 +42,35 @@ withRealQemu(() => {
       await lab.guest('r1', 'ping -c 1 -W 5 r2.lab.test');
       await lab.check('network heal');
       await expectPath(lab, 'to-r2', '64');
+    });
+
+    test('a link that is down changes the route at once, and stays down after a restore and a restart', async () => {
+      const link = () => lab.guest('r1', 'ip -o link show to-r2');
+      await lab.check('snapshot save connected');
+      // The guest times the change, so that the time of a login is not part of it.
+      const watch = lab.guest(
+        'r1',
+        `touch /tmp/watching
+        until ip -o link show to-r2 | grep -q NO-CARRIER; do sleep 0.1; done
+        start=$(date +%s%3N)
+        until ip route show 10.255.0.2 proto ospf | grep -q 'dev to-r3'; do sleep 0.1; done
+        echo $(($(date +%s%3N) - start))`,
+      );
+      await lab.guest('r1', 'until [ -e /tmp/watching ]; do sleep 0.1; done');
+      await lab.check('network partition r1 --network r1-r2 --link-down');
+      const elapsedMs = Number(await watch);
+      console.info(`the route changed ${elapsedMs} ms after the carrier was lost`);
+      expect(elapsedMs).toBeLessThan(earliestDeadTimerMs);
+      await expectPath(lab, 'to-r3', '63');
+
+      for (const command of ['snapshot restore connected --yes', 'restart r1']) {
+        await lab.check(command);
+        expect(await link(), command).toContain('NO-CARRIER');
+        await expectPath(lab, 'to-r3', '63');
+      }
+      await lab.check('network heal');
+      await expectPath(lab, 'to-r2', '64');
+      expect(await link()).toContain('LOWER_UP');
     });
 
     test('tshark decodes the hellos of one link from a capture', async () => {

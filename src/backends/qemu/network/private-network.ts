@@ -1,19 +1,21 @@
-// The lab NICs of running VMs: the transport that they use, and their recovery from a dead switch.
-import { ok } from '../../../core/errors/result.ts';
+// The lab NICs of running VMs: the transport that they use, their carrier, and their recovery from a dead switch.
+import { ok, type Result } from '../../../core/errors/result.ts';
 import type { MulticastGroup } from '../../../core/spec/devices.ts';
 import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
 import { privateNetdev } from '../process/args.ts';
 import { inspectRecordedProcess } from '../process/observe.ts';
+import { withMonitor } from '../monitor/monitor.ts';
 import { withVm } from '../monitor/qmp.ts';
 import { readStatus } from '../monitor/replies.ts';
 
 const qmpTimeoutMs = 5_000;
 /** Matches the whole command line, because macOS does not report the boundaries of arguments. */
-const switchNicPattern = /-netdev \{"type":"stream","id":"(?:private|nic\d+\.([^"]+))",.*?"path":("(?:[^"\\]|\\.)*")/gu;
+const switchNicPattern = /-netdev \{"type":"stream","id":"(private|nic\d+\.([^"]+))",.*?"path":("(?:[^"\\]|\\.)*")/gu;
 
 interface SwitchNic {
+  readonly netdev: string;
   readonly network: string;
   /** The VM listens here for the switch. */
   readonly socket: string;
@@ -26,11 +28,30 @@ export function findSwitchNics(target: VmTarget, processes: Processes): readonly
   const recorded = inspectRecordedProcess(target, processes);
   const vm = recorded.kind === 'here' && recorded.seen === 'ours' ? processes.inspect(recorded.pid) : null;
   if (vm?.kind !== 'present') return [];
-  return Array.from(vm.argv.join(' ').matchAll(switchNicPattern), ([, network = inventoryNetwork, quoted = '']) => ({
+  const matches = vm.argv.join(' ').matchAll(switchNicPattern);
+  return Array.from(matches, ([, netdev = '', network = inventoryNetwork, quoted = '']) => ({
+    netdev,
     network,
     socket: String(JSON.parse(quoted)),
     emulator: vm.argv[0] ?? '',
   }));
+}
+
+/**
+ * Sets the link of the device and not that of its netdev, which QEMU raises whenever a switch connects. The device keeps
+ * its link across a reboot and in saved memory. A paused guest is notified when it continues.
+ */
+export function setCarriers(
+  target: VmTarget,
+  nics: readonly { readonly netdev: string; readonly isUp: boolean }[],
+): Promise<Result<void>> {
+  return withMonitor(target, qmpTimeoutMs, async (monitor) => {
+    for (const { netdev, isUp } of nics) {
+      const set = await monitor.run('set_link', { name: `nic-${netdev}`, up: isUp });
+      if (!set.ok) return set;
+    }
+    return ok(undefined);
+  });
 }
 
 export function isMulticastInUse(group: MulticastGroup, processes: Processes): boolean {

@@ -24,7 +24,7 @@ import type { EnginePorts } from '../../runtime/ports.ts';
 
 /** Without `network`, the change affects all networks. */
 export type FaultChange = { readonly network?: string | undefined } & (
-  | { readonly kind: 'partition'; readonly nodes: readonly string[] }
+  | { readonly kind: 'partition'; readonly nodes: readonly string[]; readonly linkDown: boolean }
   | {
       readonly kind: 'delay';
       readonly nodes: readonly string[];
@@ -47,11 +47,14 @@ export async function changeFaults(
   return withLock(ports, { command: `network ${change.kind}`, signal }, async (session) => {
     const faults = planFaults(ports, session.state, change);
     if (!faults.ok) return markNothingChanged(faults);
+    // Only a change that involves a carrier fails when a VM does not answer.
+    const involved = [...(session.state.lab?.networkFaults ?? []), ...faults.value];
+    const purpose = involved.some((fault) => 'linkDown' in fault) ? 'carrier' : undefined;
     const committed = await session.commit((labState) => ({
       ...labState,
       lab: labState.lab && updateFaults(labState.lab, () => faults.value),
     }));
-    const applied = committed.ok ? await connectSwitch(ports, session) : committed;
+    const applied = committed.ok ? await connectSwitch(ports, session, purpose) : committed;
     return applied.ok ? ok({ faults: faults.value }) : applied;
   });
 }
@@ -81,6 +84,8 @@ function planFaults(ports: EnginePorts, state: LabState | null, change: FaultCha
   if (nodes.length === 0) return invalid(`${names.join(', ')}: no NIC on ${where}, which has ${attached.join(', ')}`);
   const scope = network === undefined ? {} : { network };
   if (change.kind === 'partition') {
+    // Links that are down also separate the named nodes from each other, so these may be all nodes.
+    if (change.linkDown) return ok(addFault(faults, { kind: 'partition', nodes, ...scope, linkDown: true }, members));
     const hasHost = lab.hostLink === true && (network ?? inventoryNetwork) === inventoryNetwork;
     return nodes.length === attached.length && !hasHost
       ? invalid(`the partition contains every node of ${where}; name only the nodes to cut off`)
@@ -156,6 +161,6 @@ async function inspectSwitch(ports: EnginePorts): Promise<SwitchStatus | null> {
   return ports.labSwitch.inspect({ ...config, members: config.members.filter(({ isStarting }) => !isStarting) });
 }
 
-function connectSwitch(ports: EnginePorts, session: StateSession): Promise<Result<void>> {
-  return ports.labSwitch.connect(session, switchConfig(ports, session.state));
+function connectSwitch(ports: EnginePorts, session: StateSession, purpose?: 'carrier'): Promise<Result<void>> {
+  return ports.labSwitch.connect(session, switchConfig(ports, session.state), purpose);
 }
