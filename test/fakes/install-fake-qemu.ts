@@ -16,11 +16,13 @@ export interface FakeQemu {
 }
 
 export interface FakeEntry {
-  readonly event: 'launch' | 'command' | 'end' | 'qemu-img';
+  readonly event: 'launch' | 'command' | 'link' | 'end' | 'qemu-img';
   readonly pid: number;
   readonly name?: string;
   readonly uuid?: string;
   readonly command?: string;
+  readonly device?: string;
+  readonly up?: boolean;
   readonly why?: string;
   readonly verb?: string;
   readonly argv?: readonly string[];

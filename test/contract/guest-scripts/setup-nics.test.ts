@@ -106,6 +106,14 @@ describe.skipIf(process.platform !== 'linux')('the setup of NICs', () => {
     });
   });
 
+  it('leaves the configuration alone while a NIC has no address because it has no carrier', () => {
+    const guest = openGuest('netplan');
+    guest.configure(nics);
+    guest.write('addresses', ' 10.10.10.10/24 \n');
+    guest.write('sys/class/net/ens1/carrier', '0\n');
+    expect(guest.configure(nics)).toEqual([]);
+  });
+
   it.each([
     ['the inventory NIC', ['private0', '-'], macs[0]],
     ['another NIC', ['-', 'private0'], '01:00:00:00:00:00'],

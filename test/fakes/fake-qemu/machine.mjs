@@ -1,5 +1,5 @@
 import { appendFileSync } from 'node:fs';
-import { control } from './control.mjs';
+import { control, journal } from './control.mjs';
 import { Growth } from './growth.mjs';
 
 /** The state of one VM and its QMP command handlers. */
@@ -44,6 +44,9 @@ export class Machine {
         return [{ name: 'quit' }];
       case 'query-chardev':
         return [this.#consoleFacts()];
+      case 'set_link':
+        journal({ event: 'link', name: this.name, device: given.name, up: given.up });
+        return {};
       case 'cont':
         this.#run();
         return {};

@@ -88,6 +88,7 @@ describe('two labs in one process', () => {
   test('changes run in the order of the calls', async () => {
     const results = await Promise.all([
       kept.network.delay('meta', 20, { lossPercent: 5 }),
+      kept.network.partition(['meta'], { linkDown: true }),
       kept.network.heal(),
       kept.suspend(),
       kept.resume(),
@@ -95,6 +96,7 @@ describe('two labs in one process', () => {
     ]);
     expect(results).toMatchObject([
       [{ kind: 'delay', node: 'meta', delayMs: 20, lossPercent: 5 }],
+      [{ kind: 'delay' }, { kind: 'partition', nodes: ['meta'], linkDown: true }],
       [],
       { nodes: [{ action: 'suspended' }] },
       { nodes: [{ action: 'resumed' }] },

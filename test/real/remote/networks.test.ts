@@ -32,6 +32,14 @@ test('a fault affects one network', async () => {
   expect(await reaches('192.168.1.2')).toBe(true);
 });
 
+test('a link goes down and up', async () => {
+  const isDown = async () => (await runGuest('b', 'ip -o link')).stdout.includes('NO-CARRIER');
+  await check('network partition b --network dmz --link-down');
+  await expect.poll(isDown, { timeout: 30_000 }).toBe(true);
+  await check('network heal');
+  await expect.poll(() => reaches('192.168.1.2'), { timeout: 30_000 }).toBe(true);
+});
+
 test('a capture reaches a file or stdout on the client', async () => {
   const captures = [
     start('network capture --network dmz -w file.pcap'),

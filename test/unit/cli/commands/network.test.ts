@@ -131,3 +131,13 @@ test.each([
   expect(await change(line)).toBe(reason);
   expect(cli.state()).toBe(before);
 });
+
+test('--link-down follows its nodes through later faults, and may name every node', async () => {
+  const { cli, change } = await labWithNetworks();
+  const down = (fault: object) => ({ ...fault, linkDown: true });
+  expect(await change('partition a b --network dmz --link-down')).toEqual([down(on('dmz', 'a', 'b'))]);
+  expect(await change('partition b --link-down')).toEqual([down(on('dmz', 'a')), down(partition('b'))]);
+  expect(await change('heal b --network dmz')).toEqual([down(on('dmz', 'a')), down(on('inventory', 'b'))]);
+  expect(await change('partition a')).toEqual([down(on('inventory', 'b')), partition('a')]);
+  expect((await cli.run('status')).answer.network.faults).toEqual([down(on('inventory', 'b')), partition('a')]);
+});
