@@ -59,7 +59,7 @@ withRealQemu(() => {
       await lab.guest('r1', 'until [ -e /tmp/watching ]; do sleep 0.1; done');
       await lab.check('network partition r1 --network r1-r2 --link-down');
       const elapsedMs = Number(await watch);
-      console.info(`the route changed ${elapsedMs} ms after the carrier was lost`);
+      process.stdout.write(`the route changed ${elapsedMs} ms after the carrier was lost\n`);
       expect(elapsedMs).toBeLessThan(earliestDeadTimerMs);
       await expectPath(lab, 'to-r3', '63');
 
