@@ -1,0 +1,30 @@
+/** @module-tag root */
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { debianSkipReason } from '../../lab/debian-image.ts';
+import { openStockLab } from '../../lab/stock-lab.ts';
+import { withRealQemu } from '../../lab/with-real-qemu.ts';
+
+const manifest = `all:
+  vars: { vm_image: local-stock, vm_cpu: 1, vm_mem: 1GiB, vm_disk: 8GiB, vm_disks: [] }
+  hosts: { 10.10.10.10: { nodename: a } }
+`;
+
+withRealQemu(() => {
+  describe.skipIf(debianSkipReason !== null)('a stock image', { timeout: 60 * 60_000 }, () => {
+    test('becomes ready without a carrier, and gets its address when the link is healed', async () => {
+      const lab = await openStockLab({ manifest });
+      onTestFinished(() => lab.close());
+      await lab.check('up');
+      await lab.check('network partition a --link-down');
+      // Unlike the other methods, `start` accepts a failed unit.
+      const { exit, stdout } = await lab.start('restart --json').finished;
+      expect(exit).toBe(0);
+      expect(JSON.parse(stdout).nodes[0].warnings).toEqual([expect.stringContaining('link down')]);
+      expect(await lab.guest('a', 'ip -o link show private0')).toContain('NO-CARRIER');
+      const failed = await lab.guest('a', "systemctl --failed --plain --no-legend | cut -d ' ' -f 1");
+      expect(failed).toMatch(/^(?:systemd-networkd-wait-online\.service)?$/u);
+      await lab.check('network heal');
+      await expect.poll(() => lab.guest('a', 'ip -o address'), { timeout: 60_000 }).toContain('10.10.10.10/24');
+    });
+  });
+});
