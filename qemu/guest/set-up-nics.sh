@@ -168,7 +168,9 @@ configure_networkd() {
   while read -r _ mac _ addresses; do
     [ -n "$addresses" ] || continue
     file=$prefix$(echo "$mac" | tr -d :).network
-    text="[Match]${NL}MACAddress=$mac${NL}Driver=virtio_net$NL${NL}[Network]${NL}KeepConfiguration=static$NL"
+    # The boot must not wait for a NIC that has no carrier.
+    text="[Match]${NL}MACAddress=$mac${NL}Driver=virtio_net$NL${NL}[Link]${NL}RequiredForOnline=no$NL"
+    text="$text${NL}[Network]${NL}KeepConfiguration=static$NL"
     for address in $addresses; do text="${text}Address=$address$NL"; done
     write_file "$file" 644 0:0 "$text" || return 1
     files="$files $file"
