@@ -10,6 +10,8 @@ forget_gateway() {
   device=${device%% *}
   ip -4 route del default via 10.0.2.2
   ip -4 route add unreachable 10.0.2.3/32
+  # systemd-networkd routes IPv6 through nexthop objects, which outlive IPv6 on the interface.
+  ip -6 nexthop flush dev "$device"
   echo 1 >"/proc/sys/net/ipv6/conf/$device/disable_ipv6"
   # systemd-resolved binds its queries to the interface, where the unreachable route does not apply.
   case $(resolvectl dns "$device") in *10.0.2.3*) resolvectl dns "$device" '' ;; esac

@@ -34,11 +34,12 @@ export async function withRemoteGuests<T>(
       // A session needs no worker, and sshd allows only a few on one connection.
       connection.close();
       if (!inheritedKey.ok) return inheritedKey;
-      const { name, instanceId } = guest.value;
+      const { name, instanceId, internet } = guest.value;
       return ok({
         name,
         ...throughServer(lab, guest.value),
         ...(instanceId !== undefined && { instanceId }),
+        ...(internet === false && { internet }),
         ...(inheritedKey.value !== null && { inheritedKey: inheritedKey.value }),
       });
     },
