@@ -39,7 +39,7 @@ withRealQemu(() => {
       expect(JSON.parse(stdout).nodes[0].warnings).toEqual([expect.stringContaining('link down')]);
       expect(await lab.guest('a', 'ip -o link show private0')).toContain('NO-CARRIER');
       const failed = await lab.guest('a', "systemctl --failed --plain --no-legend | cut -d ' ' -f 1");
-      expect(failed).toMatch(/^(?:systemd-networkd-wait-online\.service)?$/u);
+      expect(failed.trim()).toMatch(/^(?:systemd-networkd-wait-online\.service)?$/u);
       await lab.check('network heal');
       await expect.poll(() => lab.guest('a', 'ip -o address'), { timeout: 60_000 }).toContain('10.10.10.10/24');
     });
