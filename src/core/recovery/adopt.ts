@@ -28,8 +28,6 @@ export interface FoundNode {
     readonly paused: boolean;
     /** Null if the process arguments do not name an accelerator. */
     readonly accelerator: MachineRecord['accelerator'] | null;
-    /** Null if the process arguments are unknown. */
-    readonly hasInternet: boolean | null;
   } | null;
   /** Why the VM's status is unknown, or null if it is known. */
   readonly probeProblem: string | null;

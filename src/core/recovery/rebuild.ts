@@ -5,7 +5,7 @@ import { parseManifest } from '../manifest/inventory.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { resolveManifest } from '../manifest/resolve.ts';
 import type { MutatingCommand } from '../plan/actions.ts';
-import { hasInternet, withNicLayout } from '../spec/nics.ts';
+import { withNicLayout } from '../spec/nics.ts';
 import { canonicalJson, hashSpec, type NodeSpec, type PortForward } from '../spec/spec.ts';
 import { isAutomatic } from '../state/host-ports.ts';
 import {
@@ -19,7 +19,7 @@ import {
   type RetainedDisk,
   type LabState,
 } from '../state/model.ts';
-import { commitDevices, newNodeRecord, withNics } from '../state/nodes.ts';
+import { newNodeRecord } from '../state/nodes.ts';
 import { labPaths } from '../state/paths.ts';
 import { allInstances, formatForwards } from '../state/queries.ts';
 import { type Resource, mapResources } from '../state/resources.ts';
@@ -69,17 +69,7 @@ export function reconstructState(input: RebuildInput): Result<LabState> {
   const rebuilt = first === undefined ? kept.lab : rebuildLab(kept, missing, input);
   const lab = rebuilt === null ? null : mergeRecoveredConfig(rebuilt, { ...kept, nodes }, input);
   const retained = [...kept.retained, ...input.retained];
-  const adopted = recordAdoptions({ ...kept, lab, nodes, retained }, Object.values(records), at);
-  return ok(found.reduce((state, node) => keepClosed(state, node, input.sha256), adopted));
-}
-
-/** The surviving state may be from before a node was closed. Its node.json or its VM then shows that it was. */
-function keepClosed(state: LabState, { file, vm }: FoundNode, sha256: Sha256): LabState {
-  if (hasInternet(file.spec) && vm?.hasInternet !== false) return state;
-  const close = (record: NodeRecord): NodeRecord => withNics(record, { ...record.spec, internet: false });
-  return state.nodes[file.name]?.uuid === file.uuid
-    ? commitDevices(state, { node: file.name, uuid: file.uuid }, close, sha256)
-    : state;
+  return ok(recordAdoptions({ ...kept, lab, nodes, retained }, Object.values(records), at));
 }
 
 /** Clears the state if it describes a different lab than the node directories do. */

@@ -380,9 +380,8 @@ export async function probeUntrackedVm(
   if (process?.kind !== 'present')
     return { vm: null, probeProblem: 'the VM is running, but its process cannot be read' };
   const { identity } = process;
-  const { accelerator = null, hasInternet = null } =
-    hypervisor.listVms().find((vm) => vm.identity.pid === identity.pid) ?? {};
-  return { vm: { identity, paused: evidence.paused, accelerator, hasInternet }, probeProblem: null };
+  const accelerator = hypervisor.listVms().find((vm) => vm.identity.pid === identity.pid)?.accelerator ?? null;
+  return { vm: { identity, paused: evidence.paused, accelerator }, probeProblem: null };
 }
 
 /** Acquiring the lock truncates oversized logs. This disables it for commands that must change only the state. */

@@ -25,7 +25,6 @@ const manifest = ({ internet = true, peer = '' }) => `all:
 
 let lab: Lab;
 let cache = '';
-let lastOpenVersion = 0;
 let outside: Awaited<ReturnType<typeof openOutside>>;
 const box = (of: Lab) => (script) => of.guest('box', script, { sudo: true });
 const edit = (options) => writeFileSync(lab.manifest, manifest(options));
@@ -66,23 +65,10 @@ withRealQemu(() => {
   });
 
   test('reload closes it and keeps its disk', async () => {
-    lastOpenVersion = lab.state().version;
     await lab.check('reload');
     await expectNoRoute();
     await expectClosed();
     expect(await lab.guest('box', 'cat mark')).toBe('ran\n');
-  });
-
-  test('an adoption keeps it closed when only the state of the open node is readable', async () => {
-    const state = join(lab.home, 'state');
-    const newer = readdirSync(state).filter((name) => Number(/^(\d+)\.json$/u.exec(name)?.[1]) > lastOpenVersion);
-    for (const name of newer) {
-      rmSync(join(state, name));
-      writeFileSync(join(state, name), 'damaged');
-    }
-    await lab.check('recover --adopt --yes');
-    await lab.check('restart');
-    await expectClosed();
   });
 
   test('cp and forwards work, and a UDP forward delivers', async () => {
@@ -127,7 +113,7 @@ withRealQemu(() => {
     await expectClosed();
   });
 
-  test('an adoption without a state keeps it closed', async () => {
+  test('an adoption keeps it closed', async () => {
     const state = join(lab.home, 'state');
     for (const name of readdirSync(state)) rmSync(join(state, name), { recursive: true });
     await lab.check('recover --adopt --yes');
