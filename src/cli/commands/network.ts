@@ -88,7 +88,7 @@ export const networkFaultCommands: readonly Command[] = [partitionCommand, delay
 function faultsOutcome(changed: Result<ResultOf<'network heal'>>): CommandResult {
   if (!changed.ok) return changed;
   const { faults } = changed.value;
-  const text = faults.length === 0 ? 'the network has no faults' : faultLines(faults).join('\n');
+  const text = faults.length === 0 ? 'no fault remains on the network' : faultLines(faults).join('\n');
   return success({ json: changed.value, text });
 }
 

@@ -93,9 +93,13 @@ export const planTexts = {
   reload_required: {
     class: 'conflict',
     left: 'nothing',
-    message: ({ nodes, variables, opened }) =>
-      `${nodes.join(', ')}: ${variables.join(', ')} changed. This needs a restart, which keeps all disks${opened === undefined ? '' : `. It gives ${opened.join(', ')} internet access; to prevent that, set vm_internet: false`}`,
-    next: (f) => [...resumeFirst(f), ['reload', ...f.nodes]],
+    message: ({ nodes, variables, opened }, run) => {
+      const summary = `${nodes.join(', ')}: ${variables.join(', ')} changed. This needs a restart, which keeps all disks`;
+      if (opened === undefined) return summary;
+      return `${summary}. To keep ${opened.join(', ')} closed, set vm_internet: false. To allow internet access, run ${run(['reload', ...opened])}`;
+    },
+    // Opening a node is the user's decision, so it is never the suggested command.
+    next: (f) => [...resumeFirst(f), ...suggestUnlessBlocked('reload', { nodes: f.nodes, blocked: f.opened ?? [] })],
     explanation:
       'The NICs, their names or vm_internet changed. A reload restarts the node with the change and keeps all data.',
     commands: ['reload <node>'],

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { withDocuments } from '../engine/with-documents.ts';
 import { type ModelCli, modelCli } from './model-cli.ts';
 import { runningLab, savedLab, succeed } from './snapshot-lab.ts';
@@ -48,7 +48,7 @@ test('up closes a stopped node, but only reload opens one', async () => {
   await succeed(edit(cli, open), 'stop');
   expect((await cli.run('up')).answer).toMatchObject({
     reason: 'reload_required',
-    next: ['paddock reload meta', 'paddock start'],
+    next: ['paddock start'],
   });
   await succeed(cli, 'start');
   expect(access(cli)).toBe('closed');
@@ -110,4 +110,11 @@ test.each([
 ])('plan and status name the same ways out: %#', async (text, expected) => {
   expect(reasons(await succeed(edit(modelCli(), text), 'plan'))).toEqual(expected);
   expect(reasons(await succeed(await runningLab(text), 'status'))).toEqual(expected);
+});
+
+test('the question of recreate says that it opens a closed node', async () => {
+  const cli = edit(await runningLab(closed), open);
+  const confirm = vi.spyOn(cli.ports.approver, 'confirm');
+  await succeed(cli, 'recreate meta');
+  expect(confirm.mock.calls[0][0].lines).toContainEqual(expect.stringContaining('internet access'));
 });
