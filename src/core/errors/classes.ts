@@ -37,6 +37,8 @@ export interface FailureText<Fields> {
   readonly next?: (fields: Fields) => readonly NextCommand[];
   /** One or two sentences for `paddock explain` and schemas/reasons.md. */
   readonly explanation: string;
+  /** Rules that a user meets only through this error, one sentence or two each. `paddock explain` lists them. */
+  readonly details?: readonly string[];
   /** The commands that usually help, without the leading `paddock`. `paddock explain` shows them. */
   readonly commands?: readonly string[];
 }

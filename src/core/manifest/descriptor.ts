@@ -25,6 +25,8 @@ interface ValueType<T> {
 
 interface Options<T> {
   readonly help: string;
+  /** Further rules for the value, one sentence or two each. `paddock explain` lists them. */
+  readonly details?: readonly string[];
   readonly example: string;
   readonly default?: T;
   /** Describes a default that is computed or structured. */
