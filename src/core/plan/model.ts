@@ -11,6 +11,12 @@ import type { NodeRecord } from '../state/model.ts';
  */
 export type Outcome = 'create' | 'unchanged' | 'resize' | 'recreate' | 'missing' | 'envelope-drift';
 
+/**
+ * What makes a node match the manifest. `up` performs `create`, `start` and `update`, which changes the node without a
+ * restart. `reload`, `resize`, `recreate` and `destroy` are performed by the commands of those names.
+ */
+export type PlanAction = 'create' | 'start' | 'update' | 'reload' | 'resize' | 'recreate' | 'destroy' | 'none';
+
 /** Where the desired state came from. */
 export type PlanSource =
   | { readonly kind: 'file'; readonly path: string; readonly sha256: string }
