@@ -1,6 +1,7 @@
 import { exitCodes } from '../../../src/core/errors/classes.ts';
 import { failureTexts } from '../../../src/core/errors/catalog.ts';
 import { publishedSchemas } from '../../../src/core/report/schemas.ts';
+import { codeReference } from './code-reference.ts';
 import { commandReference } from './command-reference.ts';
 
 /** The contents of the committed generated files, by path. `npm run generate` writes them. */
@@ -9,6 +10,7 @@ export function generatedFiles(): ReadonlyMap<string, string> {
     ...Object.entries(publishedSchemas).map(([file, make]) => [`schemas/${file}`, json(make())] as const),
     ['schemas/reasons.md', reasons()],
     ['docs/commands.md', commandReference()],
+    ['docs/codes.md', codeReference()],
   ]);
 }
 
