@@ -107,6 +107,7 @@ export const traits = {
   'network partition': { ...labChange, lab: 'optional' },
   'network delay': { ...labChange, lab: 'optional' },
   'network heal': { ...labChange, lab: 'optional' },
+  // It changes no state or disk, but takes the lock once if it must replace a switch that is too old to capture.
   'network capture': query,
 
   recover: labChange,

@@ -209,6 +209,10 @@ export const qemuTexts = {
         f.server === null ? 'there is none' : `${f.server} does not answer`
       }. The host falls back to ${f.working}. List a working IPv4 server first, or use a local resolver such as systemd-resolved`,
     explanation: "Guests use only the host's first IPv4 name server, which is absent or does not answer.",
+    details: [
+      'Paddock queries the servers only if /etc/resolv.conf lists a server that guests do not use. A start waits at most a second for them, and doctor waits longer.',
+      'PADDOCK_DNS_CHECK=off prevents the queries.',
+    ],
   },
   human_monitor_missing: {
     class: 'capability',

@@ -127,6 +127,11 @@ export const hostTexts = {
     message: (f) =>
       `${f.node === undefined ? '' : `node ${f.node}: `}${f.protocol === 'udp' ? 'UDP ' : ''}port ${f.address}:${f.port} is in use by ${describePortUser(f)}`,
     explanation: 'Another program or node uses a required host port. Free it, or choose another port.',
+    details: [
+      'A busy fixed port fails only its own node. A command that would first stop, resize or replace that node is refused as a whole.',
+      'An SSH port or an automatic port does not fail a start, but moves to a free port.',
+      'After destroy, a clone asks for its fixed ports again, and fails while its source uses them.',
+    ],
   },
   port_unusable: {
     class: 'capability',
