@@ -10,7 +10,7 @@ import type { Environment, SelectedLab } from './environment.ts';
 import { unusedLabName } from './lab-name.ts';
 import { forgetServer } from './remote/registry.ts';
 import {
-  isWithin,
+  isInDirectory,
   labOfProject,
   type LabQuery,
   labsBeforeMove,
@@ -38,7 +38,8 @@ export async function findProjectConflict(lab: SelectedLab, query: LabQuery): Pr
   const directory = directories.realPath(dirname(manifest));
   if (directory === project) return null;
   // Inside a project, `-f` may name any manifest. Without `-f`, a manifest in a subdirectory is a nested project.
-  const isInProject = isWithin(manifest, project) || (query.cwd !== null && isWithin(join(query.cwd, '-'), project));
+  const isInProject =
+    isInDirectory(manifest, project) || (query.cwd !== null && isInDirectory(join(query.cwd, '-'), project));
   if (query.file !== null && isInProject) return null;
   const isAbandoned =
     (await labRegistry.contents(lab.home)) === 'nothing' && (await directories.findManifest(project)) === null;

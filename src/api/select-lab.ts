@@ -122,7 +122,7 @@ async function selectByHome(query: LabQuery): Promise<Result<SelectedLab>> {
 function manifestArgument(labs: readonly RegisteredLab[], { file, cwd }: LabQuery): string | null {
   if (file === null || file === '-') return null;
   const path = resolve(cwd ?? '/', file);
-  return labs.some(({ home }) => isWithin(path, home)) ? null : path;
+  return labs.some(({ home }) => isInDirectory(path, home)) ? null : path;
 }
 
 /** The working directory and, inside the project, its parents up to the project directory. */
@@ -146,7 +146,7 @@ async function projectFromHistory(location: LabLocation): Promise<string | null>
   if (!state.ok) return null;
   const archive = await state.value.store.operations();
   const applied = (archive.ok ? archive.value.operations : []).flatMap(({ operation: { manifest, steps } }) =>
-    manifest === null || manifest.path === '-' || isWithin(manifest.path, state.value.layout.home)
+    manifest === null || manifest.path === '-' || isInDirectory(manifest.path, state.value.layout.home)
       ? []
       : [{ path: manifest.path, steps }],
   );
@@ -156,6 +156,6 @@ async function projectFromHistory(location: LabLocation): Promise<string | null>
 }
 
 /** True if the file, which need not exist, is in `directory` or below it. A symlinked file stays where the link is. */
-export function isWithin(file: string, directory: string): boolean {
+export function isInDirectory(file: string, directory: string): boolean {
   return directories.ancestorsOf(directories.realPath(dirname(file))).includes(directories.realPath(directory));
 }

@@ -6,7 +6,7 @@ import { fail, type Failed, failure } from '../core/errors/result.ts';
 import type { CallName } from '../core/traits.ts';
 import type { NewFiles } from '../ports/host.ts';
 import type { InvocationOptions } from '../ui/errors.ts';
-import type { Outcome, SuggestionContext } from '../ui/outcomes.ts';
+import type { FinalOutcome, SuggestionContext } from '../ui/outcomes.ts';
 import type { OtherProject } from '../ui/results.ts';
 
 /** A command definition. The parser, the help, shell completion and docs/commands.md are derived from it. */
@@ -81,7 +81,7 @@ export type OutputFormat = 'text' | 'json' | 'yaml';
 export type CommandResult = CommandOutcome | Failed;
 
 export type CommandOutcome =
-  | Outcome
+  | FinalOutcome
   | StreamOutcome
   /** The command used the terminal directly, so there is nothing to print. */
   | { readonly kind: 'passed_through'; readonly exit: number };

@@ -90,7 +90,7 @@ export interface PruneRequest extends Pick<RemoveRequest, 'force'> {
   /** Also remove downloaded images that no lab uses. */
   readonly all: boolean;
   /** Delete only templates. */
-  readonly onlyTemplates?: boolean;
+  readonly templates?: boolean;
   readonly dryRun: boolean;
 }
 

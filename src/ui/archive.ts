@@ -1,10 +1,13 @@
 // Renders the result of `import`.
 import type { ImportReport } from '../api/operations/archive.ts';
-import { operationOutcome, type Outcome, type SuggestionContext } from './outcomes.ts';
+import { operationOutcome, type FinalOutcome, type SuggestionContext } from './outcomes.ts';
 import { warningsJson } from './warnings.ts';
 
 /** The changes were also events, so only the JSON needs them. */
-export async function importOutcome({ report, changes }: ImportReport, context: SuggestionContext): Promise<Outcome> {
+export async function importOutcome(
+  { report, changes }: ImportReport,
+  context: SuggestionContext,
+): Promise<FinalOutcome> {
   // The lab exists once there is a report, so `start` finishes an incomplete import.
   const command = report.status === 'complete' ? 'import' : 'start';
   const outcome = await operationOutcome(command, report, { ...context, arguments: [], options: {} });

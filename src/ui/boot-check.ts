@@ -5,12 +5,12 @@ import type { BootReport } from '../core/report/boot-check.ts';
 import { stderrLines } from './errors.ts';
 import { formatDuration, formatTable } from './format.ts';
 import { doctorJson } from './listings.ts';
-import { type Outcome, success } from './outcomes.ts';
+import { type FinalOutcome, success } from './outcomes.ts';
 
 const maxConsoleLines = 10;
 
 /** The JSON also has the keys of a plain `doctor`. It repeats none of the user's options, which may name private paths. */
-export function bootOutcome({ doctor, ...report }: BootReport): Outcome {
+export function bootOutcome({ doctor, ...report }: BootReport): FinalOutcome {
   const json = { ...report, ...doctorJson(doctor, { file: null, home: null }) };
   const output = { json, text: bootText(report) };
   if (report.passed) return success(output);

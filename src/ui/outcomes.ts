@@ -31,7 +31,7 @@ export interface FailedReport extends Output {
   readonly failureNodes?: readonly (string | null)[];
 }
 
-export type Outcome = ({ readonly kind: 'result'; readonly exit: number } & Output) | FailedOutcome;
+export type FinalOutcome = ({ readonly kind: 'result'; readonly exit: number } & Output) | FailedOutcome;
 
 export interface FailedOutcome {
   readonly kind: 'failed';
@@ -89,7 +89,7 @@ const manualRepairReasons: ReadonlySet<Reason> = new Set<Reason>([
   'step_outcome_unknown',
 ]);
 
-export function success(output: Output): Outcome {
+export function success(output: Output): FinalOutcome {
   return { kind: 'result', exit: 0, ...output };
 }
 
@@ -110,7 +110,7 @@ export async function operationOutcome(
   command: string,
   report: OperationReport,
   context: ReportContext,
-): Promise<Outcome> {
+): Promise<FinalOutcome> {
   const failures = report.failures.map((entry) => entry.failure);
   const suggestions = [
     ...suggestedByFailures(failures),

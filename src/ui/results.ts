@@ -2,14 +2,14 @@
 import type { SelectedLab } from '../api/environment.ts';
 import type { LabChoice } from '../api/lab-choice.ts';
 import type { Applied, Planned } from '../api/operations/apply.ts';
-import type { Change } from '../api/operations/changes.ts';
+import type { ChangeResult } from '../api/operations/changes.ts';
 import type { Cloned } from '../api/operations/clone.ts';
 import { formatNotice, type Notice } from '../core/manifest/diagnostics.ts';
 import type { StatusReport } from '../core/report/reports.ts';
 import { formatCommand } from './errors.ts';
 import {
   operationOutcome,
-  type Outcome,
+  type FinalOutcome,
   type Output,
   type RetryOptions,
   success,
@@ -37,13 +37,13 @@ export function otherProjectOf({ conflict }: LabChoice, file: string | null): Ot
   return { ...conflict, remedy: formatCommand(['up', '--lab', conflict.suggestedName], { file, home: null }) };
 }
 
-export function planOutcome(planned: Planned, { commandOptions, color, otherProject }: PlanContext): Outcome {
+export function planOutcome(planned: Planned, { commandOptions, color, otherProject }: PlanContext): FinalOutcome {
   const { plan, missingImages, note, notices, probed, cache, rebuild, avoidsCache, warnings } = planned;
   const view = { probed, commandOptions, note, missingImages, otherProject, cache, rebuild, avoidsCache, warnings };
   return withNotices(success({ json: planJson(plan, view), text: planText(plan, { ...view, color }) }), notices);
 }
 
-export async function statusOutcome(report: StatusReport, context: SuggestionContext): Promise<Outcome> {
+export async function statusOutcome(report: StatusReport, context: SuggestionContext): Promise<FinalOutcome> {
   const suggestions = report.nodes.flatMap(({ resize, warnings, guest }) => [
     resize?.next ?? null,
     ...suggestedByWarnings([...warnings, ...(guest?.undone ?? [])]),
@@ -56,9 +56,9 @@ export async function statusOutcome(report: StatusReport, context: SuggestionCon
 export async function changeOutcome(
   command: string,
   request: RetryOptions & { readonly name?: string },
-  change: Change | Applied,
+  change: ChangeResult | Applied,
   context: SuggestionContext,
-): Promise<Outcome> {
+): Promise<FinalOutcome> {
   const args = [...(request.name === undefined ? [] : [request.name]), ...(change.scope ?? [])];
   const repeated = { ...context, arguments: args, options: request };
   if (!('notices' in change)) return operationOutcome(command, change.report, repeated);
@@ -68,7 +68,11 @@ export async function changeOutcome(
 }
 
 /** The clone is whole, so every suggested command selects it, and a retry only starts it. */
-export async function cloneOutcome(lab: string | null, cloned: Cloned, context: SuggestionContext): Promise<Outcome> {
+export async function cloneOutcome(
+  lab: string | null,
+  cloned: Cloned,
+  context: SuggestionContext,
+): Promise<FinalOutcome> {
   const commandOptions = { file: null, lab, home: lab === null ? cloned.home : null };
   const repeated = { ...context, commandOptions, arguments: [], options: {} };
   const outcome = await operationOutcome('start', cloned.report, repeated);
@@ -82,7 +86,11 @@ export async function cloneOutcome(lab: string | null, cloned: Cloned, context: 
 }
 
 /** Adds the manifest's notices to the JSON, and puts `lines` above the text. */
-export function withNotices(outcome: Outcome, notices: readonly Notice[], lines = notices.map(formatNotice)): Outcome {
+export function withNotices(
+  outcome: FinalOutcome,
+  notices: readonly Notice[],
+  lines = notices.map(formatNotice),
+): FinalOutcome {
   if (notices.length === 0) return outcome;
   const amended = <D extends Output>(output: D): D => ({
     ...output,
@@ -95,13 +103,13 @@ export function withNotices(outcome: Outcome, notices: readonly Notice[], lines 
 
 /** Names the lab and its server in the JSON of `status` and `plan`, and the lab's project in `nodes_removed`. */
 export function withLabDetails(
-  outcome: Outcome,
+  outcome: FinalOutcome,
   {
     command,
     lab,
     otherProject,
   }: { readonly command: string; readonly lab: SelectedLab; readonly otherProject: OtherProject | undefined },
-): Outcome {
+): FinalOutcome {
   if (outcome.kind === 'failed') {
     if (otherProject === undefined) return outcome;
     const { owner, remedy } = otherProject;

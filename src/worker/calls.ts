@@ -3,7 +3,7 @@ import type { OperationContext } from '../api/context.ts';
 import { operations, type RequestOf, type ResultOf } from '../api/operations.ts';
 import type { OperationCall, WorkerOperation } from '../api/worker-protocol.ts';
 import { connectionInventory } from '../core/guest/ansible.ts';
-import { type Outcome, success, type SuggestionContext } from '../ui/outcomes.ts';
+import { type FinalOutcome, success, type SuggestionContext } from '../ui/outcomes.ts';
 import { changeOutcome, type OtherProject, planOutcome, statusOutcome, cloneOutcome } from '../ui/results.ts';
 
 interface View extends SuggestionContext {
@@ -15,7 +15,7 @@ type Renderer<Name extends WorkerOperation> = (
   request: RequestOf<Name>,
   result: ResultOf<Name>,
   view: View,
-) => Outcome | Promise<Outcome>;
+) => FinalOutcome | Promise<FinalOutcome>;
 
 const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
   plan: (_operation, _request, planned, view) => planOutcome(planned, { ...view, color: false }),
@@ -51,12 +51,12 @@ export async function callOperation<Name extends WorkerOperation>(
   { operation, request }: OperationCall<Name>,
   context: OperationContext,
   view: View,
-): Promise<Outcome> {
+): Promise<FinalOutcome> {
   const result = await operations[operation](request, context);
   if (!result.ok) return { kind: 'failed', failures: result.failures, report: null };
   return renderers[operation](operation, request, result.value, view);
 }
 
-function unchanged(_operation: string, _request: unknown, json: unknown): Outcome {
+function unchanged(_operation: string, _request: unknown, json: unknown): FinalOutcome {
   return success({ json, text: '' });
 }

@@ -8,7 +8,7 @@ import type { Environment, LabPorts, Streams } from '../api/environment.ts';
 import { openContext } from '../api/open-context.ts';
 import { type Channel } from '../api/remote/adapters.ts';
 import type { ClientFunctions, ServerCall } from '../api/remote/protocol.ts';
-import { isWithin } from '../api/select-lab.ts';
+import { isInDirectory } from '../api/select-lab.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { ClientProject } from '../ports/client.ts';
 import type { StepHost } from '../ports/provision.ts';
@@ -84,7 +84,7 @@ function clientProject(
 ): ClientProject {
   return {
     async loadManifest({ file }) {
-      const isSaved = file !== null && isAbsolute(file) && isWithin(file, home);
+      const isSaved = file !== null && isAbsolute(file) && isInDirectory(file, home);
       const savedText = isSaved ? await readFile(file, 'utf8').catch(() => null) : null;
       return ask(client.call('loadManifest', { file, savedText, serverHome }));
     },

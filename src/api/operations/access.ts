@@ -97,7 +97,7 @@ export function runSession(request: SessionRequest, context: OperationContext): 
   const { node, argv, command, ...session } = request;
   const { signal, env } = context;
   return withGuest({ node, command }, context, async (ports, guest) => {
-    if (session.forwarding?.agent === true && (env['SSH_AUTH_SOCK'] ?? '') === '')
+    if (session.forwarding?.forwardAgent === true && (env['SSH_AUTH_SOCK'] ?? '') === '')
       ports.events.emit({ kind: 'note', text: '-A has no agent to forward, because SSH_AUTH_SOCK is not set' });
     for (const option of guest.internet === false ? outwardOptions(session.forwarding) : [])
       ports.events.emit({ kind: 'warning', node: guest.name, warning: warning('way_out_ssh', { option }) });

@@ -18,7 +18,7 @@ import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
 import { withImageUrls } from '../hosted-images.ts';
 import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type ProtectionRequest } from '../manifest.ts';
 import type { CheckedPlan } from '../plan.ts';
-import type { Change, ChangeRequest, WaitRequest } from './changes.ts';
+import type { ChangeResult, ChangeRequest, WaitRequest } from './changes.ts';
 import type { NodesRequest } from './nodes.ts';
 
 export interface ManifestRequest extends ProtectionRequest {
@@ -43,7 +43,7 @@ interface ApplyRequest extends ManifestRequest, ChangeRequest, WaitRequest {
   readonly shares?: boolean | undefined;
 }
 
-export interface Applied extends Change {
+export interface Applied extends ChangeResult {
   readonly source: PlanSource;
   readonly notices: readonly Notice[];
   /** The path of the operation's copy of the manifest, or null if no operation was recorded. */
@@ -168,8 +168,8 @@ async function applyManifest(
     expectPlan: request.expectPlan ?? null,
     savedManifest: desired === null ? null : renderSavedManifest(desired, provisioning.value?.inventory.directory),
     provisioning: provisioning.value,
-    skipsSteps: request.provision === false,
-    onFailure: request.rollback === true ? 'undo' : 'keep',
+    provision: request.provision ?? true,
+    rollback: request.rollback ?? false,
     yes: request.yes === true,
     wait: request.wait === false ? 'running' : 'ready',
     restart: request.restart === true,

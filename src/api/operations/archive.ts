@@ -8,7 +8,7 @@ import { directories } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { lastManifestPath, loadManifest } from '../manifest.ts';
 import type { NewLab } from '../new-lab.ts';
-import { isWithin } from '../select-lab.ts';
+import { isInDirectory } from '../select-lab.ts';
 import type { ChangeRequest } from './changes.ts';
 
 interface ArchiveRequest extends Pick<ChangeRequest, 'parallel'> {
@@ -33,7 +33,7 @@ export async function exportLab(
 }
 
 export async function importLab(
-  request: ArchiveRequest & { readonly start: boolean; readonly allowsBridge: boolean; readonly internet: boolean },
+  request: ArchiveRequest & { readonly start: boolean; readonly bridge: boolean; readonly internet: boolean },
   context: OperationContext,
 ): Promise<Result<ImportReport>> {
   const engine = await import('../../engine/commands/copies/import.ts');
@@ -53,7 +53,7 @@ export async function importLab(
 export function importTarget({ selected, cwd }: OperationContext): NewLab | null {
   if (selected === undefined || selected.name === null || selected.selectedBy === 'home') return null;
   const { name, manifest } = selected;
-  const isInProject = selected.project !== null && cwd !== null && isWithin(join(cwd, '-'), selected.project);
+  const isInProject = selected.project !== null && cwd !== null && isInDirectory(join(cwd, '-'), selected.project);
   const ownProject = isInProject ? selected.project : null;
   const project = manifest === null ? ownProject : directories.realPath(dirname(manifest));
   return { name, project, replacesEmptyLab: true };

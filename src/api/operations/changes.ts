@@ -49,16 +49,16 @@ interface DiskRequest extends ApprovalRequest {
 }
 
 /** The result of an operation that runs steps. */
-export interface Change {
+export interface ChangeResult {
   readonly report: OperationReport;
   /** The requested nodes with groups expanded, or null for all nodes. */
   readonly scope: readonly string[] | null;
 }
 
-type Scope = Change['scope'];
+type Scope = ChangeResult['scope'];
 
 export function powerOperation(command: 'start' | 'stop' | 'restart' | 'suspend') {
-  return (request: PowerRequest, context: OperationContext): Promise<Result<Change>> =>
+  return (request: PowerRequest, context: OperationContext): Promise<Result<ChangeResult>> =>
     changeNodes(request, context, async (ports, scope) => {
       const lifecycle = await import('../../engine/commands/nodes/lifecycle.ts');
       return lifecycle[command](ports, stateRequest(request, scope, context));
@@ -68,22 +68,21 @@ export function powerOperation(command: 'start' | 'stop' | 'restart' | 'suspend'
 export async function resume(
   request: WakeRequest & { readonly setClock?: boolean | undefined },
   context: OperationContext,
-): Promise<Result<Change>> {
+): Promise<Result<ChangeResult>> {
   const { keepClock = false, setClock = false, wait = true } = request;
   if (setClock && (keepClock || !wait)) {
     const problem = `${keepClock ? '--keep-clock' : '--no-wait'} cannot be used with --set-clock`;
     return fail(failure('usage_error', { problem }));
   }
-  const kept = keepClock ? 'keep' : undefined;
   return changeNodes(request, context, async (ports, scope) => {
     const lifecycle = await import('../../engine/commands/nodes/lifecycle.ts');
     const change = { ...stateRequest(request, scope, context), wait: wait ? 'ready' : 'running' } as const;
-    return lifecycle.resume(ports, change, setClock ? 'set' : kept);
+    return lifecycle.resume(ports, { ...change, keepClock, setClock });
   });
 }
 
 export function destroyOperation(command: 'destroy' | 'purge') {
-  return (request: DestroyRequest, context: OperationContext): Promise<Result<Change>> =>
+  return (request: DestroyRequest, context: OperationContext): Promise<Result<ChangeResult>> =>
     changeNodes(request, context, async (ports, scope) => {
       const destruction = await import('../../engine/commands/nodes/destroy.ts');
       return destruction[command](ports, await destroyRequest(ports, { ...request, command }, scope, context));
@@ -118,7 +117,7 @@ interface DiskOnly {
 export function saveSnapshot(
   request: ChangeRequest & SnapshotName & DiskOnly,
   context: OperationContext,
-): Promise<Result<Change>> {
+): Promise<Result<ChangeResult>> {
   const { name, diskOnly = false, parallel } = request;
   return changeNodes(request, context, async (ports, scope) => {
     const snapshots = await import('../../engine/commands/snapshots/save.ts');
@@ -130,7 +129,7 @@ export function saveSnapshot(
 export function restoreSnapshot(
   request: WakeRequest & SnapshotName & ApprovalRequest & DiskOnly,
   context: OperationContext,
-): Promise<Result<Change>> {
+): Promise<Result<ChangeResult>> {
   const { name, yes = false, diskOnly = false, keepClock = false, parallel } = request;
   const wait = request.wait === false ? 'running' : 'ready';
   return changeNodes(request, context, async (ports, scope) => {
@@ -151,7 +150,7 @@ export function restoreSnapshot(
 export function deleteSnapshot(
   { name, yes = false, parallel }: Pick<ChangeRequest, 'parallel'> & SnapshotName & ApprovalRequest,
   context: OperationContext,
-): Promise<Result<Change>> {
+): Promise<Result<ChangeResult>> {
   return changeNodes({}, context, async (ports) => {
     const snapshots = await import('../../engine/commands/snapshots/snapshot.ts');
     return snapshots.deleteSnapshot(ports, { name, yes, parallel, signal: context.signal });
@@ -159,7 +158,7 @@ export function deleteSnapshot(
 }
 
 export function diskOperation(command: string, action: 'restoreDisk' | 'deleteDiskSnapshot' | 'deleteRetainedDisk') {
-  return async (request: DiskRequest, context: OperationContext): Promise<Result<Change>> => {
+  return async (request: DiskRequest, context: OperationContext): Promise<Result<ChangeResult>> => {
     const { path, snapshot, yes = false } = request;
     const node = await selectNode({ name: request.node, command, ownsDisk: true }, context);
     if (!node.ok) return node;
@@ -173,7 +172,7 @@ export function diskOperation(command: string, action: 'restoreDisk' | 'deleteDi
 export async function importDisk(
   { node: name, path, file, yes = false }: Omit<DiskRequest, 'snapshot'> & { readonly file: string },
   context: OperationContext,
-): Promise<Result<Change>> {
+): Promise<Result<ChangeResult>> {
   const node = await selectNode({ name, command: 'disk import', ownsDisk: true }, context);
   if (!node.ok) return node;
   const disks = await import('../../engine/commands/disks/import.ts');
@@ -220,7 +219,7 @@ function changeNodes(
   request: NodesRequest,
   context: OperationContext,
   run: (ports: LabPorts, scope: Scope) => Promise<Result<OperationReport>>,
-): Promise<Result<Change>> {
+): Promise<Result<ChangeResult>> {
   return withScope(request, context, async (ports, scope) => {
     const report = await run(ports, scope);
     return report.ok ? ok({ report: report.value, scope }) : report;

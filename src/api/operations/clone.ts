@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { type LabPorts, labAt } from '../environment.ts';
-import type { Change, ChangeRequest } from './changes.ts';
+import type { ChangeResult, ChangeRequest } from './changes.ts';
 import type { EmptyRequest } from './nodes.ts';
 
 interface CloneRequest extends Pick<ChangeRequest, 'parallel'> {
@@ -19,7 +19,7 @@ interface CloneRequest extends Pick<ChangeRequest, 'parallel'> {
   readonly writableShares?: boolean | undefined;
 }
 
-export interface Cloned extends Change {
+export interface Cloned extends ChangeResult {
   /** The lab directory of the clone. */
   readonly home: string;
 }

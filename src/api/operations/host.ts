@@ -68,11 +68,11 @@ export function setUp(request: SetupRequest, context: OperationContext): Promise
     const purposes = implied.filter((purpose) => !isServer || purpose !== 'playbooks');
     if (directories.some((each) => vagrantfileNameIn(each) !== undefined)) purposes.push('vagrantfile');
     return setUpHost(ports, {
-      everything: request.all,
+      all: request.all,
       purposes,
       ...(arch !== 'native' && { arch }),
       dryRun: request.dryRun,
-      confirmed: request.yes,
+      yes: request.yes,
       signal: context.signal,
     });
   });

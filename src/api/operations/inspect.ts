@@ -59,7 +59,7 @@ export async function status(
   const scope = await selectNodes(request, context);
   if (!scope.ok) return scope;
   const engine = await import('../../engine/commands/state/status.ts');
-  const query = { scope: scope.value, ...(request.check === true && { guestProbe: { signal: context.signal } }) };
+  const query = { scope: scope.value, ...(request.check === true && { check: { signal: context.signal } }) };
   return withPorts(context, (ports) => engine.status(ports, query));
 }
 

@@ -130,7 +130,7 @@ export const cpCommand: Command = {
 
 function readForwarding(invocation: Invocation): Result<Forwarding> {
   const forwarding = {
-    agent: invocation.options['forwardAgent'] === true,
+    forwardAgent: flag(invocation, 'forwardAgent'),
     local: listOption(invocation, 'local'),
     remote: listOption(invocation, 'remote'),
     dynamic: listOption(invocation, 'dynamic'),

@@ -51,7 +51,7 @@ const importCommand: Command = {
     const request = {
       ...shared.value,
       start: invocation.options['start'] !== false,
-      allowsBridge: flag(invocation, 'bridge'),
+      bridge: flag(invocation, 'bridge'),
       internet: invocation.options['internet'] !== false,
     };
     const imported = await operations.import(request, invocation);

@@ -197,9 +197,9 @@ const prune: Command = {
   examples: ['paddock image prune --dry-run', 'paddock image prune --templates', 'paddock image prune --all'],
   async run(invocation) {
     const dryRun = flag(invocation, 'dryRun');
-    const [all, onlyTemplates] = [flag(invocation, 'all'), flag(invocation, 'templates')];
-    if (all && onlyTemplates) return usageError('image prune takes --all or --templates, not both');
-    const request = { dryRun, all, onlyTemplates, force: flag(invocation, 'force') };
+    const [all, templates] = [flag(invocation, 'all'), flag(invocation, 'templates')];
+    if (all && templates) return usageError('image prune takes --all or --templates, not both');
+    const request = { dryRun, all, templates, force: flag(invocation, 'force') };
     return outcome(await operations['image prune'](request, invocation), (cleanup) => ({
       json: { dryRun, templates: [], ...cleanup },
       text: cleanupText(cleanup, { dryRun }),

@@ -55,7 +55,7 @@ export interface ImportHost {
   /** Whether the accelerator that the lab requests works here. */
   readonly hasAccelerator: boolean;
   /** The user has agreed to the host's bridge. */
-  readonly allowsBridge: boolean;
+  readonly bridge: boolean;
   /** False closes every node. True leaves each as it was exported. */
   readonly internet: boolean;
   readonly sha256: Sha256;
@@ -100,7 +100,7 @@ function fitPolicy(lab: FrozenLab, host: ImportHost, report: Report): SharedPoli
     report(warning('accelerator_replaced', { from: accel }));
     accel = 'auto';
   }
-  if (network === 'bridge' && !host.allowsBridge) {
+  if (network === 'bridge' && !host.bridge) {
     network = 'user';
     report(warning('bridge_not_imported', {}));
   }

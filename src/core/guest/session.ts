@@ -2,7 +2,7 @@
 
 /** Each forward is in the syntax of the OpenSSH option. */
 export interface Forwarding {
-  readonly agent: boolean;
+  readonly forwardAgent: boolean;
   readonly local: readonly string[];
   readonly remote: readonly string[];
   readonly dynamic: readonly string[];
@@ -22,14 +22,14 @@ export function shellCommand(argv: readonly string[]): readonly string[] {
 }
 
 /** Arguments for ssh. They must precede the default options, because OpenSSH uses the first value of each option. */
-export function forwardingArgv({ agent, local, remote, dynamic, forwardOnly }: Forwarding): readonly string[] {
+export function forwardingArgv({ forwardAgent, local, remote, dynamic, forwardOnly }: Forwarding): readonly string[] {
   const forwards = [
     ...local.flatMap((forward) => ['-L', forward]),
     ...remote.flatMap((forward) => ['-R', forward]),
     ...dynamic.flatMap((forward) => ['-D', forward]),
   ];
   return [
-    ...(agent ? ['-o', 'ForwardAgent=yes', '-o', 'IdentityAgent=SSH_AUTH_SOCK'] : []),
+    ...(forwardAgent ? ['-o', 'ForwardAgent=yes', '-o', 'IdentityAgent=SSH_AUTH_SOCK'] : []),
     ...(forwards.length === 0 ? [] : ['-o', 'ExitOnForwardFailure=yes', ...forwards]),
     ...(forwardOnly ? ['-N'] : []),
   ];
@@ -44,7 +44,7 @@ export function findRelativeSocket({ local, remote }: Forwarding): string | unde
 /** The options that let the guest connect to something outside it. */
 export function outwardOptions(forwarding: Forwarding | undefined): readonly ('-A' | '-R')[] {
   const options: ('-A' | '-R')[] = [];
-  if (forwarding?.agent === true) options.push('-A');
+  if (forwarding?.forwardAgent === true) options.push('-A');
   if (forwarding !== undefined && forwarding.remote.length > 0) options.push('-R');
   return options;
 }

@@ -81,7 +81,7 @@ export function checkBridge(host: HostNetworkState, addresses: readonly string[]
 
 /** A tap device is `missing` unless both it and its bridge are completely set up for this lab. */
 export function tapState(host: HostNetworkState, address: string): TapState {
-  if (installCommands(host, subnetOf(address)).length > 0) return 'missing';
+  if (installCommands(host, describeSubnet(address)).length > 0) return 'missing';
   return findOwned(host, tapName(address))?.carrier === true ? 'connected' : 'ready';
 }
 
@@ -90,7 +90,7 @@ export function ownedLinks(host: HostNetworkState): readonly Link[] {
 }
 
 export function tapName(address: string): string {
-  return `${subnetOf(address).bridge}-${address.slice(address.lastIndexOf('.') + 1)}`;
+  return `${describeSubnet(address).bridge}-${address.slice(address.lastIndexOf('.') + 1)}`;
 }
 
 interface Subnet {
@@ -104,7 +104,7 @@ interface Subnet {
 }
 
 /** Accepts any address of the subnet, with or without a prefix length. */
-export function subnetOf(address: string): Subnet {
+export function describeSubnet(address: string): Subnet {
   const prefix = address.slice(0, address.lastIndexOf('.'));
   const id = (toNumber(address) >>> 8).toString(16).padStart(6, '0');
   return {
@@ -120,7 +120,7 @@ export function subnetOf(address: string): Subnet {
 function groupBySubnet(addresses: readonly string[]): readonly Subnet[] {
   const groups = new Map<string, Subnet>();
   for (const address of new Set(addresses)) {
-    const subnet = subnetOf(address);
+    const subnet = describeSubnet(address);
     groups.set(subnet.cidr, { ...subnet, addresses: [...(groups.get(subnet.cidr)?.addresses ?? []), address] });
   }
   return [...groups.values()];

@@ -1,12 +1,19 @@
 // Plans the tap device through which the host joins a lab's switch. Like a bridge, the device records its owner.
 import { fail, ok, type Result } from '../errors/result.ts';
-import { findConflicts, type HostNetworkState, type Link, ownerAlias, subnetOf, type TapState } from './bridge.ts';
+import {
+  findConflicts,
+  type HostNetworkState,
+  type Link,
+  ownerAlias,
+  describeSubnet,
+  type TapState,
+} from './bridge.ts';
 
 type Argv = readonly string[];
 
 /** `subnet` is the lab's, in CIDR notation. The device is named after it, so the kernel refuses a second lab. */
 export function hostDevice(subnet: string): { readonly device: string; readonly address: string } {
-  const { hostTap, hostAddress } = subnetOf(subnet);
+  const { hostTap, hostAddress } = describeSubnet(subnet);
   return { device: hostTap, address: hostAddress };
 }
 
@@ -32,7 +39,7 @@ export function planHostDevice(host: HostNetworkState, subnet: string): Result<r
       links: host.links.filter(({ name }) => isKept(name)),
       routes: host.routes.filter((route) => isKept(route.device)),
     },
-    subnetOf(subnet),
+    describeSubnet(subnet),
     device,
   );
   if (conflicts.length > 0) return fail(...conflicts);

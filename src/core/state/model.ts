@@ -136,8 +136,8 @@ export const machineRecordSchema = z.strictObject({
   acceleratorReason: text,
 });
 
-export type ImageRecord = Infer<typeof imageRecordSchema>;
-export const imageRecordSchema = z.strictObject({
+export type NodeImage = Infer<typeof nodeImageSchema>;
+export const nodeImageSchema = z.strictObject({
   /** The requested selector, normalized. */
   selector: text,
   /** `sha256:<hex>` of the base image file. */
@@ -177,7 +177,7 @@ export interface NodeRecord extends NodeResources {
   readonly labSettings: SharedPolicy;
   /** Pinned at creation. */
   readonly machine: MachineRecord | null;
-  readonly image: ImageRecord | null;
+  readonly image: NodeImage | null;
   /** `nodes/<name>-<uuid8>`. */
   readonly folder: string;
   /** The most recently started VM process. Kept after it exits. */

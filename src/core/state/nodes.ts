@@ -10,7 +10,7 @@ import {
   type AppliedNode,
   type LabRecord,
   diskMarks,
-  type ImageRecord,
+  type NodeImage,
   type MachineRecord,
   type NodeRecord,
   type RetainedDisk,
@@ -29,7 +29,7 @@ interface NewNode {
   readonly createdAt: Instant;
   readonly labSettings: SharedPolicy;
   readonly machine: MachineRecord;
-  readonly image: ImageRecord;
+  readonly image: NodeImage;
   readonly sshPort: number;
   /** A fresh UUID for each disk id. */
   readonly diskUuids: { readonly [disk: string]: Uuid };

@@ -18,7 +18,7 @@ import {
   appliedNodeSchema,
   fenceSchema,
   guestRecordSchema,
-  imageRecordSchema,
+  nodeImageSchema,
   labPath,
   labRecordSchema,
   type LabState,
@@ -74,7 +74,7 @@ export const storedNodeSchema = z.strictObject({
   spec: nodeSpecSchema,
   madeFor: sharedPolicySchema,
   machine: machineRecordSchema.nullable(),
-  image: imageRecordSchema.nullable(),
+  image: nodeImageSchema.nullable(),
   folder: labPath,
   parts: z.array(resourceSchema).check(({ value, issues }) => {
     const message = issues.length > 0 ? null : findResourceProblem(value);

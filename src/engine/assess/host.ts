@@ -12,7 +12,7 @@ import type { PreflightRequest, PreflightResult, PlannedReplacement, DiskToReatt
 import { checkHumanMonitor, findPortConflicts, type ForwardRequest } from '../preflight/forwards.ts';
 import { preflight } from '../preflight/preflight.ts';
 import { disksToReattach } from '../preflight/storage.ts';
-import type { StepInputs } from '../runtime/context.ts';
+import type { OperationInputs } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { addedDisksToReattach } from './added-disks.ts';
 import { type NodeNeed, type Review, recordWithPendingResize } from './needs.ts';
@@ -33,7 +33,7 @@ export interface HostRequest {
 export interface HostAssessment {
   /** Null if no VM is started or resized. */
   readonly findings: PreflightResult | null;
-  readonly inputs: StepInputs;
+  readonly inputs: OperationInputs;
 }
 
 /** A command that has passed every check. */

@@ -28,8 +28,8 @@ import { peerKeyPhases } from './peer-keys.ts';
 export interface PhaseOptions {
   /** With `running`, the steps that log in to a guest are left out. */
   readonly wait?: 'ready' | 'running';
-  /** `undo` rolls back a new node that fails before its VM has run. A failed recreate is always rolled back. */
-  readonly onFailure?: 'keep' | 'undo';
+  /** Rolls back a new node that fails before its VM has run. A failed recreate is always rolled back. */
+  readonly rollback?: boolean;
 }
 
 type LockedAssessment = Assessment & { readonly state: LabState };
@@ -213,7 +213,7 @@ function rollbackActions(
     return withoutLogins(recreateRollbackActions(grant, state, { vm: vm === 'running' ? vm : 'not_running' }), options);
   if (grant.kind !== 'create' || record !== null) return [];
   const isUnusableCopy = state.nodes[grant.node]?.origin !== undefined && run.failures.some(mayComeFromTemplate);
-  return options.onFailure === 'undo' || failedOnShareSource(run) || isUnusableCopy
+  return options.rollback === true || failedOnShareSource(run) || isUnusableCopy
     ? creationRollbackActions(grant, state)
     : [];
 }

@@ -19,19 +19,19 @@ interface SetupPorts extends EnginePorts {
 
 export interface HostSetupRequest {
   /** Also install the tools that only `image build debian` needs. */
-  readonly everything: boolean;
+  readonly all: boolean;
   /** The `projectPurposes` that this project has. */
   readonly purposes?: readonly ToolPurpose[];
   /** Also install the emulator and firmware for these guests. */
   readonly arch?: 'amd64' | 'arm64';
   readonly dryRun: boolean;
-  readonly confirmed: boolean;
+  readonly yes: boolean;
   readonly signal: AbortSignal;
 }
 
 /** Installs the missing packages after confirmation, then verifies that their programs are present. */
 export async function setUpHost(ports: SetupPorts, request: HostSetupRequest): Promise<Result<SetUpHostReport>> {
-  const wanted = [...(request.purposes ?? []), ...(request.everything ? ['debian'] : [])];
+  const wanted = [...(request.purposes ?? []), ...(request.all ? ['debian'] : [])];
   const uses = neededTools(ports.packages.host(), ports.packages.user, request.arch).filter(
     ({ purpose }) => wanted.includes(purpose) || !projectPurposes.includes(purpose),
   );
@@ -45,7 +45,7 @@ export async function setUpHost(ports: SetupPorts, request: HostSetupRequest): P
   if (!plan.ok) return plan;
   const { packages, command } = plan.value;
   if (request.dryRun) return ok({ status: 'planned', missing, packages, command });
-  const confirmation = request.confirmed ? ok(undefined) : await confirmInstall(ports, request, missing, command);
+  const confirmation = request.yes ? ok(undefined) : await confirmInstall(ports, request, missing, command);
   if (!confirmation.ok) return confirmation;
   const { signal } = request;
   ports.events.emit({ kind: 'note', text: command });
@@ -82,7 +82,7 @@ function confirmInstall(
     command: 'setup',
     nonInteractiveCommand: [
       'setup',
-      ...(request.everything ? ['--all'] : []),
+      ...(request.all ? ['--all'] : []),
       ...(request.arch === undefined ? [] : ['--arch', request.arch]),
       '--yes',
     ],

@@ -48,7 +48,7 @@ export interface NodeContext {
 }
 
 /** What the steps of an operation need beyond the state. `NodeContext` describes the fields. */
-export interface StepInputs {
+export interface OperationInputs {
   readonly host?: HostPreflight | null;
   readonly lab?: LabView | null;
   readonly userData?: NodeContext['userData'];
@@ -159,13 +159,15 @@ export function requestedOptions(request: PlannedRequest | StateRequest): Comman
           ['--force', request.force],
           ['--delete-persistent', request.deletePersistent],
           ['--no-wait', request.wait === 'running'],
+          ['--keep-clock', request.keepClock === true],
+          ['--set-clock', request.setClock === true],
         ]
       : [
           ['--delete-persistent', request.deletePersistent === true],
           ['--restart', request.restart === true],
           ['--shares', request.shares === true],
-          ['--rollback', request.onFailure === 'undo'],
-          ['--no-provision', request.skipsSteps === true],
+          ['--rollback', request.rollback],
+          ['--no-provision', request.provision === false],
           ['--no-wait', request.wait === 'running'],
         ];
   return { whole: request.scope === null, options: options.flatMap(([flag, isGiven]) => (isGiven ? [flag] : [])) };

@@ -13,7 +13,7 @@ import {
 } from '../../core/state/operations.ts';
 import { labSnapshots, restorableNodes } from '../../core/state/snapshots.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import type { StepInputs } from './context.ts';
+import type { OperationInputs } from './context.ts';
 import type { NodeStep, NodeRun } from './effects.ts';
 import type { Transition, StateSession } from './state-session.ts';
 import { defaultParallel } from './parallel.ts';
@@ -27,7 +27,7 @@ export interface OperationPlan {
   readonly phases: readonly Phase[];
   /** The steps of the phases in the order in which they are listed. Defaults to the order of the phases. */
   readonly steps?: readonly NodeStep[];
-  readonly inputs?: StepInputs;
+  readonly inputs?: OperationInputs;
   /** The lab and the instances that the operation creates. */
   readonly additions?: Additions;
   /** The resolved manifest, saved so that the operation can be repeated. */

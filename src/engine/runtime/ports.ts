@@ -89,11 +89,11 @@ export interface PlannedRequest extends RunOptions {
   /** The option as given, for the commands that the output suggests. */
   readonly cache?: boolean | undefined;
   /** Whether to roll back a new node that fails before its VM has run. A failed recreate is always rolled back. */
-  readonly onFailure: 'keep' | 'undo';
+  readonly rollback: boolean;
   /** The manifest's steps. Absent without a manifest. */
   readonly provisioning?: Provisioning | undefined;
-  /** `--no-provision`. Guest settings are still applied. */
-  readonly skipsSteps?: boolean;
+  /** With `false`, runs no steps. Guest settings are still applied. */
+  readonly provision?: boolean;
   /** Called with the report of the operation, before the steps. */
   readonly betweenSteps?: (report: OperationReport) => BetweenSteps | undefined;
   /** Skips the confirmation prompt, if the command has one. */
@@ -111,4 +111,8 @@ export interface StateRequest extends RunOptions {
   readonly manifestNodes?: readonly NodeDisks[];
   /** `resume` only. With `running`, the command does not log in to the guests. */
   readonly wait?: 'ready' | 'running';
+  /** `resume` only: leaves the clocks of the resumed guests alone from now on. */
+  readonly keepClock?: boolean;
+  /** `resume` only: ends `keepClock`, also for running guests. */
+  readonly setClock?: boolean;
 }

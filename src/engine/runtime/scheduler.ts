@@ -5,7 +5,7 @@ import type { LabState } from '../../core/state/model.ts';
 import { addSteps } from '../../core/state/operations.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { type Together, immediately } from '../../ports/backend.ts';
-import type { StepInputs, NodeContext } from './context.ts';
+import type { OperationInputs, NodeContext } from './context.ts';
 import { executeSteps, type NodeStep, type NodeRun } from './effects.ts';
 import type { StateSession } from './state-session.ts';
 import { runInParallel } from './parallel.ts';
@@ -44,7 +44,7 @@ export interface Progress {
 
 export interface Schedule {
   readonly phases: readonly Phase[];
-  readonly inputs: StepInputs;
+  readonly inputs: OperationInputs;
   /** The number of nodes that may work at the same time. */
   readonly parallel: (phase: Phase) => number;
   readonly signal: AbortSignal;

@@ -4,7 +4,7 @@ import { neededFrozenFiles } from '../../core/copy/records.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { cachePaths } from '../../core/image/records.ts';
 import { type ActionOf, type Action } from '../../core/plan/actions.ts';
-import type { ImageRecord, NodeRecord, LabState } from '../../core/state/model.ts';
+import type { NodeImage, NodeRecord, LabState } from '../../core/state/model.ts';
 import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
 import { allInstances } from '../../core/state/queries.ts';
@@ -51,7 +51,7 @@ async function storeBaseImage(ports: EnginePorts, digest: string, source: string
 }
 
 /** Returns a file that has the image's digest: in the lab, at the recorded path or in the current cache. */
-export async function findBaseImage(ports: EnginePorts, image: ImageRecord): Promise<Result<string>> {
+export async function findBaseImage(ports: EnginePorts, image: NodeImage): Promise<Result<string>> {
   const { selector: alias, digest, path } = image;
   const verify = (file: string) => ports.images.verify({ alias, file, digest });
   const labCopy = baseImagePath(ports, digest);
@@ -127,11 +127,7 @@ export function frozenPath({ layout }: Pick<EnginePorts, 'layout'>, name: string
 }
 
 /** The file on which a node's root disk is an overlay. */
-export function rootBackingPath(
-  ports: Pick<EnginePorts, 'layout'>,
-  { origin }: NodeRecord,
-  image: ImageRecord,
-): string {
+export function rootBackingPath(ports: Pick<EnginePorts, 'layout'>, { origin }: NodeRecord, image: NodeImage): string {
   return origin === undefined ? baseImagePath(ports, image.digest) : frozenPath(ports, origin.rootLayer);
 }
 
@@ -139,7 +135,7 @@ export function baseImagePath({ layout }: Pick<EnginePorts, 'layout'>, digest: s
   return layout.absolute(labPaths.baseImage(digest));
 }
 
-function usedImages(records: readonly NodeRecord[]): readonly ImageRecord[] {
+function usedImages(records: readonly NodeRecord[]): readonly NodeImage[] {
   const images = records.filter(needsBase).flatMap(({ image }) => image ?? []);
   return [...new Map(images.map((image) => [image.digest, image])).values()];
 }

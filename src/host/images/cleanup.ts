@@ -59,7 +59,7 @@ export function pruneImages(cache: ImageCache, request: PruneRequest): Promise<R
     const { templates, abandoned } = await pruneTemplates(cache, request);
     const released = [...templates.map(({ directory }) => directory), ...abandoned.map(({ file }) => file)];
     const images =
-      request.onlyTemplates === true ? ok(planCleanup([], [])) : await pruneImageFiles(cache, request, released);
+      request.templates === true ? ok(planCleanup([], [])) : await pruneImageFiles(cache, request, released);
     if (!images.ok) return images;
     const deleted = [...images.value.deleted, ...abandoned.map((each) => ({ ...each, digest: null }))];
     return ok({ ...images.value, deleted, ...(templates.length > 0 && { templates }) });

@@ -14,7 +14,7 @@ export async function proxyThroughGuest(
   // ssh listens before it starts the command. The command ends with its input, even if Paddock is killed.
   const request = sshRequest(deps, target, ['sh', '-c', 'echo ready; exec cat']);
   const dynamic = [`127.0.0.1:${port}`];
-  const forwarding = forwardingArgv({ agent: false, local: [], remote: [], dynamic, forwardOnly: false });
+  const forwarding = forwardingArgv({ forwardAgent: false, local: [], remote: [], dynamic, forwardOnly: false });
   const session = { listened: false, stderr: '' };
   const ended = await deps.programs.relay({
     ...request,

@@ -63,7 +63,7 @@ export function upRequest(text: string | null, changes: Partial<PlannedRequest> 
     expectPlan: null,
     savedManifest: text,
     wait: 'ready',
-    onFailure: 'keep',
+    rollback: false,
     yes: true,
     signal: new AbortController().signal,
     ...changes,

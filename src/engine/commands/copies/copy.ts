@@ -21,7 +21,7 @@ import { baseImagePath, frozenPath } from '../../steps/base-images.ts';
 import { runLifecycleCommand, start } from '../nodes/lifecycle.ts';
 import { completeSnapshotWork, requireComplete } from '../snapshots/operation.ts';
 
-export interface CopyRequest extends RunOptions {
+export interface LabCopyRequest extends RunOptions {
   readonly command: MutatingCommand;
   readonly frozen: FrozenLab;
   /** Holds the files of `frozen`. */
@@ -34,7 +34,7 @@ export interface CopyRequest extends RunOptions {
  * Creates all nodes or none, with new UUIDs, keys and ports. Nodes with memory are left suspended, and the others
  * stopped. After a crash, `up` finishes the nodes, and another copy replaces them.
  */
-export async function createCopy(ports: EnginePorts, request: CopyRequest): Promise<Result<OperationReport>> {
+export async function createCopy(ports: EnginePorts, request: LabCopyRequest): Promise<Result<OperationReport>> {
   const { command, signal } = request;
   const state = await prepareTarget(ports, request);
   if (!state.ok) return state;
@@ -127,7 +127,7 @@ async function destroyUnused(
 async function execute(
   ports: EnginePorts,
   session: StateSession,
-  request: CopyRequest,
+  request: LabCopyRequest,
   grant: CopyGrant,
 ): Promise<Result<OperationReport>> {
   const { command, frozen, directory } = request;
@@ -167,7 +167,7 @@ function markComplete(record: NodeRecord): NodeRecord {
 
 async function allocate(
   ports: EnginePorts,
-  { frozen, keepClock = false }: CopyRequest,
+  { frozen, keepClock = false }: LabCopyRequest,
 ): Promise<Result<{ readonly lab: LabRecord; readonly created: readonly NodeRecord[] }>> {
   const newUuid = (): Uuid => ports.identifiers.uuid();
   const { nodes, macSeed, ...settings } = frozen;

@@ -158,7 +158,7 @@ async function updateGuests(
     expectPlan: null,
     savedManifest: null,
     wait: 'ready',
-    onFailure: 'keep',
+    rollback: false,
     yes: false,
     signal,
     parallel,

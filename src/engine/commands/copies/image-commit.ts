@@ -4,7 +4,7 @@ import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { StoredImage } from '../../../core/image/records.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
-import type { ImageRecord, LabState, MachineRecord } from '../../../core/state/model.ts';
+import type { NodeImage, LabState, MachineRecord } from '../../../core/state/model.ts';
 import { requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { orDiskFull } from '../../steps/disk-full.ts';
@@ -41,7 +41,7 @@ export async function commitImage(ports: EnginePorts, request: CommitRequest): P
 /** True if the image was made from a node, or is a local image that has left the cache and so cannot be checked. */
 export async function mayBeCommitted(
   images: EnginePorts['images'],
-  { selector }: ImageRecord,
+  { selector }: NodeImage,
   arch: MachineRecord['arch'],
 ): Promise<boolean> {
   if (!selector.startsWith('local-')) return false;

@@ -18,7 +18,7 @@ interface ImportRequest extends RunOptions {
   /** The absolute path of the archive. */
   readonly file: string;
   readonly start: boolean;
-  readonly allowsBridge: boolean;
+  readonly bridge: boolean;
   readonly internet: boolean;
   /** Registers the lab and runs `create`. Called only for an archive that has passed every check. */
   readonly withLab: <T>(create: () => Promise<Result<T>>) => Promise<Result<T>>;
@@ -83,7 +83,7 @@ async function checkHost(
 async function fit(
   ports: ImportPorts,
   description: ArchiveDescription,
-  { directory, allowsBridge, internet }: UnpackRequest,
+  { directory, bridge, internet }: UnpackRequest,
 ): Promise<Result<UnpackedLab>> {
   const { hypervisor, resources, identifiers, archives } = ports;
   const arch = guestArch(description.lab);
@@ -94,7 +94,7 @@ async function fit(
   const { lab, changes } = fitToHost(description, {
     arch: resources.arch(),
     hasAccelerator: accelerator.ok,
-    allowsBridge,
+    bridge,
     internet,
     sha256: identifiers.sha256,
   });

@@ -19,12 +19,12 @@ import type { EnginePorts, PlannedRequest, RunOptions } from '../../runtime/port
 import { nodeReport, operationReport } from '../../runtime/report.ts';
 import type { Review } from '../../assess/needs.ts';
 
-export type StepChoice = Pick<PlannedRequest, 'command' | 'wait' | 'provisioning' | 'skipsSteps'>;
+export type StepChoice = Pick<PlannedRequest, 'command' | 'wait' | 'provisioning' | 'provision'>;
 
 /** The steps that an applying command may run. `--no-provision` leaves only the built-in step. */
-export function allowedProvisionSteps({ command, wait, provisioning, skipsSteps }: StepChoice): Selection['steps'] {
+export function allowedProvisionSteps({ command, wait, provisioning, provision }: StepChoice): Selection['steps'] {
   if (provisioning === undefined || command === 'resize' || wait === 'running') return [];
-  return automaticSteps(provisioning).filter(({ action }) => skipsSteps !== true || action.kind === 'settings');
+  return automaticSteps(provisioning).filter(({ action }) => provision !== false || action.kind === 'settings');
 }
 
 function automaticSteps({ steps }: Provisioning): Selection['steps'] {

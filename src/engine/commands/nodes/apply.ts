@@ -299,7 +299,7 @@ async function fetchImages(
 /** `recreate` also prompts if it would only create nodes, because the user may have selected the wrong lab. */
 async function recreateQuestion(
   ports: EnginePorts,
-  { command, expectPlan, wait, scope, skipsSteps, cache, deletePersistent }: PlannedRequest,
+  { command, expectPlan, wait, scope, provision, cache, deletePersistent }: PlannedRequest,
   { state, plan, grants }: ReviewedPlan,
 ): Promise<Confirmation | null> {
   if (grants.length === 0) return null;
@@ -321,7 +321,7 @@ async function recreateQuestion(
       ...(cache === undefined ? [] : [cache ? '--cache' : '--no-cache']),
       ...(deletePersistent === true ? ['--delete-persistent'] : []),
       ...(wait === 'ready' ? [] : ['--no-wait']),
-      ...(skipsSteps === true ? ['--no-provision'] : []),
+      ...(provision === false ? ['--no-provision'] : []),
       ...(scope ?? []),
     ],
   };

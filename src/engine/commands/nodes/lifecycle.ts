@@ -33,15 +33,11 @@ import { withSwitchRepair } from '../network/faults.ts';
 interface LifecycleChange {
   readonly command: StateCommand;
   readonly request: StateRequest;
-  readonly clock?: ClockChoice | undefined;
   /** `resume` only: finishes the setup of running guests, and leaves every other node as it is. */
   readonly onlySetup?: boolean;
   /** Builds the confirmation prompt. Null if the command never prompts. */
   readonly confirm: ((reviewed: ReviewedLifecycleChange) => Promise<Confirmation | null>) | null;
 }
-
-/** `keep` leaves the clocks of the resumed guests alone from now on. `set` ends that, also for running guests. */
-type ClockChoice = 'keep' | 'set';
 
 export interface ReviewedLifecycleChange extends Review {
   readonly state: LabState;
@@ -113,12 +109,8 @@ export function suspend(ports: EnginePorts, request: StateRequest): Promise<Resu
 }
 
 /** Continues suspended and paused nodes. Stopped nodes stay stopped. */
-export function resume(
-  ports: EnginePorts,
-  request: StateRequest,
-  clock?: ClockChoice,
-): Promise<Result<OperationReport>> {
-  return runLifecycleCommand(ports, { command: 'resume', request, clock, confirm: null });
+export function resume(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
+  return runLifecycleCommand(ports, { command: 'resume', request, confirm: null });
 }
 
 /** Users need these commands to free space, so they may delete old state versions in order to run. */
@@ -210,36 +202,31 @@ async function adjustNeeds(
   return savable.ok ? ok(needs) : savable;
 }
 
-function needToResume({ need, vm, launched, record }: NodeNeed, { clock, onlySetup }: LifecycleChange): Need {
+function needToResume({ need, vm, launched, record }: NodeNeed, { request, onlySetup }: LifecycleChange): Need {
   if (onlySetup === true) return need === 'set_up' ? need : 'nothing';
   // Unlike `start`, `resume` boots no guest.
   if (launched !== 'own' && record?.suspended === undefined) return 'nothing';
   // Setup corrects the clock, even of a guest that is ready.
-  return clock === 'set' && vm === 'running' ? 'set_up' : need;
+  return request.setClock === true && vm === 'running' ? 'set_up' : need;
 }
 
 async function execute(
   ports: EnginePorts,
   session: StateSession,
-  { command, request, clock }: LifecycleChange,
+  { command, request }: LifecycleChange,
   prepared: PreparedLifecycleChange,
 ): Promise<Result<OperationReport>> {
   const { needs, planHash } = prepared;
   const toDestroy = needs.flatMap(({ need, record }) => (need === 'destroy' ? (record ?? []) : []));
   const originals = toDestroy.flatMap(({ name }) => session.state.nodes[name] ?? []);
-  const asked = requestedOptions(request);
   const result = await executeAssessment(ports, session, prepared, {
     ...request,
-    header: {
-      command,
-      planHash,
-      asked: clock === undefined ? asked : { ...asked, options: [...asked.options, `--${clock}-clock`] },
-    },
+    header: { command, planHash, asked: requestedOptions(request) },
     // Mark nodes before the first step, so that a partly destroyed node cannot be started and keeps the reviewed disks.
     onOpen: (state) =>
       toDestroy.reduce(
         (next, { name, spec }) => markDestroying(withPersistenceOf(next, [spec]), name),
-        recordClockChoice(state, needs, clock),
+        recordClockChoice(state, needs, request),
       ),
     onClose: (state, runs) => unmarkIntactNodes(state, originals, runs),
   });
@@ -253,9 +240,10 @@ async function execute(
 }
 
 /** The choice is committed before any memory is loaded, so that it binds whichever command finishes the resume. */
-function recordClockChoice(state: LabState, needs: readonly NodeNeed[], clock: ClockChoice | undefined): LabState {
-  if (clock === undefined) return state;
-  const choose = (record: NodeRecord): NodeRecord => withKeptClock(record, { isKept: clock === 'keep' });
+function recordClockChoice(state: LabState, needs: readonly NodeNeed[], request: StateRequest): LabState {
+  const { keepClock = false, setClock = false } = request;
+  if (!keepClock && !setClock) return state;
+  const choose = (record: NodeRecord): NodeRecord => withKeptClock(record, { isKept: keepClock });
   return needs
     .filter(({ need }) => need !== 'nothing')
     .reduce((state, { name }) => updateNode(name, choose)(state), state);

@@ -15,7 +15,7 @@ import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
 import { announceFailures, nodeReport, operationReport } from '../../runtime/report.ts';
 import { type Phase, hasNoneStopped, type Progress, tasksOf, stepsOf } from '../../runtime/scheduler.ts';
 
-type Outcome = 'complete' | 'rolled_back' | 'unfinished';
+type OperationEnd = 'complete' | 'rolled_back' | 'unfinished';
 
 /** The actions of one phase. */
 export interface SnapshotPhase {
@@ -32,7 +32,7 @@ export interface SnapshotWork extends Pick<OperationPlan, 'header' | 'inputs' | 
   readonly later?: readonly SnapshotPhase[];
   /** Phases that are added if the operation does not complete. Each runs even if an earlier phase fails. */
   readonly rollback?: readonly SnapshotPhase[];
-  readonly onClose?: (state: LabState, outcome: Outcome) => LabState;
+  readonly onClose?: (state: LabState, outcome: OperationEnd) => LabState;
   readonly reportedAction: NodeReport['action'];
 }
 
@@ -80,7 +80,7 @@ async function execute(
       isAdded: true,
     }),
   );
-  const outcomeOf = (operation: Operation | null, runs: Progress['runs']): Outcome => {
+  const outcomeOf = (operation: Operation | null, runs: Progress['runs']): OperationEnd => {
     if (hasNoneStopped({ runs })) return 'complete';
     const completed = new Set(operation?.steps.filter(({ state }) => state === 'complete').map(({ id }) => id));
     const undoSteps = rollbackPhases.flatMap(stepsOf);
@@ -120,7 +120,7 @@ function snapshotReport(
   state: LabState,
   work: SnapshotWork,
   result: OperationOutcome,
-  outcome: Outcome,
+  outcome: OperationEnd,
 ): OperationReport {
   const isUndone = outcome !== 'complete' && work.rollback !== undefined;
   const action = isUndone ? 'none' : work.reportedAction;

@@ -46,7 +46,7 @@ import type { EnginePorts } from '../../runtime/ports.ts';
 export interface StatusQuery {
   readonly scope: readonly string[] | null;
   /** If set, running guests are also checked over SSH. */
-  readonly guestProbe?: GuestProbeOptions;
+  readonly check?: GuestProbeOptions;
 }
 
 /**
@@ -75,7 +75,7 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   const evidence = await observeNodes(ports, instances);
   const running = records.filter(({ uuid }) => evidence.get(uuid)?.kind === 'running');
   const guests =
-    query.guestProbe === undefined ? null : await probeGuests(ports, { state: labState, running, ...query.guestProbe });
+    query.check === undefined ? null : await probeGuests(ports, { state: labState, running, ...query.check });
   const nodes = await Promise.all(
     records.map((record) =>
       nodeStatus(ports, labState, selectInstance(labState, record, evidence), guests?.get(record.uuid) ?? null),

@@ -6,7 +6,7 @@ import { hashSpec } from '../../../../src/core/spec/spec.ts';
 import { formatForwards } from '../../../../src/core/state/queries.ts';
 import { sampleFrozenLab, sha256 } from '../../../fakes/frozen-lab.ts';
 
-const host = { arch: 'amd64', hasAccelerator: true, allowsBridge: false, internet: true, sha256 };
+const host = { arch: 'amd64', hasAccelerator: true, bridge: false, internet: true, sha256 };
 const attempt = {
   id: '00000000-0000-4000-8000-0000000000aa',
   step: 'deploy',
@@ -147,7 +147,7 @@ describe('an imported lab', () => {
   });
 
   test('keeps the bridge if the user asks for it', () => {
-    const { lab } = fit((edited) => setPolicy(edited.lab, 'runtime', { network: 'bridge' }), { allowsBridge: true });
+    const { lab } = fit((edited) => setPolicy(edited.lab, 'runtime', { network: 'bridge' }), { bridge: true });
     expect(lab.runtime.network).toBe('bridge');
   });
 

@@ -16,7 +16,7 @@ const templateFiles = ({ host }) => [...host.files.keys()].filter((file) => file
 const vmStates = ({ host }) => [...host.vms.values()].map(({ state }) => state);
 
 test('--no-provision saves the booted nodes, from which a later up runs every step', async () => {
-  const it = await labWithTemplate(manifest, { skipsSteps: true });
+  const it = await labWithTemplate(manifest, { provision: false });
   const { cache } = valueOf(await cachedUp(it.ports, manifest));
   expect(cache).toMatchObject({ result: 'prefix', saved: expect.any(String) });
   expect(it.host.steps.runs).toEqual(allRuns);
@@ -24,7 +24,7 @@ test('--no-provision saves the booted nodes, from which a later up runs every st
 
 test('--no-provision uses the checkpoint of the boot, not a template with steps', async () => {
   const it = await labWithTemplate(manifest);
-  const { cache } = valueOf(await cachedUp(it.ports, manifest, { skipsSteps: true }));
+  const { cache } = valueOf(await cachedUp(it.ports, manifest, { provision: false }));
   expect(cache).toMatchObject({ result: 'hit' });
   expect(it.store.history.at(-1).nodes.meta.provisioning?.results ?? []).toEqual([]);
 });

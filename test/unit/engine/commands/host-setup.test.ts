@@ -12,7 +12,7 @@ interface Asked extends Partial<HostSetupRequest> {
 function setUp(packages: ModelPackages, { answer = { kind: 'no_terminal' }, ...changes }: Asked = {}) {
   const { ports } = lab();
   const approver = { confirm: () => Promise.resolve(answer) };
-  const request = { everything: false, dryRun: false, confirmed: false, signal: new AbortController().signal };
+  const request = { all: false, dryRun: false, yes: false, signal: new AbortController().signal };
   return setUpHost({ ...ports, approver, packages }, { ...request, ...changes });
 }
 
@@ -33,12 +33,12 @@ test('missing tools are installed only after confirmation', async () => {
   expect(packages.installed).toEqual([]);
   expect(valueOf(await setUp(packages, { answer: { kind: 'approved' } })).status).toBe('installed');
   expect(packages.installed).toEqual(['mcopy', 'qemu-img']);
-  expect(valueOf(await setUp(packages, { everything: true, confirmed: true })).packages).toEqual(['mmdebstrap']);
+  expect(valueOf(await setUp(packages, { all: true, yes: true })).packages).toEqual(['mmdebstrap']);
 });
 
 test('setup installs each decompressor once', async () => {
   const packages = modelPackages(['xz', 'zstd']);
-  expect(valueOf(await setUp(packages, { confirmed: true })).packages.toSorted()).toEqual(['xz-utils', 'zstd']);
+  expect(valueOf(await setUp(packages, { yes: true })).packages.toSorted()).toEqual(['xz-utils', 'zstd']);
   expect(packages.installed.toSorted()).toEqual(['xz', 'zstd']);
 });
 
@@ -51,6 +51,6 @@ test('setup shows the command without prompting if it cannot install', async () 
 
 test('tools that are still missing after installation are reported', async () => {
   const packages = modelPackages(['mcopy', 'zstd'], { brings: (tool) => tool !== 'zstd' });
-  const done = await setUp(packages, { confirmed: true });
+  const done = await setUp(packages, { yes: true });
   expect(done).toMatchObject({ failures: [{ reason: 'packages_incomplete', tools: ['zstd'] }] });
 });

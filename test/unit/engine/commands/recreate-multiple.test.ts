@@ -130,7 +130,7 @@ describe('recreating the whole lab', () => {
 });
 
 describe('up --rollback', () => {
-  const up = (fixture: Lab) => converge(fixture.ports, upRequest(before, { onFailure: 'undo' }));
+  const up = (fixture: Lab) => converge(fixture.ports, upRequest(before, { rollback: true }));
 
   test('removes only the resources of the node that failed to start', async () => {
     const fixture = lab();
@@ -150,7 +150,7 @@ describe('up --rollback', () => {
     const file = [...fixture.host.files.keys()].find((name) => name.includes('/disks/')) ?? '';
     valueOf(await destroy(fixture.ports, stateRequest({ scope: ['node-2'] })));
     failNext(fixture, 'launch node-2');
-    valueOf(await converge(fixture.ports, upRequest(text, { onFailure: 'undo' })));
+    valueOf(await converge(fixture.ports, upRequest(text, { rollback: true })));
     expect(last(fixture).retained.map(({ path }) => path)).toEqual(['/data']);
     expect(fixture.host.files.has(file)).toBe(true);
   });

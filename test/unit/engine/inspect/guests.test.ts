@@ -30,7 +30,7 @@ async function ask(clockAheadSeconds: number, changes: Partial<Guest> = {}) {
     } satisfies Guest,
   };
   const versions = fixture.store.history.length;
-  const report = valueOf(await status(ports, { scope: null, guestProbe: { signal } }));
+  const report = valueOf(await status(ports, { scope: null, check: { signal } }));
   // The query does not change the state.
   expect(fixture.store.history).toHaveLength(versions);
   return { fixture, ports, scripts, guests: report.nodes.map((node) => node.guest) };
@@ -57,7 +57,7 @@ test('an unreachable guest is reported with a reason, and a stopped guest is ski
   const { guests, fixture } = await ask(0, { check: () => Promise.resolve(late) });
   expect(guests[0]).toMatchObject({ answers: false, problem: expect.stringContaining('connection refused') as string });
   valueOf(await stop(fixture.ports, stateRequest({ scope: ['node-1'] })));
-  const report = valueOf(await status(fixture.ports, { scope: null, guestProbe: { signal } }));
+  const report = valueOf(await status(fixture.ports, { scope: null, check: { signal } }));
   expect(report.nodes.map(({ guest }) => guest?.answers ?? null)).toEqual([true, null]);
   valueOf(await start(fixture.ports, stateRequest({ scope: ['node-1'] })));
   expect(valueOf(await status(fixture.ports, { scope: null })).nodes.map(({ guest }) => guest)).toEqual([null, null]);
@@ -71,7 +71,7 @@ test('guest configuration lost since setup is reported but not repaired', async 
     return seen.ok ? ok({ ...seen.value, mounts: {}, marker, files: 'now' }) : seen;
   };
   const report = valueOf(
-    await status({ ...ports, guest: { ...ports.guest, check } }, { scope: ['meta'], guestProbe: { signal } }),
+    await status({ ...ports, guest: { ...ports.guest, check } }, { scope: ['meta'], check: { signal } }),
   );
   expect(report.nodes[0]?.guest?.undone).toEqual([
     { reason: 'mount_missing', node: 'meta', path: '/data' },
@@ -97,6 +97,6 @@ test.each([
     return seen.ok ? ok({ ...seen.value, mounts: {} }) : seen;
   };
   const asking = { ...ports, guest: { ...ports.guest, check } };
-  const report = valueOf(await status(asking, { scope: ['meta'], guestProbe: { signal } }));
+  const report = valueOf(await status(asking, { scope: ['meta'], check: { signal } }));
   expect(warningReasons(report.nodes[0]?.guest?.undone)).toEqual(reasons);
 });

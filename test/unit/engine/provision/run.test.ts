@@ -250,7 +250,7 @@ describe('skipping', () => {
   const settings = ['meta guest settings', 'db-1 guest settings'];
 
   test.each([
-    [{ skipsSteps: true }, settings],
+    [{ provision: false }, settings],
     [{ wait: 'running' }, []],
   ])('%j runs %j, and provision runs the rest', async (options, runs) => {
     const it = lab();

@@ -30,7 +30,7 @@ it.each([
   ['provision', (ports) => provision(ports, build)],
 ])('%s fails without running a step, which stays pending until the share is mounted', async (_, run) => {
   const { ports, guest, host } = sharingLab(false);
-  expect(valueOf(await apply(ports, build, { skipsSteps: true })).status).toBe('complete');
+  expect(valueOf(await apply(ports, build, { provision: false })).status).toBe('complete');
   const report = valueOf(await run(ports));
   expect(report.status).toBe('error');
   expect(failuresOf(report)).toMatchObject([{ reason: 'share_not_mounted', node: 'meta', guest: '/src' }]);
@@ -48,7 +48,7 @@ it('guest settings and the steps of other nodes need no share', async () => {
 
 it('a step does not start on a share whose server has exited', async () => {
   const { ports, host } = sharingLab(true);
-  valueOf(await apply(ports, build, { skipsSteps: true }));
+  valueOf(await apply(ports, build, { provision: false }));
   for (const file of [...host.files.keys()].filter((each) => each.endsWith('.fs0'))) host.files.delete(file);
   const [problem] = failuresOf(valueOf(await apply(ports, build)));
   expect(describeFailure(problem)).toMatchObject({

@@ -251,7 +251,7 @@ test('a later command can make the first connection to a guest', async () => {
   const fixture = lab();
   const { signal } = new AbortController();
   const answers = async () => {
-    const { nodes } = valueOf(await status(fixture.ports, { scope: null, guestProbe: { signal } }));
+    const { nodes } = valueOf(await status(fixture.ports, { scope: null, check: { signal } }));
     return nodes.map(({ guest }) => guest?.answers);
   };
   valueOf(await converge(fixture.ports, upRequest(threeNodes, { wait: 'running' })));
