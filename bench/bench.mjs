@@ -1,5 +1,7 @@
 // Measures Paddock's overhead as the median ratio to a baseline. Reports missed goals, and exits with 1 only if a result
 // breaks its limit. Usage: npm run bench [-- GROUP...]. docs/performance.md describes the groups and the variables.
+// The `simulation` group has no row there. Every commit writes the whole state, so its bytes grow with the square of the
+// number of nodes. A higher parallel limit reduces them, because nodes that advance together share a commit.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';

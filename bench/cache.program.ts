@@ -6,7 +6,8 @@ import { type Runner, run, runRebuild, runUp, warmMemory } from './labs.ts';
 /**
  * Times the first `up` of examples/postgres, the `up --cache` that saves it, `up --cache` from that template, and
  * `recreate --cache` after an edit of the last step. The argument is the number of warm and edited rounds. Prints the times
- * and the size of the first build's checkpoints as JSON.
+ * and the size of the first build's checkpoints as JSON. The lab is purged after each warm round, and each edit is new. After
+ * an edit, the time goes to the shutdown of the old guests, the step, and saving about 600 MiB of memory per node.
  */
 const rounds = Number(process.argv[2]);
 const warmMiB = 2560;

@@ -8,6 +8,7 @@ import { debianManifest, run, runUp, warmMemory } from './labs.ts';
 /**
  * Measures the `node-cache` and `purge` groups on one Debian node with a trivial step. The argument is the number of
  * rounds. A round starts the node from its template twice, once for each way to remove it. Prints the times as JSON.
+ * The baseline is one `up` without the cache, which includes the wait for cloud-init.
  */
 const rounds = Number(process.argv[2]);
 const warmMiB = 1536;

@@ -9,6 +9,8 @@ import { openVagrant, type VagrantPeer, vagrantSkipReason } from './vagrant/peer
  * Measures the `exec`, `restore`, `resume`, `clone`, `vagrant-up` and `vagrant` groups. Each boot of a new Debian node is a
  * sample of the first `up`, and the last node serves all other measurements. The arguments are the number of rounds, the number
  * of boots and the selected groups. Prints the times as JSON.
+ * In each pair of boots, Paddock is first, and its guest is idle while Vagrant boots. The other commands alternate between the
+ * tools after cloud-init has finished. Every restore rewinds a running node, and a clone's source keeps running.
  */
 const rounds = Number(process.argv[2]);
 const boots = Number(process.argv[3]);

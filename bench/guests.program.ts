@@ -5,6 +5,7 @@ import { miniManifest, miniMemoryMiB, run, warmMemory } from './labs.ts';
 /**
  * Compares `up` of mini nodes with plain QEMU and ssh, for new VMs (`up`) and for running VMs (`noop-up`). The arguments
  * are the number of nodes, the number of rounds and the selected groups. Prints the times as JSON.
+ * The baseline has prepared disks and only logs in, so the ratios include preflight, keys, disks, state commits and guest setup.
  */
 const count = Number(process.argv[2]);
 const rounds = Number(process.argv[3]);

@@ -6,6 +6,8 @@ import { miniManifest, run } from './labs.ts';
  * Measures TCP throughput between two mini nodes: through the switch, through the switch with jumbo frames, and through
  * a kernel bridge. Another lab compares an added network with the inventory network, and the host link with a port
  * forward. The labs alternate, and only one runs at a time. Prints the MiB/s of each round as JSON.
+ * A round is the median of three HTTP transfers of 100 MiB. The bridge is faster because, unlike a tap device, QEMU's socket
+ * transport has no checksum or segmentation offload. An added NIC differs from the inventory NIC only by its PCI bridge.
  */
 const count = Number(process.argv[2]);
 const rounds = Number(process.argv[3]);

@@ -6,6 +6,8 @@ import { miniManifest, run } from './labs.ts';
 /**
  * Times ten short steps against the same commands over a new SSH login each, and `up` with ten finished steps against
  * `up` without steps. The arguments are the number of mini nodes and the number of rounds. Prints the times as JSON.
+ * Both sides run a step on all nodes at once. A step costs one SSH session, two syncs and about ten programs in the guest,
+ * which on a mini guest is about as much as a new login.
  */
 const count = Number(process.argv[2]);
 const rounds = Number(process.argv[3]);

@@ -6,7 +6,8 @@ import { miniManifest, run, type Runner } from './labs.ts';
 /**
  * Times `snapshot restore` of running mini labs of different sizes, in alternation. The arguments are the number of
  * rounds and the size of each lab. Prints each lab's samples as JSON. Those of the last lab include how far apart its
- * guests paused for a save and continued after a restore.
+ * guests paused for a save and continued after a restore, as the largest spread of QEMU's STOP and RESUME events.
+ * A restore is timed until it exits, which includes a login to every node.
  */
 const rounds = Number(process.argv[2]);
 const sizes = process.argv.slice(3).map(Number);

@@ -27,7 +27,10 @@ export interface VagrantPeer extends Runner {
 const sources = join(checkout, 'bench', 'vagrant');
 const systemPath = '/usr/sbin:/usr/bin:/sbin:/bin';
 
-/** Prepares Vagrant to boot a new copy of the lab's running node. */
+/**
+ * Prepares Vagrant to boot a new copy of the lab's running node. The copy's two NICs use libvirt's bridges, and it lacks
+ * the spare CPU and memory slots of the original.
+ */
 export async function openVagrant(lab: Lab): Promise<VagrantPeer> {
   const directory = mkdtempSync('/tmp/paddock-vagrant-');
   process.once('exit', () => {

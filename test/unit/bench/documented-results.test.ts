@@ -7,16 +7,20 @@ import { checkout } from '../../lab/checkout.ts';
 const read = (file) => readFileSync(join(checkout, file), 'utf8');
 const page = read('docs/performance.md');
 
-test('each row of the performance page has a target of the benchmark and the status of its result', () => {
+test('each row of the performance page has a target of the benchmark and is bold if it misses the goal', () => {
   const rows = page.split('\n\n').flatMap(tableRows);
   const judged = rows.filter((row) => row.Goal);
   expect(judged.length).toBeGreaterThanOrEqual(Object.keys(targets).length);
   for (const row of judged) {
-    const [goal, limit, value] = [row.Goal, row.Limit, row.Result ?? row.Ratio].map(Number.parseFloat);
+    const [goal, limit, value] = [row.Goal, row.Limit, row.Result.replaceAll('*', '')].map(Number.parseFloat);
     const target = Object.values(targets).find((candidate) => candidate.goal === goal && candidate.limit === limit);
     expect(target, row.Measurement).toBeDefined();
-    expect(row.Status.replaceAll('*', ''), row.Measurement).toBe(verdict({ value, target }));
+    expect(row.Result.startsWith('**') ? 'missed' : 'ok', row.Measurement).toBe(verdict({ value, target }));
   }
+});
+
+test('each row of the performance page names its version', () => {
+  for (const row of page.split('\n\n').flatMap(tableRows)) expect(row.Version, row.Measurement).toMatch(/^\d+\.\d+$/u);
 });
 
 test('the times in the README are from the performance page', () => {
