@@ -1,10 +1,11 @@
 // Chooses the lab for a call, and tells the user which lab that is.
 import { plainCommand } from '../core/errors/catalog.ts';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
 import { type CallName, traits } from '../core/traits.ts';
 import { warning } from '../core/warnings/catalog.ts';
 import { labRegistry } from './compose.ts';
+import type { OperationContext } from './context.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { claimLab, findProjectConflict, offerSeparateLab, preserveProject, type ProjectConflict } from './projects.ts';
 import { locateLab, requestedServer, noServer } from './remote/locate.ts';
@@ -57,6 +58,18 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   if (command === 'up') return chooseForUp(lab, query, request, locate);
   const located = await locate();
   return located.ok ? ok(await completeChoice(located.value, query, request)) : located;
+}
+
+/** A command that accepts an unused name fails only when it finds no lab. The name is then probably mistyped. */
+export async function withUnknownLab(
+  failures: readonly Failure[],
+  { selected, env }: Pick<OperationContext, 'selected' | 'env'>,
+): Promise<readonly Failure[]> {
+  const name = selected?.selectedBy === 'name' && selected.remote === undefined ? selected.name : null;
+  if (name === null || failures.every(({ reason }) => reason !== 'no_deployment')) return failures;
+  const labs = await labRegistry.read(env);
+  if (!labs.ok || labs.value.some((lab) => lab.name === name)) return failures;
+  return failures.map((each) => (each.reason === 'no_deployment' ? { ...each, unknownLab: name } : each));
 }
 
 async function chooseForUp(

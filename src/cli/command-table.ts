@@ -1,4 +1,6 @@
 // The list of all CLI commands.
+import { traits } from '../core/traits.ts';
+import { aliasesOf } from './aliases.ts';
 import type { Command } from './command.ts';
 import { consoleCommand, cpCommand, execCommand, sshCommand } from './commands/access.ts';
 import { portCommand, tunnelCommand } from './commands/port.ts';
@@ -41,14 +43,23 @@ import {
   versionCommand,
 } from './commands/setup.ts';
 import { snapshotCommands } from './commands/snapshot.ts';
+import { hasYesOption, ignoredYesOption } from './options.ts';
 
 const groups: Readonly<Record<string, readonly Command[]>> = {
-  'Create and change a lab': [initCommand, validateCommand, planCommand, upCommand, resizeCommand, recreateCommand],
+  'Create and change a lab': [
+    initCommand,
+    validateCommand,
+    planCommand,
+    upCommand,
+    provisionCommand,
+    reloadCommand,
+    resizeCommand,
+    recreateCommand,
+  ],
   'Start, stop and delete nodes': [
     startCommand,
     stopCommand,
     restartCommand,
-    reloadCommand,
     suspendCommand,
     resumeCommand,
     destroyCommand,
@@ -64,7 +75,6 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
     portCommand,
     tunnelCommand,
     proxyCommand,
-    provisionCommand,
     sshConfigCommand,
     inventoryCommand,
     hostsCommand,
@@ -87,5 +97,19 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
 
 /** Every command, in help order. */
 export const commands: readonly Command[] = Object.entries(groups).flatMap(([group, members]) =>
-  members.map((command) => ({ ...command, group })),
+  members.map((command) => withAliasNote(withYesOption({ ...command, group }))),
 );
+
+/** Lists `--yes` for every command that changes a lab or the host. The parser accepts it for the others too. */
+function withYesOption(command: Command): Command {
+  const { changes } = traits[command.name];
+  if (changes === 'nothing' || changes === 'guest' || hasYesOption(command)) return command;
+  return { ...command, options: [...command.options, ignoredYesOption] };
+}
+
+function withAliasNote(command: Command): Command {
+  const spellings = aliasesOf(command.name).map(({ parent, alias }) => `${parent} ${alias}`);
+  if (spellings.length === 0) return command;
+  const note = `Also accepted: ${spellings.join(', ')}.`;
+  return { ...command, details: command.details === undefined ? note : `${command.details} ${note}` };
+}

@@ -1,4 +1,5 @@
 // Generates shell completion from the command table.
+import { aliases, aliasesOf } from './aliases.ts';
 import type { Command, OptionSpec } from './command.ts';
 import { parentSummary, topLevelName } from './help.ts';
 import { globalOptions, helpOption } from './options.ts';
@@ -46,10 +47,22 @@ export function completionTable(commands: readonly Command[]): readonly Completi
       const words = commands.flatMap(({ name }) =>
         name.startsWith(`${group} `) ? [name.slice(group.length + 1)] : [],
       );
-      return parentEntry(group, { words, summary: parentSummary(group) });
+      return parentEntry(group, { words: [...words, ...aliasWords(group)], summary: parentSummary(group) });
     }),
     ...commands.map(commandEntry),
+    ...commands.flatMap(aliasEntries),
   ];
+}
+
+function aliasWords(command: string): readonly string[] {
+  return aliases.filter(({ parent }) => parent === command).map(({ alias }) => alias);
+}
+
+/** Repeats the entry of a subcommand for its other names. */
+function aliasEntries(command: Command): readonly CompletionEntry[] {
+  return aliasesOf(command.name)
+    .filter(({ alias, word }) => !alias.startsWith('-') && !word.startsWith('-'))
+    .map(({ parent, alias }) => ({ ...commandEntry(command), command: `${parent} ${alias}` }));
 }
 
 function parentEntry(command: string, { words, summary }: Pick<CompletionEntry, 'words' | 'summary'>): CompletionEntry {
@@ -60,7 +73,7 @@ function commandEntry(command: Command): CompletionEntry {
   return {
     command: command.name,
     summary: command.summary,
-    words: command.arguments.flatMap((argument) => argument.choices ?? []),
+    words: [...command.arguments.flatMap((argument) => argument.choices ?? []), ...aliasWords(command.name)],
     options: [...command.options, ...globalOptions, helpOption].map(optionEntry),
     operands: operandKind(command),
   };

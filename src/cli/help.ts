@@ -1,5 +1,44 @@
-// Builds the command overview and usage syntax.
+// Builds the command overviews and usage syntax.
 import type { ArgumentSpec, Command } from './command.ts';
+
+export const programSummary = 'Run local Linux virtual machines from a declarative manifest.';
+
+const commandHelpHint = 'Run "paddock help COMMAND" for the options and examples of a command.';
+
+/** In the order in which a new user needs them. */
+const everydayCommands = [
+  'setup',
+  'init',
+  'plan',
+  'up',
+  'status',
+  'ssh',
+  'exec',
+  'logs',
+  'provision',
+  'reload',
+  'recreate',
+  'stop',
+  'destroy',
+  'explain',
+];
+
+/** The output of `paddock` alone. It must fit a terminal of 24 lines and 80 columns. */
+export function everydayHelp(commands: readonly Command[]): string {
+  const width = Math.max(...everydayCommands.map((name) => name.length));
+  const listed = everydayCommands.flatMap((name) => commands.find((command) => command.name === name) ?? []);
+  return [
+    'Usage: paddock [options] [command]',
+    '',
+    programSummary,
+    '',
+    'Everyday commands:',
+    ...listed.map(({ name, summary }) => `  ${name.padEnd(width)}  ${summary}`),
+    '',
+    'Run "paddock help" for all commands, such as snapshot, clone and network.',
+    commandHelpHint,
+  ].join('\n');
+}
 
 /** The part of the top-level help that lists the commands by task. */
 export function commandOverview(commands: readonly Command[]): string {
@@ -17,7 +56,7 @@ export function commandOverview(commands: readonly Command[]): string {
   return [
     ...lines,
     '',
-    'Run "paddock help COMMAND" for the options and examples of a command.',
+    commandHelpHint,
     '',
     'Exit status: 0 success, 1 failure, 2 usage, 3 capability, 4 conflict,',
     '5 partial, 6 resource, 7 integrity, 130 cancelled.',

@@ -3,7 +3,7 @@ import { isAbsolute, resolve } from 'node:path';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { ManifestLocation } from '../core/manifest/loaded.ts';
 import { parseTimeout } from '../core/provision/model.ts';
-import type { ArgumentSpec, Invocation, OptionSpec } from './command.ts';
+import type { ArgumentSpec, Command, Invocation, OptionSpec } from './command.ts';
 
 export interface ChangeOptions {
   readonly nodes: readonly string[] | null;
@@ -47,11 +47,15 @@ export const noWaitOption: OptionSpec = {
 
 export const yesOption: OptionSpec = { flags: '-y, --yes', description: 'Skip the confirmation prompt' };
 
-/** Lets scripts pass `--yes` to every command that changes a lab. It authorizes nothing. */
+/** Lets scripts pass `--yes` to a command that never asks. It authorizes nothing. */
 export const ignoredYesOption: OptionSpec = {
   flags: '-y, --yes',
   description: 'Never prompt; this command needs no confirmation',
 };
+
+export function hasYesOption({ options }: Pick<Command, 'options'>): boolean {
+  return options.some(({ flags }) => flags === yesOption.flags);
+}
 
 export const parallelOption: OptionSpec = {
   flags: '--parallel <count>',

@@ -3,10 +3,11 @@ import { isUtf8 } from 'node:buffer';
 import { Command as Parser, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { readRawCommandLine } from '../api/compose.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
+import { aliases } from './aliases.ts';
 import type { Command, GlobalOptions, Invocation, OptionSpec } from './command.ts';
-import { argumentSyntax, commandOverview, parentSummary } from './help.ts';
+import { argumentSyntax, commandOverview, everydayHelp, programSummary, parentSummary, topLevelName } from './help.ts';
 import { equivalentCommands, optionHint, suggestCommands } from './hints.ts';
-import { globalOptions, helpOption } from './options.ts';
+import { globalOptions, hasYesOption, helpOption, ignoredYesOption } from './options.ts';
 
 export type CommandLine =
   | { readonly kind: 'run'; readonly command: Command; readonly input: CommandInput; readonly global: GlobalOptions }
@@ -37,7 +38,8 @@ export function parseCommandLine(argv: readonly string[], commands: readonly Com
     addCommand(root, command, (input) => selections.push({ command, input }));
   }
   try {
-    root.parse([...separateRemoteForwards(separateGuestCommand(argv, commands))], { from: 'user' });
+    const args = resolveAlias(separateRemoteForwards(separateGuestCommand(argv, commands)), commands);
+    root.parse([...args], { from: 'user' });
   } catch (error) {
     if (error instanceof CommanderError) return interpretExit(error, { printed: printed.join(''), root, commands });
     throw error;
@@ -85,6 +87,28 @@ function separateRemoteForwards(argv: readonly string[]): readonly string[] {
   });
 }
 
+/** Replaces an alias with its word, directly after the parent command. Later operands are names and stay unchanged. */
+function resolveAlias(argv: readonly string[], commands: readonly Command[]): readonly string[] {
+  let parentIndex: number | undefined;
+  let options = globalOptions;
+  for (let index = 0; index < argv.length && argv[index] !== '--'; index += 1) {
+    const arg = argv[index] ?? '';
+    if (parentIndex !== undefined) {
+      const parent = argv[parentIndex];
+      const found = aliases.find((each) => each.parent === parent && each.alias === arg);
+      if (found !== undefined) return argv.toSpliced(index, 1).toSpliced(parentIndex + 1, 0, found.word);
+    }
+    if (arg.startsWith('-')) {
+      if (takesNextArgument(arg, options)) index += 1;
+    } else if (parentIndex !== undefined) return argv;
+    else if (arg !== 'help') {
+      parentIndex = index;
+      options = [...globalOptions, ...commands.flatMap((each) => (topLevelName(each) === arg ? each.options : []))];
+    }
+  }
+  return argv;
+}
+
 /** True for `--home`, `-L` and `-NL`, but not for `--home=lab` or `-D1080`, which contain their values. */
 function takesNextArgument(arg: string, options: readonly OptionSpec[]): boolean {
   const names = options.flatMap(({ flags }) => (flags.includes('<') ? flags.split(/,? /) : []));
@@ -113,7 +137,7 @@ function candidateCommands(argv: readonly string[], commands: readonly Command[]
 
 function rootParser(commands: readonly Command[], print: (text: string) => void): Parser {
   const root: Parser = new Parser('paddock')
-    .description('Run local Linux virtual machines from a declarative manifest.')
+    .description(programSummary)
     .version('', '-V, --version', 'Print the version')
     .helpOption(helpOption.flags, helpOption.description)
     .exitOverride()
@@ -137,6 +161,8 @@ function addCommand(root: Parser, command: Command, onSelect: (input: CommandInp
   parser.description(command.details === undefined ? command.summary : `${command.summary}\n\n${command.details}`);
   for (const argument of command.arguments) parser.argument(argumentSyntax(argument), argument.description);
   for (const option of command.options) parser.addOption(createOption(option));
+  if (!hasYesOption(command) && command.takesGuestCommand !== true)
+    parser.addOption(createOption(ignoredYesOption).hideHelp());
   parser.allowExcessArguments(false);
   if (command.examples.length > 0) {
     parser.addHelpText('after', `\nExamples:\n${command.examples.map((example) => `  ${example}`).join('\n')}`);
@@ -203,9 +229,9 @@ function interpretExit(error: CommanderError, context: ParseContext): CommandLin
   const subcommand = first === 'help' ? findCommand(topic, context.commands)?.name.split(' ') : undefined;
   if (subcommand?.length === 2) return parseCommandLine([...subcommand, '--help'], context.commands);
   if (error.exitCode === 0) return { kind: 'help', text: context.printed.trimEnd() };
-  // Running without arguments shows the help and succeeds.
+  // Running without a command succeeds.
   if (error.code === 'commander.help' && context.root.args.length === 0) {
-    return { kind: 'help', text: context.printed.trimEnd() };
+    return { kind: 'help', text: everydayHelp(context.commands) };
   }
   return { kind: 'invalid', failures: [parseFailure(error, context)], commandName: context.root.args[0] ?? null };
 }

@@ -1,7 +1,7 @@
 // Runs one command line, from parsing to output and exit status.
 import { composeNewFiles } from '../api/compose.ts';
 import { describeLab, type Environment, type Streams, type SelectedLab } from '../api/environment.ts';
-import { chooseLab, type LabChoice } from '../api/lab-choice.ts';
+import { chooseLab, type LabChoice, withUnknownLab } from '../api/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
 import { selectLab } from '../api/select-lab.ts';
 import { rejectOnStall } from '../api/stall.ts';
@@ -114,12 +114,19 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
   });
   const invocation = createInvocation(command, input, { ...context, choice });
   const ended = await runCommand(command, invocation);
-  const outcome =
-    ended.kind === 'failed' ? { ...ended, failures: await withVagrantfileHint(ended.failures, invocation) } : ended;
+  const outcome = await withAdvice(ended, invocation);
   closeViews(views);
   for (const event of await finishCall(command.name, invocation)) await notify(event);
   const commandOptions = await suggestionOptionsAfter(outcome, { command, invocation });
   return { outcome: choice.ok ? nameLab(outcome, choice.value, { command, invocation }) : outcome, commandOptions };
+}
+
+/** Adds the facts about the working directory and the list of labs that decide the suggestions of a failure. */
+async function withAdvice(outcome: CommandOutcome, invocation: Invocation): Promise<CommandOutcome> {
+  if (outcome.kind !== 'failed') return outcome;
+  const failures = await withUnknownLab(await withVagrantfileHint(outcome.failures, invocation), invocation);
+  if (!failures.some((each) => 'unknownLab' in each)) return { ...outcome, failures };
+  return { ...outcome, failures, commandOptions: { ...invocation.commandOptions, lab: null } };
 }
 
 /** Rewrites `ssh NODE.LAB` as `--lab LAB ssh NODE` if that lab exists. Node names contain no dots. */

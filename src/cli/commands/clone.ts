@@ -2,7 +2,7 @@
 import { operations } from '../../api/operations.ts';
 import { cloneOutcome } from '../../ui/results.ts';
 import { type Command, suggestionContext } from '../command.ts';
-import { changeRequest, flag, ignoredYesOption, stepParallelOption, textOption } from '../options.ts';
+import { changeRequest, flag, stepParallelOption, textOption } from '../options.ts';
 
 export const cloneCommand: Command = {
   name: 'clone',
@@ -15,7 +15,6 @@ export const cloneCommand: Command = {
     { flags: '--disk-only', description: 'Copy no memory; the nodes of the clone boot' },
     { flags: '--keep-clock', description: "Leave the guests' clocks at the time of the save" },
     { flags: '--writable-shares', description: "Let the clone write to the source's shared directories" },
-    ignoredYesOption,
     stepParallelOption,
   ],
   examples: ['paddock clone experiment', 'paddock clone test-1 --snapshot installed'],

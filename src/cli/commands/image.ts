@@ -18,7 +18,7 @@ import {
 } from '../../ui/images.ts';
 import { type Output, success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
-import { flag, ignoredYesOption, nodeArgument, requestedArch, textOption } from '../options.ts';
+import { flag, nodeArgument, requestedArch, textOption } from '../options.ts';
 
 type Arch = StoredImage['arch'] | null;
 
@@ -192,7 +192,6 @@ const prune: Command = {
     { flags: '--all', description: 'Also delete current downloaded images that no lab uses' },
     { flags: '--templates', description: 'Delete only templates and checkpoints' },
     forceOption,
-    ignoredYesOption,
   ],
   examples: ['paddock image prune --dry-run', 'paddock image prune --templates', 'paddock image prune --all'],
   async run(invocation) {

@@ -33,7 +33,7 @@ export const logsCommand: Command = {
   ],
   options: [
     { flags: '--source <source>', description: `One of ${sources.join(', ')} (default: serial)` },
-    { flags: '--lines <number>', description: `Number of recent lines to show (default: ${defaultLines})` },
+    { flags: '-n, --lines <number>', description: `Number of recent lines to show (default: ${defaultLines})` },
     { flags: '-f, --follow', description: 'Print new lines until interrupted' },
   ],
   examples: ['paddock logs', 'paddock logs meta --follow', 'paddock logs --source events --follow'],

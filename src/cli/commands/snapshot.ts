@@ -7,15 +7,7 @@ import { snapshotListText } from '../../ui/listings.ts';
 import { repeatedFlags, success } from '../../ui/outcomes.ts';
 import { changeOutcome } from '../../ui/results.ts';
 import { type ArgumentSpec, type Command, type CommandResult, type Invocation, suggestionContext } from '../command.ts';
-import {
-  changeRequest,
-  flag,
-  ignoredYesOption,
-  nodesArgument,
-  noWaitOption,
-  stepParallelOption,
-  yesOption,
-} from '../options.ts';
+import { changeRequest, flag, nodesArgument, noWaitOption, stepParallelOption, yesOption } from '../options.ts';
 
 const nameArgument: ArgumentSpec = { name: 'name', required: true, variadic: false, description: 'Snapshot name' };
 
@@ -24,11 +16,7 @@ const saveCommand: Command = {
   summary: 'Save the disks and memory of nodes at one instant',
   details: 'Pauses the nodes during the save. A stopped node is saved as disks only.',
   arguments: [nameArgument, nodesArgument],
-  options: [
-    { flags: '--disk-only', description: 'Save no memory; a restore boots the nodes' },
-    ignoredYesOption,
-    stepParallelOption,
-  ],
+  options: [{ flags: '--disk-only', description: 'Save no memory; a restore boots the nodes' }, stepParallelOption],
   examples: ['paddock snapshot save installed', 'paddock snapshot save before-upgrade node-1 --disk-only'],
   showsProgress: true,
   run: (invocation) => changeSnapshot(invocation, 'snapshot save'),

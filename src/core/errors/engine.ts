@@ -64,7 +64,8 @@ export interface EngineFailures {
     readonly unfinished: UnfinishedChange;
     readonly registration: RegistrationStatus;
   };
-  no_deployment: NearVagrantfile & { readonly command: string };
+  /** `unknownLab` is the selected name, if no lab has it. */
+  no_deployment: NearVagrantfile & { readonly command: string; readonly unknownLab?: string };
   nothing_desired: NearVagrantfile & { readonly command: string };
   image_too_large: {
     readonly node: NodeName;
@@ -186,9 +187,13 @@ export const engineTexts = {
   no_deployment: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) => `${f.command}: there is no lab yet`,
-    // A user who runs stop does not want a new lab, and may have meant another lab directory.
-    next: (f) => [f.vagrantfile === undefined ? [f.command === 'stop' ? 'status' : 'up'] : initCommand(f)],
+    message: (f) =>
+      `${f.command}: ${f.unknownLab === undefined ? 'there is no lab yet' : `no lab is named ${f.unknownLab}`}`,
+    next: (f) => {
+      if (f.unknownLab !== undefined) return [['list']];
+      // A user who runs stop does not want a new lab, and may have meant another lab directory.
+      return [f.vagrantfile === undefined ? [f.command === 'stop' ? 'status' : 'up'] : initCommand(f)];
+    },
     explanation: 'The lab directory has no lab. Check the working directory, --lab and --home, or create the lab.',
     commands: ['up'],
   },

@@ -3,6 +3,7 @@ import { commands } from '../../../src/cli/command-table.ts';
 import { topLevelName } from '../../../src/cli/help.ts';
 import { suggestCommands } from '../../../src/cli/hints.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
+import { createTestDirectory, runInProcess } from './run-in-process.ts';
 
 const topLevel = [...new Set(commands.map(topLevelName))];
 
@@ -19,10 +20,23 @@ test.each([...new Set(['', ...topLevel, ...commands.map(({ name }) => name)])])(
   },
 );
 
-test.each(['', 'help', '--help'])('"paddock %s" lists each command once, grouped by task', (line) => {
+test.each(['help', '--help'])('"paddock %s" lists each command once, grouped by task', (line) => {
   const text = help(line);
   expect(text.match(/(?<=^ {2})[a-z][a-z-]*/gm)).toEqual(topLevel);
   expect(text).toMatch(/^ Connect to nodes:\n {2}ssh .*\n {2}exec /m);
+});
+
+test('"paddock" alone shows the everyday commands on one screen', async () => {
+  const { exit, stdout, stderr } = await runInProcess([], createTestDirectory());
+  expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' });
+  const lines = stdout.trimEnd().split('\n');
+  // The last line of the screen is the prompt.
+  expect(lines.length).toBeLessThan(24);
+  expect(lines.filter((line) => line.length > 80)).toEqual([]);
+  expect(stdout.match(/(?<=^ {2})[a-z]+/gm)?.join(' ')).toBe(
+    'setup init plan up status ssh exec logs provision reload recreate stop destroy explain',
+  );
+  expect(stdout).toContain('"paddock help"');
 });
 
 test.each(commands.map(({ name }) => name))('"help %s" prints the help of that command', (name) => {

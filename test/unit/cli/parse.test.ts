@@ -143,7 +143,7 @@ describe('parseCommandLine', () => {
   it.each([
     [['-h'], 'Commands:'],
     [['help'], 'Commands:'],
-    [[], 'Commands:'],
+    [[], 'Everyday commands:'],
     [['up', '--help'], 'paddock up node-1'],
     [['help', 'up'], 'paddock up node-1'],
   ])('%j shows help', (argv, words) => {

@@ -52,6 +52,15 @@ describe('completion in bash', () => {
     expect(offered('init', 'tr')).toEqual(['trio']);
   });
 
+  it('offers aliases, and completes their commands', () => {
+    expect(offered('image', 'd')).toEqual(['delete']);
+    expect(offered('ssh-config', 'i')).toEqual(['install']);
+    expect(offered('hosts', '--i')).toEqual(['--install']);
+    expect(offered('disk', 'rm', 'me')).toEqual(['meta']);
+    expect(offered('snapshot', 'rm', '--y')).toEqual(['--yes', '--yaml']);
+    expect(offered('export', '--ye')).toEqual(['--yes']);
+  });
+
   it('offers command options and global options', () => {
     expect(offered('up', '--e')).toEqual(['--expect-plan']);
     expect(offered('up', '--j')).toEqual(['--json']);
