@@ -347,7 +347,8 @@ const table = {
     effect: 'retain',
     recovery: 'repeatable',
     event: 'data disk kept',
-    label: 'keeping a persistent disk',
+    // `recreate --delete-persistent` deletes the disk later.
+    label: 'detaching a persistent disk',
     milestone: true,
   },
   remove_seed: {
