@@ -75,7 +75,8 @@ export const planCommand: Command = {
 export const upCommand: Command = {
   name: 'up',
   summary: 'Create, start and provision the nodes in the manifest',
-  details: 'Never deletes existing nodes.',
+  details:
+    'Never deletes existing nodes. Runs each step of vm_provision once per node. After a step fails, correct it and run up again, which continues at that step. If a change needs reload, resize or recreate, up names that command.',
   arguments: [nodesArgument],
   options: [
     fileOption,
@@ -124,7 +125,8 @@ export const resizeCommand: Command = {
 export const recreateCommand: Command = {
   name: 'recreate',
   summary: 'Rebuild nodes, erasing their root disks',
-  details: 'Keeps persistent disks, unless --delete-persistent is given. Asks for confirmation.',
+  details:
+    'Keeps persistent disks, unless --delete-persistent is given. Asks for confirmation. With --cache, starts from the last checkpoint before the first edited step. An earlier up --cache or recreate --cache saves the checkpoints, and plan --cache shows which steps would run.',
   arguments: [nodesArgument],
   options: [
     fileOption,
@@ -151,7 +153,7 @@ export const reloadCommand: Command = {
   name: 'reload',
   summary: 'Stop nodes and bring them up from the manifest',
   details:
-    'Adds data disks and changes NICs, together with any changed sizes. Fails if a change requires another command.',
+    'Adds data disks and changes NICs, together with any changed sizes. Keeps all disks, and fails if a change requires another command. To add a disk, first append an entry such as { path: /logs, size: 10GiB } to the vm_disks list of the node. A node without vm_disks has a disk at /data, so list { path: /data } too.',
   arguments: [nodesArgument],
   options: [
     { flags: '--shares', description: 'Also apply changes to vm_shares, keeping the disks' },

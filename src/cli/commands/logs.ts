@@ -23,6 +23,8 @@ interface LogRequest {
 export const logsCommand: Command = {
   name: 'logs',
   summary: 'Show the console log, the QEMU log, step output or lab events',
+  details:
+    'Use the source serial for a node that does not boot, provision for a failed step, qemu for a VM that does not start, and events for the changes to the lab.',
   arguments: [
     {
       name: 'node',
@@ -36,7 +38,12 @@ export const logsCommand: Command = {
     { flags: '-n, --lines <number>', description: `Number of recent lines to show (default: ${defaultLines})` },
     { flags: '-f, --follow', description: 'Print new lines until interrupted' },
   ],
-  examples: ['paddock logs', 'paddock logs meta --follow', 'paddock logs --source events --follow'],
+  examples: [
+    'paddock logs',
+    'paddock logs meta --follow',
+    'paddock logs meta --source provision -n 20',
+    'paddock logs --source events --follow',
+  ],
   async run(invocation) {
     const request = logRequest(invocation);
     if (!request.ok) return request;

@@ -23,7 +23,8 @@ const defaultTimeoutHours = 1;
 export const provisionCommand: Command = {
   name: 'provision',
   summary: 'Run the pending steps of the manifest, or a script',
-  details: 'A script that is given with --script runs on the nodes in parallel, and is not recorded.',
+  details:
+    'The steps are in vm_provision. After a step fails, read its output with logs --source provision, correct it, and run provision again, which continues at that step. A finished step runs again only with --step, or if its rerun setting asks for that. A script that is given with --script runs on the nodes in parallel, and is not recorded.',
   arguments: [nodesArgument],
   options: [
     fileOption,

@@ -18,7 +18,7 @@ export const initCommand: Command = {
   name: 'init',
   summary: 'Create a manifest from a preset or a Vagrantfile',
   details:
-    'Never overwrites an existing file. Creates a separate lab if the default lab belongs to another project. --from runs the Vagrantfile as a Ruby program with your rights, and exits with 5 if the manifest behaves differently.',
+    'The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites an existing file. Creates a separate lab if the default lab belongs to another project. --from needs Ruby, which setup installs in a directory with a Vagrantfile. It runs the Vagrantfile as a program with your rights, lists the settings that it could not keep, and exits with 5 if the manifest behaves differently.',
   arguments: [
     {
       name: 'preset',
@@ -49,6 +49,7 @@ export const initCommand: Command = {
   ],
   examples: [
     'paddock init',
+    'paddock init dual',
     'paddock init --image u24 --cpu 4 --mem 8G',
     'paddock init trio -f lab.yml',
     'paddock init --from Vagrantfile',
