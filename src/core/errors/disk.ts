@@ -87,6 +87,9 @@ export const diskTexts = {
       `node ${f.node}: disk ${f.path} has no snapshot ${f.snapshot}${f.known.length === 0 ? '; it has no snapshots' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['disk', 'list']],
     explanation: 'The disk has no snapshot with that name.',
+    details: [
+      'disk export and disk restore take the name of a lab snapshot, or any name that disk list shows. An exported snapshot has the size at which it was saved.',
+    ],
     commands: ['disk list'],
   },
   disk_in_use: {
@@ -103,6 +106,10 @@ export const diskTexts = {
     message: (f) =>
       `node ${f.node}: disk ${f.path}: ${f.file} ${f.problem}. Restore the original file, or recreate the node, which replaces the disk unless it is persistent`,
     explanation: 'A data disk file is damaged or has been replaced. Restore the original file.',
+    details: [
+      'Paddock checks the file before it starts, grows, exports or reattaches the disk.',
+      'The file must not be missing, truncated or too small, and may refer to no other file than the layer of a clone.',
+    ],
   },
   disk_attached: {
     class: 'conflict',
@@ -160,6 +167,11 @@ export const diskTexts = {
     message: (f) => `node ${f.node}: cannot import ${f.file} to disk ${f.path}: ${f.problem}`,
     explanation:
       'The file is not a self-contained qcow2 or raw image, is larger than the disk, or cannot boot the node.',
+    details: [
+      'A file that is damaged or encrypted, or has a backing file or an external data file, is refused.',
+      'To import a file that is larger than the disk, raise the size in the manifest and run resize first. The rest of a disk that is larger than the file is zeroed.',
+      'A file for the root disk needs a boot record, and for a UEFI node an EFI system partition.',
+    ],
   },
 } satisfies FailureTexts<DiskFailures>;
 

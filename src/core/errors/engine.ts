@@ -145,6 +145,9 @@ export const engineTexts = {
     message: (f) => `node ${f.node}: the retained disk for ${f.path} ${f.problem}; ${f.remedy}. ${deletionAdvice(f)}`,
     explanation:
       'A retained disk does not match the manifest. Adjust the manifest to keep its data, or delete the disk.',
+    details: [
+      'A retained raw disk is never attached as a mounted disk, or the reverse, so a change from osd0 to /osd0 is refused.',
+    ],
   },
   kept_disk_lost: {
     class: 'integrity',

@@ -88,6 +88,9 @@ export const shareTexts = {
       `node ${f.node}: vm_shares: ${f.server} cannot map IDs on this host, so the login user needs your uid (${f.hostUid}) to write to a share, but ${f.isDefault ? `keeps ${f.uid} because of a persistent disk` : `node_admin_uid is ${f.uid}`}. Set node_admin_uid: host`,
     explanation:
       'Before version 1.13, virtiofsd needs a user namespace and subordinate IDs to map IDs. Without them, only a login user with your uid can write to a share.',
+    details: [
+      'A new node gets your uid automatically, unless node_admin_uid names another uid or the node has a persistent disk.',
+    ],
     commands: ['doctor'],
   },
   share_not_mounted: {
@@ -121,6 +124,9 @@ export const shareTexts = {
     message: (f) =>
       `node ${f.node}: share ${f.source} ${f.problem}, so the node cannot start. Fix the directory, or apply another path in vm_shares with reload --shares`,
     explanation: 'The host directory of a share is missing or unusable. Restore it before starting the node.',
+    details: [
+      'The host directory must exist and have no symbolic link in its path. A missing directory stops only the nodes that share it.',
+    ],
   },
   share_overlap: {
     class: 'conflict',
@@ -131,5 +137,9 @@ export const shareTexts = {
         : `node ${f.node}: share ${f.source} overlaps with ${f.other}. Shares can overlap only if both are read-only`,
     explanation:
       "A share overlaps Paddock's own directories or another share. Two shares may overlap only if both are read-only.",
+    details: [
+      'Several nodes may share exactly the same directory, even if it is writable.',
+      'The lab directory and the image cache hold keys and disks. To share the project directory, keep PADDOCK_HOME outside it.',
+    ],
   },
 } satisfies FailureTexts<ShareFailures>;
