@@ -34,6 +34,10 @@ export const snapshotTexts = {
       `the lab has no snapshot ${f.snapshot}${f.known.length === 0 ? '' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['snapshot', 'list']],
     explanation: 'The lab has no complete snapshot with that name.',
+    details: [
+      'A killed save leaves no snapshot, and its nodes may stay paused. Repeat the save or run snapshot delete to continue them.',
+      'A snapshot cannot be restored once its deletion has begun. Repeat the deletion.',
+    ],
     commands: ['snapshot list'],
   },
   snapshot_name_taken: {
@@ -64,6 +68,9 @@ export const snapshotTexts = {
     },
     explanation:
       'A node of the snapshot was destroyed or recreated, which deleted its saved memory and root disk. The other nodes can be restored by name.',
+    details: [
+      'To rewind a persistent disk of a recreated node, stop the node and run disk restore with the name of the snapshot.',
+    ],
     commands: ['snapshot restore <name> <node>'],
   },
   snapshot_damaged: {
@@ -90,6 +97,9 @@ export const snapshotTexts = {
       `node ${f.node}: the restore of snapshot ${f.snapshot} did not finish, so the disks may be from different moments. Finish the restore first`,
     next: (f) => [['snapshot', 'restore', f.snapshot, f.node]],
     explanation: 'A restore ended before all disks were rewound, so its nodes cannot start. Run it again.',
+    details: [
+      'Once any disk has changed, no node of the restore can start until all disks are rewound. Naming one of these nodes selects them all.',
+    ],
     commands: ['snapshot restore <name> <node>'],
   },
   disk_snapshot_in_use: {
@@ -130,6 +140,11 @@ export const savedVmTexts = {
     next: (f) => (f.purpose === 'suspend' ? [['stop', f.node]] : []),
     explanation:
       'A shared directory or the accelerator prevents saving memory. Stop the node, or save a snapshot with --disk-only.',
+    details: [
+      'Shares need QEMU 10, virtiofsd 1.13 and a directory on ext4, XFS, Btrfs, ZFS, F2FS or tmpfs, whose file handles reveal a replaced file. Restart a node that older versions started.',
+      'A program with a shared, writable mmap of a shared file could later write pages of old data over newer data. Stop that program first.',
+      'suspend checks all nodes before it suspends any.',
+    ],
   },
   saved_memory_unusable: {
     class: 'integrity',
@@ -142,6 +157,10 @@ export const savedVmTexts = {
     ],
     explanation:
       'The saved memory is incomplete, a disk or a shared directory has changed, or this QEMU cannot load it. Use the QEMU and accelerator that saved it, or discard the memory and boot from the disks.',
+    details: [
+      'The memory is kept, so you can undo the cause and resume again.',
+      'Memory loads with the CPU model that it was saved with.',
+    ],
     commands: ['stop --force <node>', 'start <node>'],
   },
   node_suspended: {
@@ -150,6 +169,11 @@ export const savedVmTexts = {
     message: (f) => `node ${f.node} is suspended. Resume it first`,
     next: (f) => [['resume', f.node]],
     explanation: 'The command cannot act on a node whose memory is saved. Resume the node first.',
+    details: [
+      'restart, reload, resize, disk restore, disk import, snapshot save, ssh, exec and cp refuse a suspended node. So do clone, export and image commit without --snapshot.',
+      'disk list, disk export and disk delete-snapshot work as on a stopped node.',
+      'recreate, destroy, purge and snapshot restore discard the saved memory after confirmation.',
+    ],
     commands: ['start <node>'],
   },
 } satisfies FailureTexts<SavedVmFailures>;
