@@ -16,12 +16,18 @@ export const archiveTexts = {
     left: 'nothing',
     message: (f) => `${f.file}: the archive is damaged: ${f.problem}. Copy it again, or ask for a new export`,
     explanation: 'The archive is truncated or was changed after its export. Copy it again, or ask for a new export.',
+    details: ['Every file must match its checksum in SHA256SUMS. A failed import leaves nothing behind.'],
   },
   archive_refused: {
     class: 'integrity',
     left: 'nothing',
     message: (f) => `${f.file}: cannot import it: ${f.problem}. Use an unchanged file from paddock export`,
     explanation: 'The file is not the archive of a lab, or contains something that paddock export never writes.',
+    details: [
+      'Node definitions must pass the same validation as a manifest.',
+      'Only the regular files that paddock-lab.json lists are extracted. Their sizes must match that list and fit the free space.',
+      'A disk must be an intact qcow2 image without an external data file. Only a root disk may have a backing file, which must be its base image in the archive.',
+    ],
   },
   archive_newer: {
     class: 'capability',
