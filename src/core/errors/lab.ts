@@ -26,7 +26,7 @@ export const labTexts = {
     left: 'nothing',
     message: (f) => `no lab is named ${f.name}${didYouMean(f.nearest)}`,
     next: () => [['list']],
-    explanation: 'No lab has the name in --lab or PADDOCK_LAB. Only up and init create a lab.',
+    explanation: 'No lab has the name in --lab or PADDOCK_LAB. Only init, up, clone and import create a lab.',
     commands: ['list'],
   },
   lab_ambiguous: {
@@ -37,6 +37,9 @@ export const labTexts = {
     next: () => [],
     explanation:
       'A command that discards data was given two different labs. Omit --lab, or omit --home and unset PADDOCK_HOME.',
+    details: [
+      'This covers the commands that delete disk data, and stop --force on a suspended node. Other commands warn and use the lab directory.',
+    ],
     commands: ['list'],
   },
   lab_name_taken: {
@@ -56,6 +59,12 @@ export const labTexts = {
     next: (f) => [['up', '--lab', f.suggestedName]],
     explanation:
       "The working directory has its own manifest but uses another project's lab, as a copy or a clone does. A command that discards data there needs --lab.",
+    details: [
+      'The refusal applies if the other project directory still exists, and a node or persistent disk that would lose data was not created from here. Paddock looks that up in the last 200 operations.',
+      'It covers the commands that delete disk data, and stop --force on a suspended node. Other commands that change the lab only warn, and ssh, exec and cp do not.',
+      '--lab, --home, PADDOCK_LAB and PADDOCK_HOME lift the refusal; --yes and -f do not.',
+      'A directory outside every project has no manifest, so its commands act on the lab default.',
+    ],
     commands: ['list', 'up --lab <name>'],
   },
   lab_not_empty: {
@@ -78,6 +87,10 @@ export const labTexts = {
     message: (f) => `the project of lab ${f.name} has moved to ${f.directory}. Attach the lab to the new directory`,
     next: (f) => [['attach', f.name, f.directory]],
     explanation: 'The project directory was renamed or moved. Attach its lab to the new directory.',
+    details: [
+      "Paddock detects the move of a named lab's project within one file system. A move to another file system looks like a copy.",
+      'Attach the lab that the project should select. Its other labs follow and keep their order.',
+    ],
     commands: ['list'],
   },
 } satisfies FailureTexts<LabFailures>;

@@ -172,6 +172,10 @@ export const stateTexts = {
     message: (f) => `not adopted: ${f.found.map(describeOrphanedNode).join('; ')}${orphanAdvice(f.found)}`,
     explanation:
       'Some orphaned nodes could not be adopted and still block changes. The error gives the remedy for each.',
+    details: [
+      'Adoption rejects copied or renamed node directories, and nodes that may be running where Paddock cannot see them.',
+      'The command fails if it leaves out any node. Adopted disks keep their persistence.',
+    ],
   },
   unregistered_disks: {
     class: 'integrity',
@@ -192,6 +196,7 @@ export const stateTexts = {
       `nothing was adopted: ${f.problems.join('; ')}. Stop the unwanted node, move its directory out of the lab directory, then retry recover --adopt`,
     explanation:
       'The orphaned nodes cannot form one lab. Stop the unwanted node, move its directory out of the lab, and adopt again.',
+    details: ['Two nodes cannot share an address, an SSH port or a disk.'],
   },
   operation_unknown: {
     class: 'usage',
