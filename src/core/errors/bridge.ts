@@ -56,6 +56,10 @@ export const bridgeTexts = {
         ? `subnet ${f.subnet} needs the device name ${f.device}, which this lab did not create. Choose another subnet`
         : `subnet ${f.subnet} is in use on ${f.device} by the lab in ${f.lab}. Choose another subnet, or run network uninstall for that lab`,
     explanation: "Another lab or program owns the subnet's device. Each bridged lab needs its own subnet.",
+    details: [
+      'The devices belong to one user and one lab directory. After moving that directory, remove them with paddock --home OLD_DIRECTORY network uninstall.',
+      'Other labs with vm_network: user can use the same subnet while the host is not connected to them.',
+    ],
   },
   bridge_in_use: {
     class: 'conflict',
@@ -74,6 +78,7 @@ export const bridgeTexts = {
     message: (f) =>
       `subnet ${f.subnet} collides with the host route ${f.route}${f.device === null ? '' : ` on ${f.device}`}. Choose another subnet, or reach the nodes through port forwards or the proxy, with vm_network: user`,
     explanation: "The host already routes part of the lab's subnet. Give the nodes addresses in another subnet.",
+    details: ['The default route and prefixes shorter than /8 do not count.'],
   },
   subnet_connected: {
     class: 'conflict',
@@ -88,6 +93,9 @@ export const bridgeTexts = {
         : [['network', 'disconnect', ...(labName === undefined ? ['--home', lab] : ['--lab', labName])]],
     explanation:
       'The host can be connected to only one lab per subnet. Disconnect the other lab, even if it is purged.',
+    details: [
+      'The tap device belongs to one user and one lab directory. After moving that directory, remove it with paddock --home OLD_DIRECTORY network disconnect.',
+    ],
   },
   host_link_unsupported: {
     class: 'capability',
@@ -109,6 +117,7 @@ export const bridgeTexts = {
     left: 'nothing',
     message: (f) => `this change needs root (${f.problem}). Run the same command as root with --user ${f.uid}`,
     explanation: 'The change needs root, and sudo is missing or refused. Run the command as root with --user.',
+    details: ["To manage root's own lab in a sudo -i shell, pass --user root."],
   },
   host_change_failed: {
     class: 'runtime',
