@@ -49,6 +49,9 @@ export const remoteTexts = {
           : `Try again, name another server with --remote, or return to this machine with ${run(['forget', f.unusedLab])}`
       }`,
     explanation: 'The server did not answer. Nothing was changed, and the state of its labs is unknown.',
+    details: [
+      'While a server is unreachable, no command falls back to a local lab, forgets the lab or creates another.',
+    ],
   },
   remote_login_refused: {
     class: 'capability',
@@ -72,6 +75,9 @@ export const remoteTexts = {
       `${f.server} has ${f.found === null ? 'no Node.js on the PATH of SSH commands' : `Node.js ${f.found}`}, and ${f.detail}. Install an LTS release there, 20.19 or later, or link one to ~/.local/bin/node`,
     explanation:
       'The server needs Node.js 20.19 or later, in ~/.local/bin or on the PATH that SSH commands get. A packaged Paddock sends its own to a server of the same platform.',
+    details: [
+      'An SSH command often does not see the Node.js of a version manager. On the server, run: mkdir -p ~/.local/bin && ln -s "$(command -v node)" ~/.local/bin/node',
+    ],
   },
   remote_start_failed: {
     class: 'runtime',
@@ -88,6 +94,7 @@ export const remoteTexts = {
     next: () => [['status'], ['history'], ['plan']],
     explanation:
       'The connection ended during a change. The server stops the command at its next safe point and releases the lock.',
+    details: ['If the network fails silently, the client gives up after about 40 seconds and the server after 45.'],
     commands: ['status', 'history'],
   },
   remote_unsupported: {
@@ -126,6 +133,9 @@ export const remoteTexts = {
       }`,
     explanation:
       'Another client purged the lab and created a lab of the same name. Forget the old lab, or attach the new lab.',
+    details: [
+      "The client records the lab's ID. A record without an ID takes that of the server's current lab at the next status, session or change.",
+    ],
   },
   remote_record_damaged: {
     class: 'integrity',
