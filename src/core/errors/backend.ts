@@ -295,6 +295,10 @@ export const qemuTexts = {
     message: (f) =>
       `node ${f.node}: no installed UEFI firmware matches its variable store of ${f.varsBytes} bytes (${f.file}). Reinstall the firmware that the node was created with, or recreate the node, which erases its root disk`,
     explanation: "A node's UEFI variable store needs a firmware build of another flash size. Reinstall that build.",
+    details: [
+      "Paddock reads the firmware descriptors in /usr/share/qemu/firmware, QEMU's data directories and /etc/qemu/firmware in order of file name, and then tries each distribution's usual paths. A file in /etc replaces another of the same name.",
+      'A new node uses the first firmware. An existing node uses the first firmware whose variable store has the size of its own.',
+    ],
   },
   qemu_too_old: {
     class: 'capability',

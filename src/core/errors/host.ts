@@ -63,6 +63,11 @@ export const hostTexts = {
     message: (f) => f.problem,
     explanation:
       'A step of doctor --boot failed on this host or with this image. Attach the output of --json to a bug report.',
+    details: [
+      'After a failure of the host, image or boot step, only the purge step runs.',
+      "A guest that never answers fails after the vm_boot_timeout of the project's first node. --timeout sets another limit.",
+      "The JSON report has the versions, the image's digest, the guest's system, failed units and SELinux denials, and the console log of a failed boot.",
+    ],
     commands: ['doctor --boot --json'],
   },
   disk_full: {
@@ -91,6 +96,9 @@ export const hostTexts = {
     message: (f) =>
       `${abbreviatePath(f.part)}: ${describeDirectoryProblem(f.problem)}, so ${f.part === f.home ? 'it' : abbreviatePath(f.home)} cannot be the lab directory. Choose a directory that you own with --home or PADDOCK_HOME`,
     explanation: 'The path cannot be the lab directory. Choose a directory that you own with --home or PADDOCK_HOME.',
+    details: [
+      'Under WSL, a new lab directory cannot be on a Windows drive such as /mnt/c. An existing lab there still opens.',
+    ],
   },
   foreign_file: {
     class: 'integrity',
@@ -113,6 +121,7 @@ export const hostTexts = {
     message: (f) =>
       `${f.path}: the socket path is ${f.bytes} bytes, but the limit is ${f.limit}. Set XDG_RUNTIME_DIR to a shorter path`,
     explanation: 'A socket path exceeds the system limit. Set XDG_RUNTIME_DIR to a shorter path.',
+    details: ['On macOS, a socket path has at most 103 bytes. The default location fits.'],
   },
   network_port_taken: {
     class: 'resource',
@@ -155,6 +164,11 @@ export const hostTexts = {
     left: 'nothing',
     message: (f) => describeEmulation(f.problem, f.detail),
     explanation: 'KVM is absent, inaccessible or not working, so guests use slow software emulation.',
+    details: [
+      'The message names the cause and its remedy, such as the kvm group, a blacklisted module, a running VirtualBox VM, nested virtualization or a container without /dev/kvm.',
+      'Paddock tests KVM with a guest that must finish within 3 s. It remembers a failure for a minute, or for up to an hour after repeated timeouts.',
+      'doctor and vm_accel: kvm ignore a remembered failure.',
+    ],
     commands: ['doctor'],
   },
   tool_missing: {
