@@ -114,5 +114,8 @@ export const cliTexts = {
     left: 'unknown',
     message: (f) => `this is a bug in paddock: ${f.problem}. Run the command again with -v and report the output`,
     explanation: 'This is a bug in Paddock. Run the command again with -v and report the output.',
+    details: [
+      'A command whose work stops without a result also fails with this code, so exit status 0 always follows a result.',
+    ],
   },
 } satisfies FailureTexts<CliFailures>;
