@@ -4,7 +4,8 @@ import { oneLine } from '../core/base/text.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { boxFileRefusal, isBoxFile } from '../core/image/boxes.ts';
-import { describeFindings, type Level } from '../vagrant/findings.ts';
+import type { FindingLevel } from '../core/report/reports.ts';
+import { describeFindings } from '../vagrant/findings.ts';
 import { providers } from '../vagrant/recording.ts';
 import { type Invocation, usageError } from './command.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
@@ -75,7 +76,7 @@ function describe(conversion: Conversion, vagrantfile: string, suggestsCommands:
   const { text, provider, machines, findings, variables } = conversion;
   const suggested = findings.filter(({ level, next }) => suggestsCommands && level === 'note' && next !== undefined);
   const commands = suggested.flatMap(({ next }) => (next === undefined ? [] : [[next.join(' '), next] as const]));
-  const linesOf = (level: Level, prefix: string): readonly string[] =>
+  const linesOf = (level: FindingLevel, prefix: string): readonly string[] =>
     describeFindings(findings.filter((finding) => finding.level === level && !suggested.includes(finding))).map(
       (line) => `${prefix}: ${oneLine(line)}`,
     );

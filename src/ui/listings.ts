@@ -1,6 +1,5 @@
-// Output of `doctor`, `disk list`, `snapshot list` and `explain`.
+// Output of `doctor`, `disk list` and `snapshot list`.
 import { displaySize, oneLine } from '../core/base/text.ts';
-import type { Explanation } from '../core/report/explain.ts';
 import type { DoctorReport } from '../core/report/reports.ts';
 import type { DiskListReport } from '../core/report/schemas.ts';
 import type { SnapshotListReport } from '../core/report/snapshots.ts';
@@ -79,31 +78,6 @@ function diskDetails(disk: DiskListReport['disks'][number]): readonly string[] {
     ...(disk.restoring === null ? [] : [`warning: ${name}: the restore of ${disk.restoring} has not finished`]),
     ...(disk.problem === null ? [] : [`warning: ${name}: ${disk.problem}`]),
   ];
-}
-
-const failureEffects = {
-  nothing: 'nothing was changed',
-  known: 'any changes are recorded in the state',
-  unknown: 'the lab may have changed and needs to be checked',
-} as const;
-
-/** Renders the reference entry for a manifest variable, a plan outcome or a reason code. */
-export function explainText(explanation: Explanation): string {
-  if (explanation.kind === 'variable') {
-    const { name, meaning, example, standard, change } = explanation;
-    return [
-      `${name}: ${meaning}`,
-      `default: ${standard ?? 'none'}`,
-      `example: ${name}: ${example}`,
-      `when changed: ${change}`,
-    ].join('\n');
-  }
-  const { name, says, next } = explanation;
-  const heading =
-    explanation.kind === 'outcome'
-      ? 'plan outcome'
-      : `${explanation.class} error, exit ${explanation.exit}; ${failureEffects[explanation.left]}`;
-  return [`${name}: ${heading}`, says, ...next.map((argv) => `next: paddock ${argv.join(' ')}`)].join('\n');
 }
 
 export function snapshotListText({ snapshots, incomplete }: SnapshotListReport, options: InvocationOptions): string {

@@ -3,6 +3,7 @@ import { posix } from 'node:path';
 import { stringify } from 'yaml';
 import { shellQuote } from '../core/base/text.ts';
 import { extractLimit } from '../core/provision/playbook-arguments.ts';
+import type { FindingLevel } from '../core/report/reports.ts';
 import {
   addGeneratedInventory,
   connectionVariable,
@@ -10,7 +11,6 @@ import {
   localNames,
   parseInventory,
 } from './ansible-inventory.ts';
-import type { Level } from './findings.ts';
 import type { Provisioner } from './machine.ts';
 import { type MachineContext, resolveHostPath } from './project.ts';
 import { isMapping, isTruthy, listOf, type Options, textOf } from './recording.ts';
@@ -99,7 +99,7 @@ function selectHosts(
   lab: AnsibleLab,
 ): { readonly machines: readonly string[]; readonly hasLocalhost: boolean } {
   const { machine, report } = context;
-  const tell = (level: Level, message: string): void => {
+  const tell = (level: FindingLevel, message: string): void => {
     report[level]('provisioner', 'ansible limit', options.locate('limit'), message);
   };
   const isGenerated = options.text('inventory_path') === null;

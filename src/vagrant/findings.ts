@@ -1,29 +1,12 @@
 // Collects what the conversion could not keep, and what the user should know about the result.
 import { compareText } from '../core/base/text.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
+import type { FindingKind, FindingLevel } from '../core/report/reports.ts';
 import type { Location } from './recording.ts';
 import type { Settings } from './settings.ts';
 
-/** With a `behavior` finding, the lab differs from the one that Vagrant builds. */
-export type Level = 'behavior' | 'note';
-
-export type FindingKind =
-  | 'box'
-  | 'disk'
-  | 'folder'
-  | 'forward'
-  | 'host_command'
-  | 'host_file'
-  | 'manifest'
-  | 'machine'
-  | 'network'
-  | 'provisioner'
-  | 'script'
-  | 'secret'
-  | 'setting';
-
 export interface Finding {
-  readonly level: Level;
+  readonly level: FindingLevel;
   readonly kind: FindingKind;
   /** As the Vagrantfile writes it. */
   readonly setting: string;
@@ -38,7 +21,7 @@ export interface Finding {
 
 type Advice = string | Required<Pick<Finding, 'message' | 'next'>>;
 type Report = (kind: FindingKind, setting: string, at: Location, advice: Advice) => void;
-export type Reporter = Readonly<Record<Level, Report>>;
+export type Reporter = Readonly<Record<FindingLevel, Report>>;
 
 export class Findings {
   readonly #found = new Map<string, Finding>();
@@ -46,7 +29,7 @@ export class Findings {
   /** A machine that does not start changes no behavior, so its findings are notes. */
   about(machine: { readonly name: string; readonly autostart: boolean } | null): Reporter {
     const report =
-      (level: Level): Report =>
+      (level: FindingLevel): Report =>
       (kind, setting, at, advice) => {
         const key = JSON.stringify([setting, at, advice]);
         const earlier = this.#found.get(key);
@@ -67,13 +50,13 @@ export class Findings {
 }
 
 /** The first rule whose pattern matches the name of a setting applies. */
-export type Rule = readonly [pattern: RegExp, level: Level, message: string];
+export type Rule = readonly [pattern: RegExp, level: FindingLevel, message: string];
 
 export const notNeeded = 'left out, with no effect on the lab';
 const noEquivalent = 'has no equivalent in Paddock. Check whether the lab depends on it';
 
 /** A setting without a rule counts as a change of behavior. */
-export function ruleFor(name: string, rules: readonly Rule[]): readonly [Level, string] {
+export function ruleFor(name: string, rules: readonly Rule[]): readonly [FindingLevel, string] {
   const [, level, message] = rules.find(([pattern]) => pattern.test(name)) ?? [null, 'behavior', noEquivalent];
   return [level, message];
 }

@@ -1,7 +1,7 @@
 // Vagrant sends the target of a symbolic link, and a copy step sends the link.
 import { posix } from 'node:path';
+import type { FindingKind } from '../core/report/reports.ts';
 import ignore from 'ignore';
-import type { FindingKind } from './findings.ts';
 import type { HostPath, MachineContext } from './project.ts';
 import type { Location } from './recording.ts';
 

@@ -1,5 +1,5 @@
 // Points out the parts of scripts and Ansible's files that depend on Vagrant, on VirtualBox or on a box.
-import type { Level } from './findings.ts';
+import type { FindingLevel } from '../core/report/reports.ts';
 import type { MachineContext } from './project.ts';
 import { isTruthy } from './recording.ts';
 import { searchedLines } from './search.ts';
@@ -20,7 +20,7 @@ interface Match {
 }
 
 /** Null if the word makes no difference where it stands. */
-type Verdict = readonly [Level, string] | null;
+type Verdict = readonly [FindingLevel, string] | null;
 
 const checks: readonly (readonly [RegExp, (match: Match) => Verdict])[] = [
   [/\/dev\/sd[a-z]/gu, explainDisk],

@@ -2,7 +2,7 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ManifestLocation } from '../../core/manifest/loaded.ts';
 import type { NetworkStatus } from '../../core/network/bridge.ts';
-import type { StatusReport } from '../../core/report/reports.ts';
+import type { LabStatus, StatusReport } from '../../core/report/reports.ts';
 import type { SnapshotListReport } from '../../core/report/snapshots.ts';
 import type { RecordedEvent } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -22,7 +22,7 @@ import {
 
 /** Field names are public JSON keys. */
 export interface Summary {
-  readonly state: 'running' | 'paused' | 'stopped' | 'suspended' | 'mixed' | 'empty' | 'unknown';
+  readonly state: LabStatus;
   readonly nodes: readonly { readonly name: string; readonly state: string }[];
   readonly diskBytes: number;
   readonly note: string | null;

@@ -173,20 +173,20 @@ export const setupCommand: Command = {
 
 export const explainCommand: Command = {
   name: 'explain',
-  summary: 'Explain a reason code, manifest variable or plan outcome',
+  summary: 'Explain an error, warning, label or manifest variable',
   arguments: [
     {
       name: 'name',
       required: false,
       variadic: false,
-      description: 'Reason code, variable or outcome; omit it to list all names',
+      description: 'Code, label or variable; omit it to list all names',
     },
   ],
   options: [],
-  examples: ['paddock explain', 'paddock explain nodes_removed', 'paddock explain vm_mem', 'paddock explain missing'],
+  examples: ['paddock explain', 'paddock explain nodes_removed', 'paddock explain vm_mem', 'paddock explain reload'],
   async run(invocation): Promise<CommandResult> {
     const { explain, listTopics, nearestTopic } = await import('../../core/report/explain.ts');
-    const { explainText } = await import('../../ui/listings.ts');
+    const { explainText } = await import('../../ui/explain.ts');
     const [name] = invocation.arguments;
     if (name === undefined) {
       const all = listTopics();
@@ -198,7 +198,7 @@ export const explainCommand: Command = {
     const found = explain(name);
     if (found !== null) return success({ json: found, text: explainText(found) });
     const nearest = nearestTopic(name);
-    const problem = `unknown reason code, variable or outcome ${JSON.stringify(name)}${nearest === null ? '; run paddock explain to list all names' : `, did you mean ${nearest}`}`;
+    const problem = `unknown code, label or variable ${JSON.stringify(name)}${nearest === null ? '; run paddock explain to list all names' : `, did you mean ${nearest}`}`;
     return usageError(problem);
   },
 };

@@ -2,6 +2,7 @@
 import { formatPosition, type Position } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import { failure, type Failure } from '../errors/result.ts';
+import type { WarningReason } from '../warnings/catalog.ts';
 
 const maxErrors = 200;
 
@@ -74,12 +75,32 @@ function sortByPosition(errors: Iterable<Failure>): readonly Failure[] {
   });
 }
 
+export type NoticeReason =
+  | 'connection_differs'
+  | 'decimal_size'
+  | 'duplicate_key'
+  | 'group_conflict'
+  | 'ignored_key'
+  | 'image_too_large'
+  | 'local_host_skipped'
+  | 'look_alike_character'
+  | 'misplaced_host'
+  | 'misplaced_variable'
+  | 'share_cached'
+  | 'share_locks_local'
+  | 'share_no_sandbox'
+  | 'similar_variable'
+  | 'template_not_evaluated'
+  | 'unknown_variable'
+  | 'variable_not_expanded'
+  | 'vault_skipped';
+
 /** A finding about a manifest that does not stop the command. It never quotes a variable that could hold a secret. */
 export interface Notice {
   /** A warning is probably a mistake. A note is information. */
   readonly level: 'warning' | 'note';
   /** A stable snake_case code for scripts. */
-  readonly reason: string;
+  readonly reason: NoticeReason | WarningReason;
   readonly at: Position;
   /** Without the level and the position. */
   readonly message: string;

@@ -3,7 +3,7 @@ import type { Position } from '../base/primitives.ts';
 import { nearestName } from '../base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { ipv4Octets } from '../spec/units.ts';
-import { collectErrors, collectNotices, type Notice } from './diagnostics.ts';
+import { collectErrors, collectNotices, type Notice, type NoticeReason } from './diagnostics.ts';
 import { explainWithLookAlikes, type LookAlike } from './look-alikes.ts';
 import { containsTemplate, isNodeName, type ReadContext, shortTag, showNode, showText } from './value-readers.ts';
 import {
@@ -351,7 +351,7 @@ function literalText(node: YamlNode): string | undefined {
 function checkForeignVariable(name: string, { key, value }: YamlEntry, owner: VarsOwner): void {
   const { subject } = owner;
   const at = owner.locate(key.offset);
-  const warn = (reason: string, problem: string): void => {
+  const warn = (reason: NoticeReason, problem: string): void => {
     owner.notify({ level: 'warning', reason, at, message: `${subject}: ${problem}` });
   };
   const nested = value.kind === 'map' ? value.entries.map((entry) => literalText(entry.key) ?? '') : [];

@@ -389,15 +389,18 @@ export interface VariableHelp {
   readonly standard: string | null;
   /** How a change to the variable is applied. */
   readonly change: string;
+  /** Further rules. Absent if there are none. */
+  readonly details?: readonly string[];
 }
 
 export function variableHelp(descriptor: Documented): VariableHelp {
-  const { help, example, change, changeHelp = changeTexts[change] } = descriptor;
+  const { help, example, details, change, changeHelp = changeTexts[change] } = descriptor;
   return {
     meaning: help,
     example,
     standard: descriptor.defaultHelp ?? describeDefault(descriptor),
     change: changeHelp,
+    ...(details && { details }),
   };
 }
 

@@ -1,12 +1,22 @@
-// Looks up reason codes, manifest variables and plan outcomes for `paddock explain`.
+// Looks up the codes, labels and manifest variables that `paddock explain` describes.
 import { nearestName } from '../base/text.ts';
 import { failureTexts } from '../errors/catalog.ts';
 import { exitCodes, type FailureClass, type FailureText, type RemainingChanges } from '../errors/classes.ts';
-import type { Reason } from '../errors/result.ts';
 import { documentedVariables, type VariableHelp, variableHelp } from '../manifest/variables.ts';
 import type { Outcome } from '../plan/model.ts';
+import { warningExplanations } from '../warnings/explanations.ts';
+import { findingLabels } from './labels/findings.ts';
+import { hostLabels } from './labels/host.ts';
+import type { LabelSet } from './labels/label-set.ts';
+import { nodeLabels } from './labels/nodes.ts';
+import { operationLabels } from './labels/operations.ts';
+import { storageLabels } from './labels/storage.ts';
+import { noticeExplanations } from './notice-explanations.ts';
 
-export type Explanation =
+/** The JSON of `explain NAME`: the first meaning of the name, with any others in `also`. */
+export type Explanation = Meaning & { readonly also?: readonly Meaning[] };
+
+export type Meaning =
   | ({ readonly kind: 'variable'; readonly name: string } & VariableHelp)
   | ({ readonly kind: 'outcome'; readonly name: string } & OutcomeHelp)
   | {
@@ -19,6 +29,17 @@ export type Explanation =
       readonly says: string;
       /** Arguments of the commands that usually help, with placeholders such as `<node>`. */
       readonly next: readonly (readonly string[])[];
+      /** Further rules. Absent if there are none. */
+      readonly details?: readonly string[];
+    }
+  | { readonly kind: 'warning' | 'notice'; readonly name: string; readonly says: string }
+  | {
+      readonly kind: 'label';
+      readonly name: string;
+      /** The title of the label's set. */
+      readonly set: string;
+      readonly shownIn: string;
+      readonly says: string;
     };
 
 interface OutcomeHelp {
@@ -30,7 +51,7 @@ interface OutcomeHelp {
 const outcomes: Readonly<Record<Outcome, OutcomeHelp>> = {
   create: { says: 'The node is in the manifest, but has not been created yet.', next: [['up']] },
   unchanged: {
-    says: 'The node needs no resize and no new VM. The plan shows start if it is stopped or suspended, and update if a setting such as vm_ports has changed. Changed NICs need reload, which restarts the node.',
+    says: 'The node needs no resize and no new VM. Its action says whether it still needs a start, an update or a reload.',
     next: [['up']],
   },
   resize: {
@@ -51,13 +72,47 @@ const outcomes: Readonly<Record<Outcome, OutcomeHelp>> = {
   },
 };
 
-/** Returns null for an unknown name. */
+export const labelSets: readonly LabelSet[] = [
+  ...nodeLabels,
+  ...storageLabels,
+  ...operationLabels,
+  ...hostLabels,
+  ...findingLabels,
+];
+
+/** Returns null for an unknown name. Text output prints some labels with spaces for their underscores. */
 export function explain(name: string): Explanation | null {
+  const exact = meaningsOf(name);
+  const [first, ...also] = exact.length > 0 ? exact : meaningsOf(name.replaceAll(/[ -]/gu, '_'));
+  if (first === undefined) return null;
+  return also.length === 0 ? first : { ...first, also };
+}
+
+/** Variables, outcomes and reasons come first, because scripts read the `kind` of the first meaning. */
+export function meaningsOf(name: string): readonly Meaning[] {
+  const meanings: Meaning[] = [];
   const descriptor = documentedVariables.get(name);
-  if (descriptor !== undefined) return { kind: 'variable', name, ...variableHelp(descriptor) };
-  if (Object.hasOwn(outcomes, name)) return { kind: 'outcome', name, ...outcomes[name as Outcome] };
-  if (!Object.hasOwn(failureTexts, name)) return null;
-  const text: FailureText<never> = failureTexts[name as Reason];
+  if (descriptor !== undefined) meanings.push({ kind: 'variable', name, ...variableHelp(descriptor) });
+  const outcome = lookUp(outcomes, name);
+  if (outcome !== undefined) meanings.push({ kind: 'outcome', name, ...outcome });
+  const error = lookUp<FailureText<never>>(failureTexts, name);
+  if (error !== undefined) meanings.push(errorMeaning(name, error));
+  const warning = lookUp(warningExplanations, name);
+  if (warning !== undefined) meanings.push({ kind: 'warning', name, says: warning });
+  const notice = lookUp(noticeExplanations, name);
+  if (notice !== undefined) meanings.push({ kind: 'notice', name, says: notice });
+  for (const { title, shownIn, labels } of labelSets) {
+    const says = lookUp(labels, name);
+    if (says !== undefined) meanings.push({ kind: 'label', name, set: title, shownIn, says });
+  }
+  return meanings;
+}
+
+function lookUp<T>(table: Readonly<Record<string, T>>, name: string): T | undefined {
+  return Object.hasOwn(table, name) ? table[name] : undefined;
+}
+
+function errorMeaning(name: string, text: FailureText<never>): Meaning {
   return {
     kind: 'reason',
     name,
@@ -66,14 +121,20 @@ export function explain(name: string): Explanation | null {
     left: text.left,
     says: text.explanation,
     next: (text.commands ?? []).map((command) => command.split(' ')),
+    ...(text.details && { details: text.details }),
   };
 }
 
-export function listTopics(): Readonly<Record<'variables' | 'outcomes' | 'reasons', readonly string[]>> {
+type Topic = 'variables' | 'outcomes' | 'reasons' | 'warnings' | 'notices' | 'labels';
+
+export function listTopics(): Readonly<Record<Topic, readonly string[]>> {
   return {
     variables: [...documentedVariables.keys()],
     outcomes: Object.keys(outcomes),
     reasons: Object.keys(failureTexts).toSorted(),
+    warnings: Object.keys(warningExplanations).toSorted(),
+    notices: Object.keys(noticeExplanations).toSorted(),
+    labels: [...new Set(labelSets.flatMap(({ labels }) => Object.keys(labels)))].toSorted(),
   };
 }
 

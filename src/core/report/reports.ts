@@ -105,6 +105,9 @@ export interface NodeStatus {
   readonly warnings: readonly Warning[];
 }
 
+/** The state that all nodes of a lab share, if any. */
+export type LabStatus = NodeStatus['observed'] | 'mixed' | 'empty';
+
 export interface GuestAnswer {
   /** The guest responds over SSH with the expected host key and instance id. */
   readonly answers: boolean;
@@ -248,10 +251,13 @@ export interface NodeReport {
   readonly ports?: readonly string[];
 }
 
+/** Where a failure occurred, if not in a step of the operation. */
+export type FailureStage = 'preflight' | 'provision' | 'network' | 'unknown';
+
 export interface NodeFailure {
   /** Null when it concerns the whole command. */
   readonly node: NodeName | null;
-  readonly stage: string;
+  readonly stage: ActionKind | FailureStage;
   readonly failure: Failure;
 }
 
@@ -408,6 +414,25 @@ export interface AdoptReport {
   /** Files whose owner could not be determined. */
   readonly leftAlone: readonly { readonly path: string; readonly problem: string }[];
 }
+
+/** With a `behavior` finding, the lab differs from the one that Vagrant builds. */
+export type FindingLevel = 'behavior' | 'note';
+
+/** The subject of a finding of `init --from`. */
+export type FindingKind =
+  | 'box'
+  | 'disk'
+  | 'folder'
+  | 'forward'
+  | 'host_command'
+  | 'host_file'
+  | 'manifest'
+  | 'machine'
+  | 'network'
+  | 'provisioner'
+  | 'script'
+  | 'secret'
+  | 'setting';
 
 /** True if nothing was adopted and no damaged state was replaced. */
 export function adoptedNothing({ damaged, adopted, retained }: AdoptReport): boolean {

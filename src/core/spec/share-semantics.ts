@@ -75,7 +75,7 @@ export function cacheNotices(nodes: readonly SharingNode[], server: ShareServer)
 export function sandboxNotices([first]: readonly SharingNode[], server: ShareServer): readonly Notice[] {
   const problem = missingSandbox(server);
   if (first === undefined || problem === null) return [];
-  return [{ level: 'warning', reason: problem.reason, at: first.at, message: describeFailure(problem).message }];
+  return [{ level: 'warning', reason: 'share_no_sandbox', at: first.at, message: describeFailure(problem).message }];
 }
 
 export function missingSandbox({ executable: server, sandbox }: ShareServer): Failure | null {

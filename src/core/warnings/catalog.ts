@@ -22,7 +22,7 @@ const warningTexts = {
   ...internetWarningTexts,
 };
 
-type WarningReason = keyof typeof warningTexts;
+export type WarningReason = keyof typeof warningTexts;
 
 type WarningFields<R extends WarningReason> = (typeof warningTexts)[R] extends (fields: infer F, run: never) => string
   ? F

@@ -60,7 +60,7 @@ export async function finishCloudInit(
   if (waited.ok) return report;
   const failures = waited.failures.map((each) => ({
     node: records.find(({ name }) => 'node' in each && each.node === name)?.name ?? null,
-    stage: 'provision',
+    stage: 'provision' as const,
     failure: each,
   }));
   return { ...report, status: signal.aborted ? 'cancelled' : 'error', failures };

@@ -7,7 +7,7 @@ import { guestWarnings } from '../../core/guest/warnings.ts';
 import { noNode } from '../../core/plan/actions.ts';
 import type { Outcome } from '../../core/plan/model.ts';
 import { recreateWarnings } from '../../core/report/history.ts';
-import type { NodeReport, OperationReport } from '../../core/report/reports.ts';
+import type { NodeFailure, NodeReport, OperationReport } from '../../core/report/reports.ts';
 import type { NodeRecord, Operation, LabState } from '../../core/state/model.ts';
 import { activeFaults, faultNodes } from '../../core/state/network-faults.ts';
 import { recordedPower } from '../../core/state/power.ts';
@@ -36,7 +36,7 @@ function summarizeOperation(
 ): Pick<OperationReport, 'operationId' | 'status' | 'steps' | 'failures'> {
   // Order failures by the operation's scope, with lab-wide work last.
   const names = new Set<NodeName>([...operation.scope, ...runs.keys()]);
-  const failures = [...names].flatMap((name) => {
+  const failures = [...names].flatMap((name): readonly NodeFailure[] => {
     const run = runs.get(name);
     return run?.failures.map((failure) => ({ node: nodeOrNull(name), stage: run.stage ?? 'unknown', failure })) ?? [];
   });

@@ -219,7 +219,7 @@ function withSteps(
     status: signal.aborted && isOpen ? 'cancelled' : stepStatus,
     failures: [
       ...report.failures,
-      ...failures.map((each) => ({ node: firstNode(each), stage: 'provision', failure: each })),
+      ...failures.map((each) => ({ node: firstNode(each), stage: 'provision' as const, failure: each })),
     ],
     provisioning: { steps },
   };

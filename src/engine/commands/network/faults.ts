@@ -119,7 +119,7 @@ export async function withSwitchRepair(
   const report = result.value;
   const after = report.operationId === null ? before : await repairSwitch(ports, request);
   if (!after.ok) {
-    const failures = after.failures.map((each) => ({ node: null, stage: 'network', failure: each }));
+    const failures = after.failures.map((each) => ({ node: null, stage: 'network' as const, failure: each }));
     const status = report.status === 'complete' ? 'partial' : report.status;
     return ok({ ...report, status, failures: [...report.failures, ...failures] });
   }

@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { explain, listTopics, nearestTopic } from '../../../../src/core/report/explain.ts';
-import { variables } from '../../../../src/core/manifest/variables.ts';
+import { explain, listTopics, meaningsOf, nearestTopic } from '../../../../src/core/report/explain.ts';
+import { failureTexts } from '../../../../src/core/errors/catalog.ts';
+import type { FailureText } from '../../../../src/core/errors/classes.ts';
+import { variableHelp, variables } from '../../../../src/core/manifest/variables.ts';
+import { explainText } from '../../../../src/ui/explain.ts';
 
 describe('explain', () => {
   it('offers the command that keeps the disks first when shares change', () => {
@@ -21,6 +24,52 @@ describe('explain', () => {
     if (found?.kind !== 'reason') throw new Error('no reason');
     expect(found.says).toMatch(/^[A-Z][^<>|\n]+\.$/);
     expect(found.says.split('. ').length).toBeLessThanOrEqual(2);
+  });
+
+  it('explains every warning, notice and label in one or two sentences', () => {
+    const { warnings, notices, labels } = listTopics();
+    const meanings = [...warnings, ...notices, ...labels].flatMap(meaningsOf);
+    for (const meaning of meanings) {
+      if (meaning.kind === 'variable' || meaning.kind === 'outcome') continue;
+      expect(meaning.says, meaning.name).toMatch(/^[A-Z][^<>|\n]+\.$/);
+      expect(meaning.says.split('. ').length, meaning.name).toBeLessThanOrEqual(2);
+    }
+  });
+
+  it.each([
+    ['share_server_exited', ['warning']],
+    ['decimal_size', ['notice']],
+    ['share_no_sandbox', ['reason', 'notice']],
+    ['disk_cut_off', ['reason', 'warning']],
+    ['recreate', ['outcome', 'plan action', 'change class']],
+    ['missing', ['outcome', 'disk state', 'doctor state', 'host link state']],
+    ['update', ['plan action']],
+    ['step_changed', ['cache reason']],
+    ['rollback_due', ['recovery verdict']],
+    ['host_command', ['Vagrantfile finding']],
+    ['snapshot deleted', ['result action']],
+    ['boot loader', ['boot stage']],
+  ])('gives every meaning of %s, the released one first', (name, expected) => {
+    const found = explain(name);
+    const meanings = [found, ...(found.also ?? [])];
+    expect(meanings.map((meaning) => (meaning.kind === 'label' ? meaning.set : meaning.kind))).toEqual(expected);
+    expect(explainText(found).split('\n\n')).toEqual(meanings.map(({ says }) => expect.stringContaining(says)));
+  });
+
+  it('shows the details of errors', () => {
+    const detailed = Object.entries<FailureText<never>>(failureTexts).filter(
+      ([, { details }]) => details !== undefined,
+    );
+    expect(detailed.length).toBeGreaterThan(0);
+    for (const [name, { details }] of detailed) {
+      expect(explain(name)).toMatchObject({ details });
+      for (const detail of details) expect(explainText(explain(name)).split('\n')).toContain(`- ${detail}`);
+    }
+  });
+
+  it('shows the details of a variable', () => {
+    const help = variableHelp({ ...variables.vm_mem, details: ['First rule.', 'Second rule.'] });
+    expect(explainText({ kind: 'variable', name: 'vm_mem', ...help })).toMatch(/\n- First rule.\n- Second rule.$/);
   });
 
   it('states the condition for accepting an unknown VM status', () => {

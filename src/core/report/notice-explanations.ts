@@ -1,0 +1,38 @@
+// What each notice about a manifest means and what to do about it.
+import type { NoticeReason } from '../manifest/diagnostics.ts';
+
+/** One or two sentences each. */
+export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
+  connection_differs:
+    "The value of ansible_host or ansible_user differs from the node's address or login user. For the lab's connection settings, run paddock inventory.",
+  decimal_size: 'A size in a decimal unit, such as 4GB, was rounded up. For the binary size, write 4GiB.',
+  duplicate_key: 'A key is repeated, and the last value wins. Remove one of the two.',
+  group_conflict:
+    "Groups of equal rank, or two entries of one host, give a variable different values, and Ansible's choice wins. To choose yourself, set the variable once on the host.",
+  ignored_key:
+    "A key is neither a group nor one of a group's sections, and has no effect. Check its spelling and indentation.",
+  image_too_large:
+    'The value of vm_disk is smaller than the last known size of the image, so creating the node will probably fail. Raise vm_disk.',
+  local_host_skipped:
+    'The host stands for the machine that runs Ansible, so it gets no VM. To confirm that, set vm_skip: true.',
+  look_alike_character:
+    'A key has an invisible character, or one that only looks like ASCII, so it is a different key. Type it again.',
+  misplaced_host: 'A host is indented as a variable, so it gets no VM. Put it directly under hosts.',
+  misplaced_variable:
+    "A variable is below a vars key that has no effect there. Put it directly under the host, or in the group's variables.",
+  share_cached:
+    'For one second after a host edit, the guest can read a shared file at its old length. The message says whether a newer guest kernel or a newer virtiofsd prevents that.',
+  share_locks_local:
+    'Several nodes write to one directory, but a file lock on a share applies only inside its own node. Do not rely on such locks between nodes, or with the host.',
+  share_no_sandbox:
+    'The shares work, but virtiofsd runs without its sandbox, and no command fails for that reason. Allow user namespaces on the host, or share only with guests that you trust.',
+  similar_variable:
+    "A variable that Paddock ignores resembles one of Paddock's own. If you meant that variable, correct the name.",
+  template_not_evaluated:
+    'A step or vm_env contains {{ }}, which stays text, because Paddock does not evaluate Jinja. Write the value out, or confirm the text with the tag !unsafe.',
+  unknown_variable:
+    'A vars file has a vm_ name that Paddock does not know, and ignores. If it was meant for Paddock, correct the name.',
+  variable_not_expanded:
+    "A value of env or vm_env refers to another variable, which stays text. Extend the variable in the step's command, or confirm the text with the tag !unsafe.",
+  vault_skipped: 'An encrypted vars file was not read. Keep the variables that define the lab in a plain file.',
+};

@@ -1,0 +1,214 @@
+// What each warning means and what to do about it. Only `paddock explain` loads this table.
+import type { WarningReason } from './catalog.ts';
+
+/** One or two sentences each. */
+export const warningExplanations: Readonly<Record<WarningReason, string>> = {
+  // The lab and the host
+  lab_option_ignored:
+    'The --home option or PADDOCK_HOME takes precedence over --lab. To select a lab by name, remove both.',
+  lab_of_other_project:
+    'The selected lab was created from another project. For a separate lab, run paddock up --lab NAME.',
+  ssh_config_not_updated:
+    'The command has finished, but the installed SSH configuration may be outdated. Fix the cause, then run paddock ssh-config --install.',
+  state_not_durable:
+    "A finished step was recorded, but could not be synced to disk, so a power failure could lose the record. Check the host's storage.",
+  state_not_updated:
+    'The state is unusable or does not list a VM, so stop ends the VMs without recording that. To rebuild the state, run paddock recover --adopt.',
+  logs_not_truncated:
+    "A node's log could not be cut to its size limit, and keeps growing. Check the permissions of the file.",
+  manifest_not_saved:
+    'The operation continues, but its history has no copy of the manifest. Check the free space in the lab directory.',
+  operation_not_archived:
+    'The operation has finished, but paddock history will not list it. Check the free space in the lab directory.',
+  base_image_not_stored:
+    'The lab could not keep its own copy of a base image, and still depends on the image cache. Fix the cause and run paddock up before you delete that image.',
+  lab_image_used:
+    "The image cache could not supply the image, so Paddock uses the lab's own copy, which may be older. To get the current image, run paddock image pull NAME.",
+  template_not_saved:
+    'The lab was built, but the next build cannot start from it. The message and cache.notSaved give the cause.',
+  snapshot_lost_nodes:
+    'A snapshot cannot restore a node that was destroyed or recreated after the save. Restore the other nodes by name, or save a new snapshot.',
+  rolling_back:
+    'The command did not succeed, and Paddock is undoing its unfinished changes. Wait for the result, which gives the cause.',
+  destroy_incomplete: 'An earlier destroy did not finish. Run paddock destroy NODE again.',
+  recreate_incomplete: 'An earlier recreate did not finish. Run it again to finish it.',
+  superseded_instance_left:
+    'A recreate has replaced the node, but the files of the old instance remain. To delete them, run paddock up NODE.',
+  variables_not_applied:
+    'The manifest changes variables that this command does not apply. To apply them, run paddock up NODE.',
+  disks_detached:
+    'The restored snapshot is older than these data disks, so they were detached and retained with their data. To reattach them, run paddock reload NODE.',
+  project_tools_unknown:
+    'The manifest cannot be read, so setup does not know which optional tools it needs. Fix the manifest, and run paddock setup again.',
+  kvm_denied:
+    'The host has KVM, but you may not open /dev/kvm, so the guests use slow software emulation. The message says how to get access.',
+  guests_emulated:
+    'No hardware accelerator is usable, so the guests use slow software emulation. For the cause, run paddock doctor.',
+  guests_without_dns:
+    "Guests use only the first IPv4 name server in the host's /etc/resolv.conf, which is absent or does not answer. List a working server first, or set vm_dns.",
+  memory_overcommitted:
+    'The guests may use more memory than the host has available, and the host could then kill a VM. Lower vm_mem, or start fewer nodes.',
+  disk_space_overcommitted:
+    'The disks are sparse, and can grow beyond the free space of the host, which would pause the VMs. Free some space, or use smaller disks.',
+  address_shared:
+    'Two nodes have the same address, so only one of them can run. Recreating the older node moves it to its address in the manifest, but erases its root disk.',
+  network_fault:
+    'A fault that was injected with paddock network is still active. To remove it, run paddock network heal.',
+  switch_not_connected:
+    'The network switch cannot connect to the VM, so the node cannot reach its peers. Run paddock restart NODE.',
+  host_not_connected:
+    "The host has lost its link to the lab's network, as after a reboot. Run paddock network connect to restore the link, or paddock network disconnect to remove it.",
+  host_device_left:
+    "The host link's tap device still exists, and reserves the subnet. To delete it, run paddock network disconnect.",
+  capture_interrupted:
+    'The network switch stopped during a capture. The capture continues when a node starts again, or ends with Ctrl-C.',
+  tun_unusable:
+    'You cannot open /dev/net/tun, so a node cannot use its tap device. Get read and write access to that file before you start the lab.',
+  addresses_not_bridged:
+    "The host has no route to the nodes' addresses. Run paddock network connect, or use the forwards in vm_ports.",
+  host_name_taken:
+    'The hosts file already maps this name to another address, so Paddock left it out. Remove that entry, or use another name.',
+
+  // VMs
+  monitor_unavailable:
+    "The VM is running, but QEMU's monitor is gone or does not answer. Run paddock restart NODE, or paddock stop --force NODE if the VM is hung.",
+  halted_vm_restarted:
+    'The guest had halted while QEMU kept running, so Paddock boots the node again. For the cause, run paddock logs NODE.',
+  vm_not_in_state:
+    'A VM of this lab is running, but the state does not list it. Stop it with paddock stop NODE, or register it with paddock recover --adopt.',
+  stopped_by_signal:
+    "QEMU's monitor was unavailable, so the VM was ended by a signal, without a shutdown. Check the guest's recent writes after the next start.",
+  stopped_by_quit:
+    "The guest did not shut down, so QEMU was told to quit. Check the guest's recent writes after the next start.",
+  ssh_port_moved:
+    "Another program has the node's SSH port, so the node got a new port. Regenerate any saved output of paddock inventory or paddock ssh-config.",
+  forward_moved:
+    'The host port of a forward is in use, so the forward moved to a free port. To see the current ports, run paddock status.',
+  forward_moved_in_copy:
+    'Two labs cannot listen on the same host port, so the forward has another port in the copy. To see the current ports, run paddock status.',
+  forwards_not_open: 'The node is not running, so its port forwards are closed. To open them, run paddock start NODE.',
+  forwards_closed:
+    'The node is running, but some of its port forwards accept no connections. To reopen them, run paddock up NODE.',
+  no_memory_headroom:
+    'QEMU started only without the address space that it reserves for adding memory. The node works, but a change of vm_mem will restart it.',
+  machine_type_replaced:
+    "The installed QEMU lacks the node's machine type, so the node now uses another. No action is needed, although the guest may see different hardware.",
+  still_suspended:
+    'A suspended node cannot shut down. Run paddock resume NODE before you stop it, or discard its memory with paddock stop --force NODE.',
+  not_suspended: 'The node has no saved memory to resume from. To boot it, run paddock start NODE.',
+  host_cpu_changed:
+    "The host's CPU or kernel has changed since the memory was saved, so the guest may use CPU features that are now missing. If programs crash, run paddock restart NODE.",
+  saved_memory_left:
+    'The memory that a suspend saved is no longer needed, but could not be deleted. It only takes up space, so fix the cause in the message when convenient.',
+  sync_failed:
+    'The guest did not flush its file systems before the save, so the saved disks may lack recent writes. For a consistent copy, stop the node and save again.',
+
+  // Disks
+  snapshot_restore_unfinished:
+    'The restore of a lab snapshot did not finish on this node. Run the same paddock snapshot restore again.',
+  restore_unfinished: 'The restore of a data disk was interrupted. Run the same paddock disk restore again.',
+  disk_deleted:
+    'A disk file was deleted, moved or replaced while its VM is running, so writes no longer reach that path. Copy out the data that you need before you stop the VM.',
+  disk_missing:
+    'A disk file is absent, empty or not a regular file. Restore the file, or replace the disk with the command in the message.',
+  disk_cut_off:
+    'A disk file is truncated. Restore the complete file, or export the readable part of a data disk before rebuilding the node.',
+  layer_truncated:
+    'A cloned disk received only the first part of its source, so its files may be corrupt. Clone the snapshot again, and move any new data to that clone.',
+  steps_pending_after_import:
+    'The next up will run provisioning steps on the imported data. To skip a step, run paddock provision --step NAME --mark-done NODE.',
+  persistence_not_checked:
+    'The manifest cannot be read, so only the disks that were persistent at the last up are kept. If you have marked another disk as persistent since then, fix the manifest first.',
+  file_system_not_grown:
+    'The disk has grown, but its file system has not. Fix the cause in the message, then grow the file system in the guest.',
+  disk_not_reformatted:
+    'A data disk has a damaged file system, and Paddock could not reformat it. Fix the cause in the message, or repair the file system in the guest.',
+  disk_damaged:
+    'A data disk had a damaged file system, and the message says what became of it. If it names a snapshot, stop the node and run paddock disk restore to get the old data back.',
+
+  // Archives
+  share_not_imported:
+    'An import attaches no directory of this host. To share one, add vm_shares to a manifest and run paddock reload --shares.',
+  forward_made_local:
+    'An imported forward listens only on 127.0.0.1. To open it to other machines, set its address in vm_ports and run paddock up.',
+  bridge_not_imported:
+    'The exported lab used a bridge, but the imported lab uses vm_network: user. To keep the bridge, import with --bridge.',
+  protection_not_imported:
+    'An import turns vm_protect off. To protect the nodes again, set it in a manifest and run paddock up.',
+  accelerator_replaced:
+    'This host lacks the accelerator that the exported lab asked for, so vm_accel became auto. No action is needed.',
+  architecture_pinned:
+    'The guests have another architecture than this host, so they use slow software emulation. For full speed, import the archive on a host of their architecture.',
+  firmware_vars_replaced:
+    "The node's UEFI variables do not fit the firmware of this host, and were reset. If the guest relies on its own boot entries, add them again.",
+  retained_disk_not_exported: 'An archive contains no retained disks. To copy one, run paddock disk export.',
+  source_key_exported:
+    "The disks were copied from another lab, so the archive may contain that lab's control key. To replace the key, export that lab too.",
+  project_exported:
+    "A step with run_on: control copied the manifest's directory into a guest, so the archive contains it. Check those files for passwords before you share the archive.",
+  control_key_not_replaced:
+    'The guest still accepts the control key that is in the archive. To replace the key, run paddock up NODE.',
+
+  // Shares
+  share_needs_host_uid:
+    'The shares will use 9p, which maps no user IDs, so the login user may be unable to write to your files. Set node_admin_uid: host before you create the lab.',
+  share_takes_host_uid:
+    'On this host virtiofsd cannot map IDs, so the login user of a node with a writable share gets your uid. To give it to all nodes, set node_admin_uid: host.',
+  share_ids_differ:
+    'The login user cannot create files in a share, because virtiofsd cannot map its IDs to yours. Use virtiofsd 1.13 or newer, or set node_admin_uid: host and recreate the lab.',
+  share_ids_not_mapped:
+    "The share's server started before the IDs of the login user were known. To map them to yours, run paddock restart NODE.",
+  share_mmap_unavailable:
+    "The guest's kernel needs a cache for a shared mmap of a file in a share. To enable the cache, run paddock restart NODE.",
+  share_cache_unneeded:
+    'The guest caches shared files, which can hide a host edit for one second, although its kernel does not need that. To disable the cache, run paddock restart NODE.',
+  share_open_file_limit:
+    "The share's server is near its limit of open files. Raise the hard limit (ulimit -Hn), then run paddock restart NODE.",
+  share_server_exited:
+    "The share's server on the host has exited, so access from the guest hangs. Run paddock restart NODE.",
+  share_source_replaced:
+    'The shared directory was replaced on the host, and the guest still uses the old one. To share the new directory, run paddock restart NODE.',
+  share_source_unusable:
+    'The path of a share is no longer a usable directory, so the next start will fail. Restore the directory, or edit vm_shares and run paddock reload --shares NODE.',
+  shares_detached:
+    "A restore returns a node to the shares that it had at the save. To attach the manifest's shares again, run paddock reload --shares NODE.",
+
+  // Guests
+  guest_setup_limited:
+    'The node is usable, but a part of its setup or user data did not succeed. Fix the cause in the message, then run paddock up NODE.',
+  guest_setup_failed: 'The last setup of the guest failed. To retry it, run paddock up NODE.',
+  guest_silent:
+    'The VM is running, but the guest does not answer over SSH. Wait for it with paddock start NODE, or read its console with paddock logs NODE.',
+  mount_missing:
+    'A data disk or a share is not mounted in the guest. To mount it or see the cause, run paddock up NODE.',
+  guest_files_modified:
+    "Paddock's entries in the guest's hosts file, mounts or SSH configuration were modified. To repair them, run paddock up NODE.",
+  console_silent:
+    'The serial console has shown nothing for a while, so the guest may be slow or stuck. The wait continues, and paddock console NODE lets you inspect the guest.',
+  hosts_file_outdated: "The guest's hosts file has outdated node names. To update it, run paddock up NODE.",
+  control_key_outdated: 'The guest still has a previous control key. To remove it, run paddock up NODE.',
+  peer_keys_outdated: 'The guest lacks the SSH host key of a peer. To add it, run paddock up NODE.',
+  reseed_pending: 'The guest runs from saved memory, and may repeat random numbers. To reseed it, run paddock up NODE.',
+  device_setup_pending: 'The guest has not been configured since its NICs or shares changed. Run paddock up NODE.',
+  peer_keys_not_sent: 'The SSH host keys of new nodes could not be sent to the control node. Run paddock up to retry.',
+  control_node_stopped:
+    'The control node is stopped, so it lacks the SSH host keys of the new nodes. It receives them when it starts.',
+
+  // Closed nodes
+  way_out_peer:
+    'A node with vm_internet: false can get out through a peer that has internet access. Set vm_internet: false on that peer too.',
+  way_out_share:
+    'A node with vm_internet: false can change files on the host through a writable share. To prevent that, make the share read-only.',
+  way_out_bridge:
+    "Nodes with vm_internet: false reach the host, and any network that it routes to, through the lab's bridge. To prevent that, use vm_network: user.",
+  way_out_host_link:
+    'Nodes with vm_internet: false reach the host through the host link. To remove the link, run paddock network disconnect.',
+  way_out_ssh:
+    'With ssh -A or -R, a node with vm_internet: false reaches your SSH agent or the outside. End the session to close that path.',
+  udp_replies_dropped:
+    'A node with vm_internet: false receives datagrams through a UDP forward, but cannot reply. Use TCP, or reach the node with paddock network connect.',
+  closed_node_open:
+    'The state has vm_internet: false, but the running VM has internet access. To close the node, run paddock restart NODE.',
+  node_opened:
+    'A closed node gets internet access, because the manifest has no vm_internet: false for it. If that is a mistake, add the variable and run paddock plan.',
+};
