@@ -4,7 +4,6 @@ import { failureTexts } from '../errors/catalog.ts';
 import { exitCodes, type FailureClass, type FailureText, type RemainingChanges } from '../errors/classes.ts';
 import { documentedVariables, type VariableHelp, variableHelp } from '../manifest/variables.ts';
 import type { Outcome } from '../plan/model.ts';
-import { warningExplanations } from '../warnings/explanations.ts';
 import { findingLabels } from './labels/findings.ts';
 import { hostLabels } from './labels/host.ts';
 import type { LabelSet } from './labels/label-set.ts';
@@ -12,6 +11,7 @@ import { nodeLabels } from './labels/nodes.ts';
 import { operationLabels } from './labels/operations.ts';
 import { storageLabels } from './labels/storage.ts';
 import { noticeExplanations } from './notice-explanations.ts';
+import { warningExplanations } from './warning-explanations.ts';
 
 /** The JSON of `explain NAME`: the first meaning of the name, with any others in `also`. */
 export type Explanation = Meaning & { readonly also?: readonly Meaning[] };

@@ -1,5 +1,5 @@
 // What each warning means and what to do about it. Only `paddock explain` loads this table.
-import type { WarningReason } from './catalog.ts';
+import type { WarningReason } from '../warnings/catalog.ts';
 
 /** One or two sentences each. */
 export const warningExplanations: Readonly<Record<WarningReason, string>> = {
