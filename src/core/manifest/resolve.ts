@@ -16,6 +16,7 @@ import { checkAddresses, checkMounts, checkRootDiskSize, checkUnique } from './v
 import { checkNics } from './validate-nics.ts';
 import { checkClosedProxies } from './validate-proxy.ts';
 import {
+  ordinaryUids,
   cpuRange,
   type DerivedField,
   memoryRule,
@@ -193,13 +194,10 @@ function isDefaultUserId(user: string, uid: number | 'host'): boolean {
   return user === 'dba' && uid === 88;
 }
 
-/** Lower numbers belong to system accounts, which an image or a package may already have. */
-const firstOrdinaryUid = 1000;
-
 function checkUserId(user: string, uid: number, first: Host, report: Report): void {
   const assignment = first.vars.get('node_admin_uid');
-  if (assignment === undefined || uid >= firstOrdinaryUid || isDefaultUserId(user, uid)) return;
-  const rule = `lower numbers are for system accounts. Use ${user === 'dba' ? '88, ' : ''}host, or ${firstOrdinaryUid} or higher`;
+  if (assignment === undefined || uid >= ordinaryUids.min || isDefaultUserId(user, uid)) return;
+  const rule = `lower numbers are for system accounts. Use ${user === 'dba' ? '88, ' : ''}host, or a number from ${ordinaryUids.min} to ${ordinaryUids.max}`;
   const { at, shown } = assignment;
   report(failure('bad_user_id', { at, subject: first.named.name, variable: 'node_admin_uid', shown, rule }));
 }

@@ -96,6 +96,8 @@ interface IntegerRange {
   readonly max: number;
   /** A valid value to show in errors. */
   readonly example: string;
+  /** Replaces the range in the error message, if a later check refuses a part of it. */
+  readonly rule?: string;
 }
 
 /** A decimal integer within a range, with or without quotes. */
@@ -115,7 +117,7 @@ export function readInteger(node: YamlNode, context: ReadContext, range: Integer
     context.report(
       failure('out_of_range', {
         ...about,
-        rule: `must be from ${range.min} to ${range.max}`,
+        rule: range.rule ?? `must be from ${range.min} to ${range.max}`,
         example: range.example,
       }),
     );

@@ -49,10 +49,19 @@ export const memoryRule: SizeRule = {
   example: '2GiB',
 };
 
+/** Lower numbers belong to system accounts, which an image or a package may already have. */
+export const ordinaryUids = { min: 1000, max: 65_533 } as const;
+
 const address = valueType(readAddress, (s) => s.address);
 const nodeName = valueType(readNodeName, (s) => s.text.regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/));
 const userName = valueType(readUserName, (s) => s.text.regex(/^[a-z_][a-z0-9_-]{0,31}$/));
-const numericUserId = integer({ min: 1, max: 65_533, example: '1000' });
+// Whether 88 is valid depends on the user name, so resolve.ts checks the lower limit.
+const numericUserId = integer({
+  min: 1,
+  max: ordinaryUids.max,
+  rule: `must be host, 88 for the user dba, or a number from ${ordinaryUids.min} to ${ordinaryUids.max}`,
+  example: '1000',
+});
 const userId = valueType<number | 'host'>(
   (node, context) =>
     node.kind === 'scalar' && node.text.toLowerCase() === 'host' ? 'host' : numericUserId.read(node, context),
@@ -115,7 +124,7 @@ export const variables = {
     change: 'drift',
   }),
   node_admin_uid: variable(userId, {
-    help: 'User ID of the login user: 1000 or higher, or host for your own uid, which writable 9p shares need.',
+    help: `User ID of the login user: ${ordinaryUids.min} to ${ordinaryUids.max}, or host for your own uid, which writable 9p shares need.`,
     example: '1000',
     defaultHelp: '88 for dba',
     change: 'drift',

@@ -2,7 +2,7 @@ import { readFileSync, readdirSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import type { Failure } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { diagnosticsOf, oneHost } from './resolve-text.ts';
+import { diagnosticsOf, oneHost, readText } from './resolve-text.ts';
 
 interface Case {
   readonly title: string;
@@ -62,4 +62,8 @@ test('every diagnostic is a usage error without side effects', () => {
     expect(describeFailure(failure)).toMatchObject({ class: 'usage', left: 'nothing' });
     expect('at' in failure && failure.at.file).toBe('paddock.yml');
   }
+});
+
+test.each(['host', '88', '1000', '65533'])('node_admin_uid accepts %s, as its errors say', (uid) => {
+  expect(readText(oneHost(`node_admin_uid: ${uid}`)).ok).toBe(true);
 });
