@@ -125,6 +125,10 @@ export const variables = {
   }),
   node_admin_uid: variable(userId, {
     help: `User ID of the login user: ${ordinaryUids.min} to ${ordinaryUids.max}, or host for your own uid, which writable 9p shares need.`,
+    details: [
+      'Only dba can have uid 88. Without this variable, the guest chooses the uid of any other user.',
+      'host has no effect for root. The login user shares its uid with any account of the image that has it.',
+    ],
     example: '1000',
     defaultHelp: '88 for dba',
     change: 'drift',
@@ -138,6 +142,12 @@ export const variables = {
   }),
   vm_image: variable(image, {
     help: 'Base image: ALIAS, ALIAS:CHANNEL, ALIAS@VERSION, local-NAME, or { url, sha256 } for an image that you host.',
+    details: [
+      'The URL of an image that you host can use HTTP, because the checksum is required. Its path is not treated as a secret.',
+      'image update skips such an image. In a remote lab, the server downloads it.',
+      'To choose its firmware, run image import FILE --name sha256:DIGEST --boot bios before its first use.',
+      'Catalog images boot with UEFI, except that CentOS Stream boots with BIOS on amd64. local-mini needs UEFI unless both host and guest are amd64.',
+    ],
     example: 'local-mini',
     default: { kind: 'channel', alias: 'u24', channel: 'stable' },
     defaultHelp: 'u24',
@@ -168,6 +178,10 @@ export const variables = {
   }),
   vm_cpu: variable(integer(cpuRange), {
     help: `Number of CPUs, 1-${cpuRange.max}.`,
+    details: [
+      "resize adds CPUs without a restart up to the host's CPU count (at least 4) and the kernel's limit in /sys/devices/system/cpu/possible.",
+      "It restarts the node to go beyond that, to remove CPUs, and on arm64. Under TCG, recent kernels such as Debian 13's have no spare slots.",
+    ],
     example: '2',
     default: 2,
     change: 'resize',
@@ -175,6 +189,10 @@ export const variables = {
   }),
   vm_mem: variable(size(memoryRule), {
     help: 'Memory in MiB, or a size such as 8G or 1.5GiB (GB is decimal). At least 128 MiB, in steps of 2 MiB.',
+    details: [
+      "resize restarts the node if it started with less than 512 MiB, or if the new size is below its size at start or above the host's memory.",
+      '/etc/udev/rules.d/80-paddock-memory.rules brings added memory online after a reboot inside the guest.',
+    ],
     example: '4GiB',
     default: 4 * bytesPerUnit.GiB,
     change: 'resize',
@@ -225,12 +243,21 @@ export const variables = {
   }),
   vm_hosts: variable(extraHosts, {
     help: 'Additional entries for paddock hosts, each with address and names.',
+    details: [
+      'The lines do not reach the guests. Use vm_alias for names that the nodes resolve.',
+      "paddock hosts reads them from the file in -f, or from the manifest that last changed the lab. If that is missing or invalid, it uses the lab's saved copy.",
+    ],
     example: '[{ address: 10.10.10.10, names: [app.lab] }]',
     default: [],
     change: 'none',
   }),
   vm_ports: variable(ports, {
     help: 'Forwarded ports or ranges: [ADDRESS:]HOST:[GUEST_ADDRESS:]GUEST[/tcp|/udp], or { host, guest, address, guest_address, protocol }. With a guest port alone, or auto as HOST, Paddock picks a free host port and remembers it.',
+    details: [
+      'Each port of a range such as "7000-7009" gets its own host port. To let Paddock pick the port in the long form, omit host.',
+      'An empty host port also means auto, as in "0.0.0.0::80".',
+      'The node itself must hold the guest address. To follow a floating IP between nodes, use paddock proxy.',
+    ],
     example: '["8080:80", "5432"]',
     default: [],
     change: 'record',
@@ -246,6 +273,19 @@ export const variables = {
     valueType(readSteps, (s) => s.oneOrMany(s.step)),
     {
       help: 'Ordered steps, each with a name and one of run, script, copy, wait and playbook, or blocks of steps. Valid only in all.vars.',
+      details: [
+        "An edit is a change to a step's command, its files or the modes that a copy sends, its destination, or its mode, owner, run_on, sudo, args, extra_vars, login or env. The value of a secret, and the files that args names, do not count.",
+        'Wrapping finished steps in a block is not an edit.',
+        'In a serial step, a node finishes its retries and its reboot before the next begins. A serial playbook runs once for each node.',
+        'plan lists a manual step, but does not count it as a pending change.',
+        'With login: true, run, wait and a script without #! can use the functions of the login shell. Text with #! gets only its exported variables.',
+        'A copied file goes into its destination if that is a directory or ends in a slash. It replaces an existing file by a rename where possible, so it can update a running program.',
+        "Without mode, a new file has its mode from the host, but its owner can read and write it. A replaced single file keeps its mode, plus the owner's execute bit of the source, unless an earlier run of the copy gave it that mode.",
+        'owner is user or user:group, by name or number, and a user alone implies its primary group. Directories that the step did not create keep their owners and modes.',
+        "A string in a playbook's args is split with the quotes of a shell, but is not expanded. An inventory there needs Ansible's auto plugin, and --extra-vars there overrides extra_vars.",
+        "The lab's copy of the manifest lacks the values of extra_vars, so the step cannot run from that copy.",
+        'With localhost: false, a task with delegate_to: localhost still runs.',
+      ],
       example: '[{ name: packages, run: apt-get update, sudo: true }]',
       default: [],
       change: 'record',
@@ -256,6 +296,7 @@ export const variables = {
     valueType(readEnvironment, (s) => s.environment),
     {
       help: "Environment variables for the node's run, script and wait steps: text, { from_env } or { from_file }. Groups and hosts are merged by name, and a step's env takes precedence.",
+      details: ['Two groups of equal rank cannot give one name different values.'],
       example: '{ ROLE: primary }',
       defaultHelp: 'none',
       change: 'record',
@@ -266,6 +307,12 @@ export const variables = {
     valueType(readProxy, (s) => s.text),
     {
       help: "HTTP proxy of the guest: a URL, host for this host's proxy variables, or none.",
+      details: [
+        "host also adds the host's no_proxy. A proxy on the host's loopback interface gets the address 10.0.2.2.",
+        'apt gets a socks5:// proxy as socks5h://, so the proxy resolves host names.',
+        'In /etc, the variables go into environment, sudoers.d/paddock-proxy and systemd/system.conf.d/paddock-proxy.conf, or on local-mini into profile, bash.bashrc and sudoers.',
+        'The package proxy goes into /etc/apt/apt.conf.d/90paddock-proxy or /etc/dnf/dnf.conf.',
+      ],
       example: 'http://proxy.example.com:3128',
       defaultHelp: 'none',
       change: 'record',
@@ -273,12 +320,18 @@ export const variables = {
   ),
   vm_ca_certs: variable(certificateFiles, {
     help: 'Files with CA certificates for the guest to trust, relative to the manifest.',
+    details: [
+      'A file may hold several certificates. They go into /usr/local/share/ca-certificates/paddock/ or /etc/pki/ca-trust/source/anchors/paddock.pem.',
+    ],
     example: '[company-ca.pem]',
     default: [],
     change: 'record',
   }),
   vm_dns: variable(nameServers, {
     help: 'IPv4 addresses of the name servers of the guest.',
+    details: [
+      'The servers replace the one from DHCP. In /etc, they go into systemd/network/*.network.d/paddock-dns.conf, NetworkManager/conf.d/90-paddock-dns.conf or resolv.conf.',
+    ],
     example: '[192.0.2.53]',
     defaultHelp: "this host's name server",
     change: 'record',
@@ -287,6 +340,9 @@ export const variables = {
     valueType(readTimezone, (s) => s.text),
     {
       help: 'Time zone of the guest.',
+      details: [
+        "The name must exist in the guest's /usr/share/zoneinfo, or up fails and changes no setting. It goes into /etc/localtime and, on Debian and Ubuntu, /etc/timezone.",
+      ],
       example: 'Europe/Berlin',
       defaultHelp: 'that of the image',
       change: 'record',
@@ -294,12 +350,21 @@ export const variables = {
   ),
   vm_mtu: variable(integer(mtuRange), {
     help: `MTU of the private network interface, ${mtuRange.min}-${mtuRange.max}.`,
+    details: [
+      '9000 on all nodes gives more throughput between them.',
+      'The value goes into /etc/udev/rules.d/90-paddock-mtu.rules, or /etc/inittab on local-mini.',
+    ],
     example: '9000',
     defaultHelp: '1500',
     change: 'record',
   }),
   vm_boot_timeout: variable(timeout, {
     help: 'Time limit for the SSH login after a boot, and again for guest setup: seconds, or a time such as 30m or 1h30m.',
+    details: [
+      'The maximum is 24 hours. After import or recover --adopt, the defaults apply until the next up.',
+      'Setup gets one more minute for each data disk, and three more with vm_user_data. If cloud-init is still running after two minutes, the node becomes ready with a warning.',
+      'Under TCG, systemd 256 and later wait five minutes instead of 90 s for the devices in /etc/fstab.',
+    ],
     example: '30m',
     defaultHelp: '5m for the login and 1m for setup, or 20m and 3m under TCG',
     change: 'none',
