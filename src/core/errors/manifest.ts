@@ -273,6 +273,7 @@ const manifestYamlTexts = {
     ...positionedError((f) => describeLookAlike(f)),
     explanation:
       'A character is invisible or only looks like ASCII, as in text pasted from a web page or a document. Retype it.',
+    details: ["Such characters are allowed in comments and in the values of other tools' variables."],
   },
   markdown_fence: {
     ...positionedError((f) => `${f.fence} is a Markdown code fence, not YAML. Delete this line`),
@@ -331,10 +332,12 @@ const manifestYamlTexts = {
   too_much_syntax: {
     ...positionedError((f) => `the file has more than ${f.limit} YAML tokens`),
     explanation: 'The file has too many YAML tokens. Move large values that Paddock does not need elsewhere.',
+    details: ['A file can have up to 1.6 million YAML tokens.'],
   },
   nesting_too_deep: {
     ...positionedError((f) => `more than ${f.limit} levels of nesting`),
     explanation: 'The YAML exceeds the nesting limit. Flatten it.',
+    details: ['A file can have up to 64 levels of nesting.'],
   },
 } satisfies FailureTexts<ManifestYamlFailures>;
 
@@ -370,6 +373,10 @@ const inventoryTexts = {
   unknown_group_key: {
     ...positionedError((f) => `group ${f.group}: unknown key ${f.key}; ${f.hint}`),
     explanation: 'A group has a key other than hosts, vars and children. Check its spelling and indentation.',
+    details: [
+      'Top-level keys are groups, except for a key that only holds YAML anchors.',
+      'hosts and children take a mapping or a single name. A host in no group but all belongs to ungrouped.',
+    ],
   },
   group_cycle: {
     ...positionedError((f) => `groups contain each other: ${f.groups.join(' > ')}`),
@@ -380,10 +387,14 @@ const inventoryTexts = {
       (f) => `host ${f.host}: the range is malformed, empty or too large; valid examples: ${f.examples.join(', ')}`,
     ),
     explanation: 'A host range is malformed, empty or too large. A valid example is 10.10.10.[11:13].',
+    details: ['One host pattern can name up to 4,096 hosts.'],
   },
   host_not_address: {
     ...positionedError((f) => `host ${f.host}: not an IPv4 address; ${f.hint}`),
     explanation: 'A host has no IPv4 address. Use an address as its key or in ansible_host, or set vm_skip: true.',
+    details: [
+      'Paddock does not look up host names in DNS, and does not evaluate Jinja or decrypt a value in ansible_host.',
+    ],
   },
   address_reserved: {
     ...positionedError((f) => `host ${f.address}: ${f.why}. Use an address from .2 to .254`),
@@ -484,6 +495,10 @@ const manifestValueTexts = {
   size_granularity: {
     ...valueError((f) => `must be a multiple of ${f.multiple}, for example ${f.suggestion}`),
     explanation: 'A size is not a multiple of the required unit. Round it as the error suggests.',
+    details: [
+      'Memory is a multiple of 2 MiB, and a disk is a multiple of 512 bytes.',
+      'Fractions and decimal sizes are rounded up, so 4GB of memory is 3816 MiB.',
+    ],
   },
   bad_choice: {
     ...valueError((f) => `expected one of ${f.choices.join(', ')}${didYouMean(f.nearest)}`),
@@ -520,10 +535,15 @@ const manifestValueTexts = {
   bad_path: {
     ...valueError((f) => f.rule),
     explanation: 'A path in the manifest is malformed. The error states the rule.',
+    details: ['A mount point cannot contain .. or control characters, or end in a space. A trailing slash is dropped.'],
   },
   forbidden_path: {
     ...valueError((f) => `${f.folder} is reserved for the guest system. Use another directory, for example /data`),
     explanation: 'A mount point is reserved for the guest system. Use another directory, such as /data.',
+    details: [
+      'Disks and shares cannot be mounted at /, /home, a home directory or its .ssh. Other paths inside a home directory are allowed.',
+      'Paths at, above or below /bin, /boot, /dev, /etc, /lib, /lib64, /proc, /run, /sbin, /sys, /usr, /var/lock, /var/run and /var/lib/paddock are refused. Paths below /usr/local are allowed.',
+    ],
   },
   bad_disk_id: {
     ...valueError(() => 'a disk path cannot end in a space; remove it'),
@@ -537,6 +557,7 @@ const manifestValueTexts = {
   duplicate_disk: {
     ...valueError((f) => `has the same disk ID (${f.id}) as ${f.other} on this node. Change one of the paths or names`),
     explanation: 'Two disks on a node have the same disk ID. Change the path or name of one.',
+    details: ['Simple paths that differ only in / and -, such as /pg/wal and /pg-wal, have the same disk ID.'],
   },
   disk_too_small: {
     ...valueError((f) => `too small for ${f.fs}, which needs at least ${f.suggestion}`),
