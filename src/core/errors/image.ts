@@ -60,6 +60,12 @@ export const imageTexts = {
         : `${f.selector.replace(/:stable$/, '').replace(':stable~', '@')}: ${boxAdvice(f.selector) ?? `no such image${didYouMean(f.nearest)}`}`,
     next: () => [['image', 'list']],
     explanation: 'No catalog, local or self-hosted image matches the name.',
+    details: [
+      'An Ubuntu or Debian image can be named by its release or codename, such as ubuntu:24.04, noble, debian:13 or trixie. ubuntu alone is u24, and debian is d13.',
+      'The other families also accept rocky9, rockylinux:9, almalinux:9, centos:9, centos-stream-9 and c9s.',
+      'The separator before the release is optional, and the channels :stable and :latest both mean the plain name.',
+      'vm_image: sha256:DIGEST needs the image in the cache, and image pull sha256:DIGEST takes the URL from the manifest. Image commands also accept the start of a digest.',
+    ],
     commands: ['image list'],
   },
   image_absent: {
@@ -85,6 +91,13 @@ export const imageTexts = {
     message: (f) =>
       `image ${f.alias} (${f.arch}): found no matching build or checksum in ${f.url}; check the version and that the URL serves the publisher's list`,
     explanation: 'The publisher lists no matching build or checksum. Check the version, architecture and mirror.',
+    details: [
+      'In the path of a specific Ubuntu build, release/ becomes release-BUILD/. For Debian, latest/ becomes BUILD/, and the file ends in -BUILD.qcow2.',
+      'For Rocky Linux, .latest becomes -BUILD. For AlmaLinux and CentOS Stream, latest becomes BUILD.',
+      'A partial Ubuntu or Debian version also needs the directory listing of CODENAME/.',
+      'Paddock also looks in dl.rockylinux.org/vault/rocky/, vault.almalinux.org/ and, for Fedora 41 and later, archives.fedoraproject.org/pub/archive/.',
+      'For an exact Ubuntu build, it also looks in s3.us-east-1.amazonaws.com/cloud-images-archive.ubuntu.com/releases/.',
+    ],
   },
   image_pin_unavailable: {
     class: 'integrity',
@@ -94,6 +107,9 @@ export const imageTexts = {
     next: (f) => [['image', 'update', f.alias, '--arch', f.arch]],
     explanation:
       'The pinned build is neither intact in the cache nor still published. Restore the file, or update to a current build.',
+    details: [
+      'Each architecture and version selector has its own pin. If a cached file is missing or damaged, Paddock downloads the pinned build again.',
+    ],
     commands: ['image update <image>'],
   },
   image_needs_emulation: {
@@ -115,6 +131,15 @@ export const imageTexts = {
     },
     explanation:
       'A download failed. Retry to resume it, check the proxy variable if the error names one, or set PADDOCK_MIRROR to another server.',
+    details: [
+      'After a connection error, HTTP 408, 429 or 5xx, or 30 s without data, Paddock makes up to 4 attempts without progress and 30 in total.',
+      'An address of the server or proxy has 3 s to answer before the next is tried.',
+      'Up to 10 redirects are followed. A checksum is never redirected from HTTPS to HTTP.',
+      'An HTTPS download uses the first of HTTPS_PROXY, ALL_PROXY and HTTP_PROXY that is set, and an HTTP download uses HTTP_PROXY or ALL_PROXY. Lower-case names take precedence.',
+      'A proxy URL starts with http://, https://, socks5:// or socks5h://, and may contain a percent-encoded user:password@.',
+      'The proxy resolves host names. Loopback addresses and the domains in NO_PROXY are reached directly.',
+      "If one of the lab's nodes has an image of the same name, up and recreate only warn and use that copy.",
+    ],
   },
   checksum_mismatch: {
     class: 'integrity',
@@ -122,6 +147,7 @@ export const imageTexts = {
     message: (f) =>
       `${f.url}: checksum mismatch: expected ${f.expected}, got ${f.actual}; the file was not added to the cache`,
     explanation: 'The file does not match its expected checksum and was not cached. Check the source and retry.',
+    details: ['The checksum of a compressed image is that of the compressed file.'],
   },
   image_exists: {
     class: 'conflict',
@@ -164,6 +190,10 @@ export const imageTexts = {
     left: 'nothing',
     message: (f) => `${f.file}: cannot be a base image: ${f.problem}`,
     explanation: 'The file cannot be a base image. The error names the requirement that it fails.',
+    details: [
+      'An image cannot have a backing file, an external data file or encryption.',
+      'A compressed file cannot be truncated or corrupt, or hold a tar archive or a Vagrant box. A refused download is deleted.',
+    ],
   },
   image_space_short: {
     class: 'resource',
@@ -172,6 +202,9 @@ export const imageTexts = {
       `${f.file}: decompressing the image needs more than the ${displaySize(f.freeBytes)} free at ${f.mountPoint}. Free some space, or set PADDOCK_CACHE to a directory on another file system`,
     explanation:
       'The cache has no room for the decompressed image. A raw disk needs twice the size of its data while it is converted.',
+    details: [
+      'Downloads and decompression leave at least 64 MiB free. After this error, the output and the download are deleted.',
+    ],
   },
   image_name_wrong: {
     class: 'usage',
@@ -201,6 +234,9 @@ export const imageTexts = {
     message: (f) => `image build ${f.recipe}: ${f.detail}`,
     next: (f) => (f.lacksTools === true ? [f.recipe === 'debian' ? ['setup', '--all'] : ['setup']] : []),
     explanation: 'The host lacks a dependency of the image recipe. Install it and build again.',
+    details: [
+      "An apt source must offer the architecture. A build for another architecture needs no root, and does not change the host's apt configuration.",
+    ],
   },
   recipe_failed: {
     class: 'runtime',
