@@ -43,6 +43,12 @@ export const provisionTexts = {
   bad_step: {
     ...valueError((f) => f.rule),
     explanation: 'A step in vm_provision, or a variable in vm_env, is not valid. The error states the rule.',
+    details: [
+      'A string in the args of run or script cannot contain an unmatched quote, a comment, or an unquoted operator such as ; or >.',
+      'The args of a playbook cannot contain -l or --limit. Select nodes with hosts.',
+      'extra_vars can have up to a million characters, or 30,000 with run_on: control.',
+      'A manual step cannot have rerun.',
+    ],
   },
   bad_setting: {
     ...valueError((f) => f.rule),
@@ -59,18 +65,32 @@ export const provisionTexts = {
     ...positionedError((f) => `step ${f.step}: no group or node is named "${f.name}"${didYouMean(f.nearest)}`),
     explanation:
       'The hosts of a step must be names of groups or nodes, each with an optional ! or &. Wildcards are not supported.',
+    details: [
+      'Paddock takes the nodes of all plain names, keeps those that are in every & name, and removes those of every ! name. The order does not matter.',
+      'A step may name hosts with vm_skip: true. It has no nodes there until you remove vm_skip.',
+    ],
   },
   step_file_unusable: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${f.subject}: ${f.path} ${f.problem}`,
     explanation: 'A file that a step or vm_ca_certs names cannot be used. Relative paths start at the manifest.',
+    details: [
+      'A script can have up to 16 MiB, and may have CRLF line endings and a byte order mark.',
+      'A copy can have up to 256 MiB. Files that match exclude are not read, and count for neither this limit nor an edit.',
+      'With run_on: control, the project can have up to 256 MiB. .git, .hg, .venv and node_modules are left out.',
+      'The files of a step without nodes need not exist. Those of a manual step are needed only when it runs.',
+    ],
   },
   secret_missing: {
     class: 'usage',
     left: 'nothing',
     message: (f) => `step ${f.step} needs the secret ${f.variable}, but ${f.problem}`,
     explanation: 'A step that would run needs a secret. Provide it, or skip the steps with --no-provision.',
+    details: [
+      'A secret is needed until its step is recorded as done, and for a cache hit.',
+      'A from_file secret is UTF-8 text of up to 32 KiB. Its last line break is dropped.',
+    ],
   },
   unknown_step: {
     class: 'usage',
@@ -85,6 +105,13 @@ export const provisionTexts = {
     message: (f) => `${onNodes(f)} ${f.problem}`,
     next: (f) => [showLog(f)],
     explanation: 'A provisioning step failed. The VMs keep running, and the next up continues with this step.',
+    details: [
+      "A timeout also ends the step's sudo commands. The guest checks the time once a second.",
+      'Output is lost while the disk of /var/lib is full, and a step that cannot start there stays pending.',
+      'A serial step stays pending on the nodes after the one that failed.',
+      'A playbook also fails if its plays name an unknown group and no task ran, or if its galaxy command fails.',
+      'The failure or unknown outcome of a manual step does not stop other steps.',
+    ],
     commands: ['logs --source provision <node>', 'up'],
   },
   step_blocked: {
@@ -98,6 +125,10 @@ export const provisionTexts = {
     left: 'unknown',
     message: (f) => `${onNodes(f)} has no result yet, because ${f.problem}. The next up asks the guest how it ended`,
     explanation: 'Paddock lost contact with a guest during a step. The next up reads the outcome in the guest.',
+    details: [
+      'The step continues in the guest, and plan shows it as running. The guest records its progress in /var/lib/paddock/steps.',
+      'The next up waits for a step that is still running, records one that succeeded, and runs one that failed or never started.',
+    ],
     commands: ['up'],
   },
   step_outcome_unknown: {
@@ -112,6 +143,12 @@ export const provisionTexts = {
     ],
     explanation:
       'A step was started, and nothing shows how it ended, for example because the guest stopped. Repeating it could erase data, so you decide.',
+    details: [
+      'If Paddock is killed, a playbook on the host stops after its current task, and its outcome is always unknown.',
+      'After recover --adopt, all playbooks are unknown and steps with rerun run again. Other steps are recognized by the marks that they left in the guest.',
+      'If a mark fits no step, as after a rename or an edit, or if the root disk came from another node, the steps without a mark become unknown.',
+      '--mark-done leaves no mark, so repeat it after an adoption.',
+    ],
     commands: ['provision --step <name> --mark-done', 'provision --step <name>'],
   },
 } satisfies FailureTexts<ProvisionFailures>;
