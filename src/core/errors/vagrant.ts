@@ -45,6 +45,13 @@ export const vagrantTexts = {
       `${locate(f)}: ${f.problem}${listIfAny('It read these variables, which only --env passes', f.variables)}${listIfAny('These commands and writes were not performed', f.skipped)}`,
     explanation:
       'The Vagrantfile could not be read, failed or exceeded a limit, and nothing was written. It runs with an empty home directory, only the variables in --env, and no host commands.',
+    details: [
+      'The limits are 10 seconds, 1 MiB of output and 200 machines.',
+      "A host command's output is empty, except for the number of CPUs and uname.",
+      'The file can check whether a file in your ~/.ssh exists, but such a file never reaches the manifest.',
+      'Every plugin appears to be installed. Disk files and machine IDs of an earlier vagrant up appear to be absent.',
+      'Without --provider, the virtualbox blocks are read, unless the file has only libvirt blocks or sets VAGRANT_DEFAULT_PROVIDER.',
+    ],
   },
   box_unknown: {
     class: 'usage',
