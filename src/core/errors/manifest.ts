@@ -457,6 +457,24 @@ const inventoryTexts = {
   },
 } satisfies FailureTexts<InventoryFailures>;
 
+/** Directories that the guest or Paddock needs. Nothing may be mounted at, below or above them. */
+export const systemDirectories: readonly string[] = [
+  '/etc',
+  '/usr',
+  '/var/lib/paddock',
+  '/var/lock',
+  '/var/run',
+  '/bin',
+  '/boot',
+  '/dev',
+  '/lib',
+  '/lib64',
+  '/proc',
+  '/run',
+  '/sbin',
+  '/sys',
+];
+
 const manifestValueTexts = {
   unknown_variable: {
     ...positionedError((f) => `${f.subject} ${f.variable}: unknown variable${didYouMean(f.nearest)}`),
@@ -542,7 +560,7 @@ const manifestValueTexts = {
     explanation: 'A mount point is reserved for the guest system. Use another directory, such as /data.',
     details: [
       'Disks and shares cannot be mounted at /, /home, a home directory or its .ssh. Other paths inside a home directory are allowed.',
-      'Paths at, above or below /bin, /boot, /dev, /etc, /lib, /lib64, /proc, /run, /sbin, /sys, /usr, /var/lock, /var/run and /var/lib/paddock are refused. Paths below /usr/local are allowed.',
+      `Paths at, above or below these directories are refused, except for paths below /usr/local: ${systemDirectories.toSorted().join(', ')}.`,
     ],
   },
   bad_disk_id: {

@@ -2,7 +2,7 @@
 // A reader returns undefined after reporting an error, so that validation can continue.
 import type { NodeName } from '../base/primitives.ts';
 import { nearestName } from '../base/text.ts';
-import type { ValueLocation } from '../errors/manifest.ts';
+import { systemDirectories, type ValueLocation } from '../errors/manifest.ts';
 import { failure, type Failure } from '../errors/result.ts';
 import { bytesPerUnit, formatSize, ipv4Octets, parseSize, type SizeUnit } from '../spec/units.ts';
 import type { Notify } from './diagnostics.ts';
@@ -435,24 +435,6 @@ function normalizePath(path: string): string {
   const parts = path.split('/').filter((part, index) => index === 0 || (part !== '' && part !== '.'));
   return parts.join('/') || '/';
 }
-
-/** Directories that the guest or Paddock needs. Nothing may be mounted at, below or above them. */
-const systemDirectories: readonly string[] = [
-  '/etc',
-  '/usr',
-  '/var/lib/paddock',
-  '/var/lock',
-  '/var/run',
-  '/bin',
-  '/boot',
-  '/dev',
-  '/lib',
-  '/lib64',
-  '/proc',
-  '/run',
-  '/sbin',
-  '/sys',
-];
 
 const loginDirectories = /^(?:\/home|(?:\/home\/[^/]+|\/root)(?:\/\.ssh(?:\/.*)?)?)$/u;
 
