@@ -1,5 +1,6 @@
 // Errors for an invalid node selection, and for plans that the command is not authorized to apply.
 import type { NodeName } from '../base/primitives.ts';
+import { commandArguments } from '../plan/command.ts';
 import type { Change, HeldName, TakenAddress } from '../plan/model.ts';
 import type { FailureTexts, NextCommand } from './classes.ts';
 import { describeFieldChange, didYouMean } from './hints.ts';
@@ -169,7 +170,7 @@ export const planTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `node ${f.node}: address ${f.address} ${describeAddressHolder(f)}`,
-    next: (f) => (f.next === null ? [] : [f.next]),
+    next: (f) => (f.next === null ? [] : [commandArguments(f.next)]),
     explanation: 'Another node still has the address. Choose a different address, or move or destroy that node first.',
     commands: ['plan'],
   },
@@ -178,7 +179,7 @@ export const planTexts = {
     left: 'nothing',
     message: (f) =>
       `node ${f.node}: the name ${f.name} belongs to ${f.holder} until that node is ${f.freedBy === 'destroy' ? 'destroyed' : 'updated to release it'}. Choose another name in the manifest, or ${f.freedBy === 'destroy' ? `destroy ${f.holder} first` : `remove it from ${f.holder} and run up for that node first`}`,
-    next: (f) => f.next,
+    next: (f) => f.next.map(commandArguments),
     explanation:
       'Another node still has the name or alias. Choose a different one, or update or destroy that node first.',
     commands: ['plan'],

@@ -55,12 +55,12 @@ function freeingCommand(
   { holder, freedBy, isRename }: HeldAddress,
   { drifts, blocked, outdatedNodes, held }: AddressContext & { readonly held: readonly HeldAddress[] },
 ): TakenAddress['next'] {
-  const unlessBlocked = (command: string, names: readonly NodeName[]) =>
-    names.some((name) => blocked.includes(name)) ? null : [command, ...names];
+  const unlessBlocked = (verb: 'destroy' | 'recreate', names: readonly NodeName[]) =>
+    names.some((name) => blocked.includes(name)) ? null : { verb, scope: names };
   // Restoring the name keeps the holder's data, and is an edit instead of a command.
   if (freedBy === 'change_own_address' || isRename === true) return null;
   if (freedBy === 'destroy') return unlessBlocked('destroy', [holder]);
-  if (drifts && outdatedNodes.length === 0) return blocked.length > 0 ? null : ['recreate'];
+  if (drifts && outdatedNodes.length === 0) return blocked.length > 0 ? null : { verb: 'recreate', scope: 'lab' };
   return unlessBlocked('recreate', withHolders([holder, ...outdatedNodes], held));
 }
 

@@ -126,7 +126,7 @@ function sharedAddressFailures(decisions: readonly StateDecision[], state: LabSt
     const { name: node, address } = record;
     const { holder, older } = shared;
     const freedBy = older === node ? 'change_own_address' : 'recreate';
-    return [failure('address_taken', { node, address, holder, freedBy, next: ['recreate', older] })];
+    return [failure('address_taken', { node, address, holder, freedBy, next: { verb: 'recreate', scope: [older] } })];
   });
 }
 

@@ -1,6 +1,5 @@
 // Types that make up a plan.
 import type { NodeName, SpecHash, Uuid } from '../base/primitives.ts';
-import type { NextCommand } from '../errors/classes.ts';
 import type { NodeStepPlan, StepDescription } from '../provision/model.ts';
 import type { Envelope, NodeSpec, PortForward, RuntimePolicy } from '../spec/spec.ts';
 import type { NodeRecord } from '../state/model.ts';
@@ -16,6 +15,14 @@ export type Outcome = 'create' | 'unchanged' | 'resize' | 'recreate' | 'missing'
  * restart. `reload`, `resize`, `recreate` and `destroy` are performed by the commands of those names.
  */
 export type PlanAction = 'create' | 'start' | 'update' | 'reload' | 'resize' | 'recreate' | 'destroy' | 'none';
+
+/** A command that brings nodes closer to the manifest. */
+export interface PlanCommand {
+  readonly verb: PlannedCommand | 'destroy';
+  readonly scope: 'lab' | readonly NodeName[];
+  /** `reload --shares`. */
+  readonly shares?: boolean;
+}
 
 /** Where the desired state came from. */
 export type PlanSource =
@@ -114,8 +121,8 @@ export interface TakenAddress {
   readonly freedBy: 'destroy' | 'recreate' | 'change_own_address';
   /** Set if the manifest has replaced the holder's name with the new name `node`, which is often a misspelling. */
   readonly isRename?: true;
-  /** Arguments of the command that frees the address. Null if it is blocked, and for a rename. */
-  readonly next: readonly string[] | null;
+  /** The command that frees the address. Null if it is blocked, and for a rename. */
+  readonly next: PlanCommand | null;
 }
 
 /** A desired name or alias that another node still holds. */
@@ -126,7 +133,7 @@ export interface HeldName {
   /** Whether the holder must be destroyed or given its new names. */
   readonly freedBy: 'destroy' | 'apply';
   /** Commands that transfer the name, in order. Empty if the manifest must change first. */
-  readonly next: readonly NextCommand[];
+  readonly next: readonly PlanCommand[];
 }
 
 /** A reason why `up` would be refused. */

@@ -1,10 +1,10 @@
 // Finds host names and aliases that the manifest moves from one node (the holder) to another, and suggests the
 // commands that transfer them.
 import type { NodeName } from '../base/primitives.ts';
-import type { NextCommand } from '../errors/classes.ts';
 import { namesOf } from '../spec/spec.ts';
+import { namedNodes } from './command.ts';
 import type { ExistingNode } from './diff.ts';
-import type { DesiredNode, HeldName } from './model.ts';
+import type { DesiredNode, HeldName, PlanCommand } from './model.ts';
 
 /** A desired name or alias that another node still holds. */
 export interface ClaimedName {
@@ -36,135 +36,138 @@ export function claimedNames(
   });
 }
 
-interface NameContext {
-  /** The suggested command for each node, ignoring name conflicts. */
-  readonly commands: ReadonlyMap<NodeName, NextCommand | null>;
+interface Conflicts {
+  readonly claims: readonly ClaimedName[];
+  /** The next command of each node, ignoring name conflicts. Null if the node is blocked. */
+  readonly commands: ReadonlyMap<NodeName, PlanCommand | null>;
   /** Desired nodes in manifest order. */
   readonly desiredNodes: readonly NodeName[];
   /** Nodes that are not fully created yet and so cannot be recreated. */
   readonly creations: ReadonlySet<NodeName>;
 }
 
-/** Adds to each conflict the commands that transfer the name. */
-export function resolveNameConflicts(claimed: readonly ClaimedName[], context: NameContext): readonly HeldName[] {
-  return claimed.map((each): HeldName => {
-    const freedBy = context.desiredNodes.includes(each.holder) ? 'apply' : 'destroy';
-    return { ...each, freedBy, next: transferCommands(each.node, claimed, context) };
+/** Adds to each claim the commands that transfer the name. */
+export function resolveNameConflicts(conflicts: Conflicts): readonly HeldName[] {
+  return conflicts.claims.map((claim): HeldName => {
+    const freedBy = conflicts.desiredNodes.includes(claim.holder) ? 'apply' : 'destroy';
+    return { ...claim, freedBy, next: transferCommands(claim.node, conflicts) };
   });
 }
 
-/**
- * Orders the commands that free the names of `node`. Removed holders are destroyed first. The rest are updated
- * together, because names may move in a cycle. Empty if a holder is blocked.
- */
-function transferCommands(
-  node: NodeName,
-  claimed: readonly ClaimedName[],
-  context: NameContext,
-): readonly NextCommand[] {
-  const { commands } = context;
-  const holders = findDependencies(node, claimed, context);
-  if (holders.some((holder) => (commands.get(holder) ?? null) === null)) return [];
-  const prerequisites = ['destroy', 'recreate', 'resize'].flatMap((command): readonly NextCommand[] => {
-    const needed = holders.filter((holder) => command === 'resize' || !updatesNode(holder, commands.get(holder)));
-    const names = needed.flatMap((holder) => commandArguments(command, commands.get(holder)));
-    return names.length === 0 ? [] : [[command, ...new Set(names)]];
-  });
-  const [first] = prerequisites;
-  const recreated = first?.[0] === 'recreate' ? context.desiredNodes.filter((name) => first.includes(name)) : [];
-  if (!isSelfContained(recreated, { claimed, context })) {
-    return recreateCycle(node, claimed, context) ?? prerequisites;
+/** Orders the commands that free the names of `node`. Empty if a holder is blocked. */
+function transferCommands(node: NodeName, conflicts: Conflicts): readonly PlanCommand[] {
+  const dependencies = reachableFrom(node, (name) => [...holdersOf(name, conflicts), ...partnersOf(name, conflicts)]);
+  const holders = dependencies.filter((name) => name !== node);
+  if (holders.some((name) => commandOf(name, conflicts) === null)) return [];
+
+  // The command of a waiting holder destroys it, or moves another node out of its way.
+  const ready = holders.filter((name) => isUpdatedByOwnCommand(name, conflicts));
+  const waiting = holders.filter((name) => !ready.includes(name));
+  const destroyed = targetsOf('destroy', waiting, conflicts);
+  const recreated = targetsOf('recreate', waiting, conflicts);
+  const resized = targetsOf('resize', holders, conflicts);
+
+  const commands: PlanCommand[] = [];
+  if (destroyed.length > 0) commands.push({ verb: 'destroy', scope: destroyed });
+  if (recreated.length > 0) commands.push({ verb: 'recreate', scope: recreated });
+  if (resized.length > 0) commands.push({ verb: 'resize', scope: resized });
+
+  if (destroyed.length === 0 && !isSelfContained(recreated, conflicts)) {
+    const cycle = recreateCycle(node, conflicts);
+    return cycle === null ? commands : [cycle];
   }
-  const remainingHolders = holders.filter((holder) => updatesNode(holder, commands.get(holder)));
-  if (remainingHolders.length === 0) return prerequisites;
-  const transfer = groupCommand(node, { remainingHolders, claimed, context });
-  return transfer === null ? prerequisites : [...prerequisites, transfer];
+  const update = ready.length === 0 ? null : updateHolders(node, ready, conflicts);
+  return update === null ? commands : [...commands, update];
 }
 
-/** Breaks a cycle of name and address conflicts by recreating all its nodes. Null if one cannot be recreated. */
-function recreateCycle(
-  node: NodeName,
-  claimed: readonly ClaimedName[],
-  { commands, desiredNodes, creations }: NameContext,
-): readonly NextCommand[] | null {
-  const cycle = new Set([node]);
-  for (const member of cycle) {
-    for (const each of claimed) if (each.node === member) cycle.add(each.holder);
-    const args = commandArguments('recreate', commands.get(member));
-    for (const name of desiredNodes) if (args.includes(name)) cycle.add(name);
+/** Breaks a cycle of name and address conflicts by recreating all its nodes. */
+function recreateCycle(node: NodeName, conflicts: Conflicts): PlanCommand | null {
+  const cycle = reachableFrom(node, (name) => [
+    ...holdersOf(name, conflicts),
+    ...inManifestOrder(targetsOf('recreate', [name], conflicts), conflicts),
+  ]);
+  return recreateTogether(cycle, conflicts);
+}
+
+/** Finds a command that gives some of the holders their new names and can run now. It covers as many nodes as it can. */
+function updateHolders(node: NodeName, holders: readonly NodeName[], conflicts: Conflicts): PlanCommand | null {
+  for (const holder of holders) {
+    const command = commandOf(holder, conflicts);
+    if (command?.scope === 'lab') return command;
   }
-  const names = desiredNodes.filter((name) => cycle.has(name));
-  return names.some((name) => creations.has(name)) ? null : [['recreate', ...names]];
-}
-
-/** True if the command targets this node and does not destroy it. */
-function updatesNode(name: NodeName, command: NextCommand | null | undefined): boolean {
-  const [verb, ...names] = command ?? ['destroy'];
-  return verb !== 'destroy' && (names.length === 0 || names.includes(name));
-}
-
-/** Returns the nodes that must change before or together with `node` to free its names. */
-function findDependencies(
-  node: NodeName,
-  claimed: readonly ClaimedName[],
-  { commands, desiredNodes }: NameContext,
-): readonly NodeName[] {
-  const dependencies = new Set([node]);
-  for (const member of dependencies) {
-    for (const each of claimed) if (each.node === member) dependencies.add(each.holder);
-    for (const name of partnersOf(member, { commands, desiredNodes })) dependencies.add(name);
-  }
-  dependencies.delete(node);
-  return [...dependencies];
-}
-
-/** Returns the nodes that must be updated in one command with `name`, including itself. */
-function partnersOf(
-  name: NodeName,
-  { commands, desiredNodes }: Pick<NameContext, 'commands' | 'desiredNodes'>,
-): readonly NodeName[] {
-  const command = commands.get(name);
-  return updatesNode(name, command) ? desiredNodes.filter((other) => command?.slice(1).includes(other)) : [];
-}
-
-function commandArguments(command: string, suggestion: NextCommand | null | undefined): readonly string[] {
-  return suggestion?.[0] === command ? suggestion.slice(1) : [];
-}
-
-interface TransferGroup {
-  readonly remainingHolders: readonly NodeName[];
-  readonly claimed: readonly ClaimedName[];
-  readonly context: NameContext;
-}
-
-/** Finds the first command that frees names of the remaining holders and has no prerequisite. */
-function groupCommand(node: NodeName, transfer: TransferGroup): NextCommand | null {
-  const { remainingHolders, context } = transfer;
-  const { commands, desiredNodes, creations } = context;
-  const labWideCommand = remainingHolders.map((name) => commands.get(name)).find((command) => command?.length === 1);
-  if (labWideCommand !== undefined && labWideCommand !== null) return labWideCommand;
-  // A resize does not update names, so `up` must follow it.
-  const verb = (name: NodeName): string => (commands.get(name)?.[0] === 'recreate' ? 'recreate' : 'up');
-  const all = updatesNode(node, commands.get(node)) ? [node, ...remainingHolders] : remainingHolders;
-  for (const command of ['up', 'recreate']) {
-    for (const group of [all, remainingHolders, ...remainingHolders.map((name) => [name])]) {
-      const names = desiredNodes.filter((name) => group.includes(name) && verb(name) === command);
-      if (isSelfContained(names, transfer) && names.some((name) => remainingHolders.includes(name)))
-        return [command, ...names];
+  const all = isUpdatedByOwnCommand(node, conflicts) ? [node, ...holders] : holders;
+  const groups = [all, holders, ...holders.map((name) => [name])];
+  for (const verb of ['up', 'recreate'] as const) {
+    for (const group of groups) {
+      const scope = inManifestOrder(group, conflicts).filter((name) => renamingVerb(name, conflicts) === verb);
+      if (scope.some((name) => holders.includes(name)) && isSelfContained(scope, conflicts)) return { verb, scope };
     }
   }
   // Names in a cycle move at once, so if one node needs a recreate, all do.
-  const names = desiredNodes.filter((name) => all.includes(name));
-  return isSelfContained(names, transfer) && !names.some((name) => creations.has(name)) ? ['recreate', ...names] : null;
+  return isSelfContained(inManifestOrder(all, conflicts), conflicts) ? recreateTogether(all, conflicts) : null;
+}
+
+/** The command that gives a node its new names. A resize does not, so `up` must follow it. */
+function renamingVerb(name: NodeName, conflicts: Conflicts): 'up' | 'recreate' {
+  return commandOf(name, conflicts)?.verb === 'recreate' ? 'recreate' : 'up';
+}
+
+/** Null if one of the nodes cannot be recreated. */
+function recreateTogether(names: readonly NodeName[], conflicts: Conflicts): PlanCommand | null {
+  const scope = inManifestOrder(names, conflicts);
+  return scope.some((name) => conflicts.creations.has(name)) ? null : { verb: 'recreate', scope };
 }
 
 /** True if these nodes depend only on each other and on nodes that are destroyed first. */
-function isSelfContained(
-  names: readonly NodeName[],
-  { claimed, context }: Omit<TransferGroup, 'remainingHolders'>,
-): boolean {
-  const isMet = ({ node, holder }: ClaimedName): boolean =>
-    !names.includes(node) || names.includes(holder) || !context.desiredNodes.includes(holder);
-  const partners = names.flatMap((name) => partnersOf(name, context));
-  return claimed.every(isMet) && partners.every((name) => names.includes(name));
+function isSelfContained(names: readonly NodeName[], conflicts: Conflicts): boolean {
+  for (const name of names) {
+    const needed = [...inManifestOrder(holdersOf(name, conflicts), conflicts), ...partnersOf(name, conflicts)];
+    if (needed.some((other) => !names.includes(other))) return false;
+  }
+  return true;
+}
+
+function commandOf(name: NodeName, { commands }: Conflicts): PlanCommand | null {
+  return commands.get(name) ?? null;
+}
+
+function isUpdatedByOwnCommand(name: NodeName, conflicts: Conflicts): boolean {
+  const command = commandOf(name, conflicts);
+  if (command === null || command.verb === 'destroy') return false;
+  return command.scope === 'lab' || command.scope.includes(name);
+}
+
+/** The nodes that hold a name that `name` claims. */
+function holdersOf(name: NodeName, { claims }: Conflicts): readonly NodeName[] {
+  return claims.filter(({ node }) => node === name).map(({ holder }) => holder);
+}
+
+/** The nodes that must be updated in one command with `name`, including itself. */
+function partnersOf(name: NodeName, conflicts: Conflicts): readonly NodeName[] {
+  const command = commandOf(name, conflicts);
+  if (command === null || !isUpdatedByOwnCommand(name, conflicts)) return [];
+  return inManifestOrder(namedNodes(command), conflicts);
+}
+
+/** Collects the nodes that are named by those commands of `names` that have this verb. */
+function targetsOf(verb: PlanCommand['verb'], names: readonly NodeName[], conflicts: Conflicts): readonly NodeName[] {
+  const targets = new Set<NodeName>();
+  for (const name of names) {
+    const command = commandOf(name, conflicts);
+    if (command?.verb === verb) for (const target of namedNodes(command)) targets.add(target);
+  }
+  return [...targets];
+}
+
+/** Also drops the nodes that are not in the manifest. */
+function inManifestOrder(names: readonly NodeName[], { desiredNodes }: Conflicts): readonly NodeName[] {
+  return desiredNodes.filter((name) => names.includes(name));
+}
+
+/** Includes `start`. */
+function reachableFrom(start: NodeName, neighbors: (name: NodeName) => readonly NodeName[]): readonly NodeName[] {
+  const reached = new Set([start]);
+  // Set iteration also visits the entries added here.
+  for (const name of reached) for (const neighbor of neighbors(name)) reached.add(neighbor);
+  return [...reached];
 }

@@ -14,6 +14,7 @@ import { isResizeOpen, isStartDue, observedSpec } from '../state/resize.ts';
 import { authorize } from './authorize.ts';
 import { type HeldAddress, heldAddresses, takenAddresses, withHolders } from './address-conflicts.ts';
 import { findBlockers, blockerFailures } from './blockers.ts';
+import { commandArguments, namedNodes } from './command.ts';
 import { claimedNames, resolveNameConflicts } from './name-conflicts.ts';
 import {
   effectiveControlNode,
@@ -33,6 +34,7 @@ import {
   existingNodes,
   findDrift,
   hotplugLimits,
+  changesShares,
   chooseResizeMode,
   reloadCommand,
 } from './diff.ts';
@@ -52,6 +54,7 @@ import type {
   Outcome,
   Plan,
   LabPlan,
+  PlanCommand,
   PlanNode,
   PlanSource,
   TakenAddress,
@@ -119,7 +122,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
   const context = {
     drifts,
     movesControlRole: upSuffices && currentControl !== null && currentControl !== desired.control,
-    driftCommand: driftGroup.blockedNodes.length > 0 ? null : ['recreate', ...driftGroup.outdatedNodes],
+    driftCommand: driftCommand(driftGroup),
     takenAddresses: taken,
   } as const;
   const names = heldNames(compared, { all, context });
@@ -133,7 +136,8 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
     ...(inScope.some(({ steps }) => steps) && { steps: request.provisioning?.steps.map(describeStep) ?? [] }),
     scope,
     nodes: inScope.map((node): PlanNode => {
-      return { ...node, next: adjustForNameConflicts({ ...node, next: nextCommand(node, context) }, names) };
+      const command = adjustForNameConflicts(node.name, nextCommand(node, context), names);
+      return { ...node, next: command && commandArguments(command) };
     }),
     heldNames: names.filter(({ node }) => inScope.some(({ name }) => name === node)),
     takenAddresses: taken.filter(({ node }) => inScope.some(({ name }) => name === node)),
@@ -173,11 +177,12 @@ function heldNames(
   { desired, existing }: Comparison,
   { all, context }: { readonly all: readonly Omit<PlanNode, 'next'>[]; readonly context: NextContext },
 ): readonly HeldName[] {
-  const claimed = claimedNames(desired.nodes, existing);
-  if (claimed.length === 0) return [];
+  const claims = claimedNames(desired.nodes, existing);
+  if (claims.length === 0) return [];
   const commands = new Map(all.map((node) => [node.name, nextCommand(node, context)]));
   const creations = new Set(all.filter(({ outcome }) => outcome === 'create').map(({ name }) => name));
-  return resolveNameConflicts(claimed, {
+  return resolveNameConflicts({
+    claims,
     commands,
     creations,
     desiredNodes: desired.nodes.map(({ spec }) => spec.name),
@@ -397,36 +402,49 @@ interface NextContext {
   /** `moves` if the control role changes and a whole-lab `up` can apply everything. */
   readonly movesControlRole: boolean;
   /** The command that resolves drift. Null if it is blocked. */
-  readonly driftCommand: readonly string[] | null;
+  readonly driftCommand: PlanCommand | null;
 }
 
-/** Returns the arguments of the next command to run for a node, if any. */
-function nextCommand(node: Omit<PlanNode, 'next'>, context: NextContext): readonly string[] | null {
+function driftCommand({
+  outdatedNodes,
+  blockedNodes,
+}: Pick<LabPlan, 'outdatedNodes' | 'blockedNodes'>): PlanCommand | null {
+  if (blockedNodes.length > 0) return null;
+  return { verb: 'recreate', scope: outdatedNodes.length === 0 ? 'lab' : outdatedNodes };
+}
+
+/** Returns the next command to run for a node, if any. */
+function nextCommand(node: Omit<PlanNode, 'next'>, context: NextContext): PlanCommand | null {
   const taken = context.takenAddresses.find((each) => each.node === node.name);
   const reload = reloadCommand(node);
   const isBlocked = node.obstacles.some(
     (each) => each.kind === 'kept_disk' && addedDiskPaths(node).includes(each.path),
   );
-  if (taken === undefined && reload !== null && !isBlocked) return [...reload, node.name];
+  if (taken === undefined && reload !== null && !isBlocked)
+    return { verb: 'reload', scope: [node.name], shares: changesShares(node) };
   if (node.settled || node.obstacles.length > 0) return null;
   const { name, outcome, committed, effects } = node;
-  if (committed?.phase === 'destroying') return ['destroy', name];
-  if (committed?.phase === 'creating' && outcome !== 'create') return ['destroy', name];
+  if (committed?.phase === 'destroying') return { verb: 'destroy', scope: [name] };
+  if (committed?.phase === 'creating' && outcome !== 'create') return { verb: 'destroy', scope: [name] };
   switch (outcome) {
     case 'create':
       if (taken !== undefined) return taken.next;
       if (context.drifts) return context.driftCommand;
-      return ['up', name];
+      return { verb: 'up', scope: [name] };
     case 'unchanged':
       if (taken !== undefined) return taken.next;
-      if (changesNics(node)) return ['reload', name];
-      return context.movesControlRole ? ['up'] : ['up', name];
+      if (changesNics(node)) return { verb: 'reload', scope: [name] };
+      return context.movesControlRole ? { verb: 'up', scope: 'lab' } : { verb: 'up', scope: [name] };
     case 'resize':
-      return taken !== undefined && (effects.starts || effects.restarts) ? taken.next : ['resize', name];
+      return taken !== undefined && (effects.starts || effects.restarts)
+        ? taken.next
+        : { verb: 'resize', scope: [name] };
     case 'recreate':
-      return taken === undefined ? ['recreate', name] : taken.next;
+      return taken === undefined ? { verb: 'recreate', scope: [name] } : taken.next;
     case 'missing':
-      return context.takenAddresses.some((each) => each.holder === name && each.isRename) ? null : ['destroy', name];
+      return context.takenAddresses.some((each) => each.holder === name && each.isRename)
+        ? null
+        : { verb: 'destroy', scope: [name] };
     case 'envelope-drift':
       return context.driftCommand;
     default:
@@ -436,13 +454,13 @@ function nextCommand(node: Omit<PlanNode, 'next'>, context: NextContext): readon
 
 /** If a name conflict would block the suggested command, suggests resolving the conflict first. */
 function adjustForNameConflicts(
-  { name, next }: Pick<PlanNode, 'name' | 'next'>,
+  name: NodeName,
+  command: PlanCommand | null,
   heldNames: readonly HeldName[],
-): readonly string[] | null {
-  const [verb, ...names] = next ?? [];
-  if (verb !== 'up' && verb !== 'recreate' && verb !== 'reload') return next;
+): PlanCommand | null {
+  if (command === null || command.verb === 'destroy' || command.verb === 'resize') return command;
   // A whole-lab command names no nodes and transfers all names at once.
-  const conflicts = heldNames.filter(({ node }) => names.includes(node));
+  const conflicts = heldNames.filter(({ node }) => namedNodes(command).includes(node));
   const held = conflicts.find(({ node }) => node === name) ?? conflicts[0];
-  return held === undefined ? next : (held.next[0] ?? null);
+  return held === undefined ? command : (held.next[0] ?? null);
 }

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { type ClaimedName, resolveNameConflicts } from '../../../../src/core/plan/name-conflicts.ts';
+import { commandArguments } from '../../../../src/core/plan/command.ts';
+import type { PlanCommand } from '../../../../src/core/plan/model.ts';
 import type { NodeName } from '../../../../src/core/base/primitives.ts';
 
 const wanted = ['a', 'b', 'c', 'd'] as readonly string[] as readonly NodeName[];
@@ -85,15 +87,24 @@ const cases: readonly Case[] = [
   },
 ];
 
+function parseCommand([verb, ...names]: readonly string[]): PlanCommand {
+  return { verb, scope: names.length === 0 ? 'lab' : names } as PlanCommand;
+}
+
 describe('commands that transfer a name', () => {
   test.each(cases)('$title', ({ claims, commands = {}, next }) => {
     const claimed = claims.map((claim): ClaimedName => {
       const [node, holder] = claim.split(' < ') as [NodeName, NodeName];
       return { node, holder, name: `alias-of-${holder}` };
     });
-    const settling = new Map(wanted.map((name): [NodeName, readonly string[] | null] => [name, ['up', name]]));
-    for (const [name, words] of Object.entries(commands)) settling.set(name as NodeName, words);
-    const [first] = resolveNameConflicts(claimed, { commands: settling, desiredNodes: wanted, creations: new Set() });
-    expect(first?.next.map((words) => words.join(' '))).toEqual(next);
+    const settling = new Map(wanted.map((name): [NodeName, PlanCommand | null] => [name, parseCommand(['up', name])]));
+    for (const [name, words] of Object.entries(commands)) settling.set(name as NodeName, words && parseCommand(words));
+    const [first] = resolveNameConflicts({
+      claims: claimed,
+      commands: settling,
+      desiredNodes: wanted,
+      creations: new Set(),
+    });
+    expect(first?.next.map((command) => commandArguments(command).join(' '))).toEqual(next);
   });
 });

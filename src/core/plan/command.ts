@@ -1,0 +1,13 @@
+// A command that a plan suggests, and its arguments.
+import type { NodeName } from '../base/primitives.ts';
+import type { NextCommand } from '../errors/classes.ts';
+import type { PlanCommand } from './model.ts';
+
+export function commandArguments({ verb, scope, shares }: PlanCommand): NextCommand {
+  return [verb, ...(shares === true ? ['--shares'] : []), ...(scope === 'lab' ? [] : scope)];
+}
+
+/** The nodes that the command names. A command for the whole lab names none. */
+export function namedNodes({ scope }: PlanCommand): readonly NodeName[] {
+  return scope === 'lab' ? [] : scope;
+}
