@@ -210,6 +210,8 @@ export interface Plan {
     readonly name: string;
     readonly address: string;
     readonly outcome: 'create' | 'unchanged' | 'resize' | 'recreate' | 'missing' | 'envelope-drift';
+    /** What makes the node match the manifest. `up` performs only `create`, `start` and `update`. */
+    readonly action: 'create' | 'start' | 'update' | 'reload' | 'resize' | 'recreate' | 'destroy' | 'none';
     /** True if the node needs no change. */
     readonly settled: boolean;
     readonly obstacles: readonly { readonly reason: string; readonly message: string }[];

@@ -8,9 +8,11 @@ import type { ResolvedLab } from '../core/manifest/model.ts';
 import { blockerFailures } from '../core/plan/blockers.ts';
 import { destructionLines, type LastWritten } from '../core/plan/describe.ts';
 import type { Destruction, AffectedDisk } from '../core/plan/destroy.ts';
-import { addedDiskPaths, changesNics, internetChange, reloadCommand } from '../core/plan/diff.ts';
+import { internetChange } from '../core/plan/diff.ts';
+import { actionBlockers } from '../core/plan/next.ts';
+import { hasOpenSteps } from '../core/provision/status.ts';
 import { describeNic } from '../core/spec/nics.ts';
-import type { Change, Outcome, Plan, PlanNode, PlanSource } from '../core/plan/model.ts';
+import type { Change, Plan, PlanAction, PlanNode, PlanSource } from '../core/plan/model.ts';
 import type { AcceleratorReport } from '../core/spec/vm.ts';
 import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
 import type { DestructionDocument, MissingImage, PlanDocument, ValidateDocument } from '../core/report/schemas.ts';
@@ -63,12 +65,22 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
       plan.blocked.map(({ reason, message }) => `  ${reason}: ${message}`),
     ),
     planNotes(plan, view),
-    nextLines(plan, view),
+    [...openingNote(plan), ...nextLines(plan, view)],
     [colorize(`Plan: ${summarize(plan.nodes, stepCount)}`, 'bold', color)],
   ]
     .filter((lines) => lines.length > 0)
     .map((lines) => lines.join('\n'))
     .join('\n\n');
+}
+
+/** Stands directly above the commands, so that nobody copies one without seeing it. */
+function openingNote({ nodes }: Plan): readonly string[] {
+  const names = nodes
+    .filter((node) => internetChange(node) === 'opens')
+    .map(({ name }) => name)
+    .join(', ');
+  if (names === '') return [];
+  return [`warning: this plan gives ${names} internet access. To keep ${names} closed, set vm_internet: false`];
 }
 
 /** In another project's lab, the plan's own commands would change that project's nodes. */
@@ -117,41 +129,45 @@ function sourceName(source: PlanSource): string {
   return source.kind === 'stdin' ? 'stdin' : 'none found; using the last applied configuration';
 }
 
-/** Splits the `unchanged` outcome, because `up` may still have to start such a node or update it in place. */
-type DiffKind = Outcome | 'update' | 'start';
-
-/** Listed in the order of the summary. */
-const diffKinds = {
-  create: { symbol: '+', style: 'green', summary: 'to create' },
-  start: { symbol: '~', style: 'green', summary: 'to start' },
-  update: { symbol: '~', style: 'yellow', summary: 'to update' },
-  resize: { symbol: '~', style: 'yellow', summary: 'to resize' },
-  recreate: { symbol: '-/+', style: 'red', summary: 'to recreate' },
-  'envelope-drift': { symbol: '-/+', style: 'red', summary: 'to recreate' },
-  missing: { symbol: '-', style: 'red', summary: 'missing' },
-  unchanged: { symbol: '', style: 'faint', summary: 'unchanged' },
-} as const satisfies Record<DiffKind, { symbol: string; style: Style; summary: string }>;
-
-function diffKind({ outcome, settled, effects, changes }: PlanNode): DiffKind {
-  if (outcome !== 'unchanged' || settled) return outcome;
-  return effects.starts && changes.length === 0 ? 'start' : 'update';
-}
+/** Listed in the order of the summary. `up` performs no `destroy`, so the summary does not promise one. */
+const actionStyles = {
+  create: { symbol: '+', style: 'green', label: 'create', summary: 'to create' },
+  start: { symbol: '~', style: 'green', label: 'start', summary: 'to start' },
+  update: { symbol: '~', style: 'yellow', label: 'update', summary: 'to update' },
+  reload: { symbol: '~', style: 'yellow', label: 'reload', summary: 'to reload' },
+  resize: { symbol: '~', style: 'yellow', label: 'resize', summary: 'to resize' },
+  recreate: { symbol: '-/+', style: 'red', label: 'recreate', summary: 'to recreate' },
+  destroy: { symbol: '-', style: 'red', label: 'destroy (never by up)', summary: 'kept until destroy' },
+  none: { symbol: '', style: 'faint', label: 'unchanged', summary: 'unchanged' },
+} as const satisfies Record<PlanAction, { symbol: string; style: Style; label: string; summary: string }>;
 
 function diffLines(nodes: readonly PlanNode[], color: boolean): readonly string[] {
   const nameWidth = Math.max(...nodes.map(({ name }) => name.length));
   const addressWidth = Math.max(...nodes.map(({ address }) => address.length));
   return nodes.flatMap((node) => {
-    const kind = diffKind(node);
-    const { symbol, style } = diffKinds[kind];
-    const title = `${symbol.padStart(3)} ${node.name.padEnd(nameWidth)}  ${node.address.padEnd(addressWidth)}  ${kind}`;
+    const { symbol, style, label } = actionStyles[node.action];
+    const title = `${symbol.padStart(3)} ${node.name.padEnd(nameWidth)}  ${node.address.padEnd(addressWidth)}  ${label}`;
     const details = [
       ...node.changes.map(formatChange),
+      ...pendingLines(node),
       ...effectLines(node),
       ...accessLines(node),
       ...blockerLines(node),
     ];
     return [colorize(title, style, color), ...details.map((detail) => `      ${detail}`)];
   });
+}
+
+/** Gives the reasons for a start or an update that no changed field shows. */
+function pendingLines({ action, pending, steps = [] }: PlanNode): readonly string[] {
+  if (action !== 'update' && action !== 'start') return [];
+  const openSteps = steps.filter((step) => hasOpenSteps([step])).map(({ name }) => name);
+  const texts = {
+    record: 'the state has yet to record a lab-wide default, such as vm_image',
+    guest_setup: 'guest setup is pending',
+    steps: `steps are pending: ${openSteps.join(', ')}`,
+  };
+  return pending.map((work) => texts[work]);
 }
 
 function formatChange({ path, from, to }: Change): string {
@@ -162,7 +178,7 @@ function formatChange({ path, from, to }: Change): string {
 
 /** Describes what applying the plan does to the node's VM and disks. */
 function effectLines(node: PlanNode): readonly string[] {
-  const { replaces, removes, keeps, attaches, makes, setsAside, introducedTo } = node.effects;
+  const { replaces, removes, keeps, attaches, makes, setsAside, introducedTo } = node.actionEffects;
   const clause = (verb: string, items: readonly string[]): string | null =>
     items.length === 0 ? null : `${verb} ${items.join(', ')}`;
   const diskEffects = [
@@ -170,7 +186,7 @@ function effectLines(node: PlanNode): readonly string[] {
     clause('deletes', removes),
     clause('keeps', keeps),
     clause('reattaches', attaches),
-    node.outcome === 'create' ? null : clause('creates empty', makes),
+    node.action === 'create' ? null : clause('creates empty', makes),
   ].filter((effect) => effect !== null);
   const detached = setsAside.map((disk) =>
     attaches.some((other) => other.startsWith(`${disk} (`))
@@ -178,33 +194,22 @@ function effectLines(node: PlanNode): readonly string[] {
       : `detaches and retains ${disk}; to reattach it, restore its path in the manifest and recreate the node`,
   );
   return [
-    describeReload(node),
     describeVmEffect(node),
-    ...(node.outcome === 'create' ? (node.desired?.spec.disks ?? []).map(describeDataDisk) : []),
-    diskEffects.length === 0 ? null : diskEffects.join('; '),
-    node.outcome === 'missing' && keeps.length > 0
-      ? `only a node named ${node.name} reattaches its retained disks`
-      : null,
+    ...(node.action === 'create' ? (node.desired?.spec.disks ?? []).map(describeDataDisk) : []),
+    diskEffects.length === 0 ? null : `${node.action === 'destroy' ? 'destroy ' : ''}${diskEffects.join('; ')}`,
+    node.desired === null && keeps.length > 0 ? `only a node named ${node.name} reattaches its retained disks` : null,
     ...detached,
     introducedTo === null ? null : `sends the new SSH host key to ${introducedTo}`,
     clause('needs up afterwards to apply', node.leaves),
   ].filter((line) => line !== null);
 }
 
-/** The effects of a node with the outcome `recreate` describe that command, even if `reload` avoids it. */
-function describeReload(node: PlanNode): string | null {
-  const command = node.outcome === 'recreate' ? reloadCommand(node) : null;
-  const added = addedDiskPaths(node);
-  const adds = added.length === 0 ? '' : `, adds ${added.join(', ')}`;
-  return command && `${command.join(' ')} restarts the VM${adds} and keeps all disks; recreate instead:`;
-}
-
 /** Lists the NICs and forwards of a new node and the shares of any node. Changes already appear in the diff. */
-function accessLines({ outcome, desired, changes }: PlanNode): readonly string[] {
+function accessLines({ action, desired, changes }: PlanNode): readonly string[] {
   if (desired === null) return [];
   const shares = changes.some(({ path }) => path.startsWith('vm_shares')) ? [] : desired.spec.shares;
   return [
-    ...(outcome === 'create' ? [...nicLines(desired.spec), ...forwardLines(desired.ports)] : []),
+    ...(action === 'create' ? [...nicLines(desired.spec), ...forwardLines(desired.ports)] : []),
     ...shares.map(describeShare),
   ];
 }
@@ -217,26 +222,32 @@ function forwardLines(ports: readonly PortForward[]): readonly string[] {
   return ports.length === 0 ? [] : [`forwards ${collapsePortRanges(formatForwards(ports)).join(', ')}`];
 }
 
-function describeVmEffect({ outcome, committed, effects, settled, desired, changes }: PlanNode): string | null {
-  if (committed?.phase === 'destroying') return 'an earlier destroy did not finish';
-  if (committed?.phase === 'creating' && outcome !== 'create') return 'creation did not finish';
-  switch (outcome) {
+function describeVmEffect({ action, committed, actionEffects, desired }: PlanNode): string | null {
+  const { starts, restarts } = actionEffects;
+  const isSuspended = committed?.suspended === true;
+  switch (action) {
+    case 'none':
+      return null;
     case 'create':
       return committed === null && desired !== null ? describeSpec(desired.spec) : 'resumes the unfinished creation';
-    case 'unchanged':
-      if (effects.starts) return committed?.suspended === true ? 'resumes the suspended VM' : 'starts the stopped VM';
-      if (effects.restarts) return 'reload restarts the VM and keeps all disks';
-      return settled ? null : 'no restart needed';
+    case 'start':
+    case 'update':
+      if (!starts) return 'no restart needed';
+      return isSuspended ? 'resumes the suspended VM' : 'starts the stopped VM';
+    case 'reload':
+      if (isSuspended) return 'restarts the VM, which must be resumed first';
+      return starts ? 'starts the stopped VM' : 'restarts the VM';
     case 'resize':
-      if (changesNics({ changes })) return 'reload applies the sizes and the network with one start of the VM';
-      return effects.restarts ? 'restarts the VM' : 'no restart needed';
+      if (isSuspended) return 'the suspended VM must be resumed first';
+      return restarts ? 'restarts the VM' : 'no restart needed';
     case 'recreate':
-    case 'envelope-drift':
-      return effects.restarts ? 'stops and replaces the VM' : 'replaces the VM';
-    case 'missing':
-      return 'removed from the manifest or skipped; it stays until destroy, which:';
+      return restarts ? 'stops and replaces the VM' : 'replaces the VM';
+    case 'destroy':
+      if (committed?.phase === 'destroying') return 'an earlier destroy did not finish';
+      if (committed?.phase === 'creating') return 'creation did not finish';
+      return 'missing or skipped in the manifest; it stays until you destroy it';
     default:
-      return unreachable(outcome);
+      return unreachable(action);
   }
 }
 
@@ -248,9 +259,9 @@ function describeDataDisk({ path, sizeBytes, fs, persistent }: DiskSpec): string
   return `${fs === 'none' ? 'raw' : 'data'} disk ${path}, ${displaySize(sizeBytes)}${persistent ? ', persistent' : ''}`;
 }
 
-function blockerLines({ outcome, obstacles }: PlanNode): readonly string[] {
-  const command = outcome === 'create' ? 'up' : 'recreate';
-  return obstacles.flatMap((blocker) =>
+function blockerLines(node: PlanNode): readonly string[] {
+  const command = node.action === 'create' ? 'up' : node.action;
+  return actionBlockers(node).flatMap((blocker) =>
     blocker.kind === 'protected'
       ? [`${blocker.command} is blocked: vm_protect is set`]
       : [`${command} is blocked: the retained disk for ${blocker.path} ${blocker.problem}`, blocker.remedy],
@@ -267,7 +278,7 @@ function planNotes(
   if (note !== null) notes.push(`note: ${note}; for details, run ${formatCommand(['recover', '--dry-run'], options)}`);
   // A plan reads only the state, so "nothing to do" could hide a VM that has crashed.
   const assumesRunningVms = nodes.some(({ committed, effects }) => committed !== null && !effects.starts);
-  if (assumesRunningVms && nodes.every(({ settled }) => settled)) {
+  if (assumesRunningVms && nodes.every(({ action }) => action === 'none')) {
     notes.push(`note: plan reads only the saved state; to check the VMs, run ${formatCommand(['status'], options)}`);
   }
   return notes;
@@ -278,12 +289,17 @@ function suggestedCommands({ nodes, blocked, scope }: Plan): readonly NextComman
   const commands = blocked.flatMap(({ next }) => next);
   const targets = new Map<string, readonly string[]>();
   const addTarget = (verb: string, name: string) => targets.set(verb, [...(targets.get(verb) ?? []), name]);
-  for (const { name, next, leaves } of nodes) {
-    const [verb, ...args] = next ?? [];
-    // A blocker suggests one reload for all of its nodes.
-    if (verb === 'reload' && commands.some((command) => command[0] === verb && command.includes(name))) continue;
-    if (verb !== undefined && args.join(' ') === name) addTarget(verb, name);
-    else if (next !== null) commands.push(next);
+  const add = (name: string, command: NextCommand): void => {
+    const [verb = '', ...args] = command;
+    // A blocker suggests one resume and one reload for all of its nodes.
+    const isShared = verb === 'reload' || verb === 'resume';
+    if (isShared && commands.some(([other, ...names]) => other === verb && names.includes(name))) return;
+    if (args.join(' ') === name) addTarget(verb, name);
+    else commands.push(command);
+  };
+  for (const { name, next, afterResume, leaves } of nodes) {
+    if (next !== null) add(name, next);
+    if (next !== null && afterResume !== undefined) add(name, afterResume);
     if (leaves.length > 0) addTarget('up', name);
   }
   // If nothing blocks a plan for the whole lab, `up` needs no node names.
@@ -292,15 +308,14 @@ function suggestedCommands({ nodes, blocked, scope }: Plan): readonly NextComman
 }
 
 function summarize(nodes: readonly PlanNode[], stepCount: number): string {
-  if (stepCount === 0 && nodes.every(({ settled }) => settled)) return 'nothing to do';
-  const labels = new Set(Object.values(diffKinds).map(({ summary }) => summary));
-  return [...labels]
-    .flatMap((label) => {
-      const count = nodes.filter((node) => diffKinds[diffKind(node)].summary === label).length;
-      return count === 0 ? [] : [`${count} ${label}`];
-    })
-    .concat(stepCount === 0 ? [] : `${stepCount} ${stepCount === 1 ? 'step' : 'steps'} to run`)
-    .join(', ');
+  if (stepCount === 0 && nodes.every(({ action }) => action === 'none')) return 'nothing to do';
+  const counts: string[] = [];
+  for (const [action, { summary }] of Object.entries(actionStyles)) {
+    const count = nodes.filter((node) => node.action === action).length;
+    if (count > 0) counts.push(`${count} ${summary}`);
+  }
+  if (stepCount > 0) counts.push(`${stepCount} ${stepCount === 1 ? 'step' : 'steps'} to run`);
+  return counts.join(', ');
 }
 
 /** `accelerator.asked` is the value of `vm_accel`. A node's `leaves` lists the changes that need a later `up`. */
@@ -327,11 +342,12 @@ export function planJson(
 }
 
 function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nodes'][number] {
-  const { name, address, outcome, changes, effects, desired, settled, leaves, next } = node;
+  const { name, address, outcome, action, changes, effects, desired, settled, leaves, next } = node;
   return {
     name,
     address,
     outcome,
+    action,
     changes,
     effects,
     obstacles: blockerFailures([node]).map((failure) => {

@@ -25,9 +25,8 @@ export function predictsRebuild({ nodes }: Plan, choice: CacheChoice): boolean {
   if (!hasNodes(choice.state) || !usesCache('recreate', choice)) return false;
   if (choice.option === true) return true;
   return nodes.some(
-    ({ outcome, steps = [] }) =>
-      outcome === 'recreate' ||
-      outcome === 'envelope-drift' ||
+    ({ action, steps = [] }) =>
+      action === 'recreate' ||
       steps.some(({ name, status, manual }) => status === 'changed' && manual !== true && name !== settingsStepName),
   );
 }

@@ -29,24 +29,26 @@ interface Suspended {
   readonly suspended?: readonly NodeName[];
 }
 
+export interface Reloads {
+  /** The nodes whose changes `reload` applies, with any new sizes. */
+  readonly reloadable?: readonly NodeName[];
+  /** Those for which the reload is blocked, or must follow another command. */
+  readonly waiting?: readonly NodeName[];
+  /** Those that are closed, and to which the manifest gives internet access. */
+  readonly opened?: readonly NodeName[];
+  /** None of them needs `--shares`. */
+  readonly keepsShares?: boolean;
+}
+
 export interface PlanFailures {
   reload_required: StartOffer &
-    Suspended & {
-      readonly nodes: readonly NodeName[];
-      readonly variables: readonly string[];
-      /** The closed nodes to which the manifest gives internet access. */
-      readonly opened?: readonly NodeName[];
-    };
-  /** The `reloadable` nodes need a restart anyway, with which `reload` also applies their sizes. */
-  resize_required: StartOffer &
-    Suspended & { readonly nodes: readonly NodeName[]; readonly reloadable?: readonly NodeName[] };
+    Suspended &
+    Reloads & { readonly nodes: readonly NodeName[]; readonly variables: readonly string[] };
+  resize_required: StartOffer & Suspended & Reloads & { readonly nodes: readonly NodeName[] };
   recreate_required: StartOffer &
     Suspended &
+    Reloads &
     AffectedNodes & {
-      /** The nodes for which `reload` avoids the recreate. */
-      readonly reloadable?: readonly NodeName[];
-      /** None of them needs `--shares`. */
-      readonly keepsShares?: boolean;
       /** The changed manifest variables of each node. */
       readonly changedFields: { readonly [node: string]: readonly string[] };
       /** For each node, the manifest settings that would keep its disks from shrinking. */
@@ -94,13 +96,9 @@ export const planTexts = {
   reload_required: {
     class: 'conflict',
     left: 'nothing',
-    message: ({ nodes, variables, opened }, run) => {
-      const summary = `${nodes.join(', ')}: ${variables.join(', ')} changed. This needs a restart, which keeps all disks`;
-      if (opened === undefined) return summary;
-      return `${summary}. To keep ${opened.join(', ')} closed, set vm_internet: false. To allow internet access, run ${run(['reload', ...opened])}`;
-    },
-    // Opening a node is the user's decision, so it is never the suggested command.
-    next: (f) => [...resumeFirst(f), ...suggestUnlessBlocked('reload', { nodes: f.nodes, blocked: f.opened ?? [] })],
+    message: (f, run) =>
+      `${f.nodes.join(', ')}: ${f.variables.join(', ')} changed. This needs a restart, which keeps all disks${openingAdvice(f, run)}`,
+    next: (f) => [...resumeFirst(f), ...suggestReload({ reloadable: f.nodes, ...f })],
     explanation:
       'The NICs, their names or vm_internet changed. A reload restarts the node with the change and keeps all data.',
     commands: ['reload <node>'],
@@ -108,12 +106,12 @@ export const planTexts = {
   resize_required: {
     class: 'conflict',
     left: 'nothing',
-    message: (f) =>
-      `${f.nodes.join(', ')}: the CPU count, memory or disk size changed. This needs a ${f.reloadable?.length === f.nodes.length ? 'reload, which also applies the network changes' : 'resize'}`,
-    next: ({ nodes, reloadable = [], ...f }) => [
+    message: (f, run) =>
+      `${f.nodes.join(', ')}: the CPU count, memory or disk size changed. This needs a ${f.reloadable?.length === f.nodes.length ? 'reload, which also applies the network changes' : 'resize'}${openingAdvice(f, run)}`,
+    next: (f) => [
       ...resumeFirst(f),
-      ...suggestUnlessBlocked('resize', { nodes, blocked: reloadable }),
-      ...suggestUnlessBlocked('reload', { nodes: reloadable, blocked: [] }),
+      ...suggestUnlessBlocked('resize', { nodes: f.nodes, blocked: f.reloadable ?? [] }),
+      ...suggestReload(f),
     ],
     explanation: 'The CPU count, memory or disk size changed. A resize applies the change and keeps all data.',
     commands: ['resize <node>'],
@@ -121,7 +119,7 @@ export const planTexts = {
   recreate_required: {
     class: 'conflict',
     left: 'nothing',
-    message: describeRequiredRecreate,
+    message: (f, run) => `${describeRequiredRecreate(f)}${openingAdvice(f, run)}`,
     next: suggestReloadOrRecreate,
     explanation:
       'A change cannot be applied to the existing node. Revert it, or recreate the node, which erases the root disk and non-persistent data disks.',
@@ -324,7 +322,8 @@ function describeRequiredRecreate(f: PlanFailures['recreate_required']): string 
     names.length === 0
       ? []
       : [`${names.map((name) => formatChangedNode(name, f.changedFields[name])).join(', ')}: ${text}`];
-  const advice = f.blocked.length === 0 ? shrinkAdvice(f) : describeBlockedRecreate(f.blocked);
+  const blocked = f.blocked.filter((name) => !reloadable.includes(name));
+  const advice = blocked.length === 0 ? shrinkAdvice(f) : describeBlockedRecreate(blocked);
   return [
     ...sentence(
       reloadable,
@@ -342,9 +341,20 @@ function describeRequiredRecreate(f: PlanFailures['recreate_required']): string 
 /** Users run every suggestion in order, so a node that can be reloaded is left out of the recreate. */
 function suggestReloadOrRecreate(f: PlanFailures['recreate_required']): readonly NextCommand[] {
   const { nodes, blocked, reloadable = [] } = f;
-  const options = f.keepsShares === true ? [] : ['--shares'];
-  const reload = reloadable.length === 0 ? [] : [...resumeFirst(f), ['reload', ...options, ...reloadable]];
-  return [...reload, ...suggestUnlessBlocked('recreate', { nodes, blocked: [...blocked, ...reloadable] })];
+  const recreate = suggestUnlessBlocked('recreate', { nodes, blocked: [...blocked, ...reloadable] });
+  return [...resumeFirst(f), ...suggestReload(f), ...recreate];
+}
+
+/** Opening a node is the user's decision, so it is never the suggested command. */
+function suggestReload({ reloadable = [], waiting = [], opened = [], keepsShares }: Reloads): readonly NextCommand[] {
+  const scope = reloadable.filter((name) => !waiting.includes(name) && !opened.includes(name));
+  return scope.length === 0 ? [] : [commandArguments({ verb: 'reload', scope, shares: keepsShares === false })];
+}
+
+function openingAdvice({ opened = [], keepsShares }: Reloads, run: (command: NextCommand) => string): string {
+  if (opened.length === 0) return '';
+  const reload = run(commandArguments({ verb: 'reload', scope: opened, shares: keepsShares === false }));
+  return `. To keep ${opened.join(', ')} closed, set vm_internet: false. To allow internet access, run ${reload}`;
 }
 
 function resumeFirst({ suspended }: Suspended): readonly NextCommand[] {

@@ -1,13 +1,14 @@
 // Decides what `up`, `reload`, `resize` and `recreate` may do with each node of a plan. A table maps the command and
 // the node's outcome to a grant (permission to act) or a refusal. The engine cannot act without a grant.
 import type { NodeName } from '../base/primitives.ts';
-import type { PlanFailures } from '../errors/plan.ts';
+import type { PlanFailures, Reloads } from '../errors/plan.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { nicLayoutOf } from '../spec/nics.ts';
 import type { Authorized, Grant, GrantKind } from './actions.ts';
 import { isProtected, blockerFailures } from './blockers.ts';
-import { addedDiskPaths, changesNics, changesShares, internetChange, reloadCommand } from './diff.ts';
+import { addedDiskPaths, changesNics, changesShares, internetChange } from './diff.ts';
 import type { Outcome, PlannedCommand, LabPlan, PlanNode } from './model.ts';
+import { actionBlockers } from './next.ts';
 
 interface AuthorizeRequest {
   readonly command: PlannedCommand;
@@ -30,10 +31,10 @@ export function authorize({
   restart = false,
   shares = false,
 }: AuthorizeRequest): Result<readonly Authorized<Grant>[]> {
-  const action = plannedAction(command, plan);
+  const row = authorityRow(command, plan);
   const decisions = plan.nodes.map((node): PlanDecision => {
     const reloads = command === 'reload' && canReload(node, { shares });
-    return { node, authority: reloads ? { grant: 'restart' } : lookUpAuthority(node, action, plan) };
+    return { node, authority: reloads ? { grant: 'restart' } : lookUpAuthority(node, row, plan) };
   });
   const failures = [
     ...unfinishedFailures(decisions),
@@ -50,11 +51,11 @@ export function authorize({
 /** Sizes alone are left to `resize`, unless an interrupted command has begun to apply them. */
 function canReload(node: PlanNode, { shares }: { readonly shares: boolean }): boolean {
   if (node.outcome === 'resize' && node.isResizing === true) return true;
-  return reloadCommand(node) !== null && (shares || !changesShares(node));
+  return node.action === 'reload' && (shares || !changesShares(node));
 }
 
 /** `recreate` has two rows, because only a whole-lab recreate may change lab-wide settings. */
-type PlannedAction = 'up' | 'reload' | 'resize' | 'recreate nodes' | 'recreate whole';
+type AuthorityRow = 'up' | 'reload' | 'resize' | 'recreate nodes' | 'recreate whole';
 
 type Refusal =
   | 'not_created'
@@ -121,21 +122,21 @@ export const authorityTable = {
     missing: { refuse: 'nodes_removed' },
     'envelope-drift': recreate,
   },
-} as const satisfies { readonly [A in PlannedAction]: { readonly [O in Outcome]: Authority } };
+} as const satisfies { readonly [R in AuthorityRow]: { readonly [O in Outcome]: Authority } };
 
-function plannedAction(command: PlannedCommand, plan: LabPlan): PlannedAction {
+function authorityRow(command: PlannedCommand, plan: LabPlan): AuthorityRow {
   if (command !== 'recreate') return command;
   return plan.scope === null ? 'recreate whole' : 'recreate nodes';
 }
 
-function lookUpAuthority(node: PlanNode, action: PlannedAction, plan: LabPlan): Authority {
+function lookUpAuthority(node: PlanNode, row: AuthorityRow, plan: LabPlan): Authority {
   const { outcome, effects, committed } = node;
-  if (action === 'up' && outcome === 'unchanged' && changesNics(node)) {
+  if (row === 'up' && outcome === 'unchanged' && changesNics(node)) {
     // `up` never restarts a node, but it can change the NICs of a node that it boots anyway. It never opens a closed node.
     const boots = effects.starts && committed?.suspended !== true;
     return boots && internetChange(node) !== 'opens' ? restart : { refuse: 'reload_required' };
   }
-  const authority: Authority = authorityTable[action][outcome];
+  const authority: Authority = authorityTable[row][outcome];
   if (!('refuse' in authority) || authority.ifAllOutdatedSelected === undefined || plan.outdatedNodes.length === 0)
     return authority;
   const selectsAllOutdated = plan.outdatedNodes.every((name) => plan.nodes.some((node) => node.name === name));
@@ -181,29 +182,26 @@ function refusalFailure(reason: Refusal, nodes: readonly NodeName[], plan: LabPl
     const suspended = plan.nodes.filter(({ name, committed }) => names.includes(name) && committed?.suspended === true);
     return suspended.length === 0 ? {} : { suspended: suspended.map(({ name }) => name) };
   };
-  const reloads = plan.nodes.filter(({ name, next }) => nodes.includes(name) && next?.[0] === 'reload');
-  const reloadable = reloads.map(({ name }) => name);
+  const reloads = plan.nodes.filter(({ name, action }) => nodes.includes(name) && action === 'reload');
   switch (reason) {
     case 'envelope_changed':
       return failure(reason, { nodes, paths: driftPaths(plan), outdatedNodes, blockedNodes });
     case 'whole_recreate_required':
       return failure(reason, { nodes, outdatedNodes, blockedNodes });
     case 'reload_required': {
-      const refused = plan.nodes.filter(({ name }) => nodes.includes(name));
-      const restarts = refused.flatMap(({ changes }) => changes.filter(({ needs }) => needs === 'restart'));
+      const restarts = reloads.flatMap(({ changes }) => changes.filter(({ needs }) => needs === 'restart'));
       const variables = [...new Set(restarts.map(({ path }) => path.replace(/\[.*/su, '')))];
-      const opened = refused.filter((node) => internetChange(node) === 'opens').map(({ name }) => name);
-      return failure(reason, { nodes, variables, ...(opened.length > 0 && { opened }), ...suspendedAmong(nodes) });
+      return failure(reason, { nodes, variables, ...describeReloads(reloads), ...suspendedAmong(nodes) });
     }
     case 'resize_required':
-      return failure(reason, { nodes, ...suspendedAmong(nodes), ...(reloadable.length > 0 && { reloadable }) });
+      return failure(reason, { nodes, ...suspendedAmong(nodes), ...describeReloads(reloads) });
     case 'recreate_required': {
       const blocked = nodes.filter((name) => hasBlocker(name) || cannotGetAddress(name));
       return failure(reason, {
         nodes,
         blocked,
-        ...(reloadable.length === 0 ? {} : { reloadable, ...suspendedAmong(reloadable) }),
-        ...(reloads.length > 0 && !reloads.some(changesShares) && { keepsShares: true }),
+        ...describeReloads(reloads),
+        ...suspendedAmong(reloads.map(({ name }) => name)),
         ...recreateCauses(nodes, plan),
       });
     }
@@ -216,6 +214,21 @@ function refusalFailure(reason: Refusal, nodes: readonly NodeName[], plan: LabPl
       return failure(reason, { nodes, blocked: nodes.filter(hasBlocker), ...(renames.length > 0 && { renames }) });
     }
   }
+}
+
+function describeReloads(reloads: readonly PlanNode[]): Reloads {
+  if (reloads.length === 0) return {};
+  const namesOf = (nodes: readonly PlanNode[]): readonly NodeName[] => nodes.map(({ name }) => name);
+  const isReady = ({ name, next, afterResume }: PlanNode): boolean => {
+    const [verb, ...args] = afterResume ?? next ?? [];
+    return verb === 'reload' && args.includes(name);
+  };
+  return {
+    reloadable: namesOf(reloads),
+    waiting: namesOf(reloads.filter((node) => !isReady(node))),
+    opened: namesOf(reloads.filter((node) => internetChange(node) === 'opens')),
+    keepsShares: !reloads.some(changesShares),
+  };
 }
 
 /** Lists, for each node, the fields that force a recreate and the current sizes of the disks that would shrink. */
@@ -245,7 +258,8 @@ function driftFailures(decisions: readonly PlanDecision[], plan: LabPlan): reado
 
 /** A refusal suggests another command, so also report anything that would block that command. */
 function refusedNodeBlockers(decisions: readonly PlanDecision[]): readonly Failure[] {
-  return blockerFailures(decisions.filter(({ authority }) => 'refuse' in authority).map(({ node }) => node));
+  const refused = decisions.filter(({ authority }) => 'refuse' in authority);
+  return blockerFailures(refused.map(({ node }) => ({ name: node.name, obstacles: actionBlockers(node) })));
 }
 
 function driftPaths(plan: LabPlan): readonly string[] {

@@ -65,16 +65,15 @@ export function internetChange({ changes }: Pick<PlanNode, 'changes'>): 'opens' 
 type ComparedPlanNode = Pick<PlanNode, 'outcome' | 'committed' | 'changes' | 'desired'>;
 
 /**
- * Returns the `reload` command that applies all changes of a node whose outcome is `resize` or `recreate`, or null. Added
- * disks and changed shares keep the outcome `recreate`, on which programs rely.
+ * True if `reload` applies all changes of a node whose outcome is `resize` or `recreate`. Added disks and changed shares
+ * keep the outcome `recreate`, on which programs rely.
  */
-export function reloadCommand(node: ComparedPlanNode): readonly string[] | null {
+export function isReloadable(node: ComparedPlanNode): boolean {
   const { outcome, committed, changes } = node;
-  if (outcome === 'resize') return changesNics(node) ? ['reload'] : null;
-  if (outcome !== 'recreate' || committed?.phase !== 'committed' || hidesMount(node)) return null;
-  if (changes.some((change) => change.needs === 'recreate' && !isShareChange(change) && !isAddedDisk(change)))
-    return null;
-  return changesShares(node) ? ['reload', '--shares'] : ['reload'];
+  if (committed?.phase !== 'committed') return false;
+  if (outcome === 'resize') return changesNics(node);
+  if (outcome !== 'recreate' || hidesMount(node)) return false;
+  return changes.every((change) => change.needs !== 'recreate' || isShareChange(change) || isAddedDisk(change));
 }
 
 export function changesShares({ changes }: Pick<PlanNode, 'changes'>): boolean {

@@ -68,6 +68,16 @@ export function replacementDispositions(
   return [...old, ...newDispositions(added, candidates), ...detached];
 }
 
+/** Covers the disks at `paths`, which a reload adds to an existing node. */
+export function addedDiskDispositions(
+  spec: NodeSpec,
+  paths: readonly string[],
+  state: LabState,
+): readonly DiskDisposition[] {
+  const added = spec.disks.filter(({ path }) => paths.includes(path));
+  return newDispositions(added, reattachableDisks(state, spec, []));
+}
+
 function givenUpDispositions(spec: NodeSpec, state: LabState, givenUp: readonly DiskRef[]): readonly DiskDisposition[] {
   const disks = lastingDisks(state, spec);
   return givenUp

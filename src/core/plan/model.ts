@@ -88,16 +88,27 @@ export interface CommittedNode {
   readonly suspended?: true;
 }
 
+/** `record`: the state has an outdated spec hash, as after a change of the default image. */
+export type PendingWork = 'record' | 'guest_setup' | 'steps';
+
 export interface PlanNode {
   readonly name: NodeName;
   readonly address: string;
   readonly outcome: Outcome;
+  readonly action: PlanAction;
   readonly changes: readonly ClassifiedChange[];
+  /** Follows the outcome, because it is hashed and published. With the outcome `recreate`, it describes that command. */
   readonly effects: Effects;
+  /** Differs from `effects` only if the action is `reload`. */
+  readonly actionEffects: Effects;
+  /** Work for `up` that `changes` does not show. */
+  readonly pending: readonly PendingWork[];
   /** Reasons why the resolving command would be refused. */
   readonly obstacles: readonly Blocker[];
-  /** Arguments of the resolving command. Null if the node is up to date or blocked. */
+  /** Arguments of the command that performs the action, or must precede it. Null if the node is up to date or blocked. */
   readonly next: readonly string[] | null;
+  /** Arguments of the command that follows, if `next` is `resume`. */
+  readonly afterResume?: readonly string[];
   /** Fields that still need `up` after `next`, because a resize applies only sizes. */
   readonly leaves: readonly string[];
   /** True if the node is up to date: `up` would change neither the node nor its state. */

@@ -42,9 +42,11 @@ interface Conflicts {
   readonly commands: ReadonlyMap<NodeName, PlanCommand | null>;
   /** Desired nodes in manifest order. */
   readonly desiredNodes: readonly NodeName[];
-  /** Nodes that are not fully created yet and so cannot be recreated. */
+  /** Nodes that are not fully created yet, and so cannot be reloaded or recreated. */
   readonly creations: ReadonlySet<NodeName>;
 }
+
+type RenamingVerb = 'up' | 'reload' | 'recreate';
 
 /** Adds to each claim the commands that transfer the name. */
 export function resolveNameConflicts(conflicts: Conflicts): readonly HeldName[] {
@@ -86,7 +88,7 @@ function recreateCycle(node: NodeName, conflicts: Conflicts): PlanCommand | null
     ...holdersOf(name, conflicts),
     ...inManifestOrder(targetsOf('recreate', [name], conflicts), conflicts),
   ]);
-  return recreateTogether(cycle, conflicts);
+  return jointCommand('recreate', cycle, conflicts);
 }
 
 /** Finds a command that gives some of the holders their new names and can run now. It covers as many nodes as it can. */
@@ -97,25 +99,30 @@ function updateHolders(node: NodeName, holders: readonly NodeName[], conflicts: 
   }
   const all = isUpdatedByOwnCommand(node, conflicts) ? [node, ...holders] : holders;
   const groups = [all, holders, ...holders.map((name) => [name])];
-  for (const verb of ['up', 'recreate'] as const) {
+  for (const verb of ['up', 'reload', 'recreate'] as const) {
     for (const group of groups) {
       const scope = inManifestOrder(group, conflicts).filter((name) => renamingVerb(name, conflicts) === verb);
-      if (scope.some((name) => holders.includes(name)) && isSelfContained(scope, conflicts)) return { verb, scope };
+      if (scope.some((name) => holders.includes(name)) && isSelfContained(scope, conflicts))
+        return jointCommand(verb, scope, conflicts);
     }
   }
-  // Names in a cycle move at once, so if one node needs a recreate, all do.
-  return isSelfContained(inManifestOrder(all, conflicts), conflicts) ? recreateTogether(all, conflicts) : null;
+  // Names in a cycle move at once, so all of its nodes get the most disruptive command that one of them needs.
+  if (!isSelfContained(inManifestOrder(all, conflicts), conflicts)) return null;
+  const needsRecreate = all.some((name) => renamingVerb(name, conflicts) === 'recreate');
+  return jointCommand(needsRecreate ? 'recreate' : 'reload', all, conflicts);
 }
 
 /** The command that gives a node its new names. A resize does not, so `up` must follow it. */
-function renamingVerb(name: NodeName, conflicts: Conflicts): 'up' | 'recreate' {
-  return commandOf(name, conflicts)?.verb === 'recreate' ? 'recreate' : 'up';
+function renamingVerb(name: NodeName, conflicts: Conflicts): RenamingVerb {
+  const verb = commandOf(name, conflicts)?.verb;
+  return verb === 'recreate' || verb === 'reload' ? verb : 'up';
 }
 
-/** Null if one of the nodes cannot be recreated. */
-function recreateTogether(names: readonly NodeName[], conflicts: Conflicts): PlanCommand | null {
+/** One command for all of these nodes. Null if it would be refused for a node that has yet to be created. */
+function jointCommand(verb: RenamingVerb, names: readonly NodeName[], conflicts: Conflicts): PlanCommand | null {
   const scope = inManifestOrder(names, conflicts);
-  return scope.some((name) => conflicts.creations.has(name)) ? null : { verb: 'recreate', scope };
+  if (verb !== 'up' && scope.some((name) => conflicts.creations.has(name))) return null;
+  return { verb, scope, shares: verb === 'reload' && scope.some((name) => commandOf(name, conflicts)?.shares) };
 }
 
 /** True if these nodes depend only on each other and on nodes that are destroyed first. */

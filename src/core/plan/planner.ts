@@ -1,5 +1,5 @@
-// Builds the plan: the outcome, effects and resolving command of each node.
-import { type NodeName, type Sha256, unreachable } from '../base/primitives.ts';
+// Builds the plan: the outcome, action and effects of each node.
+import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { describeFailure } from '../errors/catalog.ts';
 import { suggestionRank } from '../errors/hints.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
@@ -14,7 +14,7 @@ import { isResizeOpen, isStartDue, observedSpec } from '../state/resize.ts';
 import { authorize } from './authorize.ts';
 import { type HeldAddress, heldAddresses, takenAddresses, withHolders } from './address-conflicts.ts';
 import { findBlockers, blockerFailures } from './blockers.ts';
-import { commandArguments, namedNodes } from './command.ts';
+import { adviseNode, chooseAction, nextCommand, type NextContext, type UnadvisedNode } from './next.ts';
 import { claimedNames, resolveNameConflicts } from './name-conflicts.ts';
 import {
   effectiveControlNode,
@@ -34,11 +34,12 @@ import {
   existingNodes,
   findDrift,
   hotplugLimits,
-  changesShares,
   chooseResizeMode,
-  reloadCommand,
+  internetChange,
+  isReloadable,
 } from './diff.ts';
 import {
+  addedDiskDispositions,
   creationDispositions,
   type DiskDisposition,
   supersededDispositions,
@@ -52,12 +53,12 @@ import type {
   Effects,
   HeldName,
   Outcome,
+  PendingWork,
   Plan,
+  PlanAction,
   LabPlan,
   PlanCommand,
-  PlanNode,
   PlanSource,
-  TakenAddress,
 } from './model.ts';
 
 export interface PlanRequest {
@@ -104,12 +105,16 @@ interface Comparison {
   readonly scope: readonly NodeName[] | null;
 }
 
+const actionsOfUp: readonly PlanAction[] = ['create', 'start', 'update', 'none'];
+
 function planLab(request: PlanRequest, compared: Comparison): LabPlan {
   const { state } = request;
   const { desired, existing, scope } = compared;
   const { changes, outdatedNodes } = findDrift(existing.values(), desired);
   const keyRecipient = findKeyRecipient(compared, state);
-  const all = classifyNodes(compared, { state, outdatedNodes, keyRecipient }).map((node) => withSteps(node, request));
+  const all = classifyNodes(compared, { state, outdatedNodes, keyRecipient }).map((node) =>
+    withAction(withSteps(node, request), state),
+  );
   const inScope = all.filter(({ name }) => scope === null || scope.includes(name));
   const drifts = changes.length > 0;
   const blocked = all.filter(({ obstacles }) => obstacles.length > 0).map(({ name }) => name);
@@ -118,7 +123,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
   const taken = takenAddresses(addressConflicts, { drifts, blocked, outdatedNodes: driftGroup.outdatedNodes });
   const currentControl = state?.lab?.control ?? null;
   const hasNoConflicts = !drifts && taken.length === 0;
-  const upSuffices = hasNoConflicts && inScope.every(({ outcome }) => outcome === 'unchanged' || outcome === 'create');
+  const upSuffices = hasNoConflicts && inScope.every(({ action }) => actionsOfUp.includes(action));
   const context = {
     drifts,
     movesControlRole: upSuffices && currentControl !== null && currentControl !== desired.control,
@@ -126,6 +131,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
     takenAddresses: taken,
   } as const;
   const names = heldNames(compared, { all, context });
+  const suspended = all.filter(({ committed }) => committed?.suspended === true).map(({ name }) => name);
   return {
     source: request.desired === null ? { kind: 'applied' } : request.source,
     envelope: desired.envelope,
@@ -135,10 +141,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
     groups: request.desired?.groups === undefined ? null : [...request.desired.groups],
     ...(inScope.some(({ steps }) => steps) && { steps: request.provisioning?.steps.map(describeStep) ?? [] }),
     scope,
-    nodes: inScope.map((node): PlanNode => {
-      const command = adjustForNameConflicts(node.name, nextCommand(node, context), names);
-      return { ...node, next: command && commandArguments(command) };
-    }),
+    nodes: inScope.map((node) => adviseNode(node, context, { heldNames: names, suspended })),
     heldNames: names.filter(({ node }) => inScope.some(({ name }) => name === node)),
     takenAddresses: taken.filter(({ node }) => inScope.some(({ name }) => name === node)),
     renames: taken.filter(({ isRename }) => isRename === true),
@@ -147,11 +150,20 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
 }
 
 /** A node that needs a new instance has run no step. */
-function withSteps(node: Omit<PlanNode, 'next'>, { provisioning, state }: PlanRequest): Omit<PlanNode, 'next'> {
+function withSteps(node: ClassifiedNode, { provisioning, state }: PlanRequest): ClassifiedNode {
   if (provisioning === undefined) return node;
-  const keepsInstance = node.outcome === 'unchanged' || node.outcome === 'resize' || reloadCommand(node) !== null;
+  const keepsInstance = node.outcome === 'unchanged' || node.outcome === 'resize' || isReloadable(node);
   const steps = planNodeSteps(provisioning, node.name, keepsInstance ? state?.nodes[node.name] : null);
-  return steps.length === 0 ? node : { ...node, steps, settled: node.settled && !hasOpenSteps(steps) };
+  if (steps.length === 0) return node;
+  return hasOpenSteps(steps)
+    ? { ...node, steps, settled: false, pending: [...node.pending, 'steps'] }
+    : { ...node, steps };
+}
+
+function withAction(node: ClassifiedNode, state: LabState | null): UnadvisedNode {
+  const action = chooseAction(node);
+  const actionEffects = action === 'reload' && state !== null ? reloadEffects(node, state) : node.effects;
+  return { ...node, action, actionEffects, obstacles: findBlockers(node, state) };
 }
 
 /** Finds the nodes that must be recreated together to resolve drift. */
@@ -175,11 +187,13 @@ function findDriftGroup(
 /** Finds name conflicts in the whole lab, regardless of scope. */
 function heldNames(
   { desired, existing }: Comparison,
-  { all, context }: { readonly all: readonly Omit<PlanNode, 'next'>[]; readonly context: NextContext },
+  { all, context }: { readonly all: readonly UnadvisedNode[]; readonly context: NextContext },
 ): readonly HeldName[] {
   const claims = claimedNames(desired.nodes, existing);
   if (claims.length === 0) return [];
-  const commands = new Map(all.map((node) => [node.name, nextCommand(node, context)]));
+  // A reload that opens a closed node is the user's decision, so it is not suggested for the sake of another node.
+  const opensNode = (node: UnadvisedNode): boolean => node.action === 'reload' && internetChange(node) === 'opens';
+  const commands = new Map(all.map((node) => [node.name, opensNode(node) ? null : nextCommand(node, context)]));
   const creations = new Set(all.filter(({ outcome }) => outcome === 'create').map(({ name }) => name));
   return resolveNameConflicts({
     claims,
@@ -196,7 +210,7 @@ function classifyNodes(
     outdatedNodes,
     keyRecipient,
   }: Pick<PlanRequest, 'state'> & Pick<Drift, 'outdatedNodes'> & Pick<NodeContext, 'keyRecipient'>,
-): readonly Omit<PlanNode, 'next'>[] {
+): readonly ClassifiedNode[] {
   const wanted = desired.nodes.map((node) =>
     planDesired(node, {
       existing: existing.get(node.spec.name),
@@ -206,10 +220,7 @@ function classifyNodes(
       keyRecipient,
     }),
   );
-  return [...wanted, ...missing.map(planMissing)].map((node) => ({
-    ...node,
-    obstacles: findBlockers(node, state),
-  }));
+  return [...wanted, ...missing.map(planMissing)];
 }
 
 /** A newly assigned control node is excluded, because it receives host keys during its own setup. */
@@ -249,7 +260,7 @@ interface NodeContext {
   readonly keyRecipient: NodeName | null;
 }
 
-type ClassifiedNode = Omit<PlanNode, 'next' | 'obstacles'>;
+type ClassifiedNode = Omit<UnadvisedNode, 'action' | 'actionEffects' | 'obstacles'>;
 
 function planDesired(desired: DesiredNode, context: NodeContext): ClassifiedNode {
   const { existing, applied, state, drifts, keyRecipient } = context;
@@ -261,16 +272,17 @@ function planDesired(desired: DesiredNode, context: NodeContext): ClassifiedNode
     outcome === 'create' || existing === undefined
       ? creationEffects(desired.spec, { state, keyRecipient })
       : effectsOn(outcome, { existing, to: desired.spec, state, keyRecipient, needsRestart: changesNics({ changes }) });
-  const matchesApplied = applied?.specHash === desired.specHash && changes.length === 0;
+  const pending: PendingWork[] = [];
+  if (changes.length === 0 && applied?.specHash !== desired.specHash) pending.push('record');
+  if (existing === undefined || !guestIsSetUp(existing)) pending.push('guest_setup');
   const isDone = !effects.starts && effects.removes.length === 0;
-  const settled =
-    outcome === 'unchanged' && matchesApplied && isDone && existing !== undefined && guestIsSetUp(existing);
+  const settled = outcome === 'unchanged' && changes.length === 0 && pending.length === 0 && isDone;
   const leaves =
     outcome === 'resize' && !changesNics({ changes })
       ? changes.flatMap(({ needs, path }) => (needs === 'record' ? [path] : []))
       : [];
   const resizing = existing !== undefined && isResizeOpen(existing.record) && { isResizing: true as const };
-  return { name, address, outcome, changes, effects, leaves, settled, committed, desired, ...resizing };
+  return { name, address, outcome, changes, effects, pending, leaves, settled, committed, desired, ...resizing };
 }
 
 /** Plans a node that was removed from the manifest. */
@@ -284,6 +296,7 @@ function planMissing(existing: ExistingNode): ClassifiedNode {
     outcome: 'missing',
     changes: [],
     effects,
+    pending: [],
     leaves: [],
     settled: false,
     committed,
@@ -366,6 +379,22 @@ function resizeEffects(existing: ExistingNode, to: NodeSpec): Effects {
   return { ...noEffects, starts, restarts, keeps: [rootDisk, ...compared.spec.disks.map(diskLabel)] };
 }
 
+function reloadEffects({ name, changes, desired }: ClassifiedNode, state: LabState): Effects {
+  const record = state.nodes[name];
+  if (record === undefined || desired === null)
+    throw new Error(`a reload was planned for ${name}, which has no instance`);
+  const running = recordedPower(record) !== 'stopped';
+  const added = addedDiskPaths({ changes });
+  const kept = desired.spec.disks.filter(({ path }) => !added.includes(path));
+  return {
+    ...noEffects,
+    ...diskEffects(addedDiskDispositions(desired.spec, added, state)),
+    starts: !running,
+    restarts: running,
+    keeps: [rootDisk, ...kept.map(diskLabel)],
+  };
+}
+
 function diskEffects(disks: readonly DiskDisposition[]): Omit<Effects, 'starts' | 'restarts' | 'introducedTo'> {
   const labels = (end: DiskDisposition['end']): readonly string[] =>
     disks.flatMap((disk) => (disk.end === end ? [disk.path === null ? rootDisk : diskLabel(disk)] : []));
@@ -396,71 +425,10 @@ function diskLabel({ path }: Pick<DiskSpec, 'path'> | DiskDisposition): string {
   return `disk ${path ?? ''}`;
 }
 
-interface NextContext {
-  readonly drifts: boolean;
-  readonly takenAddresses: readonly TakenAddress[];
-  /** `moves` if the control role changes and a whole-lab `up` can apply everything. */
-  readonly movesControlRole: boolean;
-  /** The command that resolves drift. Null if it is blocked. */
-  readonly driftCommand: PlanCommand | null;
-}
-
 function driftCommand({
   outdatedNodes,
   blockedNodes,
 }: Pick<LabPlan, 'outdatedNodes' | 'blockedNodes'>): PlanCommand | null {
   if (blockedNodes.length > 0) return null;
   return { verb: 'recreate', scope: outdatedNodes.length === 0 ? 'lab' : outdatedNodes };
-}
-
-/** Returns the next command to run for a node, if any. */
-function nextCommand(node: Omit<PlanNode, 'next'>, context: NextContext): PlanCommand | null {
-  const taken = context.takenAddresses.find((each) => each.node === node.name);
-  const reload = reloadCommand(node);
-  const isBlocked = node.obstacles.some(
-    (each) => each.kind === 'kept_disk' && addedDiskPaths(node).includes(each.path),
-  );
-  if (taken === undefined && reload !== null && !isBlocked)
-    return { verb: 'reload', scope: [node.name], shares: changesShares(node) };
-  if (node.settled || node.obstacles.length > 0) return null;
-  const { name, outcome, committed, effects } = node;
-  if (committed?.phase === 'destroying') return { verb: 'destroy', scope: [name] };
-  if (committed?.phase === 'creating' && outcome !== 'create') return { verb: 'destroy', scope: [name] };
-  switch (outcome) {
-    case 'create':
-      if (taken !== undefined) return taken.next;
-      if (context.drifts) return context.driftCommand;
-      return { verb: 'up', scope: [name] };
-    case 'unchanged':
-      if (taken !== undefined) return taken.next;
-      if (changesNics(node)) return { verb: 'reload', scope: [name] };
-      return context.movesControlRole ? { verb: 'up', scope: 'lab' } : { verb: 'up', scope: [name] };
-    case 'resize':
-      return taken !== undefined && (effects.starts || effects.restarts)
-        ? taken.next
-        : { verb: 'resize', scope: [name] };
-    case 'recreate':
-      return taken === undefined ? { verb: 'recreate', scope: [name] } : taken.next;
-    case 'missing':
-      return context.takenAddresses.some((each) => each.holder === name && each.isRename)
-        ? null
-        : { verb: 'destroy', scope: [name] };
-    case 'envelope-drift':
-      return context.driftCommand;
-    default:
-      return unreachable(outcome);
-  }
-}
-
-/** If a name conflict would block the suggested command, suggests resolving the conflict first. */
-function adjustForNameConflicts(
-  name: NodeName,
-  command: PlanCommand | null,
-  heldNames: readonly HeldName[],
-): PlanCommand | null {
-  if (command === null || command.verb === 'destroy' || command.verb === 'resize') return command;
-  // A whole-lab command names no nodes and transfers all names at once.
-  const conflicts = heldNames.filter(({ node }) => namedNodes(command).includes(node));
-  const held = conflicts.find(({ node }) => node === name) ?? conflicts[0];
-  return held === undefined ? command : (held.next[0] ?? null);
 }

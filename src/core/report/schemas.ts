@@ -251,6 +251,9 @@ const node = z.strictObject({
   name: z.string(),
   address: z.string(),
   outcome: z.enum(['create', 'unchanged', 'resize', 'recreate', 'missing', 'envelope-drift']),
+  action: z
+    .enum(['create', 'start', 'update', 'reload', 'resize', 'recreate', 'destroy', 'none'])
+    .describe('What makes the node match the manifest; up performs only create, start and update'),
   changes: z.array(
     change.extend({
       needs: z
@@ -258,10 +261,12 @@ const node = z.strictObject({
         .describe('The command that applies the change; restart means reload, and record means up'),
     }),
   ),
-  effects: effects.describe('The effects of the command that brings the node up to date'),
+  effects: effects.describe(
+    'The effects that go with the outcome; if that is recreate and the action is reload, they are those of recreate',
+  ),
   obstacles: z
     .array(z.strictObject({ reason: z.string(), message: z.string() }))
-    .describe('Reasons why the command that brings the node up to date would be refused'),
+    .describe('Reasons why the command that goes with the outcome would be refused'),
   ports: z
     .array(z.string())
     .optional()
@@ -276,7 +281,10 @@ const node = z.strictObject({
   specHash: hash.nullable().describe('Hash of the requested configuration; null if the outcome is missing'),
   settled: z.boolean().describe('True if up would change neither the node nor its entry in the state'),
   leaves: z.array(z.string()).describe('Changed fields that the next command leaves for a later up to apply'),
-  next: z.string().nullable().describe('The command that brings the node up to date; null if unneeded or blocked'),
+  next: z
+    .string()
+    .nullable()
+    .describe('The command that performs the action, or must precede it; null if unneeded or blocked'),
 });
 
 const plannedStep = z.strictObject({

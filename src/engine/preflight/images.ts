@@ -123,7 +123,7 @@ export async function checkPlanImages(
   state: LabState | null,
 ): Promise<{ readonly plan: Plan; readonly missingImages: readonly MissingImage[] }> {
   const specs = plan.nodes
-    .filter(({ outcome, committed }) => committed === null || outcome === 'recreate' || outcome === 'envelope-drift')
+    .filter(({ action, committed }) => committed === null || action === 'recreate')
     .flatMap(({ desired }) => desired?.spec ?? []);
   const arch = plan.envelope.arch === 'native' ? lookup.resources.arch() : plan.envelope.arch;
   const missing = await findMissingImages(lookup, specs, arch);

@@ -76,7 +76,7 @@ describe('plan text', () => {
   test('uses color only on request, without changing the text', () => {
     const plan = planOf(buildLab([buildNode('meta', 10, { spec: { cpus: 9 } })]), converged(lab));
     const colored = planText(plan, { ...plain, color: true });
-    expect(colored).toContain('\u001b[31m  - node-1  10.10.10.11  missing\u001b[0m');
+    expect(colored).toContain('\u001b[31m  - node-1  10.10.10.11  destroy (never by up)\u001b[0m');
     expect(planText(plan, plain)).not.toContain('\u001b');
     expect(colored.replaceAll(/\u001b\[\d+m/g, '')).toBe(planText(plan, plain));
   });

@@ -79,6 +79,13 @@ const cases: readonly Case[] = [
     commands: { b: ['resize', 'b'] },
     next: ['resize b', 'up a b'],
   },
+  { title: 'a holder that needs a reload', claims: ['a < b'], commands: { b: ['reload', 'b'] }, next: ['reload b'] },
+  {
+    title: 'a cycle with a node that needs a reload',
+    claims: ['a < b', 'b < a'],
+    commands: { b: ['reload', 'b'] },
+    next: ['reload a b'],
+  },
   {
     title: 'everything is recreated',
     claims: ['a < b'],

@@ -1,0 +1,161 @@
+import * as fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { authorize } from '../../../../src/core/plan/authorize.ts';
+import type { Plan, PlannedCommand } from '../../../../src/core/plan/model.ts';
+import type { NodeSpec } from '../../../../src/core/spec/spec.ts';
+import type { LabState } from '../../../../src/core/state/model.ts';
+import { withOutputs } from '../../../../src/core/state/resources.ts';
+import { planText } from '../../../../src/ui/plan.ts';
+import { isFull } from '../../../setup/sampling.ts';
+import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
+import { buildLab, buildNode, converged, dataDisk, planOf, withRecord } from './model-lab.ts';
+
+const edits = {
+  nothing: {},
+  alias: { aliases: ['db'] },
+  cpus: { cpus: 4 },
+  nic: { nics: [{ network: 'dmz', addresses: [] }] },
+  closed: { internet: false },
+  disk: { disks: [dataDisk, { ...dataDisk, id: 'pg', path: '/pg' }] },
+  share: { shares: [{ host: '/src', guest: '/src', readonly: true }] },
+  image: { image: 'local-b' },
+} satisfies Record<string, Partial<NodeSpec>>;
+type Edit = keyof typeof edits;
+
+const conditions = ['running', 'stopped', 'suspended', 'creating', 'destroying'] as const;
+type Condition = (typeof conditions)[number];
+
+const specOf = (names: readonly Edit[]): Partial<NodeSpec> => Object.assign({}, ...names.map((name) => edits[name]));
+const labWith = (...names: Edit[]) => buildLab([buildNode('meta', 10, { spec: specOf(names) })]);
+
+function inCondition(state: LabState, name: string, condition: Condition): LabState {
+  if (condition === 'running') return state;
+  if (condition === 'creating' || condition === 'destroying') return withRecord(state, name, { phase: condition });
+  const vm = withOutputs(state.nodes[name].vm, { power: 'stopped' });
+  return withRecord(state, name, { vm, ...(condition === 'suspended' && { suspended: { tag: 'paddock-suspend' } }) });
+}
+
+const view = { note: null, probed: null, commandOptions: { file: null, home: null }, color: false };
+const nextLines = (plan: Plan) => planText(plan, view).match(/(?<=^next: paddock ).*/gmu) ?? [];
+
+test.each<[Condition, Edit[], string, string, string[]]>([
+  ['running', [], 'unchanged', 'none', []],
+  ['stopped', [], 'unchanged', 'start', ['up']],
+  ['suspended', [], 'unchanged', 'start', ['up']],
+  ['running', ['alias'], 'unchanged', 'update', ['up']],
+  ['running', ['cpus'], 'resize', 'resize', ['resize meta']],
+  ['suspended', ['cpus'], 'resize', 'resize', ['resume meta', 'resize meta']],
+  ['running', ['nic'], 'unchanged', 'reload', ['reload meta']],
+  ['stopped', ['closed'], 'unchanged', 'reload', ['reload meta']],
+  ['suspended', ['nic'], 'unchanged', 'reload', ['resume meta', 'reload meta']],
+  ['running', ['nic', 'cpus'], 'resize', 'reload', ['reload meta']],
+  ['running', ['disk'], 'recreate', 'reload', ['reload meta']],
+  ['running', ['disk', 'cpus'], 'recreate', 'reload', ['reload meta']],
+  ['running', ['share'], 'recreate', 'reload', ['reload --shares meta']],
+  ['suspended', ['share'], 'recreate', 'reload', ['resume meta', 'reload --shares meta']],
+  ['suspended', ['share', 'image'], 'recreate', 'recreate', ['recreate meta']],
+  ['creating', [], 'create', 'create', ['up']],
+  ['creating', ['nic', 'cpus'], 'resize', 'destroy', ['destroy meta']],
+  ['destroying', [], 'recreate', 'destroy', ['destroy meta']],
+])('a %s node with the edits %j has the outcome %s and the action %s', (condition, names, outcome, action, next) => {
+  const plan = planOf(labWith(...names), inCondition(converged(labWith()), 'meta', condition));
+  expect(plan.nodes[0]).toMatchObject({ outcome, action });
+  expect(nextLines(plan)).toEqual(next);
+  expect(plan.nodes[0].next?.[0]).toBe(next[0]?.split(' ')[0]);
+});
+
+test('a reload has its own effects, and protection does not block it', () => {
+  const lab = (...names: Edit[]) => buildLab([buildNode('meta', 10, { protect: true, spec: specOf(names) })]);
+  expect(planOf(lab('disk'), converged(lab())).nodes[0]).toMatchObject({
+    effects: { replaces: ['root disk', 'disk /data'] },
+    actionEffects: { restarts: true, replaces: [], keeps: ['root disk', 'disk /data'], makes: ['disk /pg'] },
+    next: ['reload', 'meta'],
+  });
+});
+
+test('an update names its pending steps', () => {
+  const provisioning = provisioningOf(withSteps(['name: install, run: one', 'name: seed, run: two, manual: true']));
+  const plan = planOf(labWith(), converged(labWith()), { provisioning });
+  expect(plan.nodes[0]).toMatchObject({ action: 'update', changes: [], pending: ['steps'] });
+  expect(planText(plan, view)).toContain('steps are pending: install\n');
+});
+
+test.each<Edit>(['nothing', 'cpus', 'disk', 'share', 'image'])(
+  'with the edit %s, a plan warns before the commands that open a node, and no refusal suggests the reload',
+  (edit) => {
+    const plan = planOf(labWith(edit), converged(labWith('closed')));
+    expect(planText(plan, view)).toMatch(/^warning: .* internet access.*\nnext: paddock (reload|recreate) /mu);
+    expect(plan.blocked.flatMap(({ next }) => next).filter(([verb]) => verb === 'reload')).toEqual([]);
+  },
+);
+
+const names = ['a', 'b', 'c'];
+const arbitraryEdits = fc.subarray<Edit>(['cpus', 'nic', 'closed', 'disk', 'share', 'image'], { maxLength: 2 });
+const arbitraryNode = fc.record({
+  before: fc.option(fc.subarray<Edit>(['closed']), { freq: 8 }),
+  after: fc.option(arbitraryEdits, { freq: 8 }),
+  condition: fc.constantFrom<Condition>('running', 'running', 'running', ...conditions),
+  protect: fc.constantFrom(false, false, false, true),
+});
+/** The index of the node that has each alias. */
+const aliasOwners = fc.record({ db: fc.nat(3), web: fc.nat(3) });
+
+const arbitraryEdit = fc
+  .record({
+    nodes: fc.array(arbitraryNode, { minLength: 3, maxLength: 3 }),
+    owners: fc.record({ before: aliasOwners, after: aliasOwners }),
+    admin: fc.nat(2),
+  })
+  .map(({ nodes, owners, admin }) => {
+    const nodesAt = (time: 'before' | 'after') =>
+      nodes.flatMap((node, index) => {
+        const aliases = Object.keys(owners[time]).filter((alias) => owners[time][alias] === index);
+        const spec = { ...specOf(node[time] ?? []), aliases };
+        return node[time] === null ? [] : [buildNode(names[index], 10 + index, { spec, protect: node.protect })];
+      });
+    let state = converged(buildLab(nodesAt('before')));
+    for (const [index, { before, condition }] of nodes.entries())
+      if (before !== null) state = inCondition(state, names[index], condition);
+    const after = nodesAt('after');
+    return { state, lab: buildLab(after, { adminAddress: after[admin]?.spec.address ?? null }) };
+  });
+
+const performedBy = {
+  create: ['up', 'create'],
+  start: ['up', 'converge'],
+  update: ['up', 'converge'],
+  reload: ['reload', 'restart'],
+  resize: ['resize', 'resize'],
+  recreate: ['recreate', 'recreate'],
+  destroy: ['destroy'],
+  none: [],
+};
+
+test('the action, the next command and the grant agree', () => {
+  fc.assert(
+    fc.property(arbitraryEdit, ({ lab, state }) => {
+      const plan = planOf(lab, state);
+      for (const { name, action, next, afterResume, obstacles, settled } of plan.nodes) {
+        expect(action === 'none').toBe(settled);
+        const [verb, ...args] = afterResume ?? next ?? [];
+        const [ownVerb, ownGrant] = performedBy[action];
+        const isFree = obstacles.length === 0 && plan.heldNames.length === 0;
+        if (isFree) expect(verb).toBe(ownVerb);
+        if (verb === undefined || verb === 'destroy') continue;
+
+        const scope = args.filter((argument) => argument !== '--shares');
+        const granted = authorize({
+          command: verb as PlannedCommand,
+          plan: planOf(lab, state, { scope: scope.length === 0 ? null : scope }),
+          shares: args.includes('--shares'),
+        });
+        expect(granted, `${verb} ${args.join(' ')}`).toMatchObject({ ok: true });
+        if (isFree)
+          expect(granted).toMatchObject({
+            value: expect.arrayContaining([expect.objectContaining({ kind: ownGrant, node: name })]),
+          });
+      }
+    }),
+    { numRuns: isFull ? 400 : 60 },
+  );
+});
