@@ -5,6 +5,8 @@ import type { Failure } from '../errors/result.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import type { DiskRef } from '../plan/actions.ts';
 import { disksToKeep } from '../plan/disks.ts';
+import type { Provisioning, ProvisionStep } from '../provision/model.ts';
+import { noSettings } from '../provision/settings.ts';
 import type { BootedNode } from '../report/reports.ts';
 import { existingNodeNames } from '../state/groups.ts';
 import type { LabState } from '../state/model.ts';
@@ -69,6 +71,18 @@ export function chooseBootCheckpoint(
   );
   if (booted.length === 0) return { reason: 'no_template', message: 'there is no boot checkpoint' };
   return chooseTemplate(booted, { ...wanted, ...keyOfNodes(wanted, nodes), lastResumePoint: 0 });
+}
+
+/** The steps that a build runs on these nodes after the boot checkpoint. */
+export function stepsAfterBoot({ steps }: Provisioning, nodes: readonly NodeName[]): readonly ProvisionStep[] {
+  return steps.filter(
+    ({ manual, digests }) => manual !== true && nodes.some((node) => (digests.get(node) ?? noSettings) !== noSettings),
+  );
+}
+
+/** The boot checkpoint is a hit only for nodes that have no step to run. */
+export function bootCheckpointResult(provisioning: Provisioning, nodes: readonly NodeName[]): 'hit' | 'prefix' {
+  return stepsAfterBoot(provisioning, nodes).length === 0 ? 'hit' : 'prefix';
 }
 
 function keyOfNodes({ inputs }: TemplateKey, nodes: readonly string[]): TemplateKey {

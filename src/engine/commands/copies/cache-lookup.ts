@@ -1,6 +1,6 @@
 // Finds the template for the new nodes of a command, and links its files into the lab.
 import type { NodeName } from '../../../core/base/primitives.ts';
-import { type CacheScope, chooseBootCheckpoint } from '../../../core/copy/cache-scope.ts';
+import { bootCheckpointResult, type CacheScope, chooseBootCheckpoint } from '../../../core/copy/cache-scope.ts';
 import { baseImageName, type FrozenLab, frozenFiles } from '../../../core/copy/model.ts';
 import type { WantedKey } from '../../../core/copy/template-key.ts';
 import {
@@ -10,6 +10,7 @@ import {
   type UsableTemplate,
 } from '../../../core/copy/templates.ts';
 import { type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import type { Provisioning } from '../../../core/provision/model.ts';
 import type { CacheReport } from '../../../core/report/reports.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { frozenPath } from '../../steps/base-images.ts';
@@ -52,7 +53,7 @@ export async function lookUpTemplate(
   if (!key.ok) return key;
   const lookup = scope.isWholeLab
     ? chooseForLab(templates.value, key.value, scope)
-    : chooseForNodes(templates.value, key.value, { lab, scope });
+    : chooseForNodes(templates.value, key.value, scope, files.value.provisioning);
   return ok({ lookup: await linkFiles(ports, lookup), key: scope.isWholeLab ? key.value : null });
 }
 
@@ -78,13 +79,13 @@ function chooseForLab(templates: readonly Template[], key: WantedKey, { nodes }:
 function chooseForNodes(
   templates: readonly Template[],
   key: WantedKey,
-  { lab: { plan }, scope: { nodes } }: { readonly lab: KeyedLab; readonly scope: CacheScope },
+  { nodes }: CacheScope,
+  provisioning: Provisioning,
 ): CacheLookup {
   const chosen = chooseBootCheckpoint(templates, key, nodes);
   if ('reason' in chosen) return { result: 'miss', ...chosen, start: null };
-  const hasSteps = plan.nodes.some(({ name, steps = [] }) => nodes.includes(name) && steps.length > 0);
   const message = `starting ${nodes.join(', ')} from the boot checkpoint ${chosen.id}`;
-  return { result: hasSteps ? 'prefix' : 'hit', reason: null, message, start: startFrom(chosen, nodes) };
+  return { result: bootCheckpointResult(provisioning, nodes), reason: null, message, start: startFrom(chosen, nodes) };
 }
 
 function startFrom(template: UsableTemplate, nodes: readonly NodeName[]): TemplateStart {

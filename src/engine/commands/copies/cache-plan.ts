@@ -1,6 +1,12 @@
 // `plan --cache`: predicts which template `up` or `recreate` would use. It neither writes nor runs QEMU.
 import type { NodeName } from '../../../core/base/primitives.ts';
-import { type CacheScope, chooseBootCheckpoint, findCacheScope } from '../../../core/copy/cache-scope.ts';
+import {
+  bootCheckpointResult,
+  type CacheScope,
+  chooseBootCheckpoint,
+  findCacheScope,
+  stepsAfterBoot,
+} from '../../../core/copy/cache-scope.ts';
 import {
   chooseTemplate,
   explainRemainingSteps,
@@ -13,13 +19,10 @@ import type { StoredImage } from '../../../core/image/records.ts';
 import type { ResolvedLab } from '../../../core/manifest/model.ts';
 import { disksToKeep } from '../../../core/plan/disks.ts';
 import type { Plan } from '../../../core/plan/model.ts';
-import type { ProvisionStep } from '../../../core/provision/model.ts';
-import { noSettings } from '../../../core/provision/settings.ts';
 import type { CachePlan, RebuildPlan } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { findShareObstacle } from '../../inspect/saved-shares.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
-import { allowedProvisionSteps } from '../guests/provision.ts';
 import { computeKey, type KeyedLab, probedInputs, type StepFiles, withProbedInputs } from './cache-key.ts';
 import { describeFailures } from './template-saver.ts';
 
@@ -136,17 +139,15 @@ function predictNodes(nodes: readonly NodeName[]): Predictor {
     const provisioning = { ...files.provisioning, steps: [] };
     const key = await computeKey(ports, upChoice, lab, { ...files, provisioning });
     if (!key.ok) return key;
-    const hasWork = (step: ProvisionStep, node: NodeName): boolean =>
-      (step.digests.get(node) ?? noSettings) !== noSettings;
-    const due = allowedProvisionSteps({ ...upChoice, provisioning: files.provisioning });
-    const steps = due
-      .filter((step) => lab.plan.nodes.some(({ name }) => hasWork(step, name)))
-      .map(({ name }) => ({ name, cached: false, willRun: true }));
+    const steps = stepsAfterBoot(
+      files.provisioning,
+      lab.plan.nodes.map(({ name }) => name),
+    ).map(({ name }) => ({ name, cached: false, willRun: true }));
     const chosen = chooseBootCheckpoint(templates, key.value, nodes);
     if ('reason' in chosen) return ok({ result: 'miss', template: null, ...chosen, steps });
-    const hasSteps = due.some((step) => nodes.some((node) => hasWork(step, node)));
+    const result = bootCheckpointResult(files.provisioning, nodes);
     const message = 'a part of a lab can use only the boot checkpoint';
-    return ok({ result: hasSteps ? 'prefix' : 'hit', template: chosen.id, reason: null, message, steps });
+    return ok({ result, template: chosen.id, reason: null, message, steps });
   };
 }
 

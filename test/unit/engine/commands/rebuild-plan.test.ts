@@ -11,6 +11,7 @@ import { provisioningOf, withSteps } from '../provision/steps-lab.ts';
 const steps = ['name: slow, run: one', 'name: last, run: two', 'name: only, hosts: meta, run: three'];
 const withDisk = withSteps(steps, { vars: 'vm_cache: true' });
 const plain = withDisk.replace(', persistent: true', '');
+const manualOnly = withSteps(['name: seed, run: one, manual: true']).replace(', persistent: true', '');
 const same = (text: string) => text;
 const editStep = (text: string) => text.replace('run: two', 'run: edited');
 
@@ -38,6 +39,7 @@ test.each([
   ['an unchanged lab', plain, same, null, 'hit', ['meta', 'db-1']],
   ['an edited step', plain, editStep, null, 'prefix', ['meta', 'db-1']],
   ['one node', plain, editStep, ['db-1'], 'prefix', ['db-1']],
+  ['one node with only a manual step', manualOnly, same, ['db-1'], 'hit', ['db-1']],
   ['a kept disk', withDisk, editStep, null, 'prefix', ['db-1']],
   ['only a node with a kept disk', withDisk, same, ['meta'], 'skipped', []],
   ['more memory', plain, (text) => text.replace('256MiB', '512MiB'), null, 'miss', []],
