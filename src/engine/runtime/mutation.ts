@@ -26,11 +26,8 @@ import type { EnginePorts } from './ports.ts';
 export interface Mutation<Reviewed, Prepared, State = LabState, Value = OperationReport> {
   readonly command: MutatingCommand;
   readonly lock: LockRequest;
-  /** Authorizes the command. Read-only. `confirmedHash` is null until the user has confirmed the change. */
-  readonly review: (
-    state: State | LabState,
-    confirmedHash: string | null,
-  ) => Result<Reviewed> | Promise<Result<Reviewed>>;
+  /** Authorizes the command. Read-only. `confirmedHash` is absent until the user has confirmed the change. */
+  readonly review: (state: State | LabState, confirmedHash?: string) => Result<Reviewed> | Promise<Result<Reviewed>>;
   /** The instances and disks whose data the change discards. */
   readonly discards: (reviewed: Reviewed) => readonly Uuid[];
   /** Checks the VMs and the host. Does not change the lab. */
@@ -39,8 +36,8 @@ export interface Mutation<Reviewed, Prepared, State = LabState, Value = Operatio
   readonly finishIfNoop?: (prepared: Prepared, state: LabState) => Promise<Value | null>;
   /** Null if the command never prompts or was given `--yes`. */
   readonly prompt: Prompt<Reviewed> | null;
-  /** Slow work that should not block other commands. Returns null if `prepare` must run again. */
-  readonly beforeLock?: (prepared: Prepared) => Promise<Result<Prepared | null>>;
+  /** Slow work that should not block other commands. After `outdated`, `prepare` runs again under the lock. */
+  readonly beforeLock?: (prepared: Prepared) => Promise<Result<'current' | 'outdated'>>;
   readonly execute: (prepared: Prepared, session: StateSession) => Promise<Result<Value>>;
 }
 
@@ -62,47 +59,96 @@ export async function runMutation<Reviewed, Prepared, State extends LabState | n
   mutation: Mutation<Reviewed, Prepared, State, Value>,
 ): Promise<Result<Value>> {
   const { prompt } = mutation;
-  const lockAndRun = (reusable: Prepared | null, confirmedHash: string | null): Promise<Result<Value>> =>
-    withLock(ports, mutation.lock, async (session) => {
-      const recovered = await recoverInterrupted(ports, session, mutation.command);
-      if (!recovered.ok) return markNothingChanged(recovered);
-      if (reusable !== null && onlyLockChanged(state, session.state)) return mutation.execute(reusable, session);
-      return recheckAndExecute(ports, mutation, session, confirmedHash);
-    });
-
   // A refusal caused by a concurrent command is retried under the lock, unless that would skip the prompt.
-  const reviewed = await review(ports, mutation, state, null);
+  const reviewed = await review(ports, mutation, state);
   if (!reviewed.ok) {
     const refused = await preferOrphanFailure(ports, state, reviewed);
-    return prompt === null && (await shouldRetryUnderLock(ports, state, refused))
-      ? lockAndRun(null, null)
-      : markNothingChanged(refused);
+    const shouldRetry = prompt === null && (await shouldRetryUnderLock(ports, state, refused));
+    return shouldRetry ? recheckUnderLock(ports, mutation) : markNothingChanged(refused);
   }
-  const prepared = isIdle(state) ? await mutation.prepare(reviewed.value, { isHeld: false }) : ok(null);
-  if (!prepared.ok) {
-    return prompt === null && (await hasStateChanged(ports, state))
-      ? lockAndRun(null, null)
-      : markNothingChanged(prepared);
+
+  const checked = await checkWithoutLock(mutation, state, reviewed.value);
+  if (checked.kind === 'refused') {
+    const shouldRetry = prompt === null && (await hasStateChanged(ports, state));
+    return shouldRetry ? recheckUnderLock(ports, mutation) : markNothingChanged(checked.failed);
   }
-  if (state !== null && prepared.value !== null) {
-    const value = (await mutation.finishIfNoop?.(prepared.value, state)) ?? null;
-    if (value !== null) return ok(value);
-  }
+  if (checked.kind === 'noop') return ok(checked.value);
+
   const question = await prompt?.question(reviewed.value);
   const confirmed = question ? await requireConfirmation(ports, question) : ok(undefined);
   if (!confirmed.ok) return confirmed;
-  const reusable =
-    prepared.value !== null && mutation.beforeLock ? await mutation.beforeLock(prepared.value) : prepared;
-  if (!reusable.ok) return markNothingChanged(reusable);
+
+  const validity = checked.kind === 'passed' ? await mutation.beforeLock?.(checked.prepared) : undefined;
+  if (validity?.ok === false) return markNothingChanged(validity);
+
   // A prompt can stay open for hours, so the checks made before it are never reused.
-  return prompt === null ? lockAndRun(reusable.value, null) : lockAndRun(null, prompt.fingerprint(reviewed.value).hash);
+  if (prompt !== null) return recheckUnderLock(ports, mutation, prompt.fingerprint(reviewed.value).hash);
+  if (checked.kind === 'busy' || validity?.value === 'outdated') return recheckUnderLock(ports, mutation);
+  return executeUnderLock(ports, mutation, state, checked.prepared);
+}
+
+/** `busy` means that nothing was checked, because another command is running or was interrupted. */
+type UnlockedCheck<Prepared, Value> =
+  | { readonly kind: 'busy' }
+  | { readonly kind: 'refused'; readonly failed: Failed }
+  | { readonly kind: 'noop'; readonly value: Value }
+  | { readonly kind: 'passed'; readonly prepared: Prepared };
+
+async function checkWithoutLock<Reviewed, Prepared, State extends LabState | null, Value>(
+  mutation: Mutation<Reviewed, Prepared, State, Value>,
+  state: State,
+  reviewed: Reviewed,
+): Promise<UnlockedCheck<Prepared, Value>> {
+  if (!isIdle(state)) return { kind: 'busy' };
+  const prepared = await mutation.prepare(reviewed, { isHeld: false });
+  if (!prepared.ok) return { kind: 'refused', failed: prepared };
+  if (state !== null) {
+    const value = (await mutation.finishIfNoop?.(prepared.value, state)) ?? null;
+    if (value !== null) return { kind: 'noop', value };
+  }
+  return { kind: 'passed', prepared: prepared.value };
+}
+
+/** Executes a change that was prepared from `state`. Checks it again only if another commit came before the lock. */
+function executeUnderLock<Reviewed, Prepared, State extends LabState | null, Value>(
+  ports: EnginePorts,
+  mutation: Mutation<Reviewed, Prepared, State, Value>,
+  state: State,
+  prepared: Prepared,
+): Promise<Result<Value>> {
+  return withRecoveredLab(ports, mutation, (session) =>
+    onlyLockChanged(state, session.state)
+      ? mutation.execute(prepared, session)
+      : recheckAndExecute(ports, mutation, session),
+  );
+}
+
+/** Reviews and prepares the change under the lock, then executes it. Refuses one that differs from a confirmed change. */
+function recheckUnderLock<Reviewed, Prepared, State extends LabState | null, Value>(
+  ports: EnginePorts,
+  mutation: Mutation<Reviewed, Prepared, State, Value>,
+  confirmedHash?: string,
+): Promise<Result<Value>> {
+  return withRecoveredLab(ports, mutation, (session) => recheckAndExecute(ports, mutation, session, confirmedHash));
+}
+
+/** Calls `run` under the lock, once no interrupted operation is open. */
+function withRecoveredLab<Value>(
+  ports: EnginePorts,
+  { command, lock }: { readonly command: MutatingCommand; readonly lock: LockRequest },
+  run: (session: StateSession) => Promise<Result<Value>>,
+): Promise<Result<Value>> {
+  return withLock(ports, lock, async (session) => {
+    const recovered = await recoverInterrupted(ports, session, command);
+    return recovered.ok ? run(session) : markNothingChanged(recovered);
+  });
 }
 
 async function review<Reviewed, Prepared, State extends LabState | null, Value>(
   { discardGuard }: EnginePorts,
   mutation: Mutation<Reviewed, Prepared, State, Value>,
   state: State | LabState,
-  confirmedHash: string | null,
+  confirmedHash?: string,
 ): Promise<Result<Reviewed>> {
   const reviewed = await mutation.review(state, confirmedHash);
   const discarded = reviewed.ok ? mutation.discards(reviewed.value) : [];
@@ -115,11 +161,11 @@ async function recheckAndExecute<Reviewed, Prepared, State extends LabState | nu
   ports: EnginePorts,
   mutation: Mutation<Reviewed, Prepared, State, Value>,
   session: StateSession,
-  confirmedHash: string | null,
+  confirmedHash?: string,
 ): Promise<Result<Value>> {
   const reviewed = await review(ports, mutation, session.state, confirmedHash);
   if (!reviewed.ok) return markNothingChanged(reviewed);
-  if (mutation.prompt !== null) {
+  if (mutation.prompt !== null && confirmedHash !== undefined) {
     const unchanged = requireUnchanged(confirmedHash, mutation.prompt.fingerprint(reviewed.value));
     if (!unchanged.ok) return unchanged;
   }

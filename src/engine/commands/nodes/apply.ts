@@ -92,7 +92,7 @@ export async function converge(
     beforeLock: async (prepared) => {
       const missing = missingImagesOf(ok(prepared));
       const fetched = await fetchImages(ports, missing, signal);
-      return fetched.ok ? ok(missing.length === 0 ? prepared : null) : fetched;
+      return fetched.ok ? ok(missing.length === 0 ? 'current' : 'outdated') : fetched;
     },
     execute: (prepared, session) => execute(ports, session, request, prepared),
   };
