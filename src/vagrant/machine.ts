@@ -1,5 +1,13 @@
 // Merges the recorded layers of a machine by Vagrant's rules.
-import { type Call, isTruthy, type Location, optionsOf, type RecordedMachine, textOf } from './recording.ts';
+import {
+  type Call,
+  isTruthy,
+  type Location,
+  type Options,
+  optionsOf,
+  type RecordedMachine,
+  textOf,
+} from './recording.ts';
 import { Settings } from './settings.ts';
 
 export interface Machine {
@@ -29,117 +37,206 @@ export interface Provisioner extends Entry {
   readonly name: string | null;
 }
 
-const listCalls = /^(?:vm\.(?:provider|network|synced_folder|disk|provision)$|trigger\.)/u;
+interface Network extends Entry {
+  /** Null for a network that is never merged with another. */
+  readonly id: string | null;
+}
+
+type Layer = readonly Call[];
 
 export function mergeMachine({ name, at, options, layers }: RecordedMachine): Machine {
   const calls = layers.flat();
-  const named = (wanted: string): readonly Call[] => calls.filter((call) => call.name === wanted);
-  const plain = calls
-    .filter((call) => !listCalls.test(call.name))
-    .map((call) => (call.name === 'vm.host_name' ? { ...call, name: 'vm.hostname' } : call));
-  const settings = new Settings(at).addCalls(plain);
+  const settings = plainSettings(calls, at);
+  const providers = callsNamed('vm.provider', calls);
   return {
     name,
     at,
     autostart: !Object.hasOwn(options, 'autostart') || isTruthy(options['autostart']),
     isPrimary: isTruthy(options['primary']),
     settings,
-    providerCalls: named('vm.provider').flatMap((call) => call.block ?? []),
-    providers: named('vm.provider'),
+    providerCalls: providers.flatMap((call) => call.block ?? []),
+    providers,
     networks: mergeNetworks(layers),
-    folders: mergeFolders(named('vm.synced_folder'), settings),
-    disks: named('vm.disk').map((call) => ({ type: textOf(call.args[0]), options: settingsOf(call) })),
-    provisioners: sortProvisioners(layers.map(provisionersOf).reduce(mergeProvisioners, [])),
-    triggers: calls.filter((call) => call.name.startsWith('trigger.')),
+    folders: mergeFolders(calls, settings),
+    disks: callsNamed('vm.disk', calls).map((call) => ({ type: textOf(call.args[0]), options: settingsOf(call) })),
+    provisioners: sortProvisioners(mergeProvisioners(layers)),
+    triggers: calls.filter(isTrigger),
   };
+}
+
+function callsNamed(name: string, calls: readonly Call[]): readonly Call[] {
+  return calls.filter((call) => call.name === name);
+}
+
+function isTrigger({ name }: Call): boolean {
+  return name.startsWith('trigger.');
 }
 
 function settingsOf(call: Call): Settings {
   return new Settings(call.at).addOptions(optionsOf(call), call.at).addCalls(call.block ?? []);
 }
 
-/** A repeated ID adds to the entry within a layer, and replaces the entry of an earlier layer. */
-function mergeNetworks(layers: RecordedMachine['layers']): readonly Entry[] {
-  const merged = new Map<unknown, Entry>();
-  for (const calls of layers) {
-    const own = new Map<unknown, Entry>();
-    for (const call of calls.filter(({ name }) => name === 'vm.network')) {
-      const type = textOf(call.args[0]);
-      const { id, host_ip: address, protocol = 'tcp', host } = optionsOf(call);
-      const implied = type === 'forwarded_port' ? `${type}-${[address, protocol, host].map(textOf).join('')}` : call;
-      const key = isTruthy(id) ? `${type}-${textOf(id)}` : implied;
-      own.set(key, { type, options: own.get(key)?.options.addSettings(settingsOf(call)) ?? settingsOf(call) });
-    }
-    for (const [key, entry] of own) merged.set(key, entry);
+/** These calls add an entry to a list. Any other call replaces the value of a setting. */
+const listCalls = new Set(['vm.provider', 'vm.network', 'vm.synced_folder', 'vm.disk', 'vm.provision']);
+
+function plainSettings(calls: readonly Call[], at: Location): Settings {
+  const settings = new Settings(at);
+  for (const call of calls) {
+    if (listCalls.has(call.name) || isTrigger(call)) continue;
+    const name = call.name === 'vm.host_name' ? 'vm.hostname' : call.name;
+    settings.addCalls([{ ...call, name }]);
   }
-  return [...merged.values()];
+  return settings;
+}
+
+/** A network replaces the one with the same ID in an earlier layer, and takes its position. */
+function mergeNetworks(layers: readonly Layer[]): readonly Entry[] {
+  const merged: Network[] = [];
+  for (const network of layers.flatMap(networksOf)) {
+    const index = merged.findIndex(({ id }) => id !== null && id === network.id);
+    if (index === -1) merged.push(network);
+    else merged[index] = network;
+  }
+  return merged;
+}
+
+/** Within a layer, a repeated ID adds its options to the earlier network. */
+function networksOf(layer: Layer): readonly Network[] {
+  const networks: Network[] = [];
+  for (const call of callsNamed('vm.network', layer)) {
+    const type = textOf(call.args[0]);
+    const id = networkId(type, optionsOf(call));
+    const earlier = id === null ? undefined : networks.find((network) => network.id === id);
+    if (earlier === undefined) networks.push({ id, type, options: settingsOf(call) });
+    else earlier.options.addSettings(settingsOf(call));
+  }
+  return networks;
+}
+
+/** A forwarded port without an `id` is identified by its host side. */
+function networkId(type: string, { id, host_ip: address, protocol = 'tcp', host }: Options): string | null {
+  if (isTruthy(id)) return `${type}-${textOf(id)}`;
+  if (type === 'forwarded_port') return `${type}-${textOf(address)}${textOf(protocol)}${textOf(host)}`;
+  return null;
+}
+
+/** A folder is identified by its `name`, or else by its guest path. A repeated folder adds to the earlier options. */
+function mergeFolders(calls: readonly Call[], settings: Settings): readonly Settings[] {
+  const folders = new Map<string, Settings>();
+  for (const call of callsNamed('vm.synced_folder', calls)) {
+    const [hostpath, guest] = call.args;
+    const guestpath = typeof guest === 'string' ? withoutTrailingSlash(guest) : null;
+    const options = optionsOf(call);
+    const id = textOf(options['name'] ?? guestpath);
+
+    const folder = new Settings(call.at);
+    const earlier = folders.get(id);
+    if (earlier !== undefined) folder.addSettings(earlier);
+    // Repeating a disabled folder enables it again.
+    folder.addOptions({ disabled: false, ...options, hostpath, guestpath }, call.at);
+    folders.set(id, folder);
+  }
+  const merged = [...folders.values()];
+  if (hasDefaultFolder(folders, settings)) merged.push(defaultFolder(settings.at));
+  return merged;
+}
+
+function withoutTrailingSlash(path: string): string {
+  return path.replace(/(?<=.)\/$/u, '');
 }
 
 /** These boxes disable `/vagrant` in their own Vagrantfile. */
 const boxesWithoutDefaultFolder = /^(?:generic(?:-\w+)?|roboxes(?:-\w+)?)\//u;
 
-/** `/vagrant` is added unless the file names that path, or shares `.` elsewhere. */
-function mergeFolders(calls: readonly Call[], settings: Settings): readonly Settings[] {
-  const folders = new Map<string, Settings>();
-  for (const call of calls) {
-    const [hostpath, guest] = call.args;
-    const guestpath = typeof guest === 'string' ? guest.replace(/(?<=.)\/$/u, '') : null;
-    const key = textOf(optionsOf(call)['name'] ?? guestpath);
-    const options = new Settings(call.at).addSettings(folders.get(key) ?? new Settings(call.at));
-    folders.set(key, options.addOptions({ disabled: false, ...optionsOf(call), hostpath, guestpath }, call.at));
+/** Vagrant shares `.` as `/vagrant`, unless the file names that path, or shares `.` elsewhere. */
+function hasDefaultFolder(folders: ReadonlyMap<string, Settings>, settings: Settings): boolean {
+  if (folders.has('/vagrant')) return false;
+  for (const folder of folders.values()) {
+    if (folder.take('hostpath') === '.') return false;
   }
-  const all = [...folders.values()];
-  if (folders.has('/vagrant') || all.some((folder) => folder.take('hostpath') === '.')) return all;
-  if (boxesWithoutDefaultFolder.test(settings.text('vm.box') ?? '')) return all;
-  const { at } = settings;
-  return [...all, new Settings({ ...at, line: 0 }).addOptions({ hostpath: '.', guestpath: '/vagrant' }, at)];
+  return !boxesWithoutDefaultFolder.test(settings.text('vm.box') ?? '');
 }
 
-function provisionersOf(calls: readonly Call[]): readonly Provisioner[] {
+function defaultFolder(machineAt: Location): Settings {
+  const wholeFile = { ...machineAt, line: 0 };
+  return new Settings(wholeFile).addOptions({ hostpath: '.', guestpath: '/vagrant' }, machineAt);
+}
+
+/**
+ * A provisioner overrides the one with the same name in an earlier layer, and inherits its options. It runs at its own
+ * position, unless it has `preserve_order`.
+ */
+function mergeProvisioners(layers: readonly Layer[]): readonly Provisioner[] {
+  const merged: Provisioner[] = [];
+  for (const provisioner of layers.flatMap(provisionersOf)) {
+    const earlier = findNamed(merged, provisioner.name);
+    if (earlier === undefined) {
+      merged.push(provisioner);
+      continue;
+    }
+    const options = new Settings(provisioner.options.at).addSettings(earlier.options).addSettings(provisioner.options);
+    const override = { ...provisioner, options };
+    const index = merged.indexOf(earlier);
+    if (provisioner.options.flag('preserve_order')) {
+      merged[index] = override;
+    } else {
+      merged.splice(index, 1);
+      merged.push(override);
+    }
+  }
+  return merged;
+}
+
+/** Within a layer, a repeated name adds its options to the earlier provisioner. */
+function provisionersOf(layer: Layer): readonly Provisioner[] {
   const provisioners: Provisioner[] = [];
-  for (const call of calls.filter(({ name }) => name === 'vm.provision')) {
-    const [first, { type }] = [textOf(call.args[0]), optionsOf(call)];
-    const name = type === undefined ? null : first;
-    const earlier = provisioners.find((each) => name !== null && each.name === name);
-    if (earlier === undefined) provisioners.push({ name, type: textOf(type ?? first), options: settingsOf(call) });
-    else earlier.options.addSettings(settingsOf(call));
+  for (const call of callsNamed('vm.provision', layer)) {
+    const provisioner = readProvisioner(call);
+    const earlier = findNamed(provisioners, provisioner.name);
+    if (earlier === undefined) provisioners.push(provisioner);
+    else earlier.options.addSettings(provisioner.options);
   }
   return provisioners;
 }
 
-/** An override takes the settings of its namesake, but runs at its own position unless it has `preserve_order`. */
-function mergeProvisioners(outer: readonly Provisioner[], inner: readonly Provisioner[]): readonly Provisioner[] {
-  const kept: Provisioner[] = [];
-  let added = inner;
-  for (const provisioner of outer) {
-    const override = added.find(({ name }) => name !== null && name === provisioner.name);
-    if (override === undefined) {
-      kept.push(provisioner);
-      continue;
-    }
-    const options = new Settings(override.options.at).addSettings(provisioner.options).addSettings(override.options);
-    const keepsPosition = override.options.flag('preserve_order');
-    if (keepsPosition) kept.push({ ...override, options });
-    added = added.flatMap((each) => (each !== override ? each : keepsPosition ? [] : { ...override, options }));
-  }
-  return [...kept, ...added];
+/** The first argument is the name if the call has a `type` option. Otherwise it is the type. */
+function readProvisioner(call: Call): Provisioner {
+  const first = textOf(call.args[0]);
+  const { type } = optionsOf(call);
+  const options = settingsOf(call);
+  if (type === undefined) return { name: null, type: first, options };
+  return { name: first, type: textOf(type ?? first), options };
+}
+
+function findNamed(provisioners: readonly Provisioner[], name: string | null): Provisioner | undefined {
+  return name === null ? undefined : provisioners.find((provisioner) => provisioner.name === name);
 }
 
 /** Applies `before` and `after`, which name another provisioner, `:each` or `:all`. */
 function sortProvisioners(provisioners: readonly Provisioner[]): readonly Provisioner[] {
-  const having = (side: 'before' | 'after', target: string): Provisioner[] =>
+  const having = (side: 'before' | 'after', target: 'each' | 'all'): readonly Provisioner[] =>
     provisioners.filter(({ options }) => options.text(side) === target);
-  const sorted = provisioners.filter(({ options }) => options.text('before', 'after') === null);
+  // Vagrant runs these three groups in the reverse order of their definition.
+  const beforeEach = having('before', 'each').toReversed();
+  const afterEach = having('after', 'each').toReversed();
+  const afterAll = having('after', 'all').toReversed();
+
+  const sorted = [...having('before', 'all')];
+  for (const provisioner of placeByName(provisioners)) sorted.push(...beforeEach, provisioner, ...afterEach);
+  return [...sorted, ...afterAll];
+}
+
+/** Moves each provisioner next to the one that it names, or to the end if there is none. Omits `:each` and `:all`. */
+function placeByName(provisioners: readonly Provisioner[]): readonly Provisioner[] {
+  const targetOf = ({ options }: Provisioner): string | null => options.text('before', 'after');
+  const placed = provisioners.filter((provisioner) => targetOf(provisioner) === null);
   for (const provisioner of provisioners) {
-    const target = provisioner.options.text('before', 'after');
+    const target = targetOf(provisioner);
     if (target === null || target === 'each' || target === 'all') continue;
-    const index = sorted.findIndex(({ name }) => name === target);
-    sorted.splice(index < 0 ? sorted.length : index + (provisioner.options.flag('before') ? 0 : 1), 0, provisioner);
+    const index = placed.findIndex(({ name }) => name === target);
+    if (index === -1) placed.push(provisioner);
+    else if (provisioner.options.flag('before')) placed.splice(index, 0, provisioner);
+    else placed.splice(index + 1, 0, provisioner);
   }
-  const [beforeEach, afterEach] = [having('before', 'each').reverse(), having('after', 'each').reverse()];
-  return [
-    ...having('before', 'all'),
-    ...sorted.flatMap((provisioner) => [...beforeEach, provisioner, ...afterEach]),
-    ...having('after', 'all').reverse(),
-  ];
+  return placed;
 }
