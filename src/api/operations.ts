@@ -1,4 +1,5 @@
 // The table of operations. Every request and result is plain data that survives JSON; the rest is in the context.
+// The commands that change the lab registry or the host's network call functions that are not in this table.
 import type { Result } from '../core/errors/result.ts';
 import type { CallName } from '../core/traits.ts';
 import type { OperationContext } from './context.ts';

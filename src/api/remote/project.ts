@@ -1,5 +1,6 @@
 // Serves the user's project to an operation on a server: the resolved manifest, the files and secrets that it names, and
-// its playbooks. A request for anything else throws.
+// its playbooks. Any manifest that the worker names is resolved, but files and secrets are sent only for the manifest of
+// the user's command. A request for anything else throws.
 import { Readable } from 'node:stream';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';

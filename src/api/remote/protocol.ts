@@ -16,6 +16,7 @@ import type { StateStore } from '../../ports/state.ts';
 import type { LogAddition } from '../context.ts';
 import type { OperationName } from '../operations.ts';
 
+/** The client sends a heartbeat. The worker aborts its operation when that stops or the stream ends. */
 export const heartbeatMs = 5000;
 
 /** Longer than ssh's keepalives, so that the client gives up first. A failed network closes no stream on the server. */

@@ -1,4 +1,5 @@
 // The entry point of dist/switch.cjs. The switch gets its ports over the control socket, and exits when it has no VMs.
+// That socket on its command line identifies the process. Each QEMU listens on a socket, and the switch connects to it.
 import { existsSync, lstatSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';

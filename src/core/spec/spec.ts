@@ -143,7 +143,7 @@ export function sizesOf(spec: Omit<NodeSpec, 'control'>): NodeSizes {
 /** Version of the hashed form. Changing it changes every spec hash. */
 const specFormat = 1;
 
-/** Hashes a node spec together with the lab-wide settings. */
+/** Hashes a node spec together with the lab-wide settings. The image's digest is left out, so an update causes no drift. */
 export function hashSpec(spec: { readonly envelope: Envelope; readonly node: NodeSpec }, sha256: Sha256): SpecHash {
   const { envelope, node } = spec;
   return sha256(canonicalJson({ format: specFormat, envelope, node })) as SpecHash;

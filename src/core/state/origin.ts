@@ -1,4 +1,5 @@
-// What a copied node inherits from the node that it was copied from.
+// What a copied node inherits from the node that it was copied from. Its guest keeps the source's instance ID and MAC
+// addresses, so the UUID of its VM is a separate value. Frozen files are hard links, so no lab counts their users.
 import * as z from 'zod';
 import type { Uuid } from '../base/primitives.ts';
 import { flag, type Infer, matching, nonNegativeInt, recordOf, uuid } from '../base/schema.ts';
@@ -13,7 +14,10 @@ export const inheritanceSchema = z.strictObject({
   instanceId: uuid,
   firmwareVars: frozenFileSchema('firmwareVars').nullable(),
   userData: frozenFileSchema('userData').nullable(),
-  /** Null if the copy boots. Otherwise its guest uses the keys of the source until its first setup. */
+  /**
+   * Null if the copy boots, in which case a hook in its seed installs its own keys. Otherwise its guest uses the keys of
+   * the source until its first setup, and Paddock accepts both sets.
+   */
   memory: z
     .strictObject({
       file: frozenFileSchema('memory'),

@@ -23,7 +23,10 @@ export interface AssessmentRequest extends Probing, Pick<HostRequest, 'userData'
   readonly adjust: (needs: readonly NodeNeed[]) => Promise<Result<readonly NodeNeed[]>>;
 }
 
-/** Runs all read-only checks of the VMs and the host. */
+/**
+ * Runs all read-only checks of the VMs and the host. The `snapshot` and `disk` commands check their own data instead,
+ * and a restore shares only the host checks.
+ */
 export async function assess<R extends Review>(
   ports: EnginePorts,
   review: R,

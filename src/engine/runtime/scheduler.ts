@@ -1,4 +1,5 @@
 // Runs the phases of an operation in order. Within a phase, each node runs its own steps, independently of the others.
+// The scheduler knows no step kind: a phase declares when it runs, and a task supplies its own rollback.
 import type { NodeName } from '../../core/base/primitives.ts';
 import type { Failure } from '../../core/errors/result.ts';
 import type { LabState } from '../../core/state/model.ts';

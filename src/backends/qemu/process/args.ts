@@ -195,7 +195,10 @@ function rngAndBalloonArgv({ features, nics }: VmConfig): readonly string[] {
   ];
 }
 
-/** Disks and shares can fill the root bus, so the added NICs are behind a bridge in the slot of the RNG. */
+/**
+ * Disks and shares can fill the root bus, so the added NICs are behind a bridge in the slot of the RNG. A node without
+ * added NICs has no bridge, so its hardware stays the same.
+ */
 function addedNicArgv({ nics: [, ...added] }: VmConfig): readonly string[] {
   if (added.length === 0) return [];
   return [
