@@ -18,6 +18,7 @@ interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'strea
   readonly remote: string | null;
   readonly file: string | null;
   readonly needsManifest: boolean;
+  readonly dryRun?: boolean;
   /** The user can answer a question on the terminal. */
   readonly interactive: boolean;
   /** Shows a warning or a note. */
@@ -52,7 +53,7 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
       warning: warning('lab_option_ignored', { lab: lab.ignoredName, home: lab.home }),
     });
   }
-  if (traits[command].changes === 'nodes') await preserveProject(lab, query);
+  if (traits[command].changes === 'nodes' && request.dryRun !== true) await preserveProject(lab, query);
   const locate = (): Promise<Result<SelectedLab>> =>
     locateLab(lab, { server: server.value, env, cwd, ignoresLab: traits[command].lab === 'unused' });
   if (command === 'up') return chooseForUp(lab, query, request, locate);

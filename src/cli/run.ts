@@ -101,6 +101,7 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
   };
   const location = { ...processContext(host), home: global.home, lab: global.lab ?? null };
   const { input, lab } = await splitQualifiedNode(command, typed, location);
+  const isDryRun = flag(input, 'dryRun');
   const choice = await chooseLab({
     ...location,
     lab,
@@ -108,6 +109,7 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
     command: command.name,
     file: textOption(input, 'file'),
     needsManifest: needsManifest(command, input),
+    dryRun: isDryRun,
     interactive: isInteractive(input, presentation),
     streams,
     notify,
@@ -116,7 +118,7 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
   const ended = await runCommand(command, invocation);
   const outcome = await withAdvice(ended, invocation);
   closeViews(views);
-  for (const event of await finishCall(command.name, invocation)) await notify(event);
+  if (!isDryRun) for (const event of await finishCall(command.name, invocation)) await notify(event);
   const commandOptions = await suggestionOptionsAfter(outcome, { command, invocation });
   return { outcome: choice.ok ? nameLab(outcome, choice.value, { command, invocation }) : outcome, commandOptions };
 }
@@ -180,7 +182,7 @@ function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command: { name 
 function headingOf(lab: SelectedLab, command: CallName, isDryRun: boolean): string | null {
   const { name, remote } = lab;
   if (command === 'doctor' || command === 'setup') return remote === undefined ? null : `server: ${remote.server}`;
-  const describesLab = command === 'status' || command === 'plan' || (traits[command].changes === 'nodes' && isDryRun);
+  const describesLab = command === 'status' || command === 'plan' || (traits[command].discards && isDryRun);
   return describesLab && (name !== null || remote !== undefined) ? describeLab(lab) : null;
 }
 

@@ -84,6 +84,7 @@ export interface RemoveRequest {
   readonly arch: 'amd64' | 'arm64';
   /** Also delete files whose use by labs is not tracked. */
   readonly force: boolean;
+  readonly dryRun?: boolean;
 }
 
 export interface PruneRequest extends Pick<RemoveRequest, 'force'> {

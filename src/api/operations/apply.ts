@@ -12,6 +12,7 @@ import type { OperationReport } from '../../core/report/reports.ts';
 import type { MissingImage } from '../../core/report/schemas.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Prefetch } from '../../engine/commands/nodes/apply.ts';
+import type { Preview } from '../../engine/runtime/mutation.ts';
 import type { PlannedRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
@@ -105,20 +106,40 @@ export async function plan(
 /** The operation applies the manifest, or the last applied specs if there is no manifest. */
 export function applyOperation(command: PlannedCommand) {
   return (request: ApplyRequest, context: OperationContext): Promise<Result<Applied>> =>
-    withPorts(context, async (ports) => {
-      const { startPrefetch } = await import('../../engine/commands/nodes/apply.ts');
-      // Probe the lab while the manifest is loading.
-      const prefetch = await startPrefetch(ports, { command, scope: request.nodes ?? null });
-      try {
-        const { file = null, ignoresProtection } = request;
-        const manifest = await loadManifestOrApplied(ports, { file, cwd: context.cwd, ignoresProtection });
-        if (!manifest.ok) return manifest;
-        const withUrls = withImageUrls(ports, manifest.value.desired?.imageUrls);
-        return await applyManifest(withUrls, { command, request, manifest: manifest.value, prefetch }, context);
-      } finally {
-        prefetch.cancel();
-      }
-    });
+    withManifest(command, request, context, (ports, application) => applyManifest(ports, application, context));
+}
+
+export function previewRecreate(request: ApplyRequest, context: OperationContext): Promise<Result<Preview>> {
+  return withManifest('recreate', request, context, async (ports, application) => {
+    const planned = await plannedRequest(ports, application, context);
+    if (!planned.ok) return planned;
+    const budget = isCached(application) ? ports.templates.budgetBytes() : ok(undefined);
+    if (!budget.ok) return budget;
+    const engine = await import('../../engine/commands/nodes/apply.ts');
+    return engine.previewRecreate(ports, planned.value, application.prefetch);
+  });
+}
+
+function withManifest<T>(
+  command: PlannedCommand,
+  request: ApplyRequest,
+  context: OperationContext,
+  run: (ports: LabPorts, application: Application) => Promise<Result<T>>,
+): Promise<Result<T>> {
+  return withPorts(context, async (ports) => {
+    const { startPrefetch } = await import('../../engine/commands/nodes/apply.ts');
+    // Probe the lab while the manifest is loading.
+    const prefetch = await startPrefetch(ports, { command, scope: request.nodes ?? null });
+    try {
+      const { file = null, ignoresProtection } = request;
+      const manifest = await loadManifestOrApplied(ports, { file, cwd: context.cwd, ignoresProtection });
+      if (!manifest.ok) return manifest;
+      const withUrls = withImageUrls(ports, manifest.value.desired?.imageUrls);
+      return await run(withUrls, { command, request, manifest: manifest.value, prefetch });
+    } finally {
+      prefetch.cancel();
+    }
+  });
 }
 
 interface Application {
@@ -128,22 +149,50 @@ interface Application {
   readonly prefetch: Prefetch;
 }
 
-/** Applies a manifest that is already loaded. Groups are those of the manifest, which may differ from the lab's. */
 async function applyManifest(
+  ports: LabPorts,
+  application: Application,
+  context: OperationContext,
+): Promise<Result<Applied>> {
+  const { manifest, prefetch } = application;
+  const planned = await plannedRequest(ports, application, context);
+  if (!planned.ok) return planned;
+  let report: Result<OperationReport>;
+  if (isCached(application)) {
+    const { convergeWithCache } = await import('../../engine/commands/copies/cached-up.ts');
+    const { readSteps } = await import('../provisioning.ts');
+    const request = { ...planned.value, readSteps: () => readSteps(ports, manifest, context.env) };
+    report = await convergeWithCache(ports, request, prefetch);
+  } else {
+    const { converge } = await import('../../engine/commands/nodes/apply.ts');
+    report = await converge(ports, planned.value, prefetch);
+  }
+  if (!report.ok) return report;
+  const { operationId } = report.value;
+  const { scope, source, desired } = planned.value;
+  const savedManifest = operationId === null ? null : ports.layout.absolute(labPaths.savedManifest(operationId));
+  return ok({ report: report.value, scope, source, notices: desired?.notices ?? [], savedManifest });
+}
+
+function isCached({ command, request, manifest: { desired }, prefetch: { state } }: Application): boolean {
+  return usesCache(command, { option: request.cache, desired, state: state.ok ? state.value : null });
+}
+
+/** Builds the request for the engine. Groups are those of the manifest, which may differ from the lab's. */
+async function plannedRequest(
   ports: LabPorts,
   { command, request, manifest, prefetch }: Application,
   { cwd, signal, env }: OperationContext,
-): Promise<Result<Applied>> {
+): Promise<Result<PlannedRequest>> {
   const { desired, source, userData, groups } = manifest;
   const state = prefetch.state.ok ? prefetch.state.value : null;
   const scope = expandGroups(request.nodes ?? null, groups, state);
   if (!scope.ok) return scope;
   if (desired === null)
     ports.events.emit({ kind: 'note', text: 'no manifest found; using the last applied configuration' });
-  const notices = desired?.notices ?? [];
-  for (const notice of notices) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
+  for (const notice of desired?.notices ?? []) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
 
-  const { loadProvisioning, readSteps } = await import('../provisioning.ts');
+  const { loadProvisioning } = await import('../provisioning.ts');
   const provisioning = await loadProvisioning(ports, manifest, env);
   if (!provisioning.ok) return provisioning;
 
@@ -158,7 +207,7 @@ async function applyManifest(
     });
 
   const isInManifestDirectory = source.kind === 'file' && dirname(source.path) === cwd;
-  const planned: PlannedRequest = {
+  return ok({
     command,
     desired,
     source,
@@ -178,17 +227,5 @@ async function applyManifest(
     cache: request.cache,
     parallel: request.parallel,
     signal,
-  };
-  let report: Result<OperationReport>;
-  if (usesCache(command, { option: request.cache, desired, state })) {
-    const { convergeWithCache } = await import('../../engine/commands/copies/cached-up.ts');
-    report = await convergeWithCache(ports, { ...planned, readSteps: () => readSteps(ports, manifest, env) }, prefetch);
-  } else {
-    const { converge } = await import('../../engine/commands/nodes/apply.ts');
-    report = await converge(ports, planned, prefetch);
-  }
-  if (!report.ok) return report;
-  const { operationId } = report.value;
-  const savedManifest = operationId === null ? null : ports.layout.absolute(labPaths.savedManifest(operationId));
-  return ok({ report: report.value, scope: scope.value, source, notices, savedManifest });
+  });
 }

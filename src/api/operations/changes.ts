@@ -2,6 +2,7 @@
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { AdoptReport, OperationReport, RecoverReport } from '../../core/report/reports.ts';
 import type { previewDestruction as previewInEngine } from '../../engine/commands/nodes/destroy.ts';
+import type { Preview } from '../../engine/runtime/mutation.ts';
 import type { StateRequest } from '../../engine/runtime/ports.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import type { LabPorts } from '../environment.ts';
@@ -47,6 +48,8 @@ interface DiskRequest extends ApprovalRequest {
   /** Ignored by `disk delete`. */
   readonly snapshot: string;
 }
+
+type DiskImportRequest = Omit<DiskRequest, 'snapshot'> & { readonly file: string };
 
 /** The result of an operation that runs steps. */
 export interface ChangeResult {
@@ -157,6 +160,19 @@ export function deleteSnapshot(
   });
 }
 
+export function previewSnapshotChange(
+  request: NodesRequest & SnapshotName & DiskOnly & { readonly command: 'snapshot restore' | 'snapshot delete' },
+  context: OperationContext,
+): Promise<Result<Preview>> {
+  const { command, name, diskOnly = false } = request;
+  return withScope(request, context, async (ports, scope) => {
+    const change = { name, scope, diskOnly, yes: false, signal: context.signal };
+    if (command === 'snapshot restore')
+      return (await import('../../engine/commands/snapshots/restore.ts')).previewSnapshotRestore(ports, change);
+    return (await import('../../engine/commands/snapshots/snapshot.ts')).previewSnapshotDeletion(ports, change);
+  });
+}
+
 export function diskOperation(command: string, action: 'restoreDisk' | 'deleteDiskSnapshot' | 'deleteRetainedDisk') {
   return async (request: DiskRequest, context: OperationContext): Promise<Result<ChangeResult>> => {
     const { path, snapshot, yes = false } = request;
@@ -170,7 +186,7 @@ export function diskOperation(command: string, action: 'restoreDisk' | 'deleteDi
 }
 
 export async function importDisk(
-  { node: name, path, file, yes = false }: Omit<DiskRequest, 'snapshot'> & { readonly file: string },
+  { node: name, path, file, yes = false }: DiskImportRequest,
   context: OperationContext,
 ): Promise<Result<ChangeResult>> {
   const node = await selectNode({ name, command: 'disk import', ownsDisk: true }, context);
@@ -179,6 +195,33 @@ export async function importDisk(
   const change = { node: node.value, path, file, yes, signal: context.signal };
   const report = await withPorts(context, (ports) => disks.importDisk(ports, change));
   return report.ok ? ok({ report: report.value, scope: [node.value] }) : report;
+}
+
+export async function previewDiskChange(
+  {
+    command,
+    node: name,
+    path,
+    snapshot,
+  }: DiskRequest & { readonly command: `disk ${'restore' | 'delete-snapshot' | 'delete'}` },
+  context: OperationContext,
+): Promise<Result<Preview>> {
+  const node = await selectNode({ name, command, ownsDisk: true }, context);
+  if (!node.ok) return node;
+  const disks = await import('../../engine/commands/disks/disk.ts');
+  const change = { node: node.value, path, snapshot, yes: false, signal: context.signal };
+  return withPorts(context, (ports) => disks.previewDiskCommand(ports, command, change));
+}
+
+export async function previewDiskImport(
+  { node: name, path, file }: DiskImportRequest,
+  context: OperationContext,
+): Promise<Result<Preview>> {
+  const node = await selectNode({ name, command: 'disk import', ownsDisk: true }, context);
+  if (!node.ok) return node;
+  const disks = await import('../../engine/commands/disks/import.ts');
+  const change = { node: node.value, path, file, yes: false, signal: context.signal };
+  return withPorts(context, (ports) => disks.previewDiskImport(ports, change));
 }
 
 export function recover(

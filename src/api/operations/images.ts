@@ -3,7 +3,14 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import type { CacheCleanup, ImageAvailability, ImageListing, StoredImage } from '../../core/image/records.ts';
 import { expandChecksum, isChecksum } from '../../core/image/selector.ts';
-import type { FetchRequest, ImageStore, ImageUpdate, ImportRequest, PruneRequest } from '../../ports/images.ts';
+import type {
+  FetchRequest,
+  ImageStore,
+  ImageUpdate,
+  ImportRequest,
+  PruneRequest,
+  RemoveRequest,
+} from '../../ports/images.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { withImageUrls } from '../hosted-images.ts';
 import { loadManifest } from '../manifest.ts';
@@ -135,7 +142,7 @@ export async function commitImage(
 }
 
 export function removeImages(
-  request: SelectorsRequest & { readonly force: boolean },
+  request: SelectorsRequest & Pick<RemoveRequest, 'force' | 'dryRun'>,
   context: OperationContext,
 ): Promise<Result<CacheCleanup>> {
   return withCache(request, context, ({ images, selectors, arch }) => images.remove({ ...request, selectors, arch }));

@@ -8,6 +8,7 @@ import { validateJson, validateText } from '../../ui/plan.ts';
 import { changeOutcome, planOutcome, withNotices } from '../../ui/results.ts';
 import { playbookCommand } from '../ansible-hint.ts';
 import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
+import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
 import {
   changeRequest,
   expectPlanOption,
@@ -131,6 +132,7 @@ export const recreateCommand: Command = {
   options: [
     fileOption,
     yesOption,
+    dryRunOption,
     expectPlanOption,
     noWaitOption,
     noProvisionOption,
@@ -139,7 +141,12 @@ export const recreateCommand: Command = {
     { flags: '--delete-persistent', description: 'Also delete the persistent and retained disks of these nodes' },
     stepParallelOption,
   ],
-  examples: ['paddock recreate node-2', 'paddock recreate --yes', 'paddock recreate --cache'],
+  examples: [
+    'paddock recreate node-2',
+    'paddock recreate --dry-run',
+    'paddock recreate --yes',
+    'paddock recreate --cache',
+  ],
   showsProgress: true,
   run: (invocation) =>
     flag(invocation, 'deletePersistent') && invocation.options['wait'] === false
@@ -151,7 +158,7 @@ export const recreateCommand: Command = {
 
 export const reloadCommand: Command = {
   name: 'reload',
-  summary: 'Stop nodes and bring them up from the manifest',
+  summary: 'Restart nodes to apply manifest changes, such as an added disk',
   details:
     'Adds data disks and changes NICs, together with any changed sizes. Keeps all disks, and fails if a change requires another command. To add a disk, first append an entry such as { path: /logs, size: 10GiB } to the vm_disks list of the node. A node without vm_disks has a disk at /data, so list { path: /data } too.',
   arguments: [nodesArgument],
@@ -181,6 +188,8 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
     shares: flag(invocation, 'shares'),
     provision: invocation.options['provision'] !== false,
   };
+  if (flag(invocation, 'dryRun'))
+    return dryRunOutcome(command, await operations['recreate preview'](request, invocation));
   const applied = await operations[command](request, invocation);
   if (!applied.ok) return applied;
   const outcome = await changeOutcome(command, request, applied.value, suggestionContext(invocation));

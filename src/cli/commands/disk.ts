@@ -11,6 +11,7 @@ import {
   suggestionContext,
   usageError,
 } from '../command.ts';
+import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
 import { flag, nodeArgument, resolvePath, textOption, yesOption } from '../options.ts';
 
 const formats = ['qcow2', 'raw'] as const;
@@ -59,7 +60,7 @@ const diskRestoreCommand: Command = {
   summary: 'Restore a data disk from a snapshot',
   details: 'Saves the current contents as another snapshot. Asks for confirmation.',
   arguments: [...diskArguments, snapshotArgument],
-  options: [yesOption],
+  options: [yesOption, dryRunOption],
   examples: ['paddock disk restore meta /data paddock-reset-20260101T120000Z'],
   showsProgress: true,
   run: (invocation) => changeDisk(invocation, 'disk restore'),
@@ -96,7 +97,7 @@ const diskImportCommand: Command = {
     ...anyDiskArguments,
     { name: 'file', required: true, variadic: false, description: 'qcow2 or raw image' },
   ],
-  options: [yesOption],
+  options: [yesOption, dryRunOption],
   examples: ['paddock disk import meta /data ./data.qcow2', 'paddock disk import meta / ./root.qcow2 --yes'],
   showsProgress: true,
   async run(invocation) {
@@ -104,6 +105,8 @@ const diskImportCommand: Command = {
     const file = resolvePath(invocation, name);
     if (!file.ok) return file;
     const request = { node, path: mountPath(path), file: file.value, yes: flag(invocation, 'yes') };
+    if (flag(invocation, 'dryRun'))
+      return dryRunOutcome('disk import', await operations['disk import preview'](request, invocation));
     return changeOutcome(invocation, 'disk import', await operations['disk import'](request, invocation));
   },
 };
@@ -112,7 +115,7 @@ const diskDeleteSnapshotCommand: Command = {
   name: 'disk delete-snapshot',
   summary: 'Delete a snapshot of a data disk',
   arguments: [...diskArguments, snapshotArgument],
-  options: [yesOption],
+  options: [yesOption, dryRunOption],
   examples: ['paddock disk delete-snapshot meta /data paddock-reset-20260101T120000Z'],
   showsProgress: true,
   run: (invocation) => changeDisk(invocation, 'disk delete-snapshot'),
@@ -122,7 +125,7 @@ const diskDeleteCommand: Command = {
   name: 'disk delete',
   summary: 'Delete a retained disk',
   arguments: diskArguments,
-  options: [yesOption],
+  options: [yesOption, dryRunOption],
   examples: ['paddock disk delete meta /data'],
   showsProgress: true,
   run: (invocation) => changeDisk(invocation, 'disk delete'),
@@ -161,6 +164,8 @@ async function changeDisk(
 ): Promise<CommandResult> {
   const [node = '', path = '', snapshot = ''] = invocation.arguments;
   const request = { node, path: mountPath(path), snapshot, yes: flag(invocation, 'yes') };
+  if (flag(invocation, 'dryRun'))
+    return dryRunOutcome(command, await operations['disk preview']({ ...request, command }, invocation));
   return changeOutcome(invocation, command, await operations[command](request, invocation));
 }
 

@@ -18,6 +18,7 @@ import {
 } from '../../ui/images.ts';
 import { type Output, success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
+import { dryRunOption } from '../dry-run.ts';
 import { flag, nodeArgument, requestedArch, textOption } from '../options.ts';
 
 type Arch = StoredImage['arch'] | null;
@@ -172,13 +173,14 @@ const remove: Command = {
   name: 'image rm',
   summary: 'Remove images from the cache; labs keep the images they use',
   arguments: [imageArgument],
-  options: [archOption, forceOption],
+  options: [archOption, forceOption, dryRunOption],
   examples: ['paddock image rm u22'],
   run: withArch(async (invocation, arch) => {
-    const request = { selectors: invocation.arguments, arch, force: flag(invocation, 'force') };
+    const dryRun = flag(invocation, 'dryRun');
+    const request = { selectors: invocation.arguments, arch, dryRun, force: flag(invocation, 'force') };
     return outcome(await operations['image rm'](request, invocation), (cleanup) => ({
-      json: cleanup,
-      text: cleanupText(cleanup, { dryRun: false }),
+      json: { dryRun, ...cleanup },
+      text: cleanupText(cleanup, { dryRun }),
     }));
   }),
 };

@@ -3,14 +3,8 @@ import { operations } from '../../api/operations.ts';
 import { success } from '../../ui/outcomes.ts';
 import { destructionJson, destructionText } from '../../ui/plan.ts';
 import { changeOutcome } from '../../ui/results.ts';
-import {
-  type Command,
-  type CommandResult,
-  type Invocation,
-  type OptionSpec,
-  suggestionContext,
-  usageError,
-} from '../command.ts';
+import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
+import { dryRunOption } from '../dry-run.ts';
 import {
   changeRequest,
   expectPlanOption,
@@ -21,8 +15,6 @@ import {
   stepParallelOption,
   yesOption,
 } from '../options.ts';
-
-const dryRunOption: OptionSpec = { flags: '--dry-run', description: 'Show what would be deleted and kept' };
 
 export const startCommand: Command = {
   name: 'start',

@@ -7,6 +7,7 @@ import { snapshotListText } from '../../ui/listings.ts';
 import { repeatedFlags, success } from '../../ui/outcomes.ts';
 import { changeOutcome } from '../../ui/results.ts';
 import { type ArgumentSpec, type Command, type CommandResult, type Invocation, suggestionContext } from '../command.ts';
+import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
 import { changeRequest, flag, nodesArgument, noWaitOption, stepParallelOption, yesOption } from '../options.ts';
 
 const nameArgument: ArgumentSpec = { name: 'name', required: true, variadic: false, description: 'Snapshot name' };
@@ -48,6 +49,7 @@ const restoreCommand: Command = {
     { flags: '--keep-clock', description: "Leave the guests' clocks at the time of the save, also in later commands" },
     noWaitOption,
     yesOption,
+    dryRunOption,
     stepParallelOption,
   ],
   examples: ['paddock snapshot restore installed', 'paddock snapshot restore installed node-1 --yes'],
@@ -60,7 +62,7 @@ const deleteCommand: Command = {
   summary: 'Delete a snapshot',
   details: 'Keeps the current state of the nodes. Asks for confirmation.',
   arguments: [nameArgument],
-  options: [yesOption, stepParallelOption],
+  options: [yesOption, dryRunOption, stepParallelOption],
   examples: ['paddock snapshot delete installed'],
   showsProgress: true,
   run: (invocation) => changeSnapshot(invocation, 'snapshot delete'),
@@ -81,6 +83,8 @@ async function changeSnapshot(
     diskOnly: flag(invocation, 'diskOnly'),
     keepClock: flag(invocation, 'keepClock'),
   };
+  if (command !== 'snapshot save' && flag(invocation, 'dryRun'))
+    return dryRunOutcome(command, await operations['snapshot preview']({ ...request, command }, invocation));
   const change = await operations[command](request, invocation);
   if (change.ok) return changeOutcome(command, request, change.value, suggestionContext(invocation));
 

@@ -144,6 +144,32 @@ function withRecoveredLab<Value>(
   });
 }
 
+/** The result of `--dry-run`. */
+export interface Preview {
+  /** The lines of the confirmation prompt. Empty if the change is empty. */
+  readonly lines: readonly string[];
+}
+
+/** Runs the stages of `runMutation` that precede the prompt. Takes no lock and writes no state. */
+export async function previewMutation<Reviewed, Prepared, State extends LabState | null, Value>(
+  ports: EnginePorts,
+  state: State,
+  mutation: Mutation<Reviewed, Prepared, State, Value>,
+): Promise<Result<Preview>> {
+  const { command, prompt } = mutation;
+  if (prompt === null) throw new Error(`${command} has no prompt to preview`);
+  const reviewed = await review(ports, mutation, state);
+  if (!reviewed.ok) return markNothingChanged(await preferOrphanFailure(ports, state, reviewed));
+  if (isIdle(state)) {
+    const prepared = await mutation.prepare(reviewed.value, { isHeld: false });
+    if (!prepared.ok) return markNothingChanged(prepared);
+  } else {
+    const text = `note: another command is running or was interrupted, so ${command} may give a different result`;
+    ports.events.emit({ kind: 'note', text });
+  }
+  return ok({ lines: (await prompt.question(reviewed.value))?.lines ?? [] });
+}
+
 async function review<Reviewed, Prepared, State extends LabState | null, Value>(
   { discardGuard }: EnginePorts,
   mutation: Mutation<Reviewed, Prepared, State, Value>,

@@ -21,7 +21,7 @@ interface ImageFile extends CacheFile {
 /** `ImageStore.remove`. Every name is checked before the first is removed. */
 export function removeImages(
   cache: ImageCache,
-  { selectors, arch, force }: RemoveRequest,
+  { selectors, arch, force, dryRun = false }: RemoveRequest,
 ): Promise<Result<CacheCleanup>> {
   return reportingFileErrors(cache, async () => {
     const aliases = new Set<string>();
@@ -48,7 +48,7 @@ export function removeImages(
       [...aliases].map((alias) => ({ alias, arch })),
       candidates,
     );
-    await applyCleanup(cache, cleanup);
+    if (!dryRun) await applyCleanup(cache, cleanup);
     return ok(cleanup);
   });
 }

@@ -43,11 +43,33 @@ test('reload adds a raw disk on a server', async () => {
   hosts.write('paddock.yml', manifest('32MiB'));
 });
 
+test('dry runs on a server list the disks and change nothing', async () => {
+  await check('snapshot save base --disk-only');
+  await check('stop');
+  await check('disk export store wal saved.qcow2');
+  const observe = async () => [await json('history'), await json('disk list'), await json('snapshot list')];
+  const before = await observe();
+  for (const line of [
+    'recreate --cache --delete-persistent',
+    'snapshot restore base',
+    'snapshot rm base',
+    'disk restore store wal base',
+    'disk import store wal saved.qcow2',
+  ])
+    expect(await json(`${line} --dry-run --yes`), line).toMatchObject({
+      dryRun: true,
+      lines: expect.arrayContaining([expect.stringContaining('store')]),
+    });
+  expect(await observe()).toEqual(before);
+  await check('snapshot delete base --yes');
+});
+
 test('a retained raw disk is exported to the client and deleted by its name', async () => {
   await check('destroy --yes');
   expect((await json('disk list')).disks).toMatchObject([{ path: 'wal', fs: 'none', state: 'kept' }]);
   await check('disk export store wal wal.img --format raw');
   expect((await shell('head -c 8 wal.img')).stdout).toBe('written\n');
+  expect(await json('disk delete store wal --dry-run --yes')).toMatchObject({ dryRun: true });
   await check('disk delete store wal --yes');
   expect((await json('disk list')).disks).toEqual([]);
 });

@@ -32,7 +32,14 @@ import { fingerprintChange } from '../../runtime/confirmation.ts';
 import type { NodeRun } from '../../runtime/effects.ts';
 import { type LockRequest, withLock } from '../../runtime/lock.ts';
 import type { StateSession } from '../../runtime/state-session.ts';
-import { runMutation, recoverInterrupted, requireState } from '../../runtime/mutation.ts';
+import {
+  type Mutation,
+  type Preview,
+  previewMutation,
+  runMutation,
+  recoverInterrupted,
+  requireState,
+} from '../../runtime/mutation.ts';
 import { executeOperation, type OperationOutcome } from '../../runtime/operation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { nodeReport, operationReport, announceFailures } from '../../runtime/report.ts';
@@ -60,8 +67,21 @@ export function deleteDiskSnapshot(ports: EnginePorts, request: DiskRequest): Pr
 
 /** Prompts, then deletes the retained disk that `disk export` would read. Its file may already be gone. */
 export function deleteRetainedDisk(ports: EnginePorts, request: DeleteRequest): Promise<Result<OperationReport>> {
+  return runDiskChange(ports, deletionChange(ports, request));
+}
+
+export function previewDiskCommand(
+  ports: EnginePorts,
+  command: DiskCommand | 'disk delete',
+  request: DiskRequest,
+): Promise<Result<Preview>> {
+  const change = command === 'disk delete' ? deletionChange(ports, request) : snapshotChange(ports, command, request);
+  return previewDiskChange(ports, change);
+}
+
+function deletionChange(ports: EnginePorts, request: DeleteRequest): DiskChange {
   const { node, path, yes, signal } = request;
-  return runDiskChange(ports, {
+  return {
     command: 'disk delete',
     node,
     args: [path],
@@ -72,11 +92,11 @@ export function deleteRetainedDisk(ports: EnginePorts, request: DeleteRequest): 
     // Match by path: the disk may already be gone from the state, and the next disk with that path must survive.
     isSameChange: (_state, action) => action.node === node && 'disk' in action && action.disk === diskId(path),
     alreadyDoneReason: null,
-  });
+  };
 }
 
 /** The command-specific behavior that `runDiskChange` needs. */
-interface DiskChange {
+export interface DiskChange {
   readonly command: DiskCommandName;
   readonly node: string;
   /** The arguments that follow the node name on the command line. */
@@ -109,9 +129,18 @@ export async function runDiskChange(ports: EnginePorts, change: DiskChange): Pro
   // An interrupted operation may already have made this change, so recover it before the review.
   const { operation } = labState;
   if (operation !== null && isOwnerGone(ports, labState)) return recoverAndRun(ports, change, operation);
+  return runMutation(ports, labState, diskMutation(ports, change));
+}
+
+export async function previewDiskChange(ports: EnginePorts, change: DiskChange): Promise<Result<Preview>> {
+  const state = await requireState(ports, change.command);
+  return state.ok ? previewMutation(ports, state.value, diskMutation(ports, { ...change, yes: false })) : state;
+}
+
+function diskMutation(ports: EnginePorts, change: DiskChange): Mutation<ReviewedChange, ReviewedChange> {
   const { command, node, args } = change;
   const argv = [...command.split(' '), node, ...args];
-  return runMutation<ReviewedChange, ReviewedChange, LabState>(ports, labState, {
+  return {
     command,
     lock: lockRequest(change),
     review: change.review,
@@ -130,7 +159,7 @@ export async function runDiskChange(ports: EnginePorts, change: DiskChange): Pro
             fingerprintChange(ports, [{ node: reviewed.node, details: reviewed.details }], argv),
         },
     execute: (reviewed, session) => execute(ports, session, { ...change, ...reviewed }),
-  });
+  };
 }
 
 function isOwnerGone({ processes }: Pick<EnginePorts, 'processes'>, { fence }: LabState): boolean {

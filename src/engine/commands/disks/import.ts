@@ -11,8 +11,16 @@ import { formatSize } from '../../../core/spec/units.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { isDiskTruncated, readModificationTimes } from '../../inspect/disks.ts';
+import type { Preview } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
-import { inspectDiskImage, requireDiskIdle, type ReviewedChange, runDiskChange } from './disk.ts';
+import {
+  type DiskChange,
+  inspectDiskImage,
+  previewDiskChange,
+  requireDiskIdle,
+  type ReviewedChange,
+  runDiskChange,
+} from './disk.ts';
 
 export interface DiskImportRequest {
   readonly node: string;
@@ -26,8 +34,18 @@ export interface DiskImportRequest {
 
 /** Prompts, then replaces the contents of a disk atomically. The disk keeps its size and its snapshots. */
 export async function importDisk(ports: EnginePorts, request: DiskImportRequest): Promise<Result<OperationReport>> {
+  const report = await runDiskChange(ports, importChange(ports, request));
+  if (report.ok && report.value.status === 'complete') await warnAboutPendingSteps(ports, request.node);
+  return report;
+}
+
+export function previewDiskImport(ports: EnginePorts, request: DiskImportRequest): Promise<Result<Preview>> {
+  return previewDiskChange(ports, importChange(ports, request));
+}
+
+function importChange(ports: EnginePorts, request: DiskImportRequest): DiskChange {
   const { node, path, file, yes, signal } = request;
-  const report = await runDiskChange(ports, {
+  return {
     command: 'disk import',
     node,
     args: [path, file],
@@ -38,9 +56,7 @@ export async function importDisk(ports: EnginePorts, request: DiskImportRequest)
     // The file may have changed since an interrupted run, and repeating an import is harmless.
     isSameChange: () => false,
     alreadyDoneReason: null,
-  });
-  if (report.ok && report.value.status === 'complete') await warnAboutPendingSteps(ports, node);
-  return report;
+  };
 }
 
 /** The command reads no manifest, so this takes the steps from the last one that an operation saved. */

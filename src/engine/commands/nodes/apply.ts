@@ -35,7 +35,14 @@ import { expectedAnswer, requireUnchanged } from '../../runtime/confirmation.ts'
 import { requestedOptions } from '../../runtime/context.ts';
 import type { NodeRun } from '../../runtime/effects.ts';
 import type { StateSession } from '../../runtime/state-session.ts';
-import { isIdle, type Mutation, runMutation, verifyState } from '../../runtime/mutation.ts';
+import {
+  isIdle,
+  type Mutation,
+  type Preview,
+  previewMutation,
+  runMutation,
+  verifyState,
+} from '../../runtime/mutation.ts';
 import { withLabImages } from '../../preflight/lab-images.ts';
 import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
 import { warnAboutAffectedNodes } from '../../runtime/report.ts';
@@ -64,8 +71,30 @@ export async function converge(
   const state = await verifyState(labPorts, stored);
   if (!state.ok) return state;
   const ports = { ...labPorts, images: withLabImages(labPorts, state.value) };
+  const mutation = planMutation(ports, request, probes);
+  const report = await withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
+  return report.ok ? provisionAfter(ports, request, report.value) : report;
+}
+
+/** Implements `recreate --dry-run`. Fetches no image. */
+export async function previewRecreate(
+  labPorts: EnginePorts,
+  request: PlannedRequest,
+  prefetched: Prefetch,
+): Promise<Result<Preview>> {
+  const state = await verifyState(labPorts, prefetched.state);
+  if (!state.ok) return state;
+  const ports = { ...labPorts, images: withLabImages(labPorts, state.value) };
+  return previewMutation(ports, state.value, planMutation(ports, { ...request, yes: false }, prefetched.probes));
+}
+
+function planMutation(
+  ports: EnginePorts,
+  request: ConvergeRequest,
+  probes: GuestProbes,
+): Mutation<ReviewedPlan, PreparedPlan, LabState | null> {
   const { command, signal } = request;
-  const mutation: Mutation<ReviewedPlan, PreparedPlan, LabState | null> = {
+  return {
     command,
     lock: { command, signal },
     review: (labState, confirmedHash) =>
@@ -96,8 +125,6 @@ export async function converge(
     },
     execute: (prepared, session) => execute(ports, session, request, prepared),
   };
-  const report = await withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
-  return report.ok ? provisionAfter(ports, request, report.value) : report;
 }
 
 /** Work that starts while the manifest is loading, because guests are slow to respond. */

@@ -25,14 +25,20 @@ import { type HostAssessment, type HostNeed, assessHost } from '../../assess/hos
 import { findShareLoadProblem } from '../../inspect/saved-shares.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { StateSession, Transition } from '../../runtime/state-session.ts';
-import type { Mutation } from '../../runtime/mutation.ts';
+import type { Mutation, Preview } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { storeBaseImages } from '../../steps/base-images.ts';
 import { inspectDisks } from '../../steps/disks.ts';
 import { savedFiles } from '../../steps/saved-vm.ts';
 import { withSwitchRepair } from '../network/faults.ts';
 import { executeSnapshotWork } from './operation.ts';
-import { observeVms, type RestoreSnapshotRequest, runSnapshotCommand, snapshotPrompt } from './snapshot.ts';
+import {
+  observeVms,
+  previewSnapshotCommand,
+  type RestoreSnapshotRequest,
+  runSnapshotCommand,
+  snapshotPrompt,
+} from './snapshot.ts';
 
 const command = 'snapshot restore';
 
@@ -47,8 +53,20 @@ interface PreparedRestore extends HostAssessment {
 
 /** Prompts, then returns the selected nodes to their saved state. Other nodes are not affected. */
 export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequest): Promise<Result<OperationReport>> {
+  const mutation = restoreMutation(ports, request);
+  return withSwitchRepair(ports, mutation.lock, () => runSnapshotCommand(ports, mutation));
+}
+
+export function previewSnapshotRestore(ports: EnginePorts, request: RestoreSnapshotRequest): Promise<Result<Preview>> {
+  return previewSnapshotCommand(ports, restoreMutation(ports, { ...request, yes: false }));
+}
+
+function restoreMutation(
+  ports: EnginePorts,
+  request: RestoreSnapshotRequest,
+): Mutation<ReviewedRestore, PreparedRestore> {
   const { name, scope = null, signal } = request;
-  const mutation: Mutation<ReviewedRestore, PreparedRestore> = {
+  return {
     command,
     lock: { command, signal, whenFull: 'fail' },
     review: (state) => {
@@ -60,7 +78,6 @@ export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequ
     prompt: snapshotPrompt(ports, command, request, (reviewed) => restoreLines(reviewed.state, reviewed)),
     execute: (prepared, session) => execute(ports, session, request, prepared),
   };
-  return withSwitchRepair(ports, mutation.lock, () => runSnapshotCommand(ports, mutation));
 }
 
 async function execute(

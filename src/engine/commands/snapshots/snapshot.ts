@@ -18,7 +18,14 @@ import { requireRegistered } from '../../inspect/orphans.ts';
 import { observeNodes } from '../../inspect/vms.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import { fingerprintChange } from '../../runtime/confirmation.ts';
-import { type Mutation, runMutation, verifyState, requireState } from '../../runtime/mutation.ts';
+import {
+  type Mutation,
+  type Preview,
+  previewMutation,
+  runMutation,
+  verifyState,
+  requireState,
+} from '../../runtime/mutation.ts';
 import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
 import { executeSnapshotWork } from './operation.ts';
 
@@ -51,9 +58,20 @@ type Deletion = AuthorizedSnapshot<SnapshotGrant>;
 
 /** Prompts, then deletes a snapshot. The current memory and disk contents of the nodes do not change. */
 export function deleteSnapshot(ports: EnginePorts, request: SnapshotRequest): Promise<Result<OperationReport>> {
+  return runSnapshotCommand(ports, deletionMutation(ports, request));
+}
+
+export function previewSnapshotDeletion(ports: EnginePorts, request: SnapshotRequest): Promise<Result<Preview>> {
+  return previewSnapshotCommand(ports, deletionMutation(ports, { ...request, yes: false }));
+}
+
+function deletionMutation(
+  ports: EnginePorts,
+  request: SnapshotRequest,
+): Mutation<Deletion, Deletion & { readonly paused: readonly SnapshotGrant[] }> {
   const { name, signal } = request;
   const command = 'snapshot delete';
-  return runSnapshotCommand<Deletion, Deletion & { readonly paused: readonly SnapshotGrant[] }>(ports, {
+  return {
     command,
     lock: { command, signal, whenFull: 'delete_old_versions' },
     review: (state) => authorizeDelete(state, name),
@@ -86,7 +104,15 @@ export function deleteSnapshot(ports: EnginePorts, request: SnapshotRequest): Pr
         },
         request,
       ),
-  });
+  };
+}
+
+export async function previewSnapshotCommand<Reviewed, Prepared>(
+  ports: EnginePorts,
+  mutation: Mutation<Reviewed, Prepared>,
+): Promise<Result<Preview>> {
+  const state = await requireState(ports, mutation.command);
+  return state.ok ? previewMutation(ports, state.value, mutation) : state;
 }
 
 export async function runSnapshotCommand<Reviewed, Prepared, Value = OperationReport>(

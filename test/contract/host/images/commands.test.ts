@@ -91,6 +91,17 @@ it('keeps a file that has another name, and an untracked file unless forced', as
   expect(existsSync(file)).toBe(false);
 });
 
+it('rm --dry-run lists what rm deletes, and deletes nothing', async () => {
+  const f = await openFixture();
+  const { file } = await f.expectPulled();
+  const listed = await json(f, 'image', 'rm', 'u24', '--dry-run', '--yes', ...amd64);
+  expect(listed).toMatchObject({ dryRun: true, removed: [{ alias: 'u24' }], deleted: [{ file }] });
+  expect(existsSync(file)).toBe(true);
+  expect(await json(f, 'image', 'delete', 'u24', ...amd64)).toEqual({ ...listed, dryRun: false });
+  expect(existsSync(file)).toBe(false);
+  expect((await f.run(['image', 'rm', 'u24', '--dry-run', ...amd64])).exitCode).toBe(2);
+});
+
 it('prunes nothing while a record is unreadable, and rm removes that record', async () => {
   const f = await openFixture();
   await f.expectPulled();

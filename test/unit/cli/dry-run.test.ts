@@ -1,0 +1,122 @@
+import { describe, expect, test, vi } from 'vitest';
+import { commands } from '../../../src/cli/command-table.ts';
+import { fail } from '../../../src/core/errors/result.ts';
+import { traits } from '../../../src/core/traits.ts';
+import { twoNodes } from '../engine/lab.ts';
+import { type ModelCli, modelCli } from './model-cli.ts';
+import { runSuccessfully } from './retained-disk.ts';
+import { savedLab, succeed } from './snapshot-lab.ts';
+
+/** `BACKUP` stands for the snapshot that `disk restore` has taken. */
+const cases = [
+  { name: 'recreate', args: 'meta', wrong: 'absent' },
+  { name: 'recreate', args: '--delete-persistent', wrong: '--delete-persistent --expect-plan 0000' },
+  { name: 'recreate', args: '--cache', wrong: '--cache -f absent.yml' },
+  { name: 'destroy', args: 'meta', wrong: 'absent' },
+  { name: 'purge', args: '', wrong: '--expect-plan 0000' },
+  { name: 'snapshot restore', args: 'base', wrong: 'absent' },
+  { name: 'snapshot restore', args: 'base node-1 --disk-only', wrong: 'base absent' },
+  { name: 'snapshot delete', args: 'base', wrong: 'absent' },
+  { name: 'disk restore', args: 'meta /data base', wrong: 'meta /data absent', before: ['stop meta'] },
+  { name: 'disk import', args: 'meta /data disk.qcow2', wrong: 'node-1 / disk.qcow2', before: ['stop meta'] },
+  { name: 'disk delete', args: 'meta /data', wrong: 'meta /absent', before: ['destroy meta --yes'] },
+  {
+    name: 'disk delete-snapshot',
+    args: 'meta /data BACKUP',
+    wrong: 'meta /data base',
+    before: ['stop meta', 'disk restore meta /data base --yes'],
+  },
+];
+
+/** Taking the lock is a commit, so it shows in `commits`. */
+const observe = ({ store, host }: ModelCli) =>
+  structuredClone({ commits: store.history.length, files: host.files, vms: host.vms, effects: host.effects });
+
+async function runDry(cli: ModelCli, line: string) {
+  const before = observe(cli);
+  const result = await cli.run(`${line} --dry-run`);
+  expect(observe(cli), line).toEqual(before);
+  return result;
+}
+
+test('every command that discards data has --dry-run and a case', () => {
+  const discarding = commands.filter(({ name }) => traits[name].discards);
+  expect(new Set(cases.map(({ name }) => name))).toEqual(new Set(discarding.map(({ name }) => name)));
+  const cacheCommands = commands.filter(({ name }) => name === 'image rm' || name === 'image prune');
+  for (const { name, options } of [...discarding, ...cacheCommands])
+    expect(
+      options.map(({ flags }) => flags),
+      name,
+    ).toContain('--dry-run');
+});
+
+describe.each(cases)('$name $args --dry-run', ({ name, args, wrong, before = [] }) => {
+  async function prepare() {
+    const cli = await savedLab();
+    await runSuccessfully(cli, ...before);
+    const backup = /paddock-[a-z-]+-\d{8}T\d{6}Z/.exec(JSON.stringify(await succeed(cli, 'disk list')))?.[0];
+    return { cli, line: `${name} ${args.replace('BACKUP', backup)}` };
+  }
+
+  test('changes nothing, even with --yes, and lists what the prompt lists', async () => {
+    const { cli, line } = await prepare();
+    const confirm = vi.spyOn(cli.ports.approver, 'confirm');
+    const dry = await runDry(cli, line);
+    expect(dry).toMatchObject({ exit: 0, answer: { command: name } });
+    expect((await runDry(cli, `${line} --yes`)).exit).toBe(0);
+    expect(confirm).not.toHaveBeenCalled();
+
+    const unchanged = observe(cli);
+    await succeed(cli, line);
+    expect(observe(cli)).not.toEqual(unchanged);
+    const [[{ lines }]] = confirm.mock.calls;
+    expect(lines).not.toEqual([]);
+    // These two keep their released document.
+    if (name === 'destroy' || name === 'purge') expect(dry.answer.planHash).toEqual(expect.any(String));
+    else expect(dry.answer).toEqual({ dryRun: true, command: name, lines });
+  });
+
+  test('fails as the command does', async () => {
+    const { cli } = await prepare();
+    const dry = await runDry(cli, `${name} ${wrong}`);
+    expect(dry.exit).not.toBe(0);
+    expect(dry).toEqual(await cli.run(`${name} ${wrong} --yes`));
+  });
+
+  test('does not recover an interrupted command', async () => {
+    const { cli, line } = await prepare();
+    await cli.killedAt('stop node-1', 6);
+    expect(cli.state().operation).not.toBeNull();
+    await runDry(cli, `${line} --yes`);
+  });
+});
+
+test('recreate --dry-run fetches no image', async () => {
+  const cli = await savedLab();
+  cli.manifests.set(
+    'paddock.yml',
+    twoNodes.replace('local-mini', 'local-debian').replace('vm_disk: 1GiB', 'vm_disk: 8GiB'),
+  );
+  const ensure = vi.spyOn(cli.ports.images, 'ensure');
+  expect(await runDry(cli, 'recreate --yes')).toMatchObject({ exit: 0, stderr: '' });
+  expect(ensure).not.toHaveBeenCalled();
+  await succeed(cli, 'recreate --yes');
+  expect(ensure).toHaveBeenCalled();
+});
+
+test('recreate --dry-run creates no lab', async () => {
+  const cli = modelCli();
+  cli.manifests.set('paddock.yml', twoNodes);
+  expect(await runDry(cli, 'recreate --yes')).toMatchObject({ exit: 0, stderr: '' });
+  expect(cli.state()).toBeNull();
+});
+
+test.each(['recreate', 'snapshot restore base', 'snapshot delete base'])(
+  "%s --dry-run refuses another project's data",
+  async (line) => {
+    const cli = await savedLab();
+    const refusal = { reason: 'lab_ambiguous', name: 'other', home: '/h' } as const;
+    vi.spyOn(cli.ports, 'discardGuard').mockResolvedValue(fail(refusal));
+    expect((await runDry(cli, line)).answer.reason).toBe(refusal.reason);
+  },
+);
