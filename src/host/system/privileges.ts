@@ -51,12 +51,14 @@ function spawnShell(): ChildProcessWithoutNullStreams {
 }
 
 function connect(child: ChildProcessWithoutNullStreams): RootShell {
-  const output = { stdout: '', stderr: '' };
-  for (const stream of ['stdout', 'stderr'] as const) {
-    child[stream].setEncoding('utf8').on('data', (text: string) => {
-      output[stream] = stderrTail(`${output[stream]} ${text}`);
-    });
-  }
+  let hasStarted = false;
+  let stderr = '';
+  child.stdout.setEncoding('utf8').on('data', (text: string) => {
+    hasStarted ||= text.includes(startedMarker);
+  });
+  child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    stderr = stderrTail(`${stderr} ${text}`);
+  });
   // The exit status reports a shell that did not read its script.
   child.stdin.on('error', () => undefined);
   const exited = new Promise<string | null>((resolve) => {
@@ -64,9 +66,7 @@ function connect(child: ChildProcessWithoutNullStreams): RootShell {
       resolve(child.pid === undefined ? `cannot run ${child.spawnfile}` : error.message);
     });
     child.on('close', (status, signal) => {
-      resolve(
-        status === 0 ? null : output.stderr.trim() || `${child.spawnfile} ended with ${String(status ?? signal)}`,
-      );
+      resolve(status === 0 ? null : stderr.trim() || `${child.spawnfile} ended with ${String(status ?? signal)}`);
     });
   });
   return async (script) => {
@@ -77,7 +77,7 @@ function connect(child: ChildProcessWithoutNullStreams): RootShell {
     const problem = await exited;
     clearTimeout(timer);
     if (problem === null) return ok(undefined);
-    if (output.stdout.includes(startedMarker)) return fail(failure('host_change_failed', { problem }));
+    if (hasStarted) return fail(failure('host_change_failed', { problem }));
     return fail(failure('root_required', { problem, uid: process.getuid?.() ?? 0 }));
   };
 }
