@@ -131,7 +131,7 @@ function ran(host: ModelHost, uuid: Uuid, { script, arguments: words = [], stdin
   );
   const mounted = all('disk').flatMap(([serial = '']) => (host.damaged.has(serial) ? [] : [`mounted ${serial}\n`]));
   const stdout = [
-    ...(all('key').length > 0 ? ['rekeyed\n'] : []),
+    ...(all('key').length > 0 && !host.refusesKeys ? ['rekeyed\n'] : []),
     ...found,
     ...mounted,
     ...done.map(({ stage, digest, state }) => `done ${stage} ${state} ${digest}\n`),

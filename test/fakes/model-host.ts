@@ -40,6 +40,8 @@ export interface ModelHost {
   readonly damaged: Set<string>;
   /** The diagnostic that a guest returns instead of expanding a grown disk, by serial. */
   readonly growthBlocker: Map<string, string>;
+  /** Guests cannot write new SSH keys, as with a read-only root file system. */
+  refusesKeys: boolean;
   nextPid: number;
   /** The most that a guest accepts, regardless of the size of its VM. */
   readonly guestLimits: { cpus: number; memoryBytes: number };
@@ -71,6 +73,7 @@ export function modelHost(): ModelHost {
     silent: new Set(),
     damaged: new Set(),
     growthBlocker: new Map(),
+    refusesKeys: false,
     nextPid: 1000,
     guestLimits: { cpus: Infinity, memoryBytes: Infinity },
     usedMemoryBytes: 0,

@@ -1,10 +1,11 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { frozenFiles, frozenLabSchema } from '../../../../src/core/copy/model.ts';
-import { failure } from '../../../../src/core/errors/result.ts';
+import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { startCopy } from '../../../../src/engine/commands/copies/copy.ts';
+import { exportLab } from '../../../../src/engine/commands/copies/export.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
 import { hostKeyEntries } from '../../../../src/engine/inspect/guests.ts';
 import { copyInto, freeze, otherLab, sendFrozen } from '../copy.ts';
@@ -120,4 +121,42 @@ test('a failure on one node leaves no node, disk or layer, even with vm_protect'
   expect([...copy.host.files.keys()].filter((file) => file.startsWith(copy.ports.layout.home))).toEqual([]);
   valueOf(await copyInto(copy.ports, frozen));
   expect(stateOf(copy).lab.applied.meta.protect).toBe(true);
+});
+
+test("a copy whose guest cannot replace its source's keys fails, and the suggested start repairs it", async () => {
+  const [source, copy] = [await running(oneNode), otherLab()];
+  const created = valueOf(await copyInto(copy.ports, await sendFrozen(source, copy)));
+  copy.host.refusesKeys = true;
+  const report = await startCopy(copy.ports, created, stateRequest({ scope: ['meta'] }));
+  expect(report).toMatchObject({ status: 'error', failures: [{ failure: { reason: 'keys_not_replaced' } }] });
+  // The guest still has the source's host key, so the suggested ssh has to accept it.
+  expect(hostKeyEntries(stateOf(copy))).toHaveLength(2);
+
+  const again = valueOf(await start(copy.ports, stateRequest()));
+  expect(again.failures).toMatchObject([{ failure: { reason: 'keys_not_replaced' } }]);
+  copy.host.refusesKeys = false;
+  expect(valueOf(await start(copy.ports, stateRequest())).status).toBe('complete');
+  expect(hostKeyEntries(stateOf(copy))).toHaveLength(1);
+});
+
+test('a lab in the middle of a lab-wide change cannot be exported until the change is finished', async () => {
+  const source = await running();
+  const renamed = twoNodes.replace('vars: {', 'vars: { node_admin_username: other,');
+  const recreate = (ports) => converge(ports, upRequest(renamed, { command: 'recreate' }));
+  const { hypervisor } = source.ports;
+  const createOverlay = (permit, ...rest) =>
+    permit.node === 'node-1' ? Promise.resolve(fail(...diskFull)) : hypervisor.createOverlay(permit, ...rest);
+  expect(valueOf(await recreate({ ...source.ports, hypervisor: { ...hypervisor, createOverlay } })).status).toBe(
+    'partial',
+  );
+  const archives = { prepareDestination: async () => ok(undefined), write: vi.fn(async () => ok(1)) };
+  const request = { ...stateRequest(), file: '/work/lab.tgz', snapshot: null };
+  expect(await exportLab({ ...source.ports, archives }, request)).toMatchObject({
+    failures: [{ reason: 'lab_not_exportable', problem: expect.stringContaining('node_admin_username') }],
+  });
+  expect(archives.write).not.toHaveBeenCalled();
+  expect(stateOf(source).lab.snapshots).toBeUndefined();
+
+  expect(valueOf(await recreate(source.ports)).status).toBe('complete');
+  expect(valueOf(await exportLab({ ...source.ports, archives }, request)).nodes).toEqual(['meta', 'node-1']);
 });

@@ -8,6 +8,7 @@ import { runLifecycleCommand } from '../../../../src/engine/commands/nodes/lifec
 import { status } from '../../../../src/engine/commands/state/status.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
+import { modelCli } from '../../cli/model-cli.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const { signal } = new AbortController();
@@ -167,4 +168,20 @@ test.each([
   expect(stopped.steps).toMatchObject([{ node: 'meta', kind: 'stop_vm', state: 'complete' }]);
   expect(fixture.ports.hypervisor.listVms()).toEqual([]);
   expect(reasonsOf(await destroy(fixture.ports, stateRequest()))).toEqual(['unregistered_nodes']);
+});
+
+test('recover --adopt adopts the other nodes, and fails as long as a renamed directory is left out', async () => {
+  const made = lab();
+  await bringUp(made, twoNodes);
+  const folder = directoryOf(made);
+  copyDirectory(made, [folder, 'nodes/zz'], 'rename');
+  const cli = modelCli(withoutState(made));
+  expect(await cli.run('recover --adopt --yes')).toMatchObject({
+    exit: 5,
+    answer: { reason: 'not_adopted', left: 'known', message: expect.stringContaining(`Rename it to ${folder}`) },
+  });
+  expect(Object.keys(cli.state().nodes)).toEqual(['node-1']);
+  copyDirectory(cli, ['nodes/zz', folder], 'rename');
+  expect(await cli.run('recover --adopt --yes')).toMatchObject({ exit: 0 });
+  expect(Object.keys(cli.state().nodes).toSorted()).toEqual(['meta', 'node-1']);
 });
