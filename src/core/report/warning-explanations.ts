@@ -53,7 +53,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   address_shared:
     'Two nodes have the same address, so only one of them can run. Recreating the older node moves it to its address in the manifest, but erases its root disk.',
   network_fault:
-    'A fault that was injected with paddock network is still active. To remove it, run paddock network heal.',
+    'A partition or a delay that was injected into the network is still active. To remove it, run paddock network heal.',
   switch_not_connected:
     'The network switch cannot connect to the VM, so the node cannot reach its peers. Run paddock restart NODE.',
   host_not_connected:
@@ -120,9 +120,9 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   persistence_not_checked:
     'The manifest cannot be read, so only the disks that were persistent at the last up are kept. If you have marked another disk as persistent since then, fix the manifest first.',
   file_system_not_grown:
-    'The disk has grown, but its file system has not. Fix the cause in the message, then grow the file system in the guest.',
+    'The disk has grown, but its file system has not. Fix the cause and run paddock up NODE, unless the message tells you to grow it yourself.',
   disk_not_reformatted:
-    'A data disk has a damaged file system, and Paddock could not reformat it. Fix the cause in the message, or repair the file system in the guest.',
+    'A data disk has a damaged file system, and Paddock did not reformat it. Fix the cause in the message, or repair the file system in the guest.',
   disk_damaged:
     'A data disk had a damaged file system, and the message says what became of it. If it names a snapshot, stop the node and run paddock disk restore to get the old data back.',
 
@@ -157,7 +157,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   share_ids_differ:
     'The login user cannot create files in a share, because virtiofsd cannot map its IDs to yours. Use virtiofsd 1.13 or newer, or set node_admin_uid: host and recreate the lab.',
   share_ids_not_mapped:
-    "The share's server started before the IDs of the login user were known. To map them to yours, run paddock restart NODE.",
+    "The share's server does not map the login user's current IDs to yours. To map them, run paddock restart NODE.",
   share_mmap_unavailable:
     "The guest's kernel needs a cache for a shared mmap of a file in a share. To enable the cache, run paddock restart NODE.",
   share_cache_unneeded:
@@ -175,7 +175,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
 
   // Guests
   guest_setup_limited:
-    'The node is usable, but a part of its setup or user data did not succeed. Fix the cause in the message, then run paddock up NODE.',
+    'The node is usable, but a part of its setup or user data did not succeed. Fix the cause and run paddock up NODE, which repeats the setup but not the user data.',
   guest_setup_failed: 'The last setup of the guest failed. To retry it, run paddock up NODE.',
   guest_silent:
     'The VM is running, but the guest does not answer over SSH. Wait for it with paddock start NODE, or read its console with paddock logs NODE.',

@@ -2,7 +2,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { meaningsOf } from '../../../src/core/report/explain.ts';
+import { commands } from '../../../src/cli/command-table.ts';
+import { listTopics, meaningsOf } from '../../../src/core/report/explain.ts';
 import { flatten } from '../../compat/json-lines.ts';
 import { checkout } from '../../lab/checkout.ts';
 
@@ -65,4 +66,23 @@ describe('explain knows', () => {
     expect(names.length).toBeGreaterThan(0);
     expect(unexplained(names, 'label', 'outcome')).toEqual([]);
   });
+});
+
+it('explanations suggest only commands and options that exist', () => {
+  const { warnings, notices, labels } = listTopics();
+  const meanings = [...warnings, ...notices, ...labels].flatMap(meaningsOf);
+  const texts = meanings.flatMap((meaning) =>
+    ['warning', 'notice', 'label'].includes(meaning.kind) ? meaning.says : [],
+  );
+  const lines = captures(texts.join('\n'), /\bpaddock ([^.,]+)/gu);
+  expect(lines.length).toBeGreaterThan(50);
+  for (const line of lines) {
+    const named = commands.filter(({ name }) => `${line} `.startsWith(`${name} `));
+    const command = named.toSorted((a, b) => b.name.length - a.name.length)[0];
+    expect(command, line).toBeDefined();
+    // The options of a command end at the next word of the sentence.
+    const [argv = ''] = line.slice(command.name.length).split(/ [a-z]/u);
+    const known = ['--lab', '--json', ...captures(command.options.map(({ flags }) => flags).join(' '), /(--[\w-]+)/gu)];
+    expect(known, line).toEqual(expect.arrayContaining(captures(argv, /(--[\w-]+)/gu)));
+  }
 });

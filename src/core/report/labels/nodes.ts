@@ -62,7 +62,7 @@ const nodeStates: LabelSet<NodeStatus['observed' | 'recorded'] | NodeReport['sta
     destroying: "The node's deletion is in progress or was interrupted. To finish it, run paddock destroy NODE.",
     destroyed: 'The node has been deleted. To see the disks that were retained, run paddock disk list.',
     pending: 'The command ended before it got to this node. Fix the failure, if any, and run the command again.',
-    error: 'A step failed on this node. Fix the cause that paddock history show gives, and run the command again.',
+    error: 'A step failed on this node. Fix the cause that paddock history show ID gives, and run the command again.',
     unknown:
       'Paddock cannot tell whether the VM is running, and will not assume that it has stopped. For the reason, run paddock status.',
   },
@@ -103,7 +103,7 @@ const performedActions: LabelSet<NodeReport['action'] | 'unchanged'> = {
     updated: 'The command changed settings of the node in place.',
     stopped: "The command stopped the node's VM.",
     suspended: "The command saved the node's memory and ended its VM.",
-    resumed: 'The node continued from its saved memory or from a pause.',
+    resumed: 'The node continued from its saved memory.',
     destroyed: 'The command deleted the node.',
     restored: 'The command returned the node, or one of its disks, to a snapshot.',
     saved: 'The command saved the node in a snapshot.',

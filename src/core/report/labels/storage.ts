@@ -47,7 +47,8 @@ const cacheReasons: LabelSet<NonNullable<CacheReport['reason']>> = {
     bridge:
       "With vm_network: bridge, the guests depend on the host's network. To use the cache, set vm_network: user and run paddock network connect.",
     cache_unusable: 'The template directory is unreadable or not private. It must belong to you, and have mode 700.',
-    check_failed: 'There is no manifest to compare the templates with. Pass one with -f FILE.',
+    check_failed:
+      'There is no manifest, or the plan could not check the inputs of the templates. Fix the cause in the message.',
   },
 };
 
