@@ -35,7 +35,7 @@ export interface FailureText<Fields> {
   readonly message: (fields: Fields, run: CommandFormatter) => string;
   /** Suggested commands. They must work in the state that the failure leaves. */
   readonly next?: (fields: Fields) => readonly NextCommand[];
-  /** One or two sentences for `paddock explain` and schemas/reasons.md. */
+  /** One or two sentences for `paddock explain` and docs/codes.md. */
   readonly explanation: string;
   /** Rules that a user meets only through this error, one sentence or two each. `paddock explain` lists them. */
   readonly details?: readonly string[];

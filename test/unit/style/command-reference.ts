@@ -15,7 +15,7 @@ export function commandReference(): string {
       ['Task', 'Commands'],
       groups.map((group) => [group, members(group).map(link).join(', ')]),
     ),
-    'The [reason codes](../schemas/reasons.md) list the exit status of each failure.',
+    'The [reason codes](codes.md#errors) list the exit status of each failure.',
     '## Global options',
     table(['Option', 'Description'], [...globalOptions, helpOption].map(optionRow)),
     ...groups.flatMap((group) => [`## ${group}`, ...members(group).flatMap(section)]),

@@ -9,7 +9,7 @@ import type { LabelSet } from './label-set.ts';
 
 const planActions: LabelSet<PlanAction> = {
   title: 'plan action',
-  shownIn: 'the list of nodes in plan, and their JSON key action',
+  shownIn: 'plan, and the JSON key action of its nodes',
   labels: {
     create: 'The node does not exist yet. To create it, run paddock up.',
     start: 'The node matches the manifest, but is not running. To start it, run paddock up.',
