@@ -491,7 +491,7 @@ const changeTexts: Readonly<Record<ChangeClass, string>> = {
   restart: 'reload NODE applies it with a restart, and keeps all disks',
   grow: 'resize NODE grows the disk; shrinking it needs recreate NODE',
   record: 'plan lists the change and up applies it',
-  drift: 'recreate the whole lab (plan reports envelope-drift)',
+  drift: 'recreate the whole lab',
   rename: 'a node cannot be renamed; after you destroy it, up creates an empty node with the new name',
   none: 'no node is affected',
 };
