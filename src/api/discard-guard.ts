@@ -9,6 +9,8 @@ import type { Directories, LabRegistry } from '../ports/labs.ts';
 import type { StateStore } from '../ports/state.ts';
 import type { LabLocation } from './environment.ts';
 import { unusedLabName } from './lab-name.ts';
+import { isInDirectory } from './select-lab.ts';
+import { vagrantfileNameIn } from './vagrantfile-hint.ts';
 
 interface GuardPorts {
   readonly store: Pick<StateStore, 'operations'>;
@@ -38,9 +40,13 @@ export async function requireOwnData(
   // An interrupted `up` is still open.
   if (state?.operation) history.unshift(state.operation);
   const manifestNames = new Set(history.flatMap(manifestPaths).map((path) => basename(path)));
+  // A Vagrantfile marks another project, unless it lies inside the lab's own.
+  const isUnconverted = (directory: string): boolean =>
+    vagrantfileNameIn(directory) !== undefined && !isInDirectory(join(directory, '-'), owner);
   const projectOf = async (start: string): Promise<string | null> => {
     for (const directory of directories.ancestorsOf(directories.realPath(start))) {
       if (directory === owner || (await directories.findManifest(directory)) !== null) return directory;
+      if (isUnconverted(directory)) return directory;
       if ([...manifestNames].some((file) => existsSync(join(directory, file)))) return directory;
     }
     return null;

@@ -1,15 +1,18 @@
 // Chooses the lab for a call, and tells the user which lab that is.
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { plainCommand } from '../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
 import { type CallName, traits } from '../core/traits.ts';
 import { warning } from '../core/warnings/catalog.ts';
-import { labRegistry } from './compose.ts';
+import { directories, labRegistry } from './compose.ts';
 import type { OperationContext } from './context.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { claimLab, findProjectConflict, offerSeparateLab, preserveProject, type ProjectConflict } from './projects.ts';
 import { locateLab, requestedServer, noServer } from './remote/locate.ts';
-import { type LabQuery, selectLab } from './select-lab.ts';
+import { isInDirectory, type LabQuery, selectLab } from './select-lab.ts';
+import { vagrantfileNameIn } from './vagrantfile-hint.ts';
 
 interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams' | 'home'> {
   readonly command: CallName;
@@ -130,6 +133,7 @@ async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabReq
   // `import` refuses another project's lab.
   const shouldWarn = lab.selectedBy === 'directory' && concernsChange && command !== 'import';
   const conflict = shouldWarn ? await findProjectConflict(lab, query) : null;
+  if (shouldWarn && command !== 'plan') await warnOutsideProject(lab, request);
   if (conflict === null) return choice;
   await suggestAttach(conflict, request);
   const { name, owner, suggestedName } = conflict;
@@ -139,6 +143,19 @@ async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabReq
     warning: warning('lab_of_other_project', { lab: name, owner, suggestedName }),
   });
   return { ...choice, conflict };
+}
+
+/** Outside every project, a command falls back to the default lab, which the user may have forgotten. */
+async function warnOutsideProject({ name, project, manifest }: SelectedLab, request: LabRequest): Promise<void> {
+  const { cwd, file } = request;
+  if (name === null || project === null || manifest !== null || file !== null || cwd === null) return;
+  if (isInDirectory(join(directories.realPath(cwd), '-'), project) || !existsSync(project)) return;
+  const vagrantfile = vagrantfileNameIn(cwd) ?? null;
+  await request.notify({
+    kind: 'warning',
+    node: null,
+    warning: warning('outside_project', { lab: name, owner: project, vagrantfile }),
+  });
 }
 
 /** Suggests `attach` if the lab's project may have moved here, because a new lab would not have its nodes. */

@@ -8,6 +8,7 @@ interface Alias {
 }
 
 export const aliases: readonly Alias[] = [
+  ...['image', 'snapshot', 'disk'].map((parent) => ({ parent, alias: 'ls', word: 'list' })),
   { parent: 'image', alias: 'delete', word: 'rm' },
   { parent: 'snapshot', alias: 'rm', word: 'delete' },
   { parent: 'disk', alias: 'rm', word: 'delete' },

@@ -37,6 +37,7 @@ const foreignOptions: readonly ForeignOption[] = [
     flags: ['-f', '--force'],
     hint: 'To skip the confirmation, use --yes',
   },
+  { commands: ['logs'], flags: ['--tail'], hint: 'To show the last lines, use -n COUNT' },
   { commands: ['stop'], flags: ['-f'], hint: 'To skip the guest shutdown, use --force' },
   {
     commands: ['snapshot save'],
@@ -120,6 +121,8 @@ const synonyms: { readonly [word: string]: readonly string[] } = {
   rsync: ['cp'],
   scp: ['cp'],
   autocomplete: ['completion'],
+  'disk add': ['help reload'],
+  'disk create': ['help reload'],
   'snapshot push': ['snapshot save'],
   'snapshot pop': ['snapshot restore'],
 };

@@ -410,14 +410,14 @@ interface DestructionView {
   readonly lastWritten: LastWritten;
 }
 
-/** Renders a dry run of `destroy` or `purge`, with the hash to pass to `--expect-plan`. */
-export function destructionText({ command, planHash, destruction, lastWritten }: DestructionView): string {
+/** Renders a dry run of `destroy` or `purge`, with the command line that applies it. */
+export function destructionText({ destruction, lastWritten }: DestructionView, exactCommand: string): string {
   const { nodes, retained, home } = destruction;
   const isEmpty = nodes.length === 0 && retained.every(({ end }) => end === 'kept') && home === 'kept';
   return [
     ...(isEmpty ? ['nothing to destroy'] : []),
     ...destructionLines(destruction, lastWritten),
-    `nothing was changed; to apply exactly this plan, use ${command} --expect-plan ${planHash}`,
+    `nothing was changed; to apply exactly this plan, run: ${exactCommand}`,
   ].join('\n');
 }
 

@@ -96,10 +96,10 @@ function skippedStepNotes(
 /** The lines of `plan --cache` in a lab that exists. */
 export function rebuildPlanLines(rebuild: RebuildPlan, scope: readonly string[] | null): readonly string[] {
   const command = ['recreate', ...(scope ?? []), '--cache'].join(' ');
-  const booting = rebuild.template === null ? [] : rebuild.nodes.filter(({ cached }) => !cached);
+  const booting = rebuild.nodes.filter(({ cached, keptDisks }) => !cached && keptDisks.length > 0);
   const lines = booting.map(
     ({ name, keptDisks }) =>
-      `${name} boots, because it keeps ${keptDisks.join(' and ')}; --delete-persistent deletes such disks`,
+      `${name} cannot use the cache, because it keeps ${keptDisks.join(' and ')}; --delete-persistent deletes such disks`,
   );
   return [...cachePlanLines(rebuild, command), ...lines.map((line) => `  ${oneLine(line)}`)];
 }

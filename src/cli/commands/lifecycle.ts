@@ -2,6 +2,7 @@
 import { operations } from '../../api/operations.ts';
 import { success } from '../../ui/outcomes.ts';
 import { destructionJson, destructionText } from '../../ui/plan.ts';
+import { formatCommand } from '../../ui/errors.ts';
 import { changeOutcome } from '../../ui/results.ts';
 import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
 import { dryRunOption } from '../dry-run.ts';
@@ -144,7 +145,10 @@ async function runLifecycle(invocation: Invocation, command: LifecycleCommand): 
     const preview = await operations['destroy preview']({ ...request, command }, invocation);
     if (!preview.ok) return preview;
     const view = { command, ...preview.value };
-    return success({ json: destructionJson(view), text: destructionText(view) });
+    const options = request.deletePersistent && command === 'destroy' ? ['--delete-persistent'] : [];
+    const exact = [command, '--expect-plan', view.planHash, ...options, ...invocation.arguments];
+    const text = destructionText(view, formatCommand(exact, invocation.commandOptions));
+    return success({ json: destructionJson(view), text });
   }
   const change = await operations[command](request, invocation);
   return change.ok ? changeOutcome(command, request, change.value, suggestionContext(invocation)) : change;

@@ -127,7 +127,10 @@ export function explainRemainingSteps(
   if (nearest?.otherStep === undefined)
     return { reason: 'no_template', message: limit ?? `no template has step ${next.name}` };
   const { reason, message } = describeStepChange(nearest.otherStep, wanted.steps[nearest.commonSteps]);
-  const gap = nearest.commonSteps > done ? `, and ${limit ?? `there is no checkpoint after step ${next.name}`}` : '';
+  const gap =
+    nearest.commonSteps > done
+      ? `, and ${limit ?? `there is no checkpoint after step ${next.name} (quick steps get none)`}`
+      : '';
   return { reason, message: `${message}${gap}` };
 }
 

@@ -147,6 +147,7 @@ export const engineTexts = {
       'A retained disk does not match the manifest. Adjust the manifest to keep its data, or delete the disk.',
     details: [
       'A retained raw disk is never attached as a mounted disk, or the reverse, so a change from osd0 to /osd0 is refused.',
+      'recreate --delete-persistent rebuilds the node and deletes the disk in one step.',
     ],
   },
   kept_disk_lost: {

@@ -122,8 +122,8 @@ export const planTexts = {
     message: (f, run) => `${describeRequiredRecreate(f)}${openingAdvice(f, run)}`,
     next: suggestReloadOrRecreate,
     explanation:
-      'A change cannot be applied to the existing node. Revert it, or recreate the node, which erases the root disk and non-persistent data disks.',
-    commands: ['recreate <node>'],
+      'A change needs more than up, and paddock plan names the command. reload applies added disks and changed shares and keeps all data, while recreate erases the root disk and non-persistent data disks.',
+    commands: ['plan', 'reload <node>', 'recreate <node>'],
   },
   nodes_removed: {
     class: 'conflict',

@@ -274,6 +274,7 @@ export const variables = {
     {
       help: 'Ordered steps, each with a name and one of run, script, copy, wait and playbook, or blocks of steps. Valid only in all.vars.',
       details: [
+        'A step can also have hosts, sudo, env, args, login, timeout, retries, reboot, serial, manual and rerun (never, changed or always). A copy needs to, and can have mode, owner and exclude.',
         "An edit is a change to a step's command, its files or the modes that a copy sends, its destination, or its mode, owner, run_on, sudo, args, extra_vars, login or env. The value of a secret, and the files that args names, do not count.",
         'Wrapping finished steps in a block is not an edit.',
         'In a serial step, a node finishes its retries and its reboot before the next begins. A serial playbook runs once for each node.',

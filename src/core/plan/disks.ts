@@ -1,6 +1,7 @@
 // Determines what happens to each disk when a node is created or recreated.
 import { isRawDisk } from '../spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
+import { addedDisks, attachableDisks } from '../state/disk-layout.ts';
 import {
   lastingDisks,
   type NodeDisks,
@@ -69,13 +70,8 @@ export function replacementDispositions(
 }
 
 /** Covers the disks at `paths`, which a reload adds to an existing node. */
-export function addedDiskDispositions(
-  spec: NodeSpec,
-  paths: readonly string[],
-  state: LabState,
-): readonly DiskDisposition[] {
-  const added = spec.disks.filter(({ path }) => paths.includes(path));
-  return newDispositions(added, reattachableDisks(state, spec, []));
+export function addedDiskDispositions(record: NodeRecord, spec: NodeSpec, state: LabState): readonly DiskDisposition[] {
+  return newDispositions(addedDisks(record, spec.disks), attachableDisks(state, record));
 }
 
 function givenUpDispositions(spec: NodeSpec, state: LabState, givenUp: readonly DiskRef[]): readonly DiskDisposition[] {

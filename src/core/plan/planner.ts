@@ -388,7 +388,7 @@ function reloadEffects({ name, changes, desired }: ClassifiedNode, state: LabSta
   const kept = desired.spec.disks.filter(({ path }) => !added.includes(path));
   return {
     ...noEffects,
-    ...diskEffects(addedDiskDispositions(desired.spec, added, state)),
+    ...diskEffects(addedDiskDispositions(record, desired.spec, state)),
     starts: !running,
     restarts: running,
     keeps: [rootDisk, ...kept.map(diskLabel)],

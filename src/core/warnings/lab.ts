@@ -11,6 +11,8 @@ export const labWarningTexts = {
     `ignoring --lab ${f.lab}, because --home or PADDOCK_HOME selects ${f.home}`,
   lab_of_other_project: (f: { lab: string; owner: string; suggestedName: string }, run: CommandFormatter) =>
     `lab ${f.lab} belongs to ${f.owner}. For a separate lab, run: ${run(['up', '--lab', f.suggestedName])}`,
+  outside_project: (f: { lab: string; owner: string; vagrantfile: string | null }, run: CommandFormatter) =>
+    `this directory has no manifest, so the command uses lab ${f.lab} of ${f.owner}${f.vagrantfile === null ? '' : `. For a lab from this Vagrantfile, run: ${run(['init', '--from', f.vagrantfile])}`}`,
   ssh_config_not_updated: (f: Caused) => `ssh configuration: ${describeCauses(f)}`,
 
   state_not_durable: describeCauses,

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { computePlan } from '../../../src/engine/commands/nodes/apply.ts';
+import { upRequest, valueOf } from '../engine/lab.ts';
 import { withDocuments } from '../engine/with-documents.ts';
 import { type ModelCli, modelCli } from './model-cli.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
@@ -66,6 +68,16 @@ test('a retained disk is reattached, and refused if it does not match', async ()
   cli.manifests.set('paddock.yml', manifest([kept]));
   expect(await succeed(cli, 'reload')).toMatchObject({ retained: [] });
   expect(attached(cli)).toEqual(before);
+});
+
+test('a plan knows that reload reattaches the disk that a restore detached', async () => {
+  const edited = manifest([osd, data, wal]);
+  const cli = await editedLab(edited);
+  const effects = () =>
+    valueOf(computePlan(cli.ports, { ...upRequest(edited), state: cli.state() })).nodes[0].actionEffects;
+  expect(effects()).toMatchObject({ makes: ['disk wal'], attaches: [] });
+  for (const line of ['snapshot save old', 'reload', 'snapshot restore old --yes']) await succeed(cli, line);
+  expect(effects()).toMatchObject({ makes: [], attaches: [expect.stringContaining('disk wal')] });
 });
 
 test('a snapshot whose detached disk was deleted is refused', async () => {

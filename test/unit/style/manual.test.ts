@@ -13,5 +13,9 @@ test('the manual has at most 28,000 words', () => {
 });
 
 test.each(topics.filter((name) => name !== 'architecture.md'))('%s ends with its limits', (name) => {
-  expect(read('docs', name).match(/^## .*/gmu).at(-1)).toBe('## Limits');
+  expect(
+    read('docs', name)
+      .match(/^## .*/gmu)
+      .at(-1),
+  ).toBe('## Limits');
 });

@@ -16,6 +16,19 @@ const cacheResults: LabelSet<CacheReport['result']> = {
   },
 };
 
+const cacheTerms: LabelSet<'cache' | 'template' | 'checkpoint'> = {
+  title: 'term of the cache',
+  shownIn: 'the cache line of a build or a plan',
+  labels: {
+    cache:
+      'With --cache or vm_cache: true, up and recreate save a new lab as templates, and start later builds from them.',
+    template:
+      'The saved disks and memory of a lab. A build uses it if the nodes, images, host and steps up to that point are the same.',
+    checkpoint:
+      'A template from before the last step. One is saved after the boot, and then whenever the steps since the previous one took much longer than a save.',
+  },
+};
+
 const cacheReasons: LabelSet<NonNullable<CacheReport['reason']>> = {
   title: 'cache reason',
   shownIn: 'the JSON key cache.reason, which says why no template was used',
@@ -144,6 +157,7 @@ export const storageLabels: readonly LabelSet[] = [
   cacheResults,
   cacheReasons,
   unsavedReasons,
+  cacheTerms,
   cachedSteps,
   templateKinds,
   imageAvailability,

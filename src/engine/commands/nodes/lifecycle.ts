@@ -168,7 +168,7 @@ function destructionFingerprint(
 function describeDestruction(disks: Destruction['nodes'][number]['disks']): string {
   const count = (end: 'deleted' | 'kept'): number => disks.filter((disk) => disk.end === end).length;
   const deleted = count('deleted');
-  return `ended, ${deleted} ${deleted === 1 ? 'disk' : 'disks'} deleted and ${count('kept')} kept`;
+  return `to be destroyed, with ${deleted} ${deleted === 1 ? 'disk' : 'disks'} to delete and ${count('kept')} to keep`;
 }
 
 /** Runs all read-only checks of the lab directory, the VMs and the host. */

@@ -21,7 +21,7 @@ async function json(directory: string, line: string, env = {}) {
 }
 
 /** Stores the state of a two-node model lab in a lab directory. */
-async function storeLab(home: string) {
+async function storeLab(home: string, { hasVms = true } = {}) {
   const model = modelLab();
   await bringUp(model, twoNodes);
   const layout = { absolute: (path: string) => join(at(home), path) };
@@ -31,7 +31,9 @@ async function storeLab(home: string) {
     identifiers: createIdentifiers(),
     processes: createProcesses(),
   });
-  const committed = await store.commit(null, { ...model.store.history.at(-1), version: 1 });
+  const state = structuredClone(model.store.history.at(-1));
+  if (!hasVms) for (const node of Object.values(state.nodes)) node.process = null;
+  const committed = await store.commit(null, { ...state, version: 1 });
   return () => store.discard(committed.value);
 }
 
@@ -198,6 +200,22 @@ describe('messages', () => {
     mkdirSync(at('copy'));
     writeFileSync(at('copy/paddock.yml'), twoNodes);
     expect((await run('copy', line)).stderr.includes(`lab default belongs to ${at('first')}`)).toBe(warns);
+  });
+
+  it.each([
+    ['elsewhere', 'snapshot delete absent', true],
+    ['elsewhere', 'snapshot delete absent --lab default', false],
+    ['elsewhere', 'snapshot list', false],
+    ['first/src', 'snapshot delete absent', false],
+  ])('in %s, %s names the project of the default lab: %s', async (directory, line, warns) => {
+    await storeLab('.paddock');
+    expect((await run(directory, line)).stderr.includes(`uses lab default of ${at('first')}`)).toBe(warns);
+  });
+
+  it.each(['node-1', '--delete-persistent'])('of destroy %s --dry-run repeat that and the lab', async (argument) => {
+    await storeLab('.paddock', { hasVms: false });
+    const { stdout, stderr } = await run('elsewhere', `destroy ${argument} --dry-run --lab default`);
+    expect(stdout, stderr).toMatch(new RegExp(`paddock --lab default destroy --expect-plan \\w+ ${argument}\n`, 'u'));
   });
 
   it("suggest attach only when the default lab's project directory is gone", async () => {

@@ -58,7 +58,11 @@ test.each([
 
 test.each([
   ['last', ['last'], 'step last changed (run)'],
-  ['slow2', ['quick', 'slow2', 'last'], 'step slow2 changed (run), and there is no checkpoint after step quick'],
+  [
+    'slow2',
+    ['quick', 'slow2', 'last'],
+    'step slow2 changed (run), and there is no checkpoint after step quick (quick steps get none)',
+  ],
   ['slow1', names, 'step slow1 changed (run)'],
 ])('after an edit of %s, the plan and the build start from the checkpoint before it', async (edited, runs, message) => {
   const it = await afterFirstBuild();

@@ -133,3 +133,12 @@ test('commands that keep the data work in a copy', async () => {
   await save(from('copy'));
   expect(valueOf(await stop(from('copy'), stateRequest())).status).toBe('complete');
 });
+
+test.each([
+  ['elsewhere', refused],
+  ['original/src', []],
+])('a Vagrantfile in %s counts as a project only outside the owner', async (directory, reasons) => {
+  await up(oneNode, 'original/paddock.yml');
+  writeFileSync(join(root, directory, 'Vagrantfile'), '');
+  expect(reasonsOf(await destroy(from(directory), stateRequest()))).toEqual(reasons);
+});

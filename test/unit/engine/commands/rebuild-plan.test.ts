@@ -69,7 +69,7 @@ test('the text names the command, the steps that run, and the node that boots', 
     '  run     slow (a part of a lab can use only the boot checkpoint)',
     '  run     last',
     '  run     only',
-    '  meta boots, because it keeps /data; --delete-persistent deletes such disks',
+    '  meta cannot use the cache, because it keeps /data; --delete-persistent deletes such disks',
   ]);
 });
 
