@@ -9,7 +9,6 @@ import type { Directories, LabRegistry } from '../ports/labs.ts';
 import type { StateStore } from '../ports/state.ts';
 import type { LabLocation } from './environment.ts';
 import { unusedLabName } from './lab-name.ts';
-import { isInDirectory } from './select-lab.ts';
 import { vagrantfileNameIn } from './vagrantfile-hint.ts';
 
 interface GuardPorts {
@@ -42,7 +41,7 @@ export async function requireOwnData(
   const manifestNames = new Set(history.flatMap(manifestPaths).map((path) => basename(path)));
   // A Vagrantfile marks another project, unless it lies inside the lab's own.
   const isUnconverted = (directory: string): boolean =>
-    vagrantfileNameIn(directory) !== undefined && !isInDirectory(join(directory, '-'), owner);
+    vagrantfileNameIn(directory) !== undefined && !directories.ancestorsOf(directory).includes(owner);
   const projectOf = async (start: string): Promise<string | null> => {
     for (const directory of directories.ancestorsOf(directories.realPath(start))) {
       if (directory === owner || (await directories.findManifest(directory)) !== null) return directory;

@@ -80,6 +80,7 @@ async function runStep(runOn: string, options: string, ...plays: object[]) {
       name,
       uuid: name,
       phase: 'committed',
+      spec: {},
       vm: { state: 'complete', outputs: {} },
       sshPort: 2200 + index,
       labSettings: { envelope: { user: 'dba' } },

@@ -57,7 +57,7 @@ describe('a destroy plan', () => {
         failures: [{ reason: 'plan_changed', nodes: ['node-2'], shared: null, next: [command, '--dry-run'] }],
       });
       const words = refused.ok ? [] : refused.failures.map((each) => describeFailure(each).message);
-      expect(words.join()).toContain('ended, 1 disk deleted and 0 kept');
+      expect(words.join()).toContain('to be destroyed, with 1 disk to delete and 0 to keep');
       expect({ effects: fixture.host.effects, commits: fixture.store.history.length }).toEqual(before);
     },
   );
