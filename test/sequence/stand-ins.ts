@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { vi } from 'vitest';
 import * as backend from '../../src/backends/qemu/backend.ts';
 import * as processTable from '../../src/backends/qemu/process/process-table.ts';
@@ -67,10 +68,10 @@ function withCachedInfo(programs, answers) {
     async run(request) {
       const args = request.arguments;
       if (!/^info -U --output=json -f \w+ \/\S+$/u.test(args.join(' '))) return programs.run(request);
-      const key = createHash('sha1')
-        .update(args.join())
-        .update(readFileSync(args.at(-1)))
-        .digest('hex');
+      // Another node's step may have just deleted the file.
+      const bytes = await readFile(args.at(-1)).catch(() => null);
+      if (bytes === null) return programs.run(request);
+      const key = createHash('sha1').update(args.join()).update(bytes).digest('hex');
       if (answers.size > 1000) answers.clear();
       if (!answers.has(key)) answers.set(key, programs.run(request));
       return answers.get(key);
