@@ -1,5 +1,6 @@
 // Operations that connect to a guest.
 import { basename, join, resolve } from 'node:path';
+import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { CopyRequest } from '../../core/guest/commands.ts';
 import { type Forwarding, outwardOptions } from '../../core/guest/session.ts';
@@ -203,7 +204,10 @@ export function copy(request: CopyFilesRequest, context: OperationContext): Prom
     if (copied.ok) return ok({ ...files.value, node: guest.value.name });
     if (!copied.failures.some(({ reason }) => reason === 'copy_failed')) return copied;
     const checked = await checkFailedLogin(access, guest.value, { startMs, signal });
-    return checked.ok ? copied : checked;
+    // Scripts rely on the exit status of `copy_failed`, so a changed host key only adds a note.
+    for (const mismatch of checked.ok ? [] : checked.failures)
+      access.events.emit({ kind: 'note', text: describeFailure(mismatch).message });
+    return copied;
   });
 }
 

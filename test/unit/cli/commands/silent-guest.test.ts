@@ -24,3 +24,15 @@ test.each(['exec', 'cp'])('a failed %s warns only if the guest does not answer',
   vi.spyOn(guest, 'check').mockResolvedValue(fail(failure('guest_not_ready', { node, waitedMs: null, lastError: '' })));
   expect(await warnings()).toEqual([{ reason: 'guest_silent', node }]);
 });
+
+test('cp keeps its reason code when the host key has changed, and names that cause', async () => {
+  const cli = await runningLab();
+  const { guest, seen } = cli.ports;
+  const result = fail(failure('copy_failed', { node, exitStatus: 255, output: '' }));
+  vi.spyOn(guest, 'copy').mockResolvedValue(result);
+  vi.spyOn(guest, 'check').mockResolvedValue(
+    fail(failure('guest_identity', { node, detail: '', differs: 'host key' })),
+  );
+  expect(await sessions.cp(contextOf(cli))).toEqual(result);
+  expect(seen.at(-1)).toEqual({ kind: 'note', text: expect.stringContaining('host key') });
+});
