@@ -34,5 +34,5 @@ test('cp keeps its reason code when the host key has changed, and names that cau
     fail(failure('guest_identity', { node, detail: '', differs: 'host key' })),
   );
   expect(await sessions.cp(contextOf(cli))).toEqual(result);
-  expect(seen.at(-1)).toEqual({ kind: 'note', text: expect.stringContaining('host key') });
+  expect(seen.at(-1)).toEqual({ kind: 'note', text: expect.stringContaining('If the key was changed') });
 });
