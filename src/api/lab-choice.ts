@@ -6,7 +6,7 @@ import { fail, failure, type Failure, ok, type Result } from '../core/errors/res
 import type { Event } from '../core/events.ts';
 import { type CallName, traits } from '../core/traits.ts';
 import { warning } from '../core/warnings/catalog.ts';
-import { directories, labRegistry } from './compose.ts';
+import { labRegistry } from './compose.ts';
 import type { OperationContext } from './context.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { claimLab, findProjectConflict, offerSeparateLab, preserveProject, type ProjectConflict } from './projects.ts';
@@ -149,7 +149,7 @@ async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabReq
 async function warnOutsideProject({ name, project, manifest }: SelectedLab, request: LabRequest): Promise<void> {
   const { cwd, file } = request;
   if (name === null || project === null || manifest !== null || file !== null || cwd === null) return;
-  if (isInDirectory(join(directories.realPath(cwd), '-'), project) || !existsSync(project)) return;
+  if (isInDirectory(join(cwd, '-'), project) || !existsSync(project)) return;
   const vagrantfile = vagrantfileNameIn(cwd) ?? null;
   await request.notify({
     kind: 'warning',

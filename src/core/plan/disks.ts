@@ -69,7 +69,7 @@ export function replacementDispositions(
   return [...old, ...newDispositions(added, candidates), ...detached];
 }
 
-/** Covers the disks at `paths`, which a reload adds to an existing node. */
+/** Covers the disks that a reload adds to an existing node. */
 export function addedDiskDispositions(record: NodeRecord, spec: NodeSpec, state: LabState): readonly DiskDisposition[] {
   return newDispositions(addedDisks(record, spec.disks), attachableDisks(state, record));
 }

@@ -170,6 +170,15 @@ export async function previewMutation<Reviewed, Prepared, State extends LabState
   return ok({ lines: (await prompt.question(reviewed.value))?.lines ?? [] });
 }
 
+/** Previews a command that cannot create the lab. */
+export async function previewInLab<Reviewed, Prepared>(
+  ports: EnginePorts,
+  mutation: Mutation<Reviewed, Prepared>,
+): Promise<Result<Preview>> {
+  const state = await requireState(ports, mutation.command);
+  return state.ok ? previewMutation(ports, state.value, mutation) : state;
+}
+
 async function review<Reviewed, Prepared, State extends LabState | null, Value>(
   { discardGuard }: EnginePorts,
   mutation: Mutation<Reviewed, Prepared, State, Value>,

@@ -128,7 +128,8 @@ const evidenceKinds: LabelSet<StepEvidence['seen']['kind'] | WrongFile['madeBy']
     absent: 'The file does not exist.',
     wrong: 'The file exists but is invalid.',
     this_creation: 'Only the unfinished creation can have written the invalid file, so Paddock may delete it.',
-    somebody: 'Another program may have written the invalid file, so Paddock keeps it. Inspect it, and move it away.',
+    somebody:
+      'Paddock keeps the invalid file, because another program may have written it. Inspect the file, then move it.',
     unknown: 'The checks were inconclusive. The keys why and detail give the cause.',
     not_asked: 'No check was needed.',
   },

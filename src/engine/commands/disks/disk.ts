@@ -35,7 +35,7 @@ import type { StateSession } from '../../runtime/state-session.ts';
 import {
   type Mutation,
   type Preview,
-  previewMutation,
+  previewInLab,
   runMutation,
   recoverInterrupted,
   requireState,
@@ -132,9 +132,8 @@ export async function runDiskChange(ports: EnginePorts, change: DiskChange): Pro
   return runMutation(ports, labState, diskMutation(ports, change));
 }
 
-export async function previewDiskChange(ports: EnginePorts, change: DiskChange): Promise<Result<Preview>> {
-  const state = await requireState(ports, change.command);
-  return state.ok ? previewMutation(ports, state.value, diskMutation(ports, { ...change, yes: false })) : state;
+export function previewDiskChange(ports: EnginePorts, change: DiskChange): Promise<Result<Preview>> {
+  return previewInLab(ports, diskMutation(ports, { ...change, yes: false }));
 }
 
 function diskMutation(ports: EnginePorts, change: DiskChange): Mutation<ReviewedChange, ReviewedChange> {

@@ -25,20 +25,14 @@ import { type HostAssessment, type HostNeed, assessHost } from '../../assess/hos
 import { findShareLoadProblem } from '../../inspect/saved-shares.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { StateSession, Transition } from '../../runtime/state-session.ts';
-import type { Mutation, Preview } from '../../runtime/mutation.ts';
+import { type Mutation, type Preview, previewInLab } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { storeBaseImages } from '../../steps/base-images.ts';
 import { inspectDisks } from '../../steps/disks.ts';
 import { savedFiles } from '../../steps/saved-vm.ts';
 import { withSwitchRepair } from '../network/faults.ts';
 import { executeSnapshotWork } from './operation.ts';
-import {
-  observeVms,
-  previewSnapshotCommand,
-  type RestoreSnapshotRequest,
-  runSnapshotCommand,
-  snapshotPrompt,
-} from './snapshot.ts';
+import { observeVms, type RestoreSnapshotRequest, runSnapshotCommand, snapshotPrompt } from './snapshot.ts';
 
 const command = 'snapshot restore';
 
@@ -58,7 +52,7 @@ export function restoreSnapshot(ports: EnginePorts, request: RestoreSnapshotRequ
 }
 
 export function previewSnapshotRestore(ports: EnginePorts, request: RestoreSnapshotRequest): Promise<Result<Preview>> {
-  return previewSnapshotCommand(ports, restoreMutation(ports, { ...request, yes: false }));
+  return previewInLab(ports, restoreMutation(ports, { ...request, yes: false }));
 }
 
 function restoreMutation(

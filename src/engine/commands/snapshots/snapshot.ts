@@ -21,7 +21,7 @@ import { fingerprintChange } from '../../runtime/confirmation.ts';
 import {
   type Mutation,
   type Preview,
-  previewMutation,
+  previewInLab,
   runMutation,
   verifyState,
   requireState,
@@ -62,7 +62,7 @@ export function deleteSnapshot(ports: EnginePorts, request: SnapshotRequest): Pr
 }
 
 export function previewSnapshotDeletion(ports: EnginePorts, request: SnapshotRequest): Promise<Result<Preview>> {
-  return previewSnapshotCommand(ports, deletionMutation(ports, { ...request, yes: false }));
+  return previewInLab(ports, deletionMutation(ports, { ...request, yes: false }));
 }
 
 function deletionMutation(
@@ -105,14 +105,6 @@ function deletionMutation(
         request,
       ),
   };
-}
-
-export async function previewSnapshotCommand<Reviewed, Prepared>(
-  ports: EnginePorts,
-  mutation: Mutation<Reviewed, Prepared>,
-): Promise<Result<Preview>> {
-  const state = await requireState(ports, mutation.command);
-  return state.ok ? previewMutation(ports, state.value, mutation) : state;
 }
 
 export async function runSnapshotCommand<Reviewed, Prepared, Value = OperationReport>(

@@ -76,9 +76,13 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   const running = records.filter(({ uuid }) => evidence.get(uuid)?.kind === 'running');
   const guests =
     query.check === undefined ? null : await probeGuests(ports, { state: labState, running, ...query.check });
+  const openVms = records.every(({ spec }) => hasInternet(spec)) ? [] : findOpenVms(ports);
   const nodes = await Promise.all(
     records.map((record) =>
-      nodeStatus(ports, labState, selectInstance(labState, record, evidence), guests?.get(record.uuid) ?? null),
+      nodeStatus(ports, labState, selectInstance(labState, record, evidence), {
+        guest: guests?.get(record.uuid) ?? null,
+        openVms,
+      }),
     ),
   );
   // State from a newer Paddock cannot be read, but it presumably tracks these nodes, so they are not orphans.
@@ -182,7 +186,7 @@ async function nodeStatus(
   ports: EnginePorts,
   state: LabState | null,
   node: ObservedNode,
-  guest: GuestAnswer | null,
+  { guest, openVms }: { readonly guest: GuestAnswer | null; readonly openVms: readonly Uuid[] },
 ): Promise<NodeStatus> {
   const { record, instance, evidence } = node;
   const { machine, spec, sshPort } = record;
@@ -191,7 +195,7 @@ async function nodeStatus(
   const diskWarnings = await diskFileWarnings(ports, record, evidence.kind);
   const stopRequested = isBeingStopped(state, record) || record.vm.outputs.isShuttingDown === true;
   const details = { live, exit: exitCause, lacksDisks: diskWarnings.length > 0, shutdownRequested: stopRequested };
-  const isClosed = !hasInternet(spec) && !hasOpenVm(ports, instance);
+  const isClosed = !hasInternet(spec) && !openVms.includes(instance.uuid);
   const openWarnings = hasInternet(spec) || isClosed ? [] : [warning('closed_node_open', { node: record.name })];
   const hasSsh = sshPort !== null && (state?.lab ?? null) !== null;
   return {
@@ -217,9 +221,9 @@ async function nodeStatus(
   };
 }
 
-/** Reads the VM's command line, because a state that was restored from a copy can disagree with it. */
-function hasOpenVm({ hypervisor }: EnginePorts, { uuid }: NodeRecord): boolean {
-  return hypervisor.listVms().some((vm) => vm.uuid === uuid && vm.hasInternet);
+/** Reads the VMs' command lines, because a state that was restored from a copy can disagree with them. */
+function findOpenVms({ hypervisor }: EnginePorts): readonly Uuid[] {
+  return hypervisor.listVms().flatMap((vm) => (vm.hasInternet ? [vm.uuid] : []));
 }
 
 function observedNodeState({ record, evidence }: ObservedNode): NodeStatus['observed'] {
