@@ -2,6 +2,8 @@
 import { relative } from 'node:path';
 import { countTests, openResults } from './results.mjs';
 
+const describeError = ({ message, stack = message, diff }) => (diff === undefined ? stack : `${stack}\n${diff}`);
+
 export default class ResultReporter {
   #results = openResults(process.env.PADDOCK_VERIFY_RESULTS);
   #vitest;
@@ -18,17 +20,16 @@ export default class ResultReporter {
   onTestModuleEnd(module) {
     // A cancelled run reports its remaining tests as skipped.
     if (this.#vitest.isCancelling || ['pending', 'queued'].includes(module.state())) return;
-    const tests = [...module.children.allTests()].map((test) => ({
-      name: test.fullName,
-      state: test.result().state,
-      tags: test.tags,
-    }));
+    const cases = [...module.children.allTests()];
+    const tests = cases.map((test) => ({ name: test.fullName, state: test.result().state, tags: test.tags }));
     const errors = [
       ...[module, ...module.children.allSuites()].flatMap((suite) => suite.errors()),
       ...this.#vitest.state.getUnhandledErrors().filter((error) => error.VITEST_TEST_PATH === module.moduleId),
-    ].map(({ message }) => message);
+    ];
     this.#results.write(relative(this.#vitest.config.root, module.moduleId), {
-      ...countTests({ tests, errors }, { isRoot: process.getuid() === 0 }),
+      ...countTests({ tests, errors: errors.map(({ message }) => message) }, { isRoot: process.getuid() === 0 }),
+      // Vitest prints the errors only when the whole suite ends, which can be hours later.
+      errors: [...errors, ...cases.flatMap((test) => test.result().errors ?? [])].map(describeError),
       seconds: Math.round(module.diagnostic().duration / 100) / 10,
     });
   }

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { countTests } from '../../../scripts/verify/results.mjs';
+import { countTests, openResults, resultDirectory } from '../../../scripts/verify/results.mjs';
 import { currentRevision, findEarlierRun } from '../../../scripts/verify/revisions.mjs';
 import { runSuite } from '../../../scripts/verify/suite.mjs';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
@@ -44,14 +44,18 @@ const passes = "test('works', () => {});";
 test('a resumed suite repeats every kind of failure, and no passed file', async () => {
   const failing = {
     empty: '',
+    differs: "test('compares', () => expect({ state: 'stopped' }).toEqual({ state: 'running' }));",
     hook: `${passes} afterAll(() => { throw new Error('cleanup'); });`,
     killed: "test('dies', () => process.kill(process.pid, 'SIGKILL'));",
     stray: "test('leaks', () => new Promise((done) => { Promise.reject(new Error('late')); setTimeout(done, 50); }));",
   };
-  const { resume } = project({ good: passes, ...failing });
+  const { checkout, resume } = project({ good: passes, ...failing });
   const first = await resume();
-  expect(first).toMatchObject({ failed: 4, ran: expect.arrayContaining(['good']) });
-  expect(await resume()).toMatchObject({ passed: first.passed, failed: 4, ran: Object.keys(failing) });
+  expect(first).toMatchObject({ failed: 5, ran: expect.arrayContaining(['good']) });
+  const results = openResults(resultDirectory(checkout, currentRevision(checkout), {}));
+  expect(results.read('differs.test.mjs').errors).toEqual([expect.stringMatching(/differs\.test\.mjs.*"stopped"/su)]);
+  expect(results.read('hook.test.mjs').errors).toEqual([expect.stringContaining('cleanup')]);
+  expect(await resume()).toMatchObject({ passed: first.passed, failed: 5, ran: Object.keys(failing).sort() });
 });
 
 test('a result counts for another revision only on request, and never for another tier', async () => {
