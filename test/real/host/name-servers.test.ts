@@ -25,7 +25,7 @@ withRealQemu(() => {
     lab = openLab({ manifest: oneNode, isolateNetwork: true, showsHostWarnings: true });
     const source = readFileSync(join(import.meta.dirname, '../../lab/name-server.program.ts'), 'utf8');
     const [program = '', ...args] = [...lab.enterNetwork, process.execPath, '--input-type=module', '-e', source];
-    const child = spawn(program, [...args, silent, working], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(program, [...args, working, silent], { stdio: ['ignore', 'pipe', 'inherit'] });
     server = child;
     await once(child.stdout, 'data');
   });
@@ -57,7 +57,7 @@ withRealQemu(() => {
 
   test.each([
     { servers: [dead, working], warns: `${dead} does not answer` },
-    { servers: [silent, working], warns: `${silent} does not answer` },
+    { servers: [working, silent], warns: `${silent} does not answer` },
     { servers: ['::1'], warns: 'there is none' },
     { servers: [], warns: 'there is none' },
     { servers: [working, dead] },
