@@ -22,6 +22,7 @@ import type { GuestInfo, HostKeyEntry, ScriptRequest, ScriptResult } from '../..
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { awaitLogin, type BootPorts } from './boot.ts';
+import { wakeShares } from './wake-shares.ts';
 
 const maxParallelLogins = 4;
 const correctionTimeoutMs = 30_000;
@@ -75,6 +76,7 @@ async function probeGuest(
   if (isReseedDue(record)) {
     const stdin = `${newSeed(ports)}\n`;
     await guest.runScript(target.value, { script: 'reseed', arguments: [], stdin, ...limits });
+    await wakeShares(ports, record);
   }
   const { clockAheadSeconds } = observed.value;
   const drift = describeDrift(ports, record, state, observed.value);

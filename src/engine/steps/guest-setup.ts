@@ -38,6 +38,7 @@ import { awaitLogin } from '../inspect/boot.ts';
 import { hostKeyEntries, newSeed, readyTimeoutMs, setupTimeoutMs } from '../inspect/guests.ts';
 import { reportedGuestWarnings, shareServerWarnings } from '../inspect/shares.ts';
 import { observeNodes } from '../inspect/vms.ts';
+import { wakeShares } from '../inspect/wake-shares.ts';
 import { getLab, type Effect, guestTarget, type NodeContext, getNodeRecord, macOf } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
 import { evaluateGuestDisks } from './disks.ts';
@@ -98,6 +99,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   const { desired, outcome } = result.value;
   const rekeyed = await finishRekey(context, permit, recordUpdate, outcome);
   if (!rekeyed.ok) return rekeyed;
+  if (isReseedDue(record)) await wakeShares(context.ports, record);
   // The script reseeds first. If it did not run to its end, the reseed stays due.
   const isSeedDelivered = isReseedDue(record) && ready.value.scriptResult?.ok === true;
   const recordOutcome = recordSetup(context, result.value);

@@ -15,6 +15,7 @@ import {
   updateSnapshot,
   withoutMemory,
 } from '../../core/state/snapshots.ts';
+import { wakeShares } from '../inspect/wake-shares.ts';
 import { type Effect, getNodeRecord, type NodeContext, vmTarget } from '../runtime/context.ts';
 import type { StepUpdate } from '../runtime/step-runner.ts';
 import { savedFiles, saveNode } from './saved-vm.ts';
@@ -27,8 +28,11 @@ const pauseVm: Effect<'pause_vm'> = async (context, permit) => {
 
 const continueVm: Effect<'continue_vm'> = async (context, permit) => {
   const { hypervisor, layout } = context.ports;
-  const resumed = await hypervisor.cont(permit, vmTarget(layout, getNodeRecord(context)), context.together);
-  return resumed.ok ? ok({}) : resumed;
+  const record = getNodeRecord(context);
+  const resumed = await hypervisor.cont(permit, vmTarget(layout, record), context.together);
+  if (!resumed.ok) return resumed;
+  await wakeShares(context.ports, record);
+  return ok({});
 };
 
 async function saveVm(

@@ -1,8 +1,11 @@
 /** @module-tag root */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { chownSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Lab } from '../../lab/open-lab.ts';
+import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
 import { openSharingLab, perl } from '../../lab/sharing-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -21,6 +24,19 @@ const hostVersion = {
   truncated: 'first\n',
   closed: 'closed replacement\n',
 };
+
+/** Stops the thread of virtiofsd that takes requests, as a busy host would. Returns a function that releases it. */
+async function holdShareServer(lab: Lab) {
+  const pids = execFileSync('pgrep', ['-f', `virtiofsd.*--socket-path=${lab.folder}/`], { encoding: 'utf8' });
+  const threads = pids.match(/\d+/gu).flatMap((pid) => readdirSync(`/proc/${pid}/task`));
+  const worker = threads.find((id) => readFileSync(`/proc/${id}/comm`, 'utf8') === 'vring_worker\n');
+  const tracer = spawn('strace', ['-p', worker, '-e', 'inject=all:delay_enter=600s']);
+  await once(tracer.stderr, 'data');
+  return () => {
+    tracer.kill('SIGKILL');
+    return once(tracer, 'exit');
+  };
+}
 
 withRealQemu(() => {
   describe.each([
@@ -123,6 +139,16 @@ withRealQemu(() => {
       await copy.guest('meta', 'echo copy >/src/from-copy');
       expect(await lab.guest('meta', 'cat /src/from-copy')).toBe('copy');
       await copy.check('purge --yes');
+    });
+
+    test('a request that the server had not yet taken at the pause is answered after the load', async () => {
+      const release = await holdShareServer(lab);
+      await startInGuest('/', ['sh', '-c', ': >/tmp/held; cat /src/from-copy >/tmp/answer']);
+      await lab.guest('meta', 'sleep 1');
+      await sendToAllVms(lab, 'stop').finally(release);
+      await lab.check('suspend');
+      await lab.check('resume');
+      await expect.poll(() => lab.guest('meta', 'cat /tmp/answer'), { timeout: 30_000 }).toBe('copy');
     });
 
     test('a writable mapping prevents a save until its program ends', async () => {

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { ok } from '../../../src/core/errors/result.ts';
 import { mappingFoundStatus } from '../../../src/core/guest/shared-mappings.ts';
 import { twoNodes } from '../engine/lab.ts';
@@ -34,6 +34,18 @@ it('saves memory only after the servers have been restarted with the needed opti
   await succeed(cli, 'restart');
   await succeed(cli, 'suspend');
 });
+
+it.each([[['snapshot save again']], [['snapshot restore base --yes']], [['suspend', 'resume']]])(
+  'sends a request to the share once the guest continues: %j',
+  async (lines) => {
+    const cli = await sharingLab();
+    await succeed(cli, 'snapshot save base');
+    const capture = vi.spyOn(cli.ports.guest, 'capture');
+    for (const line of lines) await succeed(cli, line);
+    const woken = capture.mock.calls.filter(([, { command }]) => command.includes('stat'));
+    expect(woken).toMatchObject([[{ name: 'node-1' }, { command: expect.arrayContaining(['/src']) }]]);
+  },
+);
 
 const unstableDirectory = { problem: null, identity: 'folder /srv/a', durableIdentity: null };
 

@@ -71,7 +71,7 @@ export function vmArgv(
     ...addedNicArgv(config),
     ...displayArgv(config),
     ...memoryDeviceArgv(config),
-    ...config.shares.flatMap((share, index) => shareArgv(share, `share${index}`)),
+    ...config.shares.flatMap((share, index) => shareArgv(share, `share${index}`, config)),
     ...diskArgv('root', config.rootDisk, { serial: rootSerial, bootindex: 1 }),
     // Raw disks precede the seed, so that they are /dev/vdb, /dev/vdc and so on.
     ...dataDisksArgv(config, { raw: true }),
@@ -293,9 +293,12 @@ function nicArgv(netdev: string, mac: string, slot: object = {}): readonly strin
 }
 
 /** A virtiofs server must already be listening, or QEMU fails to start. */
-function shareArgv(share: VmShare, id: string): readonly string[] {
+function shareArgv(share: VmShare, id: string, { awaitsMemory }: VmConfig): readonly string[] {
   if (share.transport === 'virtiofs') {
-    const device = { driver: 'vhost-user-fs-pci', id: `device-${id}`, chardev: id, tag: share.tag };
+    // virtiofsd can lose a notification during a pause, and a guest that uses the event index would never send another.
+    // Loaded memory keeps the features that its guest chose at boot, and QEMU refuses it unless they are all offered.
+    const features = awaitsMemory === true ? {} : { event_idx: false };
+    const device = { driver: 'vhost-user-fs-pci', id: `device-${id}`, chardev: id, tag: share.tag, ...features };
     return ['-chardev', `socket,id=${id},path=${escapeOption(share.socket)}`, ...jsonOption('-device', device)];
   }
   // security_model=none creates real symlinks, and files owned by the user who runs QEMU.

@@ -7,11 +7,16 @@ import { positionOf } from '../../../fakes/position.ts';
 
 const shares = [{ transport: 'virtiofs', tag: shareTag(0), socket: '/run/p/a,b.fs0' }] as const;
 
+it('offers the event index to saved memory, whose guest may be using it', () => {
+  const words = vmArgv({ ...sampleVm, shares, awaitsMemory: true }, machineProfiles.amd64);
+  expect(words.find((word) => word.includes('vhost-user-fs-pci'))).not.toContain('event_idx');
+});
+
 it('adds a device per share and shares all guest memory with virtiofsd, including hotplugged memory', () => {
   const words = vmArgv({ ...sampleVm, shares, hotplugMemoryBytes: 2 ** 30 }, machineProfiles.amd64);
   expect(words).toContain('socket,id=share0,path=/run/p/a,,b.fs0');
   expect(words).toContain(
-    '{"driver":"vhost-user-fs-pci","id":"device-share0","chardev":"share0","tag":"paddock-share-0"}',
+    '{"driver":"vhost-user-fs-pci","id":"device-share0","chardev":"share0","tag":"paddock-share-0","event_idx":false}',
   );
   const memory = words.filter((word) => word.includes('memory-backend-')).map((word) => JSON.parse(word) as object);
   expect(memory).toEqual([
