@@ -23,8 +23,8 @@ const leftovers = (cache = lab.cache) =>
     ),
   );
 
-async function doctor(image, env = {}) {
-  const result = await lab.run(['doctor', '--boot', image, '--json'], {
+async function doctor(image, env = {}, flags = []) {
+  const result = await lab.run(['doctor', '--boot', image, ...flags, '--json'], {
     env: { TMPDIR: lab.folder, ...env },
     timeoutMs,
   });
@@ -48,6 +48,13 @@ test('an interrupt leaves nothing', async () => {
   );
   expect(JSON.parse(stdout).steps.flatMap(({ problems }) => problems)).toEqual([]);
   expect(stderr.split('next safe point').length).toBeLessThanOrEqual(2);
+});
+
+test('--timeout ends a boot that takes longer, and leaves nothing', async () => {
+  const { exit, report } = await doctor('local-mini', {}, ['--timeout', '1s']);
+  const expected = allSteps('skipped', { host: 'passed', image: 'passed', boot: 'failed', purge: 'passed' });
+  expect([exit, statuses(report)]).toEqual([1, expected]);
+  expect(report.steps[2].problems).toMatchObject([{ reason: 'boot_check_failed' }]);
 });
 
 async function killDuringBoot() {
@@ -116,7 +123,7 @@ test('an image whose kernel finds no root disk fails at the boot step, with its 
   const builder = openLab({ manifest: '' });
   try {
     const env = await buildChangedMini(builder, { name: 'diskless', changes });
-    const { exit, stdout } = await builder.run(['doctor', '--boot', 'local-diskless', '--timeout', '60s', '--json'], {
+    const { exit, stdout } = await builder.run(['doctor', '--boot', 'local-diskless', '--json'], {
       env,
       timeoutMs,
     });
