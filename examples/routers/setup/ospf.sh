@@ -6,7 +6,9 @@ set -euo pipefail
 printf '%s\n' 'net.ipv4.ip_forward = 1' 'net.ipv4.conf.*.rp_filter = 0' >/etc/sysctl.d/90-router.conf
 /usr/lib/systemd/systemd-sysctl
 
-sed -i 's/^ospfd=no/ospfd=yes/' /etc/frr/daemons
+sed -i -e 's/^ospfd=no/ospfd=yes/' -e '/^watchfrr_options=/d' /etc/frr/daemons
+# watchfrr aborts a start after 20 s by default. On a slow host, the daemons would then run without their configuration.
+echo 'watchfrr_options="--restart-timeout 300"' >>/etc/frr/daemons
 {
   printf 'interface lo\n ip address %s/32\n ip ospf area 0\n' "$ROUTER_ID"
   for link in /sys/class/net/to-*; do
