@@ -57,7 +57,7 @@ withRealQemu(() => {
 
   test.each([
     { servers: [dead, working], warns: `${dead} does not answer` },
-    { servers: [working, silent], warns: `${silent} does not answer` },
+    { servers: [silent, working], warns: `${silent} does not answer` },
     { servers: ['::1'], warns: 'there is none' },
     { servers: [], warns: 'there is none' },
     { servers: [working, dead] },
