@@ -1,16 +1,15 @@
 /** @module-tag root */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { startServer } from '../../lab/company-network.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 
 const [working, dead, alsoDead, silent] = ['127.0.0.2', '127.0.0.3', '127.0.0.4', '127.0.0.5'];
 let lab: Lab;
-let server: ChildProcess;
+let server;
 
 /** Runs a command in the lab's network namespace, with a private resolv.conf. */
 function runWith(lines: readonly string[], words: readonly string[], check?: 'off') {
@@ -23,15 +22,11 @@ function runWith(lines: readonly string[], words: readonly string[], check?: 'of
 withRealQemu(() => {
   beforeAll(async () => {
     lab = openLab({ manifest: oneNode, isolateNetwork: true, showsHostWarnings: true });
-    const source = readFileSync(join(import.meta.dirname, '../../lab/name-server.program.ts'), 'utf8');
-    const [program = '', ...args] = [...lab.enterNetwork, process.execPath, '--input-type=module', '-e', source];
-    const child = spawn(program, [...args, working, silent], { stdio: ['ignore', 'pipe', 'inherit'] });
-    server = child;
-    await once(child.stdout, 'data');
+    server = await startServer(lab, join(import.meta.dirname, '../../lab/name-server.program.ts'), [working, silent]);
   });
 
   afterAll(async () => {
-    server.kill();
+    server.stop();
     await lab.close();
   });
 
