@@ -1,6 +1,5 @@
 // Chooses the lab for a call, and tells the user which lab that is.
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { plainCommand } from '../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
@@ -11,7 +10,7 @@ import type { OperationContext } from './context.ts';
 import type { Environment, SelectedLab } from './environment.ts';
 import { claimLab, findProjectConflict, offerSeparateLab, preserveProject, type ProjectConflict } from './projects.ts';
 import { locateLab, requestedServer, noServer } from './remote/locate.ts';
-import { isInDirectory, type LabQuery, selectLab } from './select-lab.ts';
+import { isAtOrBelow, type LabQuery, selectLab } from './select-lab.ts';
 import { vagrantfileNameIn } from './vagrantfile-hint.ts';
 
 interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams' | 'home'> {
@@ -149,7 +148,7 @@ async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabReq
 async function warnOutsideProject({ name, project, manifest }: SelectedLab, request: LabRequest): Promise<void> {
   const { cwd, file } = request;
   if (name === null || project === null || manifest !== null || file !== null || cwd === null) return;
-  if (isInDirectory(join(cwd, '-'), project) || !existsSync(project)) return;
+  if (isAtOrBelow(cwd, project) || !existsSync(project)) return;
   const vagrantfile = vagrantfileNameIn(cwd) ?? null;
   await request.notify({
     kind: 'warning',

@@ -1,6 +1,6 @@
 // Attaches labs to project directories, and detects a command that is about to use another project's lab.
 import { existsSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { defaultLabName } from '../core/state/paths.ts';
 import type { RegisteredLab } from '../ports/labs.ts';
@@ -10,6 +10,7 @@ import type { Environment, SelectedLab } from './environment.ts';
 import { unusedLabName } from './lab-name.ts';
 import { forgetServer } from './remote/registry.ts';
 import {
+  isAtOrBelow,
   isInDirectory,
   labOfProject,
   type LabQuery,
@@ -38,8 +39,7 @@ export async function findProjectConflict(lab: SelectedLab, query: LabQuery): Pr
   const directory = directories.realPath(dirname(manifest));
   if (directory === project) return null;
   // Inside a project, `-f` may name any manifest. Without `-f`, a manifest in a subdirectory is a nested project.
-  const isInProject =
-    isInDirectory(manifest, project) || (query.cwd !== null && isInDirectory(join(query.cwd, '-'), project));
+  const isInProject = isInDirectory(manifest, project) || (query.cwd !== null && isAtOrBelow(query.cwd, project));
   if (query.file !== null && isInProject) return null;
   const isAbandoned =
     (await labRegistry.contents(lab.home)) === 'nothing' && (await directories.findManifest(project)) === null;

@@ -157,5 +157,9 @@ async function projectFromHistory(location: LabLocation): Promise<string | null>
 
 /** True if the file, which need not exist, is in `directory` or below it. A symlinked file stays where the link is. */
 export function isInDirectory(file: string, directory: string): boolean {
-  return directories.ancestorsOf(directories.realPath(dirname(file))).includes(directories.realPath(directory));
+  return isAtOrBelow(dirname(file), directory);
+}
+
+export function isAtOrBelow(directory: string, ancestor: string): boolean {
+  return directories.ancestorsOf(directories.realPath(directory)).includes(directories.realPath(ancestor));
 }

@@ -1,5 +1,5 @@
 // The operations that write a lab to an archive, and create the selected lab from an archive.
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import type { Result } from '../../core/errors/result.ts';
 import { runsOnControl } from '../../core/provision/trees.ts';
 import type { ExportReport } from '../../engine/commands/copies/export.ts';
@@ -8,7 +8,7 @@ import { directories } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { lastManifestPath, loadManifest } from '../manifest.ts';
 import type { NewLab } from '../new-lab.ts';
-import { isInDirectory } from '../select-lab.ts';
+import { isAtOrBelow } from '../select-lab.ts';
 import type { ChangeRequest } from './changes.ts';
 
 interface ArchiveRequest extends Pick<ChangeRequest, 'parallel'> {
@@ -53,7 +53,7 @@ export async function importLab(
 export function importTarget({ selected, cwd }: OperationContext): NewLab | null {
   if (selected === undefined || selected.name === null || selected.selectedBy === 'home') return null;
   const { name, manifest } = selected;
-  const isInProject = selected.project !== null && cwd !== null && isInDirectory(join(cwd, '-'), selected.project);
+  const isInProject = selected.project !== null && cwd !== null && isAtOrBelow(cwd, selected.project);
   const ownProject = isInProject ? selected.project : null;
   const project = manifest === null ? ownProject : directories.realPath(dirname(manifest));
   return { name, project, replacesEmptyLab: true };
