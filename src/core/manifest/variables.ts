@@ -275,7 +275,8 @@ export const variables = {
       help: 'Ordered steps, each with a name and one of run, script, copy, wait and playbook, or blocks of steps. Valid only in all.vars.',
       details: [
         'A step can also have hosts, sudo, env, args, login, timeout, retries, reboot, serial, manual and rerun (never, changed or always). A copy needs to, and can have mode, owner and exclude.',
-        "An edit is a change to a step's command, its files or the modes that a copy sends, its destination, or its mode, owner, run_on, sudo, args, extra_vars, login or env. The value of a secret, and the files that args names, do not count.",
+        "An edit is a change to a step's command, its files or the modes that a copy sends, its destination, or its mode, owner, run_on, sudo, args, extra_vars, galaxy, localhost, login or env. The value of a secret, and the files that args names, do not count.",
+        'The names in hosts are separated by colons or commas.',
         'Wrapping finished steps in a block is not an edit.',
         'In a serial step, a node finishes its retries and its reboot before the next begins. A serial playbook runs once for each node.',
         'plan lists a manual step, but does not count it as a pending change.',
@@ -284,7 +285,7 @@ export const variables = {
         "Without mode, a new file has its mode from the host, but its owner can read and write it. A replaced single file keeps its mode, plus the owner's execute bit of the source, unless an earlier run of the copy gave it that mode.",
         'owner is user or user:group, by name or number, and a user alone implies its primary group. Directories that the step did not create keep their owners and modes.',
         "A string in a playbook's args is split with the quotes of a shell, but is not expanded. An inventory there needs Ansible's auto plugin, and --extra-vars there overrides extra_vars.",
-        "The lab's copy of the manifest lacks the values of extra_vars, so the step cannot run from that copy.",
+        "The lab's copy of the manifest lacks the values of extra_vars, so the step cannot run from that copy. The step's digest still covers them and the output does not mask them, so pass a password as a secret in env.",
         'With localhost: false, a task with delegate_to: localhost still runs.',
       ],
       example: '[{ name: packages, run: apt-get update, sudo: true }]',
