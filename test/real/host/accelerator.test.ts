@@ -71,8 +71,7 @@ withRealQemu(() => {
     const asked = await bench.hypervisor.probeAccelerator({ arch: 'amd64', requested: 'kvm', features });
     expect(asked.ok).toBe(auto.accelerator === 'kvm');
     const cached = await bench.hypervisor.cachedAccelerator('amd64');
-    expect(cached?.accelerator).toBe(auto.accelerator);
-    expect(auto.reason).toContain(cached?.reason);
+    expect(cached).toEqual({ accelerator: auto.accelerator, reason: auto.reason });
     const argv = probeArgv({ ...amd64, accelerator: 'kvm', image: realModeImage() });
     const wrong = await runAcceleratorProbe('qemu-system-x86_64', argv, 3_000);
     // A real-mode probe would accept a KVM that is broken only in protected mode.

@@ -32,7 +32,7 @@ import {
 } from './features.ts';
 import { errorCodeOrText, isReadable, type QemuHost, readCacheFile, writeCacheFile } from '../files.ts';
 import { findFirmwares } from './firmware.ts';
-import { diagnoseKvm, kvmAccessError } from './kvm.ts';
+import { diagnoseKvm, kvmAccessError, type KvmDiagnosis } from './kvm.ts';
 
 type Arch = QemuHost['arch'];
 type SearchHost = Pick<QemuHost, 'searchPath' | 'fallbackDirectories' | 'platform' | 'arch'>;
@@ -49,6 +49,7 @@ const maxStderrBytes = 16 * 1024;
 /** QEMU rejects a BIOS whose size is not a multiple of this. */
 const biosBlockBytes = 64 * 1024;
 const foreignArchReason = 'guests of another architecture are emulated';
+const notBuiltReason = (accelerator: HardwareAccelerator): string => `this QEMU is built without ${accelerator}`;
 
 const featureCacheSchema = z.lazy(() =>
   z.object({
@@ -164,9 +165,7 @@ export async function probeAccelerator(
   const accelerator = requested === 'auto' ? nativeAccelerator(host) : requested;
   const problem = await checkAccelerator(accelerator, request, host);
   if (problem === null) return ok(acceleratorReport(accelerator, null));
-  const expectsKvm =
-    accelerator === 'kvm' && request.arch === host.arch && request.features.accelerators.includes('kvm');
-  const diagnosis = expectsKvm ? diagnoseKvm(problem) : null;
+  const diagnosis = diagnose(accelerator, problem);
   const detail = diagnosis?.detail ?? problem;
   const cause = diagnosis === null ? {} : { kvmProblem: diagnosis.problem };
   if (requested === 'auto') return ok({ ...acceleratorReport(accelerator, detail), isFallback: true, ...cause });
@@ -185,7 +184,14 @@ export async function readCachedAccelerator(
   const emulator = findTool(emulatorName(arch), host);
   // If QEMU cannot be found, there is no build to compare and the cached result is used.
   if (emulator.ok && buildId(emulator.value) !== cached.build) return null;
-  return acceleratorReport(accelerator, cached.problem);
+  const { problem } = cached;
+  return acceleratorReport(accelerator, problem === null ? null : (diagnose(accelerator, problem)?.detail ?? problem));
+}
+
+/** Null unless the host's KVM is at fault. The cache holds only the symptom, because the cause can change. */
+function diagnose(accelerator: HardwareAccelerator, problem: string): KvmDiagnosis | null {
+  const isExpected = accelerator === 'kvm' && problem !== foreignArchReason && problem !== notBuiltReason('kvm');
+  return isExpected ? diagnoseKvm(problem) : null;
 }
 
 function nativeAccelerator(host: Pick<QemuHost, 'platform'>): HardwareAccelerator {
@@ -236,7 +242,7 @@ function shouldProbeAgain({ problem, timeouts, probedAtMs }: CachedProbe, reques
 
 /** Cheap checks that rule out an accelerator without running a guest. */
 function findBlocker(accelerator: HardwareAccelerator, features: HostFeatures): string | null {
-  if (!features.accelerators.includes(accelerator)) return `this QEMU is built without ${accelerator}`;
+  if (!features.accelerators.includes(accelerator)) return notBuiltReason(accelerator);
   const code = accelerator === 'kvm' ? kvmAccessError() : null;
   if (code === null) return null;
   return code === 'ENOENT' ? 'there is no /dev/kvm' : `/dev/kvm cannot be opened (${code})`;
