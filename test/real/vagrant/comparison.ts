@@ -332,7 +332,7 @@ function scriptText(text: string, interpreter: string): string {
 
 /** Puts back the values that the converter made variables. The contract tests check that a shell agrees. */
 function withNodeValues(command: string, env: Readonly<Record<string, unknown>>): string {
-  const reference = /\$\{?((?:VM|PADDOCK)_\w+)\}?/gu;
+  const reference = /\$\{?((?:VM|PADDOCK)_\w+)(?:\??\})?/gu;
   return command.replace(reference, (_, name: string) => String(env[name]));
 }
 
