@@ -25,6 +25,9 @@ const stockDenials = [
   /\{ relabelfrom \} for +comm="systemd-tmpfile" name="root" .*:systemd_tmpfiles_t:.*:user_home_dir_t:/u,
 ];
 
+/** The policy does not let systemd read the drop-ins that Paddock passes through SMBIOS. See the limits in docs/guests.md. */
+const dropInDenial = /\{ read \} for +comm="systemd-debug-g" name="\/" dev="tmpfs" .*:systemd_generator_t:.*:tmpfs_t:/u;
+
 /** The check keeps its temporary lab in the cache, so closing the test's own lab does not end those VMs. */
 function emptyCache(): string {
   const cache = temporaryDirectory('paddock-doctor-');
@@ -72,12 +75,13 @@ withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('doctor --boot', { timeout: 2 * timeoutMs }, () => {
     beforeAll(() => void buildCommand(), timeoutMs);
 
-    test('passes on a guest like Rocky Linux, and causes no SELinux denial', async () => {
+    test('passes on a guest like Rocky Linux, where SELinux denies only the drop-ins', async () => {
       const image = stockImage('rocky');
       expect(inspect(image)('blkid -p -O 128MiB -o value -s TYPE "$0"')).toBe('xfs\n');
       const { guest } = await expectPublishedBootToPass('el9', image);
       expect(guest?.selinux).toBe('enforcing');
-      expect(guest?.denials.filter((denial) => !stockDenials.some((known) => known.test(denial)))).toEqual([]);
+      const caused = guest?.denials.filter((denial) => !stockDenials.some((known) => known.test(denial)));
+      expect(caused).toEqual([expect.stringMatching(dropInDenial)]);
     });
 
     test('passes on a guest like Ubuntu 26.04', async () => {
