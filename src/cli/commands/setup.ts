@@ -38,7 +38,11 @@ export const initCommand: Command = {
     },
     { flags: '--cpu <count>', description: 'CPUs per node (default: 2, or 1 for local-mini)' },
     { flags: '--mem <size>', description: 'Memory per node (default: 2GiB, or 256MiB for local-mini)' },
-    { flags: '--cidr <network>', description: 'Private /24 network of the lab (default: 10.10.10.0/24)' },
+    {
+      flags: '--cidr <network>',
+      description:
+        'Private /24 network for the addresses that Paddock chooses (default: 10.10.10.0/24, or 192.168.56.0/24 with --from)',
+    },
     { flags: '--from <path>', description: 'Convert this Vagrantfile' },
     { flags: '--provider <name>', description: 'Provider whose settings are converted: virtualbox or libvirt' },
     {
