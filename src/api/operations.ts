@@ -27,6 +27,7 @@ const table = {
   reload: apply.applyOperation('reload'),
   start: changes.powerOperation('start'),
   stop: changes.powerOperation('stop'),
+  'stop preview': changes.previewStop,
   restart: changes.powerOperation('restart'),
   suspend: changes.powerOperation('suspend'),
   resume: changes.resume,

@@ -182,7 +182,8 @@ function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command: { name 
 function headingOf(lab: SelectedLab, command: CallName, isDryRun: boolean): string | null {
   const { name, remote } = lab;
   if (command === 'doctor' || command === 'setup') return remote === undefined ? null : `server: ${remote.server}`;
-  const describesLab = command === 'status' || command === 'plan' || (traits[command].discards && isDryRun);
+  const mayDiscard = traits[command].discards || command === 'stop';
+  const describesLab = command === 'status' || command === 'plan' || (isDryRun && mayDiscard);
   return describesLab && (name !== null || remote !== undefined) ? describeLab(lab) : null;
 }
 

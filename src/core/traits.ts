@@ -70,6 +70,7 @@ export const traits = {
 
   start: nodeChange,
   stop: stoppingChange,
+  'stop preview': query,
   restart: stoppingChange,
   suspend: nodeChange,
   resume: nodeChange,

@@ -68,6 +68,13 @@ export function powerOperation(command: 'start' | 'stop' | 'restart' | 'suspend'
     });
 }
 
+export function previewStop(request: PowerRequest, context: OperationContext): Promise<Result<Preview>> {
+  return withScope(request, context, async (ports, scope) => {
+    const engine = await import('../../engine/commands/nodes/stop-preview.ts');
+    return engine.previewStop(ports, stateRequest(request, scope, context));
+  });
+}
+
 export async function resume(
   request: WakeRequest & { readonly setClock?: boolean | undefined },
   context: OperationContext,

@@ -5,7 +5,7 @@ import { destructionJson, destructionText } from '../../ui/plan.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { changeOutcome } from '../../ui/results.ts';
 import { type Command, type CommandResult, type Invocation, suggestionContext, usageError } from '../command.ts';
-import { dryRunOption } from '../dry-run.ts';
+import { dryRunOption, dryRunOutcome } from '../dry-run.ts';
 import {
   changeRequest,
   expectPlanOption,
@@ -33,6 +33,7 @@ export const stopCommand: Command = {
   arguments: [nodesArgument],
   options: [
     { flags: '--force', description: 'Skip the guest shutdown, and discard suspended memory' },
+    { ...dryRunOption, description: 'Show which nodes would stop, and what they would lose' },
     stepParallelOption,
   ],
   examples: ['paddock stop', 'paddock stop --force node-1'],
@@ -141,6 +142,8 @@ async function runLifecycle(invocation: Invocation, command: LifecycleCommand): 
     setClock: flag(invocation, 'setClock'),
     deletePersistent: flag(invocation, 'deletePersistent'),
   };
+  if (command === 'stop' && flag(invocation, 'dryRun'))
+    return dryRunOutcome(command, await operations['stop preview'](request, invocation));
   if ((command === 'destroy' || command === 'purge') && flag(invocation, 'dryRun')) {
     const preview = await operations['destroy preview']({ ...request, command }, invocation);
     if (!preview.ok) return preview;

@@ -146,7 +146,7 @@ function withRecoveredLab<Value>(
 
 /** The result of `--dry-run`. */
 export interface Preview {
-  /** The lines of the confirmation prompt. Empty if the change is empty. */
+  /** The lines of the confirmation prompt, if the command has one. Empty if the change is empty. */
   readonly lines: readonly string[];
 }
 
@@ -163,11 +163,16 @@ export async function previewMutation<Reviewed, Prepared, State extends LabState
   if (isIdle(state)) {
     const prepared = await mutation.prepare(reviewed.value, { isHeld: false });
     if (!prepared.ok) return markNothingChanged(prepared);
-  } else {
-    const text = `note: another command is running or was interrupted, so ${command} may give a different result`;
-    ports.events.emit({ kind: 'note', text });
   }
+  noteIfBusy(ports, state, command);
   return ok({ lines: (await prompt.question(reviewed.value))?.lines ?? [] });
+}
+
+/** A dry run neither waits for another command nor recovers one. */
+export function noteIfBusy({ events }: EnginePorts, state: LabState | null, command: MutatingCommand): void {
+  if (isIdle(state)) return;
+  const text = `note: another command is running or was interrupted, so ${command} may give a different result`;
+  events.emit({ kind: 'note', text });
 }
 
 /** Previews a command that cannot create the lab. */
@@ -180,16 +185,24 @@ export async function previewInLab<Reviewed, Prepared>(
 }
 
 async function review<Reviewed, Prepared, State extends LabState | null, Value>(
-  { discardGuard }: EnginePorts,
+  ports: EnginePorts,
   mutation: Mutation<Reviewed, Prepared, State, Value>,
   state: State | LabState,
   confirmedHash?: string,
 ): Promise<Result<Reviewed>> {
   const reviewed = await mutation.review(state, confirmedHash);
-  const discarded = reviewed.ok ? mutation.discards(reviewed.value) : [];
-  if (discarded.length === 0) return reviewed;
-  const allowed = await discardGuard(state, discarded);
+  if (!reviewed.ok) return reviewed;
+  const allowed = await guardDiscarded(ports, state, mutation.discards(reviewed.value));
   return allowed.ok ? reviewed : allowed;
+}
+
+/** Fails if the lab is not selected clearly enough to discard this data. */
+export async function guardDiscarded(
+  { discardGuard }: EnginePorts,
+  state: LabState | null,
+  discarded: readonly Uuid[],
+): Promise<Result<void>> {
+  return discarded.length === 0 ? ok(undefined) : discardGuard(state, discarded);
 }
 
 async function recheckAndExecute<Reviewed, Prepared, State extends LabState | null, Value>(

@@ -183,8 +183,9 @@ test('a copy of the project cannot discard the lab', async () => {
   expect(await json('destroy --yes', { cwd, exit: 4 })).toMatchObject({ reason: 'lab_of_other_project' });
 });
 
-test('stop --force keeps suspended memory if --lab names another lab than --home', async () => {
+test('stop --force keeps suspended memory in a dry run, and if --lab names another lab than --home', async () => {
   await check('suspend db');
+  expect((await json('stop --force db --dry-run')).lines).toEqual([expect.stringContaining('suspended memory')]);
   const labs = ['--lab', 'other', '--home', join(hosts.homes.client, '.paddock')];
   expect(await json(['stop', '--force', 'db', ...labs], { exit: 4 })).toMatchObject({ reason: 'lab_ambiguous' });
   await check('resume db');

@@ -24,6 +24,7 @@ const lifeCycle = [
   ['suspend', {}],
   ['resume', {}],
   ['recreate', { nodes: ['node-1'], yes: true }],
+  ['stop preview', { force: true }],
   ['stop', {}],
   ['disk list', {}],
   ['history', {}],

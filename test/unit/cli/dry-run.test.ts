@@ -42,8 +42,8 @@ async function runDry(cli: ModelCli, line: string) {
 test('every command that discards data has --dry-run and a case', () => {
   const discarding = commands.filter(({ name }) => traits[name].discards);
   expect(new Set(cases.map(({ name }) => name))).toEqual(new Set(discarding.map(({ name }) => name)));
-  const cacheCommands = commands.filter(({ name }) => name === 'image rm' || name === 'image prune');
-  for (const { name, options } of [...discarding, ...cacheCommands])
+  const others = commands.filter(({ name }) => ['image rm', 'image prune', 'stop'].includes(name));
+  for (const { name, options } of [...discarding, ...others])
     expect(
       options.map(({ flags }) => flags),
       name,
@@ -88,6 +88,52 @@ describe.each(cases)('$name $args --dry-run', ({ name, args, wrong, before = [] 
     await cli.killedAt('stop node-1', 6);
     expect(cli.state().operation).not.toBeNull();
     await runDry(cli, `${line} --yes`);
+  });
+});
+
+describe('stop --dry-run', () => {
+  const linesOf = async (cli: ModelCli, line: string) => (await runDry(cli, line)).answer.lines;
+
+  test('lists what each node would lose', async () => {
+    const cli = await savedLab();
+    await succeed(cli, 'suspend meta');
+    expect(await linesOf(cli, 'stop --force')).toEqual([
+      'node meta (10.10.10.10) loses its suspended memory',
+      'node node-1 (10.10.10.11) ends at once and loses its unwritten data',
+    ]);
+    expect(await linesOf(cli, 'stop')).toEqual([
+      'node meta (10.10.10.10) stays suspended',
+      'node node-1 (10.10.10.11) shuts down',
+    ]);
+    await succeed(cli, 'stop node-1');
+    expect((await runDry(cli, 'stop --force node-1')).answer).toEqual({ dryRun: true, command: 'stop', lines: [] });
+  });
+
+  test('reports no loss for a VM that has already ended', async () => {
+    const cli = await savedLab();
+    cli.host.vms.clear();
+    expect(await linesOf(cli, 'stop --force meta')).toEqual([
+      'node meta (10.10.10.10) is cleaned up, as its VM has already ended',
+    ]);
+  });
+
+  test('fails as the command does', async () => {
+    const cli = await savedLab();
+    await succeed(cli, 'suspend meta');
+    const refusal = { reason: 'lab_ambiguous', name: 'other', home: '/h' } as const;
+    vi.spyOn(cli.ports, 'discardGuard').mockResolvedValue(fail(refusal));
+    for (const line of ['stop absent', 'stop --force meta']) {
+      const dry = await runDry(cli, line);
+      expect(dry.exit).not.toBe(0);
+      expect(dry).toEqual(await cli.run(line));
+    }
+  });
+
+  test('does not recover an interrupted command', async () => {
+    const cli = await savedLab();
+    await cli.killedAt('stop node-1', 6);
+    expect((await runDry(cli, 'stop --force')).exit).toBe(0);
+    expect(cli.state().operation).not.toBeNull();
   });
 });
 
