@@ -23,7 +23,8 @@ try {
     .map((line) => `$ paddock ${line}\n${withoutProgress(paddock(...line.split(' ')))}`)
     .join('\n');
   // Show the path of a global installation instead of this checkout.
-  const shown = transcript.replaceAll(join(root, 'dist', 'paddock-inventory.cjs'), '/usr/local/bin/paddock-inventory');
+  const shown = transcript.replaceAll(/\S+\/paddock-inventory(?:\.cjs)?/gu, '/usr/local/bin/paddock-inventory');
+  if ([root, work].some((path) => shown.includes(path))) throw new Error(`the output shows a local path:\n${shown}`);
   writeFileSync(join(root, 'docs', 'up-and-clone.svg'), render(shown.trimEnd().split('\n')));
 } finally {
   for (const { name } of JSON.parse(paddock('list', '--json')).labs) paddock('purge', '--yes', '--lab', name);
