@@ -6,15 +6,18 @@ import { destructionHash } from '../../../core/plan/hash.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { withPersistenceOf } from '../../../core/state/disks.ts';
 import type { Confirmation } from '../../../ports/host.ts';
-import { decideNeeds } from '../../assess/needs.ts';
 import { readModificationTimes } from '../../inspect/disks.ts';
-import { checkLabContents } from '../../inspect/lab-contents.ts';
 import { preferOrphanFailure, requireCurrentState } from '../../inspect/orphans.ts';
 import { expectedAnswer } from '../../runtime/confirmation.ts';
 import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
 
 import { warnOfHostDevices } from '../network/host-link.ts';
-import { runLifecycleCommand, type ReviewedLifecycleChange, reviewLifecycleCommand } from './lifecycle.ts';
+import {
+  previewNeeds,
+  runLifecycleCommand,
+  type ReviewedLifecycleChange,
+  reviewLifecycleCommand,
+} from './lifecycle.ts';
 
 type DestroyCommand = 'destroy' | 'purge';
 
@@ -52,9 +55,7 @@ export async function previewDestruction(
   const labState = state.value && withPersistenceOf(state.value, change.request.manifestNodes);
   const grants = reviewLifecycleCommand(ports, change, labState);
   if (!grants.ok) return preferOrphanFailure(ports, labState, grants);
-  const checked = await checkLabContents(ports, change, { state: labState, grants: grants.value });
-  if (!checked.ok) return checked;
-  const assessed = await decideNeeds(ports, { state: labState, grants: grants.value, plan: null }, change.request);
+  const assessed = await previewNeeds(ports, change, { state: labState, grants: grants.value });
   if (!assessed.ok) return assessed;
   const destruction = planDestruction(labState, grants.value);
   const planHash = destructionHash(destruction, ports.identifiers.sha256);

@@ -16,7 +16,7 @@ import { updateNode, markDestroying } from '../../../core/state/nodes.ts';
 import type { Confirmation } from '../../../ports/host.ts';
 import { reportIfNoop, assess, executeAssessment } from '../../assess/assessment.ts';
 import type { Assessment } from '../../assess/host.ts';
-import type { Review, NodeNeed, Need } from '../../assess/needs.ts';
+import { decideNeeds, type Review, type NodeNeed, type Need } from '../../assess/needs.ts';
 import { assessedReport } from '../../assess/outcome.ts';
 import { checkLabContents } from '../../inspect/lab-contents.ts';
 import { preferOrphanFailure } from '../../inspect/orphans.ts';
@@ -149,6 +149,16 @@ export function reviewLifecycleCommand(
   const current = destructionFingerprint(ports, { command, request }, planDestruction(state, grants.value));
   const unchanged = requireUnchanged(expectPlan, current);
   return unchanged.ok ? grants : unchanged;
+}
+
+/** The checks of a dry run: those of the lab directory and the VMs, but not those of the host. */
+export async function previewNeeds(
+  ports: EnginePorts,
+  change: Pick<LifecycleChange, 'command' | 'request'>,
+  reviewed: Omit<Review, 'plan'>,
+): Promise<Result<readonly NodeNeed[]>> {
+  const checked = await checkLabContents(ports, change, reviewed);
+  return checked.ok ? decideNeeds(ports, { ...reviewed, plan: null }, change.request) : checked;
 }
 
 function destructionFingerprint(

@@ -3,12 +3,11 @@ import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
 import { discardedByGrants } from '../../../core/plan/discarded-data.ts';
 import type { LabState } from '../../../core/state/model.ts';
-import { decideNeeds, type NodeNeed } from '../../assess/needs.ts';
-import { checkLabContents } from '../../inspect/lab-contents.ts';
+import type { NodeNeed } from '../../assess/needs.ts';
 import { preferOrphanFailure } from '../../inspect/orphans.ts';
 import { guardDiscarded, noteIfBusy, type Preview, requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
-import { reviewLifecycleCommand } from './lifecycle.ts';
+import { previewNeeds, reviewLifecycleCommand } from './lifecycle.ts';
 
 /** Lists the nodes that would stop, and what each would lose. Takes no lock. */
 export async function previewStop(ports: EnginePorts, request: StateRequest): Promise<Result<Preview>> {
@@ -29,10 +28,7 @@ async function findNeeds(
   const grants = reviewLifecycleCommand(ports, change, state);
   if (!grants.ok) return preferOrphanFailure(ports, state, grants);
   const allowed = await guardDiscarded(ports, state, discardedByGrants(state, grants.value));
-  if (!allowed.ok) return allowed;
-  const review = { state, grants: grants.value, plan: null };
-  const checked = await checkLabContents(ports, change, review);
-  return checked.ok ? decideNeeds(ports, review, request) : checked;
+  return allowed.ok ? previewNeeds(ports, change, { state, grants: grants.value }) : allowed;
 }
 
 function describeStop({ name, need, record, evidence }: NodeNeed, { force }: StateRequest): readonly string[] {
