@@ -49,6 +49,7 @@ need_system_packages() {
 # Tools for the checks and tests. A test that is skipped for lack of a tool fails `npm run verify`.
 need_test_packages() {
   need curl curl
+  need mount mount
   need kmod depmod
   need qemu-system-arm qemu-system-aarch64
   need qemu-efi-aarch64 /usr/share/AAVMF
@@ -72,6 +73,10 @@ need_test_packages() {
   need uidmap newuidmap
   need btrfs-progs mkfs.btrfs
   need postgresql-client psql
+  # Debian 12 and Ubuntu 22.04 include virtiofsd in QEMU's packages.
+  if apt-cache show virtiofsd 2>/dev/null | grep -q '^Package:'; then
+    [ -e /usr/lib/qemu/virtiofsd ] || need virtiofsd /usr/libexec/virtiofsd
+  fi
   # Some tests build the debian image.
   need mmdebstrap mmdebstrap
   need debian-archive-keyring /usr/share/keyrings/debian-archive-keyring.gpg
@@ -100,10 +105,12 @@ install_system_packages() {
   # The image build downloads packages, so it needs apt's package lists even if nothing has to be installed.
   lists=$(apt-cache show --no-all-versions busybox-static 2>/dev/null | head -n 1 || true)
   if [ -z "$missing" ] && [ -n "$lists" ]; then return 0; fi
-  if [ -n "$missing" ]; then say "installing with apt:$missing"; fi
   say 'reading the package lists (apt-get update)'
   as_root apt-get update -q >/dev/null
+  # The lists say which packages this release has.
+  need_packages
   [ -n "$missing" ] || return 0
+  say "installing with apt:$missing"
   # shellcheck disable=SC2086
   as_root env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends $missing >/dev/null
   need_packages

@@ -26,6 +26,8 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # The runner's restriction also binds the ordinary users of the share tests in this container.
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { checkout } from '../../lab/checkout.ts';
 import { prepareCondaPackage } from '../../lab/conda-package.ts';
-import { sampleRows } from '../../setup/tiers.ts';
+import { isFull } from '../../setup/sampling.ts';
 
 const dist = (name) => join(checkout, 'dist', name);
 const simulated = (version) => () => [
@@ -14,13 +14,10 @@ const simulated = (version) => () => [
 ];
 const installed = (major) => () => [join(prepareCondaPackage('nodejs', major), 'node')];
 
-describe.each(
-  sampleRows(1, [
-    ['22.2', simulated('22.2.0')],
-    ['18', installed('18')],
-    ['12', installed('12')],
-  ]),
-)('on Node.js %s', { timeout: 15 * 60_000 }, (version, prepare) => {
+const versions = [['22.2', simulated('22.2.0')]];
+if (isFull) versions.push(['18', installed('18')], ['12', installed('12')]);
+
+describe.each(versions)('on Node.js %s', { timeout: 15 * 60_000 }, (version, prepare) => {
   const sentence = `Paddock cannot run on Node.js ${version}[.\\d]+: install Node.js 20.19 .*, or .* package.*`;
   const error = expect.stringMatching(new RegExp(`^error: ${sentence}\\n$`, 'u'));
   const node = (...args) => {
