@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { canIsolateNetwork } from './test/lab/network-namespace.ts';
+import { needs } from './test/setup/needs.ts';
 
 const { version } = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8')) as { version: string };
 
@@ -43,7 +45,12 @@ export default defineConfig({
     setupFiles: ['test/setup/each-file.ts'],
     tags: [
       { name: 'optional', description: 'May be skipped: needs something that the setup script cannot provide.' },
-      { name: 'root', description: 'Skipped for an ordinary user.', ...(process.getuid() !== 0 && { skip: true }) },
+      { name: 'root', description: 'Skipped for an ordinary user.', ...needs('root', process.getuid() === 0) },
+      {
+        name: 'network-namespace',
+        description: 'Skipped where the user cannot create one.',
+        ...needs('root or user namespaces', canIsolateNetwork()),
+      },
     ],
     experimental: { fsModuleCache: true },
     // Taking the state lock stops V8's young generation from growing, which would slow every later test in the worker.

@@ -6,8 +6,11 @@ import { parseOptions, selectSuites, usage, UsageError } from './verify/options.
 import { currentRevision, findEarlierRun } from './verify/revisions.mjs';
 import { runStaticChecks } from './verify/static-checks.mjs';
 import { runSuite } from './verify/suite.mjs';
+import { openSystemPath } from './verify/system-path.mjs';
 
-const env = { ...process.env, PADDOCK_CACHE: cache, FORCE_COLOR: '0', NO_COLOR: '1' };
+const system = openSystemPath(process.env.PATH);
+process.once('exit', system.close);
+const env = { ...process.env, PATH: system.path, PADDOCK_CACHE: cache, FORCE_COLOR: '0', NO_COLOR: '1' };
 const totals = { passed: 0, failed: 0, skipped: 0 };
 const summary = [];
 const print = (line) => process.stdout.write(`${line}\n`);
@@ -36,17 +39,17 @@ async function setUp(suites) {
 async function verify(options) {
   const { suites, hasStaticChecks } = selectSuites(options);
   const earlier = options.resumeFrom === undefined ? null : findEarlierRun(root, options.resumeFrom);
-  const context = { checkout: root, env, revision: currentRevision(root), resume: options.resume, earlier };
+  const context = { checkout: root, revision: currentRevision(root), resume: options.resume, earlier };
   if (await stage('setup', () => setUp(suites))) {
     if (hasStaticChecks) await runStaticChecks(env, stage);
     for (const suite of suites) {
       print(`\n=== tests: ${suite.name}`);
-      await stage(`tests: ${suite.name}`, () => runSuite(suite, context));
+      // The full tier also needs the user's micromamba.
+      const PATH = suite.isFull ? `${env.PATH}:${process.env.PATH}` : env.PATH;
+      await stage(`tests: ${suite.name}`, () => runSuite(suite, { ...context, env: { ...env, PATH } }));
     }
   }
   print(`\n${summary.join('\n')}\n\nTotal: ${secondsSince(0)} s. Results: .cache/verify/${context.revision}/`);
-  if (totals.skipped > 0 && process.getuid() !== 0)
-    print('Tests that mount file systems or act as other users were skipped, because they need root.');
   print(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
   return totals.failed === 0 ? 0 : 1;
 }

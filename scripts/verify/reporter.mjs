@@ -21,7 +21,12 @@ export default class ResultReporter {
     // A cancelled run reports its remaining tests as skipped.
     if (this.#vitest.isCancelling || ['pending', 'queued'].includes(module.state())) return;
     const cases = [...module.children.allTests()];
-    const tests = cases.map((test) => ({ name: test.fullName, state: test.result().state, tags: test.tags }));
+    const tests = cases.map((test) => ({
+      name: test.fullName,
+      state: test.result().state,
+      tags: test.tags,
+      skipReason: test.result().note ?? test.meta().skipReason,
+    }));
     const errors = [
       ...[module, ...module.children.allSuites()].flatMap((suite) => suite.errors()),
       ...this.#vitest.state.getUnhandledErrors().filter((error) => error.VITEST_TEST_PATH === module.moduleId),

@@ -34,14 +34,18 @@ export function openResults(directory) {
   };
 }
 
-/** Counts the tests of one file. Root can run every test, so only those with the tag `optional` may be skipped. */
+/**
+ * Counts the tests of one file. A skipped test must give its reason. Root can run every test, so it may skip only those
+ * with the tag `optional`.
+ */
 export function countTests({ tests, errors }, { isRoot }) {
-  const counts = { passed: 0, skipped: 0, failures: [...errors] };
-  for (const { state, tags, name } of tests) {
+  const counts = { passed: 0, skipReasons: [], failures: [...errors] };
+  for (const { state, tags, name, skipReason } of tests) {
     if (state === 'passed') counts.passed += 1;
     else if (state !== 'skipped') counts.failures.push(name);
-    else if (!isRoot || tags.includes('optional')) counts.skipped += 1;
-    else counts.failures.push(`unexpected skip: ${name}`);
+    else if (skipReason === undefined) counts.failures.push(`skipped without a reason: ${name}`);
+    else if (!isRoot || tags.includes('optional')) counts.skipReasons.push(skipReason);
+    else counts.failures.push(`unexpected skip (${skipReason}): ${name}`);
   }
   return counts;
 }

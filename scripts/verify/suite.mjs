@@ -41,15 +41,18 @@ export async function runSuite({ files, isFull }, { checkout, revision, resume, 
 
 function summarize(files, results, notes) {
   const summary = { passed: 0, failed: 0, skipped: 0, notes };
+  const skips = new Map();
   const otherCommits = new Set();
   for (const file of files) {
-    const { passed = 0, skipped = 0, failures = ['did not finish'], takenFrom } = results.read(file) ?? {};
+    const { passed = 0, skipReasons = [], failures = ['did not finish'], takenFrom } = results.read(file) ?? {};
     summary.passed += passed;
-    summary.skipped += skipped;
+    summary.skipped += skipReasons.length;
+    for (const reason of skipReasons) skips.set(reason, (skips.get(reason) ?? 0) + 1);
     summary.failed += failures.length;
     if (failures.length > 0) notes.push(`${file}: ${failures[0].split('\n')[0]}`);
     if (takenFrom !== undefined) otherCommits.add(takenFrom);
   }
+  for (const [reason, count] of skips) notes.push(`${count} skipped: ${reason}`);
   if (otherCommits.size > 0) notes.push(`includes results of other commits: ${[...otherCommits].join(', ')}`);
   return summary;
 }

@@ -15,13 +15,12 @@ import { createPrograms } from '../../src/host/system/exec.ts';
 import type { Guest, GuestTarget } from '../../src/ports/guest.ts';
 import { miniImage } from './mini-image.ts';
 import { startPlainVm, type PlainVm } from './plain-vm.ts';
+import { needs } from '../setup/needs.ts';
 
 const present =
   process.platform === 'linux' && process.arch === 'x64' && spawnSync('qemu-system-x86_64', ['--version']).status === 0;
-if (!present) process.stdout.write('skipped: the mini guest, which needs qemu-system-x86_64 on Linux on x86_64\n');
 const uefiCode = '/usr/share/OVMF/OVMF_CODE_4M.fd';
 const uefi = existsSync(uefiCode);
-if (!uefi) process.stdout.write(`skipped: the mini guest under UEFI, which needs ${uefiCode}\n`);
 
 const uuid = '5d0c7a52-6f0e-4d0a-9b1e-2f6f3c1b7a10' as Uuid;
 const macs = ['52:54:00:aa:00:01', '52:54:00:aa:00:02'] as const;
@@ -72,7 +71,7 @@ async function freePort(): Promise<number> {
   return typeof address === 'object' && address !== null ? address.port : 0;
 }
 
-describe.skipIf(!present)('the mini guest', () => {
+describe('the mini guest', needs('QEMU and the mini image', present), () => {
   beforeAll(async () => {
     const image = await miniImage();
     folder = mkdtempSync(join(tmpdir(), 'paddock-mini-'));
@@ -233,7 +232,7 @@ describe.skipIf(!present)('the mini guest', () => {
     expect(readFileSync(join(folder, 'serial.log'), 'utf8')).toContain('node-1');
   });
 
-  it.skipIf(!uefi)('boots under UEFI too', async () => {
+  it('boots under UEFI too', needs('UEFI firmware', uefi), async () => {
     await vm?.qmp('system_powerdown');
     await vm?.ended();
     copyFileSync('/usr/share/OVMF/OVMF_VARS_4M.fd', join(folder, 'vars'));

@@ -1,4 +1,5 @@
 // Runs the real Ansible with paddock-inventory, on a lab of fake VMs. The network namespace has only a loopback interface.
+/** @module-tag network-namespace */
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -20,8 +21,11 @@ const manifest = `all:
 `;
 
 const { lab, env: fakePrograms, close } = await openFakeLab(manifest);
-const network = openNetworkNamespace(lab.folder);
-afterAll(() => close().finally(network.close));
+let network;
+beforeAll(() => {
+  network = openNetworkNamespace(lab.folder);
+});
+afterAll(() => close().finally(network?.close));
 
 // The paths of the lab's keys contain a template, which Ansible must not evaluate.
 const user = { HOME: join(lab.folder, "it's {{ a }}"), PADDOCK_HOME: undefined };

@@ -6,9 +6,9 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { unrepairableExt4 } from '../../lab/disks/disk-contents.ts';
 import { canUseLoopDevices, type DiskFixture, openDiskFixture } from './disk-fixture.ts';
 import { sampleRows } from '../../setup/tiers.ts';
+import { needs } from '../../setup/needs.ts';
 
 const present = canUseLoopDevices();
-if (!present) process.stdout.write('skipped: damaged disks on loop devices, for want of root or loop devices\n');
 
 let bench: DiskFixture | null = null;
 const open = (): DiskFixture => (bench = openDiskFixture());
@@ -40,7 +40,7 @@ function damagedExt4(): DiskFixture {
 
 const proofIn = (lines: readonly string[]): string => /^damaged serial (\S+)$/u.exec(lines[0] ?? '')?.[1] ?? 'none';
 
-describe.skipIf(!present)('a damaged file system', () => {
+describe('a damaged file system', needs('root and loop devices', present), () => {
   it('is reformatted and mounted only after the same damage is found twice', () => {
     const it = damagedExt4();
     const before = it.digest();
@@ -156,7 +156,7 @@ const checkers: readonly (readonly [what: string, body: string, why: string])[] 
   ],
 ];
 
-describe.skipIf(!present)('an unmountable file system is unchanged when its checker', () => {
+describe('an unmountable file system is unchanged when its checker', needs('root and loop devices', present), () => {
   it.each(sampleRows(3, checkers))('%s', (what, body, why) => {
     const it = damagedExt4();
     const before = it.digest();
@@ -179,7 +179,7 @@ describe.skipIf(!present)('an unmountable file system is unchanged when its chec
   });
 });
 
-describe.skipIf(!present)('a file system is not treated as damaged', () => {
+describe('a file system is not treated as damaged', needs('root and loop devices', present), () => {
   it.each([
     ['memory', 'mount: mounting /dev/x on /data failed: Cannot allocate memory'],
     ['input and output', "mount: /data: can't read superblock on /dev/x."],

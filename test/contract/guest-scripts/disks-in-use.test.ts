@@ -6,9 +6,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { damagedExt4 } from '../../lab/disks/disk-contents.ts';
 import { canUseLoopDevices, type DiskFixture, openDiskFixture } from './disk-fixture.ts';
 import { fullTest } from '../../setup/tiers.ts';
+import { needs } from '../../setup/needs.ts';
 
 const present = canUseLoopDevices();
-if (!present) process.stdout.write('skipped: disks in use on loop devices, for want of root or loop devices\n');
 
 let bench: DiskFixture;
 
@@ -29,7 +29,7 @@ function whileOpen(work: () => string): string {
   return output;
 }
 
-describe.skipIf(!present)('a data disk in use by another process', () => {
+describe('a data disk in use by another process', needs('root and loop devices', present), () => {
   it('is not modified by setup, whether formatted or empty', () => {
     const inUse =
       /^warning disks \/data: its disk is in use by .+ \(pid \d+\) and was left unchanged\ndone disks limited digest$/u;

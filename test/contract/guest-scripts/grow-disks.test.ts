@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { canUseLoopDevices, type DiskFixture, openDiskFixture } from './disk-fixture.ts';
+import { needs } from '../../setup/needs.ts';
 
 const present = canUseLoopDevices();
-if (!present) process.stdout.write('skipped: growth of disks on loop devices, which needs root and mkfs.ext4\n');
 
 let disk: DiskFixture;
 const device = (): string => readFileSync(join(disk.root, 'device'), 'utf8');
@@ -21,7 +21,7 @@ function partitionTable(): Buffer {
   return table;
 }
 
-describe.skipIf(!present)('an enlarged data disk', () => {
+describe('an enlarged data disk', needs('root and loop devices', present), () => {
   beforeEach(() => {
     disk = openDiskFixture();
   });

@@ -7,9 +7,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { damagedExt4, foreign, unrepairableExt4 } from '../../lab/disks/disk-contents.ts';
 import { canUseLoopDevices, type DiskFixture, openDiskFixture } from './disk-fixture.ts';
 import { sampleRows } from '../../setup/tiers.ts';
+import { needs } from '../../setup/needs.ts';
 
 const present = canUseLoopDevices();
-if (!present) process.stdout.write('skipped: data disks at boot on loop devices, for want of root or loop devices\n');
 
 let bench: DiskFixture;
 
@@ -33,7 +33,7 @@ function fill(content: (file: string) => void): string {
   return bench.digest();
 }
 
-describe.skipIf(!present)('at boot a data disk', () => {
+describe('at boot a data disk', needs('root and loop devices', present), () => {
   it('that is intact is mounted once', () => {
     expect([bench.boot(), bench.isMounted()]).toEqual(['0', true]);
     expect(readFileSync(join(bench.path, 'kept'), 'utf8')).toBe('mine');

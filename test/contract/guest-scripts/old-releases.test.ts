@@ -8,6 +8,7 @@ import { guestScripts } from '../../../src/core/guest/commands.ts';
 import { startMirror } from '../../fakes/image-mirror.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { shippedScripts } from './script-fixture.ts';
+import { needs } from '../../setup/needs.ts';
 
 function openGuest(files: Readonly<Record<string, string>>) {
   const root = temporaryDirectory('paddock-old-');
@@ -88,32 +89,41 @@ describe.skipIf(process.platform !== 'linux')('the boot hook for old releases', 
     expect(newer.read(sources)).toBe(original);
   });
 
-  it.skipIf(!existsSync('/usr/bin/apt-get'))('lets apt use the archive only for a suite that has moved', async () => {
-    const proxy = await startMirror();
-    onTestFinished(() => proxy.close());
-    const suites = { bullseye: 'deb.debian.org', 'bullseye-backports': 'archive.debian.org' };
-    const lines = Object.keys(suites).map((suite) => `deb http://deb.debian.org/debian ${suite} main\n`);
-    const guest = openGuest({ ...bullseye, [sources]: lines.join(''), 'var/lib/apt/lists/partial/empty': '' });
-    guest.write('etc/apt/apt.conf.d/empty', '');
-    guest.run('add_archive_fallback');
-    for (const [suite, host] of Object.entries(suites)) {
-      const dists = `http://${host}/debian/dists/${suite}`;
-      const expiry = suite === 'bullseye' ? '' : 'Valid-Until: Sat, 08 Jan 2022 00:00:00 UTC\n';
-      proxy.files.set(`${dists}/Release`, `Suite: ${suite}\nDate: Sat, 01 Jan 2022 00:00:00 UTC\n${expiry}`);
-      proxy.files.set(`${dists}/main/binary-amd64/Packages`, `Package: from-${host}\nVersion: 1\nArchitecture: all\n`);
-    }
-    // The mirror is apt's proxy, so no request leaves this host. Its suites are unsigned.
-    guest.write(
-      'apt.conf',
-      `Dir "${guest.root}/"; Dir::State::status "/dev/null"; Dir::Cache ""; APT::Sandbox::User "root";
+  it(
+    'lets apt use the archive only for a suite that has moved',
+    needs('apt', existsSync('/usr/bin/apt-get')),
+    async () => {
+      const proxy = await startMirror();
+      onTestFinished(() => proxy.close());
+      const suites = { bullseye: 'deb.debian.org', 'bullseye-backports': 'archive.debian.org' };
+      const lines = Object.keys(suites).map((suite) => `deb http://deb.debian.org/debian ${suite} main\n`);
+      const guest = openGuest({ ...bullseye, [sources]: lines.join(''), 'var/lib/apt/lists/partial/empty': '' });
+      guest.write('etc/apt/apt.conf.d/empty', '');
+      guest.run('add_archive_fallback');
+      for (const [suite, host] of Object.entries(suites)) {
+        const dists = `http://${host}/debian/dists/${suite}`;
+        const expiry = suite === 'bullseye' ? '' : 'Valid-Until: Sat, 08 Jan 2022 00:00:00 UTC\n';
+        proxy.files.set(`${dists}/Release`, `Suite: ${suite}\nDate: Sat, 01 Jan 2022 00:00:00 UTC\n${expiry}`);
+        proxy.files.set(
+          `${dists}/main/binary-amd64/Packages`,
+          `Package: from-${host}\nVersion: 1\nArchitecture: all\n`,
+        );
+      }
+      // The mirror is apt's proxy, so no request leaves this host. Its suites are unsigned.
+      guest.write(
+        'apt.conf',
+        `Dir "${guest.root}/"; Dir::State::status "/dev/null"; Dir::Cache ""; APT::Sandbox::User "root";
       APT::Architecture "amd64"; APT::Architectures "amd64"; Acquire::AllowInsecureRepositories "true";
       Acquire::http::Proxy "${proxy.url}";`,
-    );
-    const env = { PATH: process.env['PATH'], APT_CONFIG: join(guest.root, 'apt.conf') };
-    await promisify(execFile)('apt-get', ['update'], { env });
-    const names = execFileSync('apt-cache', ['pkgnames'], { env, encoding: 'utf8' });
-    expect(names.trim().split('\n').sort()).toEqual(['from-archive.debian.org', 'from-deb.debian.org']);
-    const packageRequests = proxy.requests.filter(({ path }) => path.endsWith('/bullseye/main/binary-amd64/Packages'));
-    expect(packageRequests.map(({ host }) => host)).toEqual(['deb.debian.org']);
-  });
+      );
+      const env = { PATH: process.env['PATH'], APT_CONFIG: join(guest.root, 'apt.conf') };
+      await promisify(execFile)('apt-get', ['update'], { env });
+      const names = execFileSync('apt-cache', ['pkgnames'], { env, encoding: 'utf8' });
+      expect(names.trim().split('\n').sort()).toEqual(['from-archive.debian.org', 'from-deb.debian.org']);
+      const packageRequests = proxy.requests.filter(({ path }) =>
+        path.endsWith('/bullseye/main/binary-amd64/Packages'),
+      );
+      expect(packageRequests.map(({ host }) => host)).toEqual(['deb.debian.org']);
+    },
+  );
 });

@@ -18,10 +18,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { foreign } from '../../lab/disks/disk-contents.ts';
 import { canUseLoopDevices, openDiskFixture, type DiskFixture } from './disk-fixture.ts';
 import { sampleRows } from '../../setup/tiers.ts';
+import { needs } from '../../setup/needs.ts';
 
 const present = canUseLoopDevices();
-if (!present)
-  process.stdout.write('skipped: data disks on loop devices, for want of root, loop devices or mkfs.ext4\n');
 
 let bench: DiskFixture;
 
@@ -41,7 +40,7 @@ function put(text: string, offset: number): void {
 const done = (state: 'ok' | 'limited') => `done disks ${state} digest`;
 const warned = (text: string) => [`warning disks /data: ${text}`, done('limited')];
 
-describe.skipIf(!present)('a data disk', () => {
+describe('a data disk', needs('root and loop devices', present), () => {
   it('that is empty is formatted once, mounted, and named by its serial for the next boot', () => {
     expect(bench.setUp()).toEqual([`formatted serial ext4`, done('ok')]);
     expect([bench.formats(), bench.isMounted()]).toEqual([1, true]);
@@ -267,7 +266,7 @@ describe.skipIf(!present)('a data disk', () => {
   });
 });
 
-describe.skipIf(!present)('a mount below the mount point of a data disk', () => {
+describe('a mount below the mount point of a data disk', needs('root and loop devices', present), () => {
   const below = (): string => join(bench.path, 'in');
   const run = (program: string, ...args: readonly string[]): void => void execFileSync(program, args);
 

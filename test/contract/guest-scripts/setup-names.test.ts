@@ -14,10 +14,10 @@ import { hostname, tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { filesChecksumCommand, filesListCommand, guestScripts } from '../../../src/core/guest/commands.ts';
+import { needs } from '../../setup/needs.ts';
 
 const shippedPath = join(process.cwd(), 'qemu/guest');
 const linux = process.platform === 'linux';
-if (!linux) process.stdout.write('skipped: the stages of a set-up on this host, for want of Linux\n');
 
 let root = '';
 const ids = `${process.getuid?.()}:${process.getgid?.()}`;
@@ -64,7 +64,7 @@ function setUp(...lines: readonly string[]): readonly string[] {
 
 const file = (path: string) => readFileSync(join(root, path), 'utf8');
 
-describe.skipIf(!linux)('guest setup', () => {
+describe('guest setup', needs('Linux', linux), () => {
   it('records its results in a marker', () => {
     expect(setUp('keep hostname d1', 'stage names d2', 'host 10.10.10.10 meta m', 'stage odd d3')).toEqual([
       'done names ok d2',
@@ -184,7 +184,7 @@ describe.skipIf(!linux)('guest setup', () => {
   });
 });
 
-describe.skipIf(!linux)('the control role', () => {
+describe('the control role', needs('Linux', linux), () => {
   const key = Buffer.from('PRIVATE\n').toString('base64');
   const hold = ['stage control c', `private ${key}`, 'peer node-1,db,10.10.10.11 ssh-ed25519 HOST'];
 

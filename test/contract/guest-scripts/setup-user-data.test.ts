@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { guestScripts } from '../../../src/core/guest/commands.ts';
+import { needs } from '../../setup/needs.ts';
 
 const shippedPath = join(process.cwd(), 'qemu/guest');
 const present = process.platform === 'linux' && spawnSync('python3', ['--version']).status === 0;
-if (!present) process.stdout.write('skipped: what is read of cloud-init, for want of python3 on Linux\n');
 
 let root = '';
 
@@ -51,7 +51,7 @@ const own = (level: string, text: string) => `2026-01-01 00:00:00,123 - util.py[
 const scripts = "('scripts_user', RuntimeError('Runparts: 1 failures (user-data) in 1 attempted commands'))";
 const warned = (text: string) => [`warning user_data cloud-init ${text}`, 'done user_data limited d'];
 
-describe.skipIf(!present)('user data', () => {
+describe('user data', needs('python3 on Linux', present), () => {
   it('causes no warning on success', () => {
     expect(setUp({ init: [], 'modules-final': [] }, [begin('modules:final'), 'hello'])).toEqual([
       'done user_data ok d',

@@ -6,16 +6,18 @@ import { countTests, openResults, resultDirectory } from '../../../scripts/verif
 import { currentRevision, findEarlierRun } from '../../../scripts/verify/revisions.mjs';
 import { runSuite } from '../../../scripts/verify/suite.mjs';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { needs } from '../../setup/needs.ts';
 
 test.each([
-  ['passed', [], true, { passed: 1, skipped: 0, failures: [] }],
+  ['passed', [], true, { passed: 1, skipReasons: [], failures: [] }],
   ['failed', [], true, { passed: 0, failures: ['boots'] }],
-  ['pending', [], false, { skipped: 0, failures: ['boots'] }],
-  ['skipped', ['optional'], true, { skipped: 1, failures: [] }],
-  ['skipped', [], true, { skipped: 0, failures: ['unexpected skip: boots'] }],
-  ['skipped', [], false, { skipped: 1, failures: [] }],
+  ['pending', [], false, { skipReasons: [], failures: ['boots'] }],
+  ['skipped', ['optional'], true, { skipReasons: ['needs KVM'], failures: [] }],
+  ['skipped', [], true, { skipReasons: [], failures: ['unexpected skip (needs KVM): boots'] }],
+  ['skipped', [], false, { skipReasons: ['needs KVM'], failures: [] }],
 ])('counts a %s test with the tags %j (root: %s)', (state, tags, isRoot, expected) => {
-  expect(countTests({ tests: [{ name: 'boots', state, tags }], errors: [] }, { isRoot })).toMatchObject(expected);
+  const tests = [{ name: 'boots', state, tags, skipReason: 'needs KVM' }];
+  expect(countTests({ tests, errors: [] }, { isRoot })).toMatchObject(expected);
 });
 
 /** A repository whose test files log their names. */
@@ -24,7 +26,7 @@ function project(sources) {
   const write = (file, text) => writeFileSync(join(checkout, file), text);
   const writeTest = (name, source) =>
     write(`${name}.test.mjs`, `import fs from 'node:fs'; fs.appendFileSync('log', '${name} '); ${source}`);
-  write('vitest.config.mjs', 'export default { test: { globals: true } };');
+  write('vitest.config.mjs', "export default { test: { globals: true, tags: [{ name: 'optional' }] } };");
   write('.gitignore', 'log\n.cache\nnode_modules\n');
   for (const [name, source] of Object.entries(sources)) writeTest(name, source);
   const commit = 'git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm Test';
@@ -67,4 +69,18 @@ test('a result counts for another revision only on request, and never for anothe
   expect(await resume({ isFull: true })).toMatchObject({ ran: ['edited', 'same'] });
   writeTest('edited', passes.repeat(3));
   expect(await resume()).toMatchObject({ passed: 4, ran: ['edited', 'same'] });
+});
+
+test('the summary says why tests were skipped, and a skip without a reason fails', async () => {
+  const options = JSON.stringify({ tags: ['optional'], ...needs('KVM', false) });
+  const { resume } = project({
+    declared: `describe('guests', ${options}, () => { ${passes.repeat(2)} });`,
+    late: "test('probes', { tags: ['optional'] }, ({ skip }) => skip('needs IPv6'));",
+    silent: "test.skip('boots', { tags: ['optional'] }, () => {});",
+  });
+  expect(await resume()).toMatchObject({
+    skipped: 3,
+    failed: 1,
+    notes: ['silent.test.mjs: skipped without a reason: boots', '2 skipped: needs KVM', '1 skipped: needs IPv6'],
+  });
 });

@@ -5,31 +5,36 @@ import { expect, onTestFinished, test } from 'vitest';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
+import { needs } from '../../setup/needs.ts';
 
 const shares = 'vm_shares: [{ host: ., guest: /src, readonly: false }, { host: ../reference, guest: /reference }]';
 
 withRealQemu(() => {
-  test.runIf(process.getuid?.() === 0)('doctor, plan and up agree about a user without subordinate IDs', async () => {
-    const manifest = oneNode.replace('nodename: meta', 'nodename: meta, vm_shares: [{ host: src, guest: /src }]');
-    const lab = openLab({ manifest, ordinaryUser: true });
-    onTestFinished(() => lab.close());
-    execFileSync('install', ['-d', '-o', String(lab.uid), join(lab.folder, 'src')]);
-    writeFileSync(join(lab.folder, '.host', 'subuid'), '');
-    // Like QEMU 7's virtiofsd without root, this stand-in fails even to print its help.
-    writeFileSync(join(lab.folder, 'virtiofsd'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
-    const env = { PATH: `${lab.folder}:${lab.env['PATH']}` };
-    const json = async (command: string) => (await lab.run([command, '--json'], { env })).stdout;
-    expect(await json('doctor')).toContain('/etc/subuid');
-    expect(JSON.parse(await json('plan'))).toMatchObject({ blocked: [{ reason: 'share_no_way' }] });
-    expect(JSON.parse(await json('up'))).toMatchObject({ reason: 'share_no_way', left: 'nothing' });
-  });
+  test(
+    'doctor, plan and up agree about a user without subordinate IDs',
+    needs('root', process.getuid?.() === 0),
+    async () => {
+      const manifest = oneNode.replace('nodename: meta', 'nodename: meta, vm_shares: [{ host: src, guest: /src }]');
+      const lab = openLab({ manifest, ordinaryUser: true });
+      onTestFinished(() => lab.close());
+      execFileSync('install', ['-d', '-o', String(lab.uid), join(lab.folder, 'src')]);
+      writeFileSync(join(lab.folder, '.host', 'subuid'), '');
+      // Like QEMU 7's virtiofsd without root, this stand-in fails even to print its help.
+      writeFileSync(join(lab.folder, 'virtiofsd'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+      const env = { PATH: `${lab.folder}:${lab.env['PATH']}` };
+      const json = async (command: string) => (await lab.run([command, '--json'], { env })).stdout;
+      expect(await json('doctor')).toContain('/etc/subuid');
+      expect(JSON.parse(await json('plan'))).toMatchObject({ blocked: [{ reason: 'share_no_way' }] });
+      expect(JSON.parse(await json('up'))).toMatchObject({ reason: 'share_no_way', left: 'nothing' });
+    },
+  );
 
-  test.runIf(process.getuid?.() === 0).each([
+  test.each([
     { name: 'an ordinary user on the host QEMU', ordinaryUser: true, qemu10: false },
     { name: 'an ordinary user on QEMU 10', ordinaryUser: true, qemu10: true },
     { name: 'root on the host QEMU', ordinaryUser: false, qemu10: false },
     { name: 'root on QEMU 10', ordinaryUser: false, qemu10: true },
-  ])('$name shares the project directory', async ({ ordinaryUser, qemu10 }) => {
+  ])('$name shares the project directory', { tags: ['root'] }, async ({ ordinaryUser, qemu10 }) => {
     const lab = openLab({ manifest: '', ordinaryUser, qemu10 });
     onTestFinished(() => lab.close());
     const project = join(lab.folder, 'my, $project');

@@ -5,9 +5,9 @@ import { writeFileSync } from 'node:fs';
 import type { OperationReport } from '../../../src/core/report/reports.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { sendToAllVms } from '../../lab/qemu/pause-resume.ts';
+import { needs } from '../../setup/needs.ts';
 
 const present = process.platform === 'linux' && spawnSync('qemu-system-x86_64', ['--version']).status === 0;
-if (!present) process.stdout.write('skipped: guest setup, which needs qemu-system-x86_64 on Linux\n');
 
 function manifest({ admin = '10.10.10.10', alias = 'db' }: { admin?: string; alias?: string } = {}): string {
   return `all:
@@ -46,7 +46,7 @@ const noXfs = 'disks: /srv/raw: its disk is empty, but the guest has no mkfs.xfs
 const notEmpty =
   /^disks: \/srv\/raw: its disk has no signature but was written to, and was left unchanged; see disk list for its snapshots, or save its data with disk export\. Once .* on \/dev\/vd\w is repaired or created, up mounts it$/u;
 
-describe.skipIf(!present)('guest setup on two nodes', () => {
+describe('guest setup on two nodes', needs('QEMU and the mini image', present), () => {
   beforeAll(async () => {
     lab = openLab({ manifest: manifest() });
     expect(warningsOf(await up(manifest()))).toEqual([[], [noXfs]]);

@@ -40,7 +40,7 @@ async function expectSharedMmap(lab: Lab): Promise<void> {
 }
 
 withRealQemu(() => {
-  describe.runIf(process.getuid?.() === 0).each([
+  describe.each([
     { name: 'the host QEMU', host: { ordinaryUser: true } },
     { name: 'virtiofsd 1.13 and Linux 6.12', host: { qemu10: true, ordinaryUser: true } },
   ] as const)('a share with $name', ({ host }) => {
@@ -70,27 +70,31 @@ withRealQemu(() => {
   describe.runIf(process.getuid?.() === 0).each([
     { name: 'an ordinary user', ordinaryUser: true },
     { name: 'root', ordinaryUser: false },
-  ])('a share of $name with virtiofsd 1.13 and a guest older than Linux 6.6', ({ ordinaryUser }) => {
-    let lab: Lab;
-    beforeAll(async () => {
-      lab = await openSharingLab({ qemu10: true, ordinaryUser }, 'bookworm', fileCount);
-      const up = await runLimited(lab, 'up');
-      expect(up).toMatchObject({ exit: 0, stderr: expect.stringContaining('shared mmap fails') });
-    }, setupTimeoutMs);
-    afterAll(() => lab.close());
+  ])(
+    'a share of $name with virtiofsd 1.13 and a guest older than Linux 6.6',
+    { tags: ['root'] },
+    ({ ordinaryUser }) => {
+      let lab: Lab;
+      beforeAll(async () => {
+        lab = await openSharingLab({ qemu10: true, ordinaryUser }, 'bookworm', fileCount);
+        const up = await runLimited(lab, 'up');
+        expect(up).toMatchObject({ exit: 0, stderr: expect.stringContaining('shared mmap fails') });
+      }, setupTimeoutMs);
+      afterAll(() => lab.close());
 
-    test('gets shared mmap from the restart that status suggests, and plan names the cost', async () => {
-      expect(await warningReasons(lab)).toEqual(['share_mmap_unavailable']);
-      expect(await runLimited(lab, 'restart')).toMatchObject({ exit: 0 });
-      expect(await warningReasons(lab)).toEqual([]);
-      await expectSharedMmap(lab);
-      expect((await lab.run(['plan', '--json'])).stdout).toContain('"share_cached"');
-    });
+      test('gets shared mmap from the restart that status suggests, and plan names the cost', async () => {
+        expect(await warningReasons(lab)).toEqual(['share_mmap_unavailable']);
+        expect(await runLimited(lab, 'restart')).toMatchObject({ exit: 0 });
+        expect(await warningReasons(lab)).toEqual([]);
+        await expectSharedMmap(lab);
+        expect((await lab.run(['plan', '--json'])).stdout).toContain('"share_cached"');
+      });
 
-    test(ordinaryUser ? 'status reports the open-file limit' : 'file handles avoid the open-file limit', async () => {
-      const walked = await walk(lab);
-      expect(walked.stdout === `${fileCount}\n`).toBe(!ordinaryUser);
-      expect(await warningReasons(lab)).toEqual(ordinaryUser ? ['share_open_file_limit'] : []);
-    });
-  });
+      test(ordinaryUser ? 'status reports the open-file limit' : 'file handles avoid the open-file limit', async () => {
+        const walked = await walk(lab);
+        expect(walked.stdout === `${fileCount}\n`).toBe(!ordinaryUser);
+        expect(await warningReasons(lab)).toEqual(ordinaryUser ? ['share_open_file_limit'] : []);
+      });
+    },
+  );
 });

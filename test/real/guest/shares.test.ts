@@ -6,6 +6,7 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
+import { needs } from '../../setup/needs.ts';
 
 const isRoot = process.getuid?.() === 0;
 if (!isRoot) process.stderr.write('skipped: shares, because only root can give a directory to another user\n');
@@ -17,7 +18,7 @@ interface Report {
 
 withRealQemu(() => {
   if (!isRoot) {
-    test.skip('shares need root here', () => undefined);
+    test('shares need root here', needs('root', false), () => undefined);
     return;
   }
   let lab: Lab;

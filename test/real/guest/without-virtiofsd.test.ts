@@ -7,12 +7,10 @@ import { buildChangedMini, fullKernel } from '../../lab/build-changed-mini.ts';
 import { expectFreshReads } from '../../lab/fresh-reads.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
+import { needs } from '../../setup/needs.ts';
 
 const isRoot = process.getuid?.() === 0;
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
-if (!isRoot) process.stdout.write('skipped: a host without virtiofsd, because only root can hide it\n');
-if (!isFull)
-  process.stdout.write('skipped: 9p shares need a guest with the full kernel; npm run verify -- --full runs it\n');
 
 const minute = 60_000;
 
@@ -25,7 +23,7 @@ const hiding = [
 
 withRealQemu(() => {
   if (!isRoot) {
-    test.skip('hiding virtiofsd needs root', () => undefined);
+    test('hiding virtiofsd needs root', needs('root', false), () => undefined);
     return;
   }
   let lab: Lab;

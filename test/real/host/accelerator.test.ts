@@ -11,6 +11,7 @@ import { findTool, runAcceleratorProbe } from '../../../src/backends/qemu/host/c
 import { createBackendFixture, must } from '../../contract/backends/hypervisor/fixture.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { needs } from '../../setup/needs.ts';
 
 const folder = temporaryDirectory('probe-');
 
@@ -52,19 +53,23 @@ withRealQemu(() => {
   });
 
   const where = { searchPath: process.env['PATH'] ?? '', platform: 'linux', arch: 'amd64' } as const;
-  test.skipIf(!findTool('qemu-system-aarch64', where).ok)('the arm64 probe passes under TCG', async () => {
-    const run = {
-      probe: acceleratorProbes.arm64,
-      profile: machineProfiles.arm64,
-      machine: 'virt',
-      accelerator: 'tcg',
-      image: imageOf('arm64'),
-    } as const;
-    const ending = await runAcceleratorProbe('qemu-system-aarch64', probeArgv(run), 30_000);
-    expect(describeProbeFailure(ending, run, 30_000)).toBeNull();
-  });
+  test(
+    'the arm64 probe passes under TCG',
+    needs('QEMU for arm64', findTool('qemu-system-aarch64', where).ok),
+    async () => {
+      const run = {
+        probe: acceleratorProbes.arm64,
+        profile: machineProfiles.arm64,
+        machine: 'virt',
+        accelerator: 'tcg',
+        image: imageOf('arm64'),
+      } as const;
+      const ending = await runAcceleratorProbe('qemu-system-aarch64', probeArgv(run), 30_000);
+      expect(describeProbeFailure(ending, run, 30_000)).toBeNull();
+    },
+  );
 
-  test.skipIf(!kvmOpens())('the KVM probe uses long mode', { tags: ['optional'] }, async () => {
+  test('the KVM probe uses long mode', { tags: ['optional'], ...needs('access to /dev/kvm', kvmOpens()) }, async () => {
     const bench = createBackendFixture();
     const features = must(await bench.hypervisor.features('amd64'));
     const auto = must(await bench.hypervisor.probeAccelerator({ arch: 'amd64', requested: 'auto', features }));

@@ -5,13 +5,10 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { findTool } from '../../../src/backends/qemu/host/capabilities.ts';
 import { checkout } from '../../lab/checkout.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { needs } from '../../setup/needs.ts';
 
 const isRoot = process.getuid?.() === 0;
 const isFull = process.env['PADDOCK_TEST_FULL'] === '1';
-if (!isRoot)
-  process.stdout.write('skipped: a host that lacks programs, because only root can hide some from a command\n');
-if (!isFull)
-  process.stdout.write('skipped: setup with apt, which needs the network; npm run verify -- --full runs it\n');
 
 interface Checked {
   readonly ready: boolean;
@@ -40,7 +37,7 @@ withRealQemu(() => {
     expect(JSON.parse(set.stdout)).toMatchObject({ status: 'nothing_missing' });
   });
 
-  test.runIf(isRoot)('doctor fails and suggests a fix when qemu-img is missing', async () => {
+  test('doctor fails and suggests a fix when qemu-img is missing', needs('root', isRoot), async () => {
     const found = findTool('qemu-img', { searchPath: process.env['PATH'] ?? '', platform: 'linux', arch: 'amd64' });
     const hide = 'mount --bind /dev/null "$0" && exec "$@"';
     const under = ['unshare', '--mount', 'sh', '-c', hide, found.ok ? found.value : ''];
@@ -54,13 +51,16 @@ withRealQemu(() => {
     expect(JSON.parse(planned.stdout)).toMatchObject({ status: 'planned', packages: ['qemu-utils'] });
   });
 
-  test.runIf(isRoot && isFull)('setup installs missing programs on a disposable copy of the host', async () => {
-    const layer = join(lab.folder, 'layer');
-    const script = join(lab.folder, 'in-copy');
-    mkdirSync(layer);
-    writeFileSync(
-      script,
-      `set -e
+  test(
+    'setup installs missing programs on a disposable copy of the host',
+    needs('root and the full tier', isRoot && isFull),
+    async () => {
+      const layer = join(lab.folder, 'layer');
+      const script = join(lab.folder, 'in-copy');
+      mkdirSync(layer);
+      writeFileSync(
+        script,
+        `set -e
 layer=$1 checkout=$2; shift 2
 mount -t tmpfs -o size=700m none "$layer"; mkdir "$layer/up" "$layer/work" "$layer/root"
 mount -t overlay -o "lowerdir=/,upperdir=$layer/up,workdir=$layer/work" none "$layer/root"
@@ -68,12 +68,13 @@ for each in /proc /dev "$checkout"; do mkdir -p "$layer/root$each"; mount --rbin
 export HOME=/root XDG_RUNTIME_DIR=/root/run PADDOCK_HOME=/root/home PADDOCK_CACHE=/root/cache
 chroot "$layer/root" sh -c 'cd /; apt-get remove -q -y mtools >/dev/null 2>&1; ! command -v mcopy >&2 || exit 9; "$@"; status=$?; command -v mcopy >&2; exit "$status"' sh "$@"
 `,
-    );
-    const under = ['unshare', '--mount', 'sh', script, layer, checkout];
-    const done = await lab.run(['setup', '--yes', '--json'], { under, timeoutMs: 400_000 });
-    expect(done.exit, done.stderr).toBe(0);
-    expect(JSON.parse(done.stdout)).toMatchObject({ status: 'installed', missing: ['mcopy'], packages: ['mtools'] });
-    expect(done.stderr).toMatch(/\/mcopy$/mu);
-    rmSync(layer, { recursive: true });
-  });
+      );
+      const under = ['unshare', '--mount', 'sh', script, layer, checkout];
+      const done = await lab.run(['setup', '--yes', '--json'], { under, timeoutMs: 400_000 });
+      expect(done.exit, done.stderr).toBe(0);
+      expect(JSON.parse(done.stdout)).toMatchObject({ status: 'installed', missing: ['mcopy'], packages: ['mtools'] });
+      expect(done.stderr).toMatch(/\/mcopy$/mu);
+      rmSync(layer, { recursive: true });
+    },
+  );
 });

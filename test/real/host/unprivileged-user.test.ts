@@ -18,6 +18,7 @@ import { hostileSsh } from '../../lab/hostile-ssh.ts';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
 import { oneNode } from '../../lab/two-nodes.ts';
 import { vmProcesses } from '../../lab/vm-processes.ts';
+import { needs } from '../../setup/needs.ts';
 
 const user = 'paddock-test';
 const isRoot = process.getuid?.() === 0;
@@ -25,7 +26,7 @@ if (!isRoot) process.stderr.write('skipped: unprivileged lab, because creating t
 
 withRealQemu(() => {
   if (!isRoot) {
-    test.skip('creating the unprivileged test user needs root', () => undefined);
+    test('creating the unprivileged test user needs root', needs('root', false), () => undefined);
     return;
   }
   let folder: string;

@@ -8,6 +8,7 @@ import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { readTrace, type TracedCall } from '../../lab/read-trace.ts';
 import { twoNodes } from '../../lab/two-nodes.ts';
 import { until } from '../../lab/until.ts';
+import { needs } from '../../setup/needs.ts';
 
 const nodes = ['meta', 'node-1'] as const;
 const barriers = nodes.flatMap((node) => [
@@ -36,7 +37,7 @@ function only(calls: readonly TracedCall[], what: string): TracedCall {
 
 withRealQemu(() => {
   if (!straceWorks()) {
-    test.skip('strace is missing or not permitted to trace', () => undefined);
+    test('strace is missing or not permitted to trace', needs('strace', false), () => undefined);
     return;
   }
   let lab: Lab;

@@ -6,8 +6,7 @@ import { withRealQemu } from '../../lab/with-real-qemu.ts';
 import { prepareDebianImage, debianSkipReason } from '../../lab/debian-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { installShufflingQemu, type ShufflingQemu } from '../../lab/qemu/shuffling-qemu.ts';
-
-if (debianSkipReason !== null) process.stdout.write(`skipped: tests with the debian image: ${debianSkipReason}\n`);
+import { needs } from '../../setup/needs.ts';
 
 const minute = 60_000;
 const isRoot = process.getuid?.() === 0;
@@ -111,7 +110,7 @@ withRealQemu(() => {
     );
   });
 
-  test.runIf(isRoot)('mounts a world-readable share and a share that the login user can write', async () => {
+  test('mounts a world-readable share and a share that the login user can write', needs('root', isRoot), async () => {
     await inGuest('sudo -u dba sh -c "echo hello >/shared/hello"');
     expect(readFileSync(join(lab.folder, 'shared', 'hello'), 'utf8')).toBe('hello\n');
     expect(await inGuest('cat /read/hello')).toBe('from the host\n');
@@ -119,7 +118,7 @@ withRealQemu(() => {
     expect(await inGuest(forced)).toContain('Read-only file system');
   });
 
-  test.runIf(isRoot)('reload --shares moves a share and keeps the root disk', async () => {
+  test('reload --shares moves a share and keeps the root disk', needs('root', isRoot), async () => {
     await inGuest('echo kept >/root/marker');
     writeFileSync(lab.manifest, readFileSync(lab.manifest, 'utf8').replace('guest: /read', 'guest: /moved'));
     await works(['reload', '--shares']);
@@ -139,7 +138,7 @@ withRealQemu(() => {
     }
   });
 
-  test.runIf(isRoot)('reports a killed share server and suggests a restart', async () => {
+  test('reports a killed share server and suggests a restart', needs('root', isRoot), async () => {
     execFileSync('pkill', ['-KILL', '-f', `virtiofsd.*--socket-path=${lab.folder}/.*\\.fs1`]);
     const seen = await lab.run(['status', '--json']);
     expect(seen.stdout).toContain(

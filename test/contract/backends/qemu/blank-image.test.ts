@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { isBlankImage } from '../../../../src/backends/qemu/storage/volumes.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const present = spawnSync('qemu-img', ['--version']).status === 0;
-if (!present) process.stdout.write('skipped: blank images, for want of qemu-img\n');
 
 let folder: string;
 let file: string;
@@ -22,7 +22,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-describe.skipIf(!present)('an image', () => {
+describe('an image', needs('qemu-img', present), () => {
   test.each(['1M', '16M', '128G', '4T', '16T'])('of %s is blank when new and after growing', async (size) => {
     make(size);
     expect(await isBlankImage(file)).toEqual({ ok: true, value: true });

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ensureSocketDirectory } from '../../../../src/backends/qemu/files.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const asRoot = process.getuid?.() === 0;
 const stranger = 65_534;
@@ -52,7 +53,7 @@ describe('the socket directory', () => {
     expect(ensureSocketDirectory(socket)).toEqual(refused(dirname(socket)));
   });
 
-  it.skipIf(!asRoot)('is rejected under a directory owned by another user (requires root)', () => {
+  it('is rejected under a directory owned by another user (requires root)', needs('root', asRoot), () => {
     const { base, socket } = runtime();
     mkdirSync(base);
     chownSync(base, stranger, stranger);

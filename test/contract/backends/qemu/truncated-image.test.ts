@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { isTruncatedImage } from '../../../../src/backends/qemu/storage/volumes.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const present = spawnSync('qemu-img', ['--version']).status === 0;
-if (!present) process.stdout.write('skipped: images that were cut off, for want of qemu-img\n');
 
 let folder: string;
 let file: string;
@@ -27,7 +27,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-describe.skipIf(!present)('an image', () => {
+describe('an image', needs('qemu-img', present), () => {
   test.each<readonly [string, readonly string[], () => unknown]>([
     ['that was just made', [], () => undefined],
     ['that is written to', [], () => io(...twoRegions)],

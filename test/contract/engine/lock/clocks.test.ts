@@ -9,6 +9,7 @@ import type { Finished, RunningCommand } from '../../../lab/run-command.ts';
 import { until } from '../../../lab/until.ts';
 import { canShiftClocks, createShiftedClock } from './shifted-clock.ts';
 import { isFull } from '../../../setup/sampling.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
@@ -69,7 +70,7 @@ test('a suspended command keeps the lock regardless of its age, and then resumes
   expect([fence, operation]).toEqual([{ epoch: held.fence.epoch + 1, owner: null }, null]);
 });
 
-if (isFull) describe.skipIf(!canShiftClocks)('with libfaketime', skewedClocks);
+if (isFull) describe('with libfaketime', needs('faketime', canShiftClocks), skewedClocks);
 
 function skewedClocks() {
   /** Runs a start and a waiting stop, and shifts the clock of each while it runs. */

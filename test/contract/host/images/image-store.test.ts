@@ -24,9 +24,9 @@ import type { ImageStore } from '../../../../src/ports/images.ts';
 import type { StoredImage } from '../../../../src/core/image/records.ts';
 import { inspectImage } from '../../../../src/backends/qemu/storage/volumes.ts';
 import type { Result } from '../../../../src/core/errors/result.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const present = spawnSync('qemu-img', ['--version']).status === 0;
-if (!present) process.stdout.write('skipped: the image store, for want of qemu-img\n');
 
 const programs = createPrograms();
 const processes = createProcesses();
@@ -101,7 +101,7 @@ const building = (options: { readonly force?: boolean; readonly onLine?: (line: 
   store.build('tiny', { onLine: () => undefined, signal, force: false, ...options });
 const images = (): readonly string[] => readdirSync(join(directory, 'cache/images')).toSorted();
 
-describe.skipIf(!present)('the image store', () => {
+describe('the image store', needs('qemu-img', present), () => {
   it('reads a missing cache as empty without creating it', async () => {
     expect(await store.list()).toEqual({ ok: true, value: { images: [], damagedRecords: [], templates: [] } });
     expect(reasons(await store.resolve('local-none', 'amd64'))).toEqual(['image_unknown']);

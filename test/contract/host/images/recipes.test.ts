@@ -3,10 +3,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readRecipe, listRecipes } from '../../../../src/host/images/cache.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const recipes = join(process.cwd(), 'qemu/images');
 const checked = spawnSync('shellcheck', ['--version']).status === 0;
-if (!checked) process.stdout.write('skipped: shellcheck over the recipes, for want of shellcheck\n');
 
 /** All shell scripts in the recipes. */
 function scripts(): readonly string[] {
@@ -27,7 +27,7 @@ describe('recipes', () => {
     }
   });
 
-  it.skipIf(!checked)('pass shellcheck', () => {
+  it('pass shellcheck', needs('shellcheck', checked), () => {
     const found = scripts();
     expect(found.length).toBeGreaterThan(8);
     const run = spawnSync('shellcheck', ['-x', '-P', 'SCRIPTDIR', ...found], { encoding: 'utf8' });

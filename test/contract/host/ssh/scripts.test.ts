@@ -13,9 +13,9 @@ import {
   type ScriptFixture,
   shippedScripts,
 } from '../../guest-scripts/script-fixture.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const linux = process.platform === 'linux' && spawnSync('flock', ['--version']).status === 0;
-if (!linux) process.stdout.write('skipped: guest scripts on this host, for want of Linux and flock\n');
 
 let bench: ScriptFixture;
 let directory = '';
@@ -50,7 +50,7 @@ describe('the shipped scripts', () => {
   });
 });
 
-describe.skipIf(!linux)('a script in a guest', () => {
+describe('a script in a guest', needs('Linux and flock', linux), () => {
   it('receives arguments and input, and returns its status and output', async () => {
     const script = 'printf "<%s>" "$@"; cat; echo fault >&2; exit 7\n';
     expect(await run(script, { arguments: ["it's", '', 'a  b'], stdin: 'input\n\0rest' })).toEqual({

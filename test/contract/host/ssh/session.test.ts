@@ -6,9 +6,9 @@ import type { Result } from '../../../../src/core/errors/result.ts';
 import { checkAndRunScript } from '../../../../src/host/ssh/readiness.ts';
 import type { GuestInfo, OnReadyScript, ReadyGuest } from '../../../../src/ports/guest.ts';
 import { fixtureTarget, openScriptFixture, type ScriptFixture } from '../../guest-scripts/script-fixture.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const linux = process.platform === 'linux' && spawnSync('flock', ['--version']).status === 0;
-if (!linux) process.stdout.write('skipped: visits of a guest on this host, for want of Linux and flock\n');
 
 let bench: ScriptFixture;
 
@@ -40,7 +40,7 @@ function visit(script: string, options: VisitOptions = {}): Promise<Result<Ready
   return checkAndRunScript(bench.world, fixtureTarget, { timeoutMs, signal, work });
 }
 
-describe.skipIf(!linux)('a guest session', () => {
+describe('a guest session', needs('Linux and flock', linux), () => {
   it('inspects the guest and runs the resulting script in one login', async () => {
     bench.program('sudo', `echo x >>${bench.folder}/logins; shift; exec "$@"`);
     const visited = await visit('printf "<%s>" "$(cat)"; echo fault >&2; exit 3\n', {

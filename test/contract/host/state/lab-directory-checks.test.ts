@@ -5,6 +5,7 @@ import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { checkLabDirectory } from '../../../../src/host/state/layout.ts';
 import { system } from '../../../../src/host/system/platform.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const uid = process.getuid?.() ?? 0;
 
@@ -67,7 +68,7 @@ describe('the lab directory', () => {
     expect(fault(join(home, 'new'), uid + 1)).toBeNull();
   });
 
-  it.skipIf(uid === 0)('must be accessible', { tags: ['optional'] }, () => {
+  it('must be accessible', { tags: ['optional'], ...needs('an ordinary user', uid !== 0) }, () => {
     const home = directory();
     chmodSync(home, 0o000);
     expect(fault(join(home, 'a'))).toEqual(['no_access', home]);

@@ -5,6 +5,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { bundleScript } from '../../../fakes/bundle-script.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const script = await bundleScript('test/contract/host/system/attach.program.ts');
 afterAll(script.remove);
@@ -23,7 +24,7 @@ describe('the output of an attached program', () => {
     expect(attached(endless, '2>said | head -n 1').ended).toEqual(ok(141));
   });
 
-  it.skipIf(!existsSync('/dev/full'))('is reported as lost when the disk is full', () => {
+  it('is reported as lost when the disk is full', needs('/dev/full', existsSync('/dev/full')), () => {
     const failures = [{ reason: 'output_failed', code: 'ENOSPC' }];
     expect(attached('head -c 300000 /dev/zero; exit 0', '2>said >/dev/full').ended).toEqual({ ok: false, failures });
   });

@@ -4,15 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { buildFat12Volume } from '../../../../src/core/guest/fat12.ts';
+import { needs } from '../../../setup/needs.ts';
 
 const path = `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin`;
 const missing = ['mdir', 'mtype', 'file', 'fsck.fat'].filter(
   (tool) => spawnSync('sh', ['-c', `command -v ${tool}`], { env: { PATH: path } }).status !== 0,
 );
-if (missing.length > 0)
-  process.stdout.write(`skipped: the seed volume under other programs, for want of ${missing.join(', ')}\n`);
 
-describe.skipIf(missing.length > 0)('seed volume compatibility with external tools', () => {
+describe('seed volume compatibility with external tools', needs(missing.join(', '), missing.length === 0), () => {
   const folder = mkdtempSync(join(tmpdir(), 'paddock-seed-'));
   const image = join(folder, 'seed.img');
   const run = (program: string, ...argv: readonly string[]): string =>
