@@ -142,6 +142,8 @@ export interface GuestRunOptions {
 }
 
 export interface CaptureRequest {
+  /** Runs in the home directory, and omits what the login shell's start-up files write to stdout. */
+  readonly isInternal?: true;
   /** Gives the command no input, instead of this process's stdin. */
   readonly stdin?: 'none';
   readonly command: readonly string[];

@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { endStartup } from '../../src/core/guest/startup-files.ts';
 
 /**
  * Installs a fake `ssh` that simulates the guests of the fake QEMU, identified by the UUID that the connection is
@@ -12,7 +13,9 @@ for word in "$@"; do case "$word" in HostKeyAlias=*) uuid=\${word#HostKeyAlias=}
 [ -n "$uuid" ] || exit 255
 guest='${folder}'/guest-$uuid
 say() { echo "$uuid"; cat "$guest" 2>/dev/null; date +%s; }
-case "$last" in
+command=\${last#"${endStartup}; exec "}
+[ "$command" = "$last" ] || echo 'paddock: start'
+case "$command" in
   *'paddock: seen'*)
     say
     echo 'paddock: seen'
@@ -20,7 +23,7 @@ case "$last" in
     ;;
   *'paddock: begin'*)
     # The words of the guest's own command line: sudo -n sh -c LAUNCHER paddock TEXT, then those of the script.
-    eval "set -- $last"
+    eval "set -- $command"
     shift 7
     ;;
   *)

@@ -5,6 +5,7 @@ import { basename, join } from 'node:path';
 import { lastLine } from '../../core/base/text.ts';
 import { describeFailure, plainCommand } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { endStartup, withoutStartupOutput } from '../../core/guest/startup-files.ts';
 import type { Event } from '../../core/events.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { describeWarning } from '../../core/warnings/catalog.ts';
@@ -115,10 +116,10 @@ export class TrialLab {
   async run(node: string, what: string, script: string, lab: LabName = 'lab'): Promise<Result<string>> {
     const timeout = AbortSignal.timeout(commandTimeoutMs);
     const context = this.context(lab, timeout);
-    const result = await execOnNodes({ nodes: [node], argv: ['sh', '-ec', script] }, context);
+    const result = await execOnNodes({ nodes: [node], argv: ['sh', '-ec', `${endStartup}; ${script}`] }, context);
     if (!result.ok) return result;
     const [ended] = result.value.nodes;
-    if (ended?.failure === null) return ok(ended.stdout.trim());
+    if (ended?.failure === null) return ok(withoutStartupOutput(ended.stdout).trim());
     const printed = lastLine(ended?.stderr ?? '');
     const cause = printed !== '' || ended === undefined ? printed : describeFailure(ended.failure).message;
     return fail(

@@ -421,6 +421,9 @@ const genericTarErrors =
 
 /** The last lines of stderr, without the generic lines that tar prints after every failure. */
 export function summarizeCopyError(stderr: string): string {
+  // scp has read text as the length of an SFTP packet.
+  if (stderr.includes('Received message too long'))
+    return 'a start-up file of the login shell, such as ~/.bashrc, prints text, which breaks SFTP. Make it print only in interactive shells';
   const lines = stderr.trim().split(/\r?\n/u);
   return lines
     .filter((line) => !genericTarErrors.test(line))

@@ -3,6 +3,7 @@
 import type { Uuid } from '../base/primitives.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { labPaths } from '../state/paths.ts';
+import { endStartup } from './startup-files.ts';
 
 /** The exit status of OpenSSH for its own errors, such as a failed connection. A remote command can also return it. */
 export const sshErrorStatus = 255;
@@ -35,6 +36,8 @@ export function absoluteSshFiles(layout: { absolute(relative: string): string })
 interface SshSession {
   /** Null for a login shell. */
   readonly command: readonly string[] | null;
+  /** One of Paddock's own commands. It starts in the home directory, and a marker precedes its output. */
+  readonly isInternal?: boolean;
   /** Allocates a pseudo-terminal. */
   readonly terminal: boolean;
   readonly connectTimeoutSeconds: number;
@@ -51,6 +54,7 @@ const keepAlive = ['-o', 'ServerAliveInterval=15', '-o', 'ServerAliveCountMax=4'
  * connection, but login shells do not.
  */
 export function sshArgv(connection: SshConnection, files: SshFiles, session: SshSession): readonly string[] {
+  const prefix = session.isInternal === true ? `${endStartup}; exec ` : '';
   return [
     ...connectionArgs(connection, files),
     '-o',
@@ -63,7 +67,7 @@ export function sshArgv(connection: SshConnection, files: SshFiles, session: Ssh
     String(connection.port),
     '--',
     '127.0.0.1',
-    ...(session.command === null ? [] : [remoteCommand(session.command)]),
+    ...(session.command === null ? [] : [prefix + remoteCommand(session.command)]),
   ];
 }
 
@@ -164,7 +168,7 @@ export function maxCommandBytes(banner: string | null): number {
 
 export interface ScpCopy {
   readonly direction: 'to_node' | 'from_node';
-  /** Host paths are absolute. Guest paths may be relative to the login user's home directory. */
+  /** Host paths are absolute. A relative guest path starts wherever the login shell leaves the SFTP server. */
   readonly sources: readonly string[];
   readonly destination: string;
   readonly recursive: boolean;
@@ -196,11 +200,16 @@ function escapeGlob(path: string): string {
   return path.replaceAll(/[\\*?[\]]/g, '\\$&');
 }
 
-/** Makes `~` paths relative to the login directory. `~name` stays a file name, which scp would otherwise expand. */
+/** Makes `~` paths relative to the home directory. `~name` stays a file name, which scp would otherwise expand. */
 export function guestPath(path: string): string {
   if (path === '' || path === '~') return '.';
   if (path.startsWith('~/')) return `./${path.slice(2)}`;
   return path.startsWith('~') ? `./${path}` : path;
+}
+
+/** Keeps a final `.` or `/`, which affects what scp copies. */
+export function absoluteGuestPath(path: string, home: string): string {
+  return path.startsWith('/') ? path : `${home}/${guestPath(path).replace(/^\.\/(?=[^/])/u, '')}`;
 }
 
 /** One `Host` block of the lab's SSH configuration. */

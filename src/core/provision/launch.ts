@@ -48,17 +48,18 @@ export function renderStepInput(launch: StepLaunch, payloadBytes: number): strin
 }
 
 /**
- * The profiles run before `text`, so they cannot override its variables. The text holds secrets, so it is not an
- * argument. The subshell keeps `exit` from running ~/.bash_logout, which can change the status.
+ * The profiles run before `text`, so they cannot override its variables or its directory. The text holds secrets, so it
+ * is not an argument. The subshell keeps `exit` from running ~/.bash_logout, which can change the status.
  */
 function inLoginShell(text: string): string {
-  const start = 'set -- "$0" "$PADDOCK_NEWLINE" "$PADDOCK_LAUNCH"; unset PADDOCK_NEWLINE PADDOCK_LAUNCH; (eval "$3")';
-  return `export PADDOCK_NEWLINE="$2" PADDOCK_LAUNCH=${quote(text)}; exec bash -l -c ${quote(start)} "$1"`;
+  const start =
+    'builtin cd "$PADDOCK_PWD" || exit; set -- "$0" "$PADDOCK_NEWLINE" "$PADDOCK_LAUNCH"; unset PADDOCK_PWD PADDOCK_NEWLINE PADDOCK_LAUNCH; (eval "$3")';
+  return `export PADDOCK_PWD="$PWD" PADDOCK_NEWLINE="$2" PADDOCK_LAUNCH=${quote(text)}; exec bash -l -c ${quote(start)} "$1"`;
 }
 
-/** Null if the session ended without an outcome. */
+/** Null if the session ended without an outcome. A start-up file can leave an unfinished line before it. */
 export function parseStepEnd(stderr: string): StepEnd | null {
-  const [, kind, value = ''] = /^paddock-step: (\w+)(?: ([\da-f-]+))?$/mu.exec(stderr) ?? [];
+  const [, kind, value = ''] = /paddock-step: (\w+)(?: ([\da-f-]+))?$/mu.exec(stderr) ?? [];
   const fullMountPoint = findFullMountPoint(stderr);
   const disk = fullMountPoint === null ? {} : { fullMountPoint };
   if (kind === 'exit') return { kind, status: Number(value), ...disk };

@@ -91,6 +91,7 @@ async function askGuest(
   let output = '';
   const status = await guest.capture(target, {
     command,
+    isInternal: true,
     stdin: 'none',
     signal: AbortSignal.timeout(guestCheckTimeoutMs),
     onOutput({ text }) {

@@ -50,6 +50,7 @@ export async function recoverEvidenceKey(
   let listing = '';
   const status = await guest.capture(target.value, {
     command: listCommand,
+    isInternal: true,
     stdin: 'none',
     signal: AbortSignal.any([signal, AbortSignal.timeout(listTimeoutMs)]),
     onOutput({ from, text }) {

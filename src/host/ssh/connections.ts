@@ -18,6 +18,7 @@ import {
   checkGuest,
   checkTimeoutMs,
   type GuestDependencies,
+  runSsh,
   sessionTimeoutMs,
   sshFiles,
   sshRequest,
@@ -126,6 +127,20 @@ export async function checkPooled(
   return info;
 }
 
+/** Runs a read-only shell script as the probe of a pooled connection, so that it normally needs no login. */
+export async function queryPooled(
+  deps: ConnectionDependencies,
+  target: GuestTarget,
+  { script, signal }: Pick<Probe, 'script' | 'signal'>,
+): Promise<Result<ProgramOutput>> {
+  const prefix = poolPrefix(deps, target.uuid);
+  const limits = { signal, timeoutMs: loginTimeoutMs };
+  if (prefix === null) return runSsh(deps, { ...sshRequest(deps, target, ['sh', '-c', script]), ...limits });
+  const { result, connection } = await acquire(deps, { target, prefix, script, ...limits });
+  if (connection !== null) await release(deps, prefix, connection);
+  return result;
+}
+
 /**
  * Runs a `betweenListings` script over a new login, and leaves that connection in the pool for the next command.
  * Returns the output without the listings.
@@ -136,7 +151,7 @@ export async function runAndKeepLogin(
   requestFor: (target: GuestTarget & SshConnection) => SessionRequest,
 ): Promise<Result<ProgramOutput>> {
   const prefix = poolPrefix(deps, target.uuid);
-  if (prefix === null) return withoutListings(await deps.programs.run(requestFor(target)));
+  if (prefix === null) return withoutListings(await runSsh(deps, requestFor(target)));
   const socket = newSocketPath(prefix);
   const session = await runSession(deps, socket, requestFor({ ...target, control: { socket, mode: 'open' } }));
   const hasEnded = session.ok && session.value.exitStatus !== sshErrorStatus;
@@ -292,7 +307,7 @@ async function runSession(
   });
   const signal = AbortSignal.any([request.signal, timeout.signal]);
   const result = await closeOnAbort(deps, socket, signal, () =>
-    deps.programs.run({ ...request, timeoutMs: request.timeoutMs + controlTimeoutMs, signal }),
+    runSsh(deps, { ...request, timeoutMs: request.timeoutMs + controlTimeoutMs, signal }),
   ).finally(cancelTimeout);
   if (!timeout.signal.aborted) return result;
   const outcome = { exitStatus: null, signal: null, timedOut: true, stderr: '' };

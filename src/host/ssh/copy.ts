@@ -17,17 +17,18 @@ import {
   replaceCommand,
   unpackCommand,
 } from '../../core/guest/commands.ts';
-import { classifySshFailure, scpArgv, type ScpCopy, sshArgv } from '../../core/guest/ssh.ts';
+import { absoluteGuestPath, classifySshFailure, scpArgv, type ScpCopy, sshArgv } from '../../core/guest/ssh.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { CopyOptions, GuestTarget } from '../../ports/guest.ts';
-import type { ProgramRequest } from '../../ports/host.ts';
+import type { ProgramOutput, ProgramRequest } from '../../ports/host.ts';
 import { errorCode } from '../files/fs.ts';
 import { anyExitStatus } from '../system/exec.ts';
+import { type ConnectionDependencies, queryPooled } from './connections.ts';
 import {
   checkTimeoutMs,
-  type GuestDependencies,
   toLoginFailure,
   readGuestScript,
+  runSsh,
   sessionTimeoutMs,
   sshFiles,
   sshRequest,
@@ -40,7 +41,7 @@ const interrupted = fail(failure('interrupted', { command: 'cp', leaves: 'copied
  * never creates links on the host.
  */
 export async function copyFiles(
-  deps: GuestDependencies,
+  deps: ConnectionDependencies,
   target: GuestTarget,
   options: CopyOptions,
 ): Promise<Result<void>> {
@@ -71,12 +72,17 @@ function selectDirectory(source: string): readonly Pick<DirectoryCopy, 'source' 
 }
 
 async function uploadDirectory(
-  deps: GuestDependencies,
+  deps: ConnectionDependencies,
   target: GuestTarget,
   copy: DirectoryCopy & { readonly signal: AbortSignal },
 ): Promise<Result<void>> {
   const unpacker = await readGuestScript(deps, 'unpack-folder');
-  const session = { command: unpackCommand(unpacker, copy), terminal: false, connectTimeoutSeconds: 15 };
+  const session = {
+    command: unpackCommand(unpacker, copy),
+    isInternal: true,
+    terminal: false,
+    connectTimeoutSeconds: 15,
+  };
   const reader = { argv: ['ssh', ...sshArgv(target, sshFiles, session)], cwd: deps.keysDirectory };
   const version = await deps.programs.run({ executable: 'tar', arguments: ['--version'], timeoutMs: checkTimeoutMs });
   if (version.ok && version.value.stdout.startsWith('bsdtar')) {
@@ -88,7 +94,8 @@ async function uploadDirectory(
   // tar exits with 1 if a file changed while it was read.
   // That warning alone is accepted. There may be one per file, so lines are checked without being stored.
   const onLine = (line: string) => {
-    onlyChangeWarnings &&= isFileChangedWarning(line);
+    // Other lines come from the guest's start-up files.
+    if (line.includes('tar: ')) onlyChangeWarnings &&= isFileChangedWarning(line);
   };
   return runCopyProgram(deps, target, {
     ...tar,
@@ -98,7 +105,11 @@ async function uploadDirectory(
 }
 
 /** Looking for blocked targets costs a login. It precedes scp only for a read-only source, where they are likely. */
-async function uploadFiles(deps: GuestDependencies, target: GuestTarget, options: CopyOptions): Promise<Result<void>> {
+async function uploadFiles(
+  deps: ConnectionDependencies,
+  target: GuestTarget,
+  options: CopyOptions,
+): Promise<Result<void>> {
   const looksFirst = options.sources.some(
     (path) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o200) === 0,
   );
@@ -118,13 +129,13 @@ function isCopyFailure({ failures }: Failed): boolean {
  * having copied nothing, if there is no such target.
  */
 async function uploadOverBlocked(
-  deps: GuestDependencies,
+  deps: ConnectionDependencies,
   target: GuestTarget,
   options: CopyOptions,
 ): Promise<Result<void> | null> {
   const replacer = await readGuestScript(deps, 'replace-files');
   const files = { ...options, stage: `.paddock-${randomUUID()}` };
-  const prepared = await deps.programs.run({
+  const prepared = await runSsh(deps, {
     ...sshRequest(deps, target, replaceCommand(replacer, 'prepare', files)),
     signal: options.signal,
     timeoutMs: sessionTimeoutMs,
@@ -146,9 +157,15 @@ async function uploadOverBlocked(
 }
 
 /** On a terminal, scp prints its own progress and errors. Otherwise its output appears only in a failure. */
-async function copyByScp(deps: GuestDependencies, target: GuestTarget, options: CopyOptions): Promise<Result<void>> {
+async function copyByScp(
+  deps: ConnectionDependencies,
+  target: GuestTarget,
+  options: CopyOptions,
+): Promise<Result<void>> {
+  const resolved = await resolveGuestPaths(deps, target, options);
+  if (!resolved.ok) return resolved;
   const showProgress = options.progress === 'auto' && deps.terminal.stdout;
-  const copy: ScpCopy = { ...options, progress: showProgress };
+  const copy: ScpCopy = { ...resolved.value, progress: showProgress };
   const scp = { executable: 'scp', packages: 'openssh-client', cwd: deps.keysDirectory, signal: options.signal };
   const argv = scpArgv(target, sshFiles, copy);
   if (!showProgress)
@@ -159,13 +176,32 @@ async function copyByScp(deps: GuestDependencies, target: GuestTarget, options: 
   return exit.value === 0 ? ok(undefined) : copyFailure(target, exit.value, 'see the scp output above');
 }
 
+/** The SFTP server resolves even `~/` against its working directory, which a start-up file may have changed. */
+async function resolveGuestPaths(
+  deps: ConnectionDependencies,
+  target: GuestTarget,
+  options: CopyOptions,
+): Promise<Result<CopyOptions>> {
+  const { sources, destination, signal } = options;
+  const isUpload = options.direction === 'to_node';
+  if ((isUpload ? [destination] : sources).every((path) => path.startsWith('/'))) return ok(options);
+  const result = await queryPooled(deps, target, { script: 'pwd', signal });
+  if (!result.ok) return signal.aborted ? interrupted : result;
+  const home = result.value.stdout.replace(/\n$/u, '');
+  if (result.value.exitStatus !== 0 || !home.startsWith('/')) return toCopyFailure(target, result.value);
+  const resolve = (path: string): string => absoluteGuestPath(path, home);
+  return ok(
+    isUpload ? { ...options, destination: resolve(destination) } : { ...options, sources: sources.map(resolve) },
+  );
+}
+
 interface CopyProgram extends Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'onLine'> {
   readonly signal: AbortSignal;
   readonly isSuccess: (exitStatus: number) => boolean;
 }
 
 async function runCopyProgram(
-  deps: GuestDependencies,
+  deps: ConnectionDependencies,
   target: GuestTarget,
   { isSuccess, ...program }: CopyProgram,
 ): Promise<Result<void>> {
@@ -176,11 +212,13 @@ async function runCopyProgram(
     accept: anyExitStatus,
   });
   if (!result.ok) return program.signal.aborted ? interrupted : result;
-  const { exitStatus, stderr } = result.value;
-  if (isSuccess(exitStatus)) return ok(undefined);
+  return isSuccess(result.value.exitStatus) ? ok(undefined) : toCopyFailure(target, result.value);
+}
+
+function toCopyFailure(target: GuestTarget, { exitStatus, stderr }: ProgramOutput): Result<never> {
   const hasWrongHostKey = classifySshFailure(stderr).kind === 'identity';
   return hasWrongHostKey
-    ? fail(toLoginFailure(target, result.value))
+    ? fail(toLoginFailure(target, { stderr }))
     : copyFailure(target, exitStatus, summarizeCopyError(stderr));
 }
 
@@ -190,13 +228,15 @@ function copyFailure({ name: node }: GuestTarget, exitStatus: number, message: s
 
 /** SFTP reports a full disk only as `Failure`, so ask the guest and add the cause to the message if a disk is full. */
 async function explainFullDisk(
-  deps: GuestDependencies,
+  deps: ConnectionDependencies,
   target: GuestTarget,
   options: CopyOptions,
   failed: Failed,
 ): Promise<Failed> {
-  const result = await deps.programs.run({
-    ...sshRequest(deps, target, freeSpaceCommand(options.destination), checkTimeoutMs / 1000),
+  const result = await runSsh(deps, {
+    ...sshRequest(deps, target, freeSpaceCommand(options.destination), {
+      connectTimeoutSeconds: checkTimeoutMs / 1000,
+    }),
     signal: options.signal,
     timeoutMs: checkTimeoutMs,
   });

@@ -31,6 +31,7 @@ import {
   sshArgv,
   type SshFiles,
 } from '../../core/guest/ssh.ts';
+import { createStartupFilter, withoutStartupOutput } from '../../core/guest/startup-files.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type {
   CaptureRequest,
@@ -41,7 +42,7 @@ import type {
   ScriptResult,
   ScriptRequest,
 } from '../../ports/guest.ts';
-import type { Clock, ProgramOutput, ProgramRequest, Programs } from '../../ports/host.ts';
+import type { Clock, ProgramOutput, ProgramRequest, Programs, RelayRequest } from '../../ports/host.ts';
 import { anyExitStatus, isExecutable } from '../system/exec.ts';
 import { readBanner } from './banner.ts';
 
@@ -118,16 +119,17 @@ export async function captureInGuest(
   target: GuestTarget,
   run: CaptureRequest,
 ): Promise<Result<number>> {
-  const { command, signal, onOutput } = run;
+  const { command, isInternal = false, signal, onOutput } = run;
   const checked = await checkCommandLength(deps, target, command);
   if (!checked.ok) return checked;
-  return deps.programs.relay({
-    ...sshRequest(deps, target, command),
+  const request: RelayRequest = {
+    ...sshRequest(deps, target, command, { isInternal }),
     timeoutMs: sessionTimeoutMs,
     ...(deps.terminal.stdin || run.stdin === 'none' ? {} : { inheritsStdin: true }),
     signal,
     onOutput,
-  });
+  };
+  return isInternal ? relaySsh(deps, request) : deps.programs.relay(request);
 }
 
 /** The limit depends on the guest's SSH server, so a long command costs an extra connection to read the banner. */
@@ -157,7 +159,7 @@ export async function provisionGuest(
     ...provisionCommand(runner, { sudo, timeoutSeconds, scriptBytes: script.length }),
     ...interpreterOf(script),
   ];
-  return deps.programs.relay({
+  return relaySsh(deps, {
     ...sshRequest(deps, target, command),
     timeoutMs: timeoutSeconds * 1000 + provisionGraceMs,
     stdin: script,
@@ -175,7 +177,7 @@ export async function runGuestScript(
   run: ScriptRequest,
 ): Promise<Result<ScriptResult>> {
   const [runner, stdin] = await Promise.all([readGuestScript(deps, 'run-script'), buildScriptPayload(deps, run)]);
-  const result = await deps.programs.run({
+  const result = await runSsh(deps, {
     ...sshRequest(deps, target, scriptCommand(runner, run.arguments)),
     stdin,
     timeoutMs: scriptSessionTimeoutMs(run),
@@ -267,8 +269,10 @@ export async function checkGuest(
 ): Promise<Result<GuestInfo>> {
   const timeoutMs = limits.timeoutMs ?? checkTimeoutMs;
   const startedMs = Date.parse(deps.clock.now());
-  const result = await deps.programs.run({
-    ...sshRequest(deps, target, guestCheckCommand, Math.ceil(Math.max(checkTimeoutMs, timeoutMs) / 1000)),
+  const result = await runSsh(deps, {
+    ...sshRequest(deps, target, guestCheckCommand, {
+      connectTimeoutSeconds: Math.ceil(Math.max(checkTimeoutMs, timeoutMs) / 1000),
+    }),
     timeoutMs,
     maxStdoutBytes: maxCheckOutputBytes,
     ...(limits.signal === undefined ? {} : { signal: limits.signal }),
@@ -322,20 +326,38 @@ export function notReady(target: GuestTarget, waitedMs: number | null, lastError
   return fail(failure('guest_not_ready', { node: target.name, waitedMs, lastError }));
 }
 
-/** The common fields of a non-interactive ssh invocation. The caller interprets the exit status. */
+/** The common fields of a non-interactive ssh invocation, for `runSsh` or `relaySsh`. Any exit status is accepted. */
 export function sshRequest(
   deps: GuestDependencies,
   target: GuestTarget,
   command: readonly string[],
-  connectTimeoutSeconds = defaultConnectTimeoutSeconds,
+  { connectTimeoutSeconds = defaultConnectTimeoutSeconds, isInternal = true } = {},
 ): Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'accept'> {
   return {
     executable: 'ssh',
-    arguments: sshArgv(target, sshFiles, { command, terminal: false, connectTimeoutSeconds }),
+    arguments: sshArgv(target, sshFiles, { command, isInternal, terminal: false, connectTimeoutSeconds }),
     packages: 'openssh-client',
     cwd: deps.keysDirectory,
     accept: anyExitStatus,
   };
+}
+
+/** Runs an internal `sshRequest`. The result omits what the login shell's start-up files wrote to stdout. */
+export async function runSsh(deps: GuestDependencies, request: ProgramRequest): Promise<Result<ProgramOutput>> {
+  const result = await deps.programs.run(request);
+  return result.ok ? ok({ ...result.value, stdout: withoutStartupOutput(result.value.stdout) }) : result;
+}
+
+/** Like `runSsh`, but streams the output. */
+export function relaySsh(deps: GuestDependencies, request: RelayRequest): Promise<Result<number>> {
+  const filter = createStartupFilter();
+  return deps.programs.relay({
+    ...request,
+    async onOutput({ from, text: chunk }) {
+      const text = from === 'stdout' ? filter(chunk) : chunk;
+      if (text !== '') await request.onOutput({ from, text });
+    },
+  });
 }
 
 /** Fails with `tool_missing` for each required OpenSSH program that is not in an absolute directory of `searchPath`. */

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { splitSessionOutput, checkEndMarker, checkAndRunCommand } from '../../core/guest/commands.ts';
+import { withoutStartupOutput } from '../../core/guest/startup-files.ts';
 import type { GuestInfo, GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
 import type { ProgramOutput, ProgramRequest } from '../../ports/host.ts';
 import { waitForBanner, probeFailureMessages } from './banner.ts';
@@ -193,7 +194,7 @@ async function openSession(
   const ended = runAndKeepLogin(deps, target, (connected) => {
     socket = connected.control?.socket;
     return {
-      ...sshRequest(deps, connected, command, Math.ceil(timeoutMs / 1000)),
+      ...sshRequest(deps, connected, command, { connectTimeoutSeconds: Math.ceil(timeoutMs / 1000) }),
       stdin: input.promise,
       timeoutMs: timeoutMs + graceMs + scriptSessionTimeoutMs(work),
       maxStdoutBytes,
@@ -238,7 +239,7 @@ function collectUntilMarker(
   return (line, from) => {
     if (done || from === 'stderr') return;
     done = line === checkEndMarker;
-    if (done) resolve({ stdout: lines.join('\n') });
+    if (done) resolve({ stdout: withoutStartupOutput(lines.join('\n')) });
     else lines.push(line);
   };
 }

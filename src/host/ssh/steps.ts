@@ -7,7 +7,7 @@ import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import { parseStepEnd, renderStepInput, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
 import type { GuestTarget, StepRequest } from '../../ports/guest.ts';
 import { type ConnectionDependencies, runPooled } from './connections.ts';
-import { readGuestScript, sessionTimeoutMs, sshRequest } from './exec.ts';
+import { readGuestScript, relaySsh, sessionTimeoutMs, sshRequest } from './exec.ts';
 
 /** The listing of the login files follows the outcome. */
 const maxStderrLength = 64 * 1024;
@@ -40,7 +40,7 @@ export async function runStepInGuest(
     onError: addError,
     listing: () => splitLoginFiles(stderr)?.listing,
     run: (connected) =>
-      deps.programs.relay({
+      relaySsh(deps, {
         ...sshRequest(deps, connected, command),
         ...input,
         keepsStdinOpen: true,

@@ -49,7 +49,11 @@ function program(name: string, body: string): void {
 
 async function run(script: string, changes: Partial<GuestProvisionRequest> = {}) {
   const bounded = createPrograms();
-  const env = { PATH: `${directory}/bin:${process.env['PATH'] ?? ''}`, TMPDIR: join(directory, 'tmp') };
+  const env = {
+    PATH: `${directory}/bin:${process.env['PATH'] ?? ''}`,
+    HOME: directory,
+    TMPDIR: join(directory, 'tmp'),
+  };
   const programs = {
     ...bounded,
     relay: (request: Parameters<typeof bounded.relay>[0]) =>

@@ -54,7 +54,8 @@ export function openScriptFixture(): ScriptFixture {
   const world: GuestDependencies = {
     programs: {
       ...bounded,
-      run: (request) => bounded.run({ ...request, executable: join(directory, 'bin', 'ssh'), env: { PATH: path } }),
+      run: (request) =>
+        bounded.run({ ...request, executable: join(directory, 'bin', 'ssh'), env: { PATH: path, HOME: directory } }),
     },
     clock: createClock(),
     keysDirectory: directory,

@@ -121,7 +121,7 @@ except subprocess.TimeoutExpired:
   });
 
   it('has an unknown outcome when the connection breaks', async () => {
-    program('ssh', 'for last in "$@"; do :; done\nsh -c "$last" | head -n 1; exit 255');
+    program('ssh', 'for last in "$@"; do :; done\nsh -c "$last" | head -n 2; exit 255');
     expect(await run('sleep 0.2; echo done\n')).toMatchObject({
       failures: [{ reason: 'guest_script_cut_off', connectionLost: true }],
     });
