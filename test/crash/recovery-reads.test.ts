@@ -1,36 +1,19 @@
-import { expect, test } from 'vitest';
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { ok } from '../../src/core/errors/result.ts';
-import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import { acquireLock } from '../../src/engine/runtime/lock.ts';
 import { recover, type RecoverRequest } from '../../src/engine/commands/state/recover.ts';
-import type { EvidencePorts, ResolvePorts } from '../../src/engine/recovery/resolve.ts';
 import { recoverInterrupted } from '../../src/engine/runtime/mutation.ts';
 import { lab } from '../unit/engine/lab.ts';
 import type { ModelPorts } from '../fakes/model-ports.ts';
 import { modelCases } from './model/model-cases.ts';
-import { type MethodOf, recordingPorts } from './model/recording-ports.ts';
+import { recordingPorts } from './model/recording-ports.ts';
 import { cloneLab } from './model/clone-lab.ts';
 import { killedLabs } from './model/killed-labs.ts';
-
-/** Methods without side effects. */
-const reads = [
-  ...['layout.absolute', 'layout.sockets'],
-  ...['clock.now', 'clock.monotonicMs', 'clock.sleep'],
-  ...['processes.self', 'processes.inspect', 'processes.checkLiveness', 'hypervisor.listVms', 'processes.openFiles'],
-  ...['store.read', 'store.readLastGood', 'store.schemaBackupOf', 'store.lastClosed', 'store.operations'],
-  ...['store.readSavedManifest', 'store.savedManifestPath'],
-  ...['nodeFiles.probe', 'nodeFiles.readHostKey', 'nodeFiles.missing', 'nodeFiles.lastWritten'],
-  ...['home.listNodeDirectories', 'home.listNodeFiles', 'home.diskFiles', 'home.controlKeys'],
-  ...['hypervisor.observe', 'hypervisor.inspectImage'],
-  ...['identifiers.token', 'identifiers.uuid', 'identifiers.sha256'],
-] as const satisfies readonly MethodOf<EnginePorts>[];
-
-const records = ['store.commit', 'store.archive'] as const satisfies readonly MethodOf<EnginePorts>[];
-
-/** A command also waits for the lock and reports progress. */
-const besides = ['lockQueue.tryEnter', 'events.emit'] as const satisfies readonly MethodOf<EnginePorts>[];
-
-const allowed: readonly string[] = [...reads, ...records, ...besides];
+import { checkout } from '../lab/checkout.ts';
+import { allowed } from './recovery-methods.ts';
 
 function requestOf(changes: Partial<RecoverRequest> = {}): RecoverRequest {
   return { dryRun: false, accept: null, yes: false, signal: new AbortController().signal, ...changes };
@@ -64,25 +47,39 @@ test('the harness detects side effects during recovery', async () => {
 });
 
 test('the evidence types allow no mutation, and the recovery types allow only archiving', () => {
-  type Unlisted = Exclude<MethodOf<EvidencePorts>, (typeof reads)[number]>;
-  type UnlistedOfRecovery = Exclude<MethodOf<ResolvePorts>, (typeof reads | typeof records)[number]>;
-  // Fails to compile if either type gains a method that is not listed.
-  const none: readonly [Unlisted, UnlistedOfRecovery][] = [];
-  const never: readonly never[] = none.flat();
-  // Each of these lines must fail to compile.
-  const unreachable = (ports: ResolvePorts): readonly unknown[] => [
-    // @ts-expect-error -- no VM is started
-    ports.hypervisor.launch,
-    // @ts-expect-error -- no VM is resumed
-    ports.hypervisor.cont,
-    // @ts-expect-error -- no VM is stopped
-    ports.hypervisor.stop,
-    // @ts-expect-error -- no file is removed
-    ports.nodeFiles.removeFile,
-    // @ts-expect-error -- state changes only through the StateSession
-    ports.store.commit,
-    // @ts-expect-error -- no guest is reached
-    ports.guest,
+  const forbidden = [
+    'hypervisor.launch',
+    'hypervisor.cont',
+    'hypervisor.stop',
+    'nodeFiles.removeFile',
+    'store.commit',
+    'guest',
   ];
-  expect([never, unreachable.length]).toEqual([[], 1]);
+  const errors = compile(`
+    import type { ResolvePorts } from '../../src/engine/recovery/resolve.ts';
+    import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
+    import type { Unlisted } from '../../test/crash/recovery-methods.ts';
+    declare const recovery: ResolvePorts, engine: EnginePorts, unlisted: Unlisted;
+    unlisted.evidence satisfies never;
+    unlisted.recovery satisfies never;
+    ${forbidden.map((method) => `engine.${method}; recovery.${method};`).join('\n')}
+  `);
+  const absent = (method) => expect.stringContaining(`Property '${method.split('.').at(-1)}' does not exist`);
+  expect(errors).toEqual(forbidden.map(absent));
 });
+
+/** Returns the compiler's errors for a module that is two directories below the checkout. */
+function compile(source) {
+  const cwd = mkdtempSync(join(checkout, '.cache', 'types-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const config = { extends: '../../tsconfig.json', compilerOptions: { incremental: false }, include: ['fixture.ts'] };
+  writeFileSync(join(cwd, 'tsconfig.json'), JSON.stringify(config));
+  writeFileSync(join(cwd, 'fixture.ts'), source);
+  const tsc = join(checkout, 'node_modules', 'typescript-native', 'bin', 'tsc');
+  const { stdout } = spawnSync(process.execPath, [tsc, '--pretty', 'false'], {
+    cwd,
+    encoding: 'utf8',
+    timeout: 300_000,
+  });
+  return stdout.match(/^\S.*/gmu);
+}

@@ -1,13 +1,5 @@
 import type { EnginePorts } from '../../../src/engine/runtime/ports.ts';
 
-/** Every method of a port, as `port.method`. */
-export type MethodOf<P> = {
-  [K in keyof P & string]: P[K] extends object
-    ? { [M in keyof P[K] & string]: P[K][M] extends (...words: never) => unknown ? `${K}.${M}` : never }[keyof P[K] &
-        string]
-    : never;
-}[keyof P & string];
-
 /** Wraps the ports to log each call as `port.method`. A call that is not in `allowed` throws. */
 export function recordingPorts<P extends EnginePorts>(
   ports: P,
