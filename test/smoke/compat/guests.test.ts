@@ -18,6 +18,8 @@ withRealQemu(() => {
     const setClockBack = async () =>
       expect((await lab.run(['exec', 'db', '--', 'sudo', 'date', '-s', '@1700000000'])).exit).toBe(0);
 
+    // `plan` reports the cached probe of the accelerator, which a new machine lacks.
+    await lab.run(['doctor']);
     await observe('no lab', ['up']);
     await observe('running', ['status', 'status --check', 'list', 'inventory', 'hosts install --dry-run']);
     await observe('running', ['exec db -- true', 'exec db -- false', 'exec --all -- true', 'cp script.sh db:']);
