@@ -10,9 +10,12 @@ import type { Lab } from '../lab/open-lab.ts';
 import { observeCommands, valuesOf } from './json-lines.ts';
 import { expectPortable, expectReleasedBy, fixtures, openRealCompatLab } from './released.ts';
 
-test('a released archive is imported with its data and steps, and can be copied again', async () => {
-  for (const { version, text } of await fixtures('archive.tar.gz.base64', recordArchive)) {
-    const { lab, json } = openArchiveLab();
+// An archive has format 3 only if it holds a closed node.
+const manifests = ['archive', 'archive-closed'];
+
+test.each(manifests)('a released %s is imported with its data and steps, and can be copied again', async (name) => {
+  for (const { version, text } of await fixtures(`${name}.tar.gz.base64`, () => recordArchive(name))) {
+    const { lab, json } = openArchiveLab(name);
     writeFileSync(join(lab.folder, 'lab.tar.gz'), Buffer.from(text, 'base64'));
     const { lines, observe } = observeCommands((...args) => lab.run(args));
     await observe('no lab', ['import lab.tar.gz --no-start']);
@@ -28,12 +31,12 @@ test('a released archive is imported with its data and steps, and can be copied 
     await observe('imported', ['plan', 'groups', 'import lab.tar.gz', 'export again.tar.gz', 'clone copy']);
     await observe('imported', ['disk export db /data data.qcow2', 'disk import db /data data.qcow2 --yes']);
     accessPatterns(lab, 'read');
-    await expectReleasedBy(version, 'archive.txt', lines);
+    await expectReleasedBy(version, `${name}.txt`, lines);
   }
 });
 
-function openArchiveLab() {
-  const lab = openRealCompatLab({ cache: temporaryDirectory('paddock-compat-') }, 'archive');
+function openArchiveLab(name: string) {
+  const lab = openRealCompatLab({ cache: temporaryDirectory('paddock-compat-') }, name);
   onTestFinished(() => lab.close());
   const json = async (command: string) => {
     const { exit, stdout, stderr } = await lab.run(['--json', ...command.split(' ')]);
@@ -54,8 +57,8 @@ function accessPatterns(lab: Lab, verb: 'read' | 'write') {
   for (const [file, pattern] of disks) execFileSync('qemu-io', ['-c', `${verb} ${pattern}`, join(lab.home, file)]);
 }
 
-async function recordArchive(): Promise<string> {
-  const { lab, json } = openArchiveLab();
+async function recordArchive(name: string): Promise<string> {
+  const { lab, json } = openArchiveLab(name);
   const image = Buffer.alloc(1024 * 1024);
   // A boot record that halts.
   image.set([0xfa, 0xf4]);

@@ -9,7 +9,7 @@ import { expectReleased, expectReleasedBy, fixtures, manifestPath, openCompatLab
 const { lab, json, close } = await openCompatLab();
 afterAll(close);
 
-const manifests = ['defaults', 'images', 'variables', 'lab', 'named-hosts', 'networks'];
+const manifests = ['defaults', 'images', 'variables', 'lab', 'named-hosts', 'networks', 'closed'];
 
 test.each(manifests)('%s.yml keeps its values and spec hashes', async (name) => {
   const args = ['-f', manifestPath(name), '--home', temporaryDirectory('paddock-compat-')];

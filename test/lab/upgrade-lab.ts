@@ -35,6 +35,16 @@ export function openUpgradeLab(version: Version, manifest: string, options: Upgr
       nodes: names.map((name) => ({ name, outcome: 'unchanged', changes: [], obstacles: [] })),
     });
   };
+  /** `up` must make every node ready, without a warning or a repair. */
+  const expectTakeover = async (names: readonly string[]) => {
+    await expectNoDrift(names);
+    const { nodes } = JSON.parse(await current('up', '--json'));
+    expect(nodes).toMatchObject(names.map((name) => ({ name, ready: true, warnings: [] })));
+    // The clock of a guest stops while its memory is saved.
+    expect(nodes.flatMap(({ repairs }) => repairs).filter((text) => !text.startsWith('time: '))).toEqual([]);
+    const checked = JSON.parse(await current('status', '--check', '--json'));
+    expect(checked.nodes).toMatchObject(names.map(() => ({ warnings: [] })));
+  };
   /** The release must recognize a newer format instead of damage, and leave the state alone. */
   const expectNewerState = async () => {
     const state = lab.state();
@@ -44,5 +54,21 @@ export function openUpgradeLab(version: Version, manifest: string, options: Upgr
     }
     expect(lab.state()).toEqual(state);
   };
-  return { lab, runRelease, released, current, expectNoDrift, expectNewerState };
+  return { lab, runRelease, released, current, expectNoDrift, expectTakeover, expectNewerState };
 }
+
+/** Identifies the boot and the data of guests that have a disk at /data, and a step that appends to the file `ran`. */
+export function guestMarks(names: readonly string[]) {
+  const inGuests = (run, script: string): Promise<string[]> =>
+    Promise.all(names.map((name) => run('exec', name, '--', 'sudo', 'sh', '-ec', script)));
+  const readMarks = (run) => inGuests(run, 'cat /proc/sys/kernel/random/boot_id ran /marker /data/marker; hostname');
+  const mark = async (run, word: string) => {
+    await inGuests(run, `echo ${word} | tee /marker /data/marker; sync`);
+    const marks = await readMarks(run);
+    expect(marks).toEqual(names.map((name) => expect.stringMatching(`^.{36}\nran\n${word}\n${word}\n${name}\n$`)));
+    return marks;
+  };
+  return { inGuests, mark, readMarks };
+}
+
+export const withoutBootId = (marks: string[]) => marks.map((text) => text.replace(/^.*\n/u, ''));

@@ -1,10 +1,11 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openUpgradeLab } from '../lab/upgrade-lab.ts';
+import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
 const names = ['running', 'suspended'];
+const { inGuests, mark, readMarks } = guestMarks(names);
 
 /** The added NIC and the data disk take addresses that a new device must not move. */
 const manifestOf = (firmware: string) => `all:
@@ -27,7 +28,7 @@ test.each(['bios', 'uefi'])(
   'running, suspended and snapshotted nodes of 0.4 under %s work, and repeat no step',
   { timeout },
   async (firmware) => {
-    const { lab, released, current, expectNoDrift, expectNewerState } = openUpgradeLab('0.4.0', manifestOf(firmware));
+    const { lab, released, current, expectTakeover, expectNewerState } = openUpgradeLab('0.4.0', manifestOf(firmware));
     const images = join(lab.cache, 'images');
     const mini = readdirSync(images).find((name) => name.endsWith('.qcow2'));
     await released('image', 'import', join(images, mini), '--name', firmware, '--boot', firmware);
@@ -41,15 +42,9 @@ test.each(['bios', 'uefi'])(
     const [vm] = lab.vms();
 
     const takeOver = async () => {
-      await expectNoDrift(names);
-      const { nodes } = JSON.parse(await current('up', '--json'));
-      expect(nodes).toMatchObject(names.map((name) => ({ name, ready: true, warnings: [] })));
-      // The clock of a guest stops while its memory is saved.
-      expect(nodes.flatMap(({ repairs }) => repairs).filter((text) => !text.startsWith('time: '))).toEqual([]);
-      const checked = JSON.parse(await current('status', '--check', '--json'));
-      expect(checked.nodes).toMatchObject([{ warnings: [] }, { warnings: [] }]);
+      await expectTakeover(names);
       await lab.guest('running', 'sudo ping -c 1 -W 20 10.9.0.2');
-      return inGuests(current, readMarks);
+      return readMarks(current);
     };
     expect(await takeOver()).toEqual(latest);
     expect(lab.vms()).toContainEqual(vm);
@@ -61,7 +56,6 @@ test.each(['bios', 'uefi'])(
     expect(await takeOver()).toEqual(saved);
 
     await current('restart');
-    const withoutBootId = (marks: string[]) => marks.map((text) => text.replace(/^.*\n/u, ''));
     expect(withoutBootId(await takeOver())).toEqual(withoutBootId(saved));
     const display = firmware === 'bios' ? '0000:00:1f.7 0x1234 0x1111\n' : '';
     const sorted = (text: string) => text.split('\n').sort();
@@ -77,7 +71,7 @@ test('a lab from a template of 0.4 works, and that template is cleanly missed', 
   const cached = await mark(released, 'cached');
   await expectNoDrift(names);
   await current('up');
-  expect(await inGuests(current, readMarks)).toEqual(cached);
+  expect(await readMarks(current)).toEqual(cached);
   await current('purge', '--yes');
 
   expect(await current('image', 'list', '--json')).toContain(saved);
@@ -85,15 +79,3 @@ test('a lab from a template of 0.4 works, and that template is cleanly missed', 
   expect(cache).toMatchObject({ result: 'miss', saved: expect.any(String) });
   await mark(current, 'rebuilt');
 });
-
-const readMarks = 'cat /proc/sys/kernel/random/boot_id ran /marker /data/marker; hostname';
-
-const inGuests = (run, script: string): Promise<string[]> =>
-  Promise.all(names.map((name) => run('exec', name, '--', 'sudo', 'sh', '-ec', script)));
-
-async function mark(run, word: string) {
-  await inGuests(run, `echo ${word} | tee /marker /data/marker; sync`);
-  const marks = await inGuests(run, readMarks);
-  expect(marks).toEqual(names.map((name) => expect.stringMatching(`^.{36}\nran\n${word}\n${word}\n${name}\n$`)));
-  return marks;
-}
