@@ -1,13 +1,14 @@
 # shellcheck shell=dash
 # Setup stage for data disks: formats empty disks and mounts ext4 and XFS. Any other disk is left unchanged.
 
-# Input lines: `disk SERIAL FS blank|unproven PATH`. `blank` means that the host verified that the disk was never
-# written.
+# Input lines: `disk SERIAL FS[,OPTION...] blank|unproven PATH`. `blank` means that the host verified that the disk was
+# never written.
 stage_disks() {
-  local serial wanted_type history path
+  local serial fs options history path
   : >"$WORK_DIR/fstab"
-  while read -r _ serial wanted_type history path; do
-    prepare_disk "$serial" "$wanted_type" "$path" "$history" </dev/null
+  while read -r _ serial fs history path; do
+    case $fs in *,*) options=${fs#*,} ;; *) options='' ;; esac
+    prepare_disk "$serial" "${fs%%,*}" "$path" "$history" "$options" </dev/null
   done
   persist_mounts || warn 'data disks will not be mounted after a reboot: /etc/fstab or /sbin/mount.paddock cannot be written'
   warn_about_repeated_ids
@@ -58,7 +59,7 @@ list_devices_with_id() {
 }
 
 prepare_disk() {
-  local serial="$1" wanted_type="$2" path="$3" history="$4" device number mounted_at target top_mount type
+  local serial="$1" wanted_type="$2" path="$3" history="$4" options="$5" device number mounted_at target top_mount type
   find_device "$serial" || {
     warn "$path: no disk with the serial $serial appeared"
     return
@@ -72,7 +73,8 @@ prepare_disk() {
   top_mount=$REPLY
   if [ "$top_mount" = "$number/" ]; then
     type=$(awk -v number="$number" '$3 == number { for (i = 7; i < NF; i++) if ($i == "-") { print $(i + 1); exit } }' /proc/self/mountinfo)
-    add_fstab_entry "$serial" "$type" "$path"
+    change_options "$device" "$type" "$path" "$options"
+    add_fstab_entry "$serial" "$type" "$path" "$options"
   elif [ -n "$mounted_at" ] && [ "$mounted_at" != "$target" ]; then
     warn "$path: its disk is mounted at $mounted_at, and is left there"
   elif [ -n "$top_mount" ]; then
@@ -80,10 +82,11 @@ prepare_disk() {
   elif is_in_use "$device"; then
     warn "$path: its disk is in use by $REPLY and was left unchanged"
   else
-    inspect_disk "$serial" "$device" "$wanted_type" "$path" "$history"
+    inspect_disk "$serial" "$device" "$wanted_type" "$path" "$history" "$options"
   fi
   find_top_mount "$target"
   if [ "$REPLY" = "$number/" ]; then
+    warn_about_options "$device" "$path"
     printf 'mounted %s\n' "$serial"
   elif ! grep -q "/virtio-$serial " "$WORK_DIR/fstab"; then
     # Keep the fstab entry, since the user may repair the disk and reboot. mount.paddock will not mount it while
@@ -114,7 +117,7 @@ find_device() {
 }
 
 inspect_disk() {
-  local serial="$1" device="$2" wanted_type="$3" path="$4" history="$5" status type usage partition_table
+  local serial="$1" device="$2" wanted_type="$3" path="$4" history="$5" options="$6" status type usage partition_table
   blkid -p -o export "$device" >"$WORK_DIR/found" 2>"$WORK_DIR/output"
   status=$?
   type=$(sed -n 's/^TYPE=//p' "$WORK_DIR/found")
@@ -125,22 +128,22 @@ inspect_disk() {
       if [ -n "$partition_table" ]; then
         warn "$path: its disk has a partition table ($partition_table) and was left unchanged"
       elif [ "$usage" = filesystem ] && { [ "$type" = ext4 ] || [ "$type" = xfs ]; }; then
-        mount_existing "$serial" "$device" "$wanted_type" "$path" "$type"
+        mount_existing "$serial" "$device" "$wanted_type" "$path" "$type" "$options"
       else
         warn "$path: its disk holds ${type:-unrecognized data} and was left unchanged"
       fi
       ;;
-    2) format_when_blank "$serial" "$device" "$wanted_type" "$path" "$history" ;;
+    2) format_when_blank "$serial" "$device" "$wanted_type" "$path" "$history" "$options" ;;
     8) warn "$path: its disk has several signatures and was left unchanged" ;;
     *) warn "$path: blkid could not probe its disk (exit status $status), so it was left unchanged" ;;
   esac
 }
 
 mount_existing() {
-  local serial="$1" device="$2" wanted_type="$3" path="$4" type="$5"
+  local serial="$1" device="$2" wanted_type="$3" path="$4" type="$5" options="$6"
   if ! probe_mount "$device" "$type"; then
     report_unmountable "$serial" "$device" "$wanted_type" "$path" "$type" "$REPLY"
-  elif ! mount_disk "$serial" "$device" "$type" "$path"; then
+  elif ! mount_disk "$serial" "$device" "$type" "$path" "$options"; then
     warn "$path: its $type file system does not mount and was left unchanged ($(last_error))"
   elif [ "$wanted_type" != auto ] && [ "$wanted_type" != "$type" ]; then
     warn_about_usable_mount "$path" "its disk holds $type, not $wanted_type, and is used as it is"
@@ -149,7 +152,7 @@ mount_existing() {
 
 # A missing signature does not prove that a disk is empty. The format may be unknown, and blkid ignores read errors.
 format_when_blank() {
-  local serial="$1" device="$2" wanted_type="$3" path="$4" history="$5" recovery_hint
+  local serial="$1" device="$2" wanted_type="$3" path="$4" history="$5" options="$6" recovery_hint
   recovery_hint="see disk list for its snapshots, or save its data with disk export. Once ext4 or XFS on $device is repaired or created, up mounts it"
   [ -s "$WORK_DIR/output" ] || dd if="$device" bs=65536 count=1 of=/dev/null 2>"$WORK_DIR/dd" || grep -v records "$WORK_DIR/dd" >"$WORK_DIR/output"
   if [ -s "$WORK_DIR/output" ]; then
@@ -157,7 +160,7 @@ format_when_blank() {
   elif [ "$history" != blank ]; then
     warn "$path: its disk has no signature but was written to, and was left unchanged; $recovery_hint"
   elif reads_as_zero "$device"; then
-    format_disk "$serial" "$device" "$wanted_type" "$path"
+    format_disk "$serial" "$device" "$wanted_type" "$path" "$options"
   else
     warn "$path: its disk has no signature but is not proven empty, and was left unchanged; $recovery_hint"
   fi

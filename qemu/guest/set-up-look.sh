@@ -116,6 +116,8 @@ mount_helper() {
     [ "$1" != -o ] || options=$2
     shift
   done
+  # mount(8) also calls the helper for a remount, because it takes the type from fstab.
+  case ,$options, in *,remount,*) exec mount -i -o "$options" "$device" "$path" ;; esac
   number=$(cat "/sys/class/block/${device##*/}/dev") || return 32
   # The fstab of a root disk from another node can name the serial of a raw disk.
   if is_raw_disk "$device"; then
@@ -171,7 +173,8 @@ probe_and_mount() {
   fi
   # Mount points under /run do not survive a reboot.
   mkdir -p "$path" 2>"$WORK_DIR/output" || return 32
-  mount_with_timeout "$device" "$type" "$path" "$options" || return 32
+  read_fstab_options "$path"
+  mount_with_fallback "$device" "$type" "$path" "$options" "$REPLY" || return 32
 }
 
 # With ext4 multiple mount protection, the kernel can block for up to ten minutes.

@@ -3,7 +3,7 @@
 
 # Precondition: the disk is proven empty.
 format_disk() {
-  local serial="$1" device="$2" type="$3" path="$4" permissions
+  local serial="$1" device="$2" type="$3" path="$4" options="$5" permissions
   if [ "$type" = auto ]; then
     if supports_xfs "$device"; then type=xfs; else type=ext4; fi
   fi
@@ -15,10 +15,12 @@ format_disk() {
     warn "$path: its disk is empty, but the guest has no mkfs.$type"
   elif ! make_filesystem "$device" "$type" empty; then
     warn "$path: its disk could not be formatted ($(last_error))"
-  elif mount_disk "$serial" "$device" "$type" "$path"; then
+  elif mount_disk "$serial" "$device" "$type" "$path" "$options"; then
+    if has_option "$options" ro; then remount_flags "$device" "$type" "$path" rw; fi
     inherit_permissions "$path" "$permissions"
     # A new file system has no SELinux label, which denies access to confined services.
     relabel "$path"
+    if has_option "$options" ro; then remount_flags "$device" "$type" "$path" "$options"; fi
     printf 'formatted %s %s\n' "$serial" "$type"
   else
     warn "$path: its disk was formatted but not mounted ($(last_error))"
@@ -88,21 +90,21 @@ make_mount_point() {
 
 # Mounts the disk and restores the mounts that it hides. Errors go to $WORK_DIR/output.
 mount_disk() {
-  local serial="$1" device="$2" type="$3" path="$4" unrestorable hidden_file
+  local serial="$1" device="$2" type="$3" path="$4" options="$5" unrestorable hidden_file
   make_mount_point "$path" || return 1
   mounts_below "$path" >"$WORK_DIR/below"
   if unrestorable=$(grep -vE '^/ [^ ]+ (virtiofs|9p|ext4|xfs) ' "$WORK_DIR/below"); then
     # At the next boot, the disk is mounted before the mounts below it.
-    add_fstab_entry "$serial" "$type" "$path"
+    add_fstab_entry "$serial" "$type" "$path" "$options"
     printf 'it would hide the mounts at %s; restart the node to mount them in order\n' "$(echo "$unrestorable" | cut -d' ' -f2 | tr '\n' ' ' | sed 's/ $//')" >"$WORK_DIR/output"
     return 1
   fi
   find_hidden_file "$path"
   hidden_file=$REPLY
-  mount_with_timeout "$device" "$type" "$path" discard || return 1
+  mount_with_fallback "$device" "$type" "$path" "discard${options:+,$options}" "$options" || return 1
   restore_submounts "$path" <"$WORK_DIR/below"
   [ -z "$hidden_file" ] || warn_about_hidden_files "$path" disk
-  add_fstab_entry "$serial" "$type" "$path"
+  add_fstab_entry "$serial" "$type" "$path" "$options"
 }
 
 # find_hidden_file PATH: sets $REPLY to a file that mounting at PATH would hide, or to nothing. Directories are ignored
@@ -140,22 +142,20 @@ last_error() { grep -v 'dmesg(1) may have more' "$WORK_DIR/output" | tail -n 1; 
 
 # The fstab type `paddock` makes mount(8) call mount.paddock, which probes the disk first.
 add_fstab_entry() {
-  local serial="$1" type="$2" path="$3" options=discard,nofail
+  local serial="$1" type="$2" path="$3" options="discard${4:+,$4}"
   case $type in ext4 | xfs) type=paddock ;; esac
-  if [ "$type" = paddock ] && has_selinux && has_systemd && write_mount_service "$serial" "$path"; then
+  if [ "$type" = paddock ] && has_selinux && has_systemd && write_mount_service "$serial" "$path" "$options"; then
     options=x-systemd.requires=$REPLY,$options
   fi
   # Use the serial because device order can change between boots.
-  printf '/dev/disk/by-id/virtio-%s %s %s %s 0 0\n' "$serial" "$(escape_mount_path "$path")" "$type" "$options" >>"$WORK_DIR/fstab"
+  print_fstab_entry "/dev/disk/by-id/virtio-$serial" "$(escape_mount_path "$path")" "$type" "$options" >>"$WORK_DIR/fstab"
 }
 
-has_systemd() { [ -d /run/systemd/system ]; }
-
-# write_mount_service SERIAL PATH: sets $REPLY to the name of a service that mounts the disk ahead of its mount unit.
+# write_mount_service SERIAL PATH OPTIONS: sets $REPLY to a service that mounts the disk ahead of its mount unit.
 # At boot, SELinux confines mount helpers to a domain that may be unable to probe a disk, so the service runs
 # mount.paddock in the context of this setup. If the service fails, the mount unit still tries the helper.
 write_mount_service() {
-  local serial="$1" path="$2" service="paddock-mount-$1.service" device="/dev/disk/by-id/virtio-$1" context device_unit quoted
+  local serial="$1" path="$2" options="$3" service="paddock-mount-$1.service" device="/dev/disk/by-id/virtio-$1" context device_unit quoted
   context=$(id -Z) && device_unit=$(systemd-escape --path --suffix=device "$device") || return 1
   quoted=$(printf '%s\n' "$path" | sed 's/[\\"]/\\&/g; s/%/%%/g')
   write_file "/etc/systemd/system/$service" 644 0:0 "[Unit]
@@ -168,7 +168,7 @@ RequiresMountsFor=\"${quoted%/*}/\"
 [Service]
 Type=oneshot
 SELinuxContext=$context
-ExecStart=-/bin/sh /sbin/mount.paddock $device \"$(printf '%s\n' "$quoted" | sed 's/\$/$$/g')\" -o discard
+ExecStart=-/bin/sh /sbin/mount.paddock $device \"$(printf '%s\n' "$quoted" | sed 's/\$/$$/g')\" -o $options
 " || return 1
   REPLY=$service
 }
@@ -177,7 +177,7 @@ ExecStart=-/bin/sh /sbin/mount.paddock $device \"$(printf '%s\n' "$quoted" | sed
 persist_mounts() {
   local functions
   if [ -s "$WORK_DIR/fstab" ]; then
-    functions=$(sed -n '/^# mount.paddock begin/,/^# mount.paddock end/p; /^# mount.paddock end/q' "$0")
+    functions=$(sed -n '/^# mount.paddock begin/,/^# mount.paddock end/p' "$0")
     write_file /sbin/mount.paddock 755 0:0 "#!/bin/sh$NL$functions${NL}mount_helper \"\$@\"$NL" || return 1
   fi
   write_fstab_block paddock "$WORK_DIR/fstab"

@@ -71,6 +71,7 @@ is_managed_line() {
   [ "$line" != 'Host *' ] || return 1
   case $NL$managed_lines in *"$NL$line$NL"*) return 0 ;; esac
   case $block:$line in
+    'paddock:/dev/disk/by-id/virtio-'*' paddock '*',nofail 0 0') return 0 ;;
     'paddock:/dev/disk/by-id/virtio-'*[\ ,]'discard,nofail 0 0' | 'paddock shares:paddock-share-'*',nofail 0 0') return 0 ;;
   esac
   # `ADDRESS NAME...`, as in a hosts file.
@@ -114,6 +115,16 @@ has_text() {
   local file="$1" expected="$2" text='' line
   while IFS= read -r line || [ -n "$line" ]; do text=$text$line$NL; done <"$file"
   [ "$text" = "$expected" ]
+}
+
+has_systemd() { [ -d /run/systemd/system ]; }
+
+# print_fstab_entry SOURCE TARGET TYPE OPTIONS: with `nofail`, the boot continues if the mount fails. systemd then does
+# not wait for the mount either, so the entry restores that order. BusyBox mounts everything before it starts services.
+print_fstab_entry() {
+  local source="$1" target="$2" type="$3" options="$4"
+  if has_systemd; then options=x-systemd.before=local-fs.target,$options; fi
+  printf '%s %s %s %s,nofail 0 0\n' "$source" "$target" "$type" "$options"
 }
 
 # write_fstab_block BLOCK FILE: replaces BLOCK in fstab with the lines of FILE. Does not add an empty block.

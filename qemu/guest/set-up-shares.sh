@@ -49,7 +49,7 @@ prepare_share() {
     apply_share_mode "$path" "$target" "$mode" "$user"
     # Store the effective mode, because write access is not checked at boot.
     share_options "$type" "$REPLY"
-    printf '%s %s %s %s,nofail 0 0\n' "$tag" "$target" "$type" "$REPLY" >>"$WORK_DIR/shares"
+    print_fstab_entry "$tag" "$target" "$type" "$REPLY" >>"$WORK_DIR/shares"
   fi
 }
 

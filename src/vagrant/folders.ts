@@ -193,7 +193,7 @@ function excludedPaths(project: Project, { host, exclude }: Folder): readonly st
 
 function bindStep({ machine }: MachineContext, { host, guest, isReadonly, at }: Folder, source: string): Step {
   const escape = (path: string): string => path.replaceAll('\\', '\\134').replaceAll(' ', '\\040');
-  const entry = `${escape(source)} ${escape(guest)} none bind,nofail${isReadonly ? ',ro' : ''} 0 0`;
+  const entry = `${escape(source)} ${escape(guest)} none bind,x-systemd.before=local-fs.target,nofail${isReadonly ? ',ro' : ''} 0 0`;
   const run = [
     shellQuote(['mkdir', '-p', ...(host.file === null ? [source] : []), guest]),
     `${shellQuote(['printf', '%s\\n', entry])} >>/etc/fstab`,

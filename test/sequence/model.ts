@@ -189,7 +189,7 @@ export function renderManifest(model: Model, lab: Lab): string {
     const vm_disks = disks
       .filter(({ path }) => path in node.disks)
       .map(({ path, persistent }) => ({
-        ...(path.startsWith('/') ? { path } : { name: path, fs: 'none' }),
+        ...(path.startsWith('/') ? { path, options: persistent ? ['noatime'] : [] } : { name: path, fs: 'none' }),
         persistent,
         size: size(path),
       }));

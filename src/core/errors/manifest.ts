@@ -176,6 +176,7 @@ interface ManifestValueFailures {
   forbidden_path: ValueLocation & { readonly folder: string };
   bad_disk_id: ValueLocation & { readonly id: string };
   bad_raw_disk: ValueLocation & { readonly rule: string };
+  bad_mount_option: ValueLocation & { readonly rule: string };
   duplicate_disk: ValueLocation & { readonly id: string; readonly other: string };
   disk_too_small: ValueLocation & Suggestion & { readonly fs: string };
   duplicate_share: ValueLocation & { readonly other: string };
@@ -571,6 +572,14 @@ const manifestValueTexts = {
     ...valueError((f) => f.rule),
     explanation:
       'A raw disk needs fs: none and a valid name, and has no path. Every other disk has a path and no name.',
+  },
+  bad_mount_option: {
+    ...valueError((f) => f.rule),
+    explanation: 'A data disk has a mount option that Paddock does not support for its file system.',
+    details: [
+      'The general flags, such as noatime, and the tuning and quota options of ext4 and XFS are supported.',
+      'Options that skip the journal, name another device or change the boot are not, such as norecovery, bind, noauto and x-systemd.*.',
+    ],
   },
   duplicate_disk: {
     ...valueError((f) => `has the same disk ID (${f.id}) as ${f.other} on this node. Change one of the paths or names`),

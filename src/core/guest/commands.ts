@@ -224,6 +224,7 @@ export const guestScripts = {
     'set-up-keys',
     'set-up-disown',
     'set-up-look',
+    'set-up-options',
     'set-up-mount',
     'set-up-check',
     'set-up-disks',

@@ -6,7 +6,7 @@ import { effectiveControlNode } from '../plan/desired.ts';
 import type { Plan } from '../plan/model.ts';
 import { diskSerial } from '../spec/devices.ts';
 import { withNicLayout } from '../spec/nics.ts';
-import { isRawDisk } from '../spec/disks.ts';
+import { isRawDisk, withMountOptions } from '../spec/disks.ts';
 import { shareTag } from '../spec/shares.ts';
 import {
   type Envelope,
@@ -55,6 +55,9 @@ export interface LabView {
   readonly specs: { readonly [name: string]: NodeSpec };
 }
 
+/** Raise it when the fstab entries or mount.paddock change, so that existing guests get them at their next setup. */
+const mountFilesRevision = 'revision 2';
+
 /** Derives the setup of a guest without probing the host or the guest. */
 export function desiredSetup(record: NodeRecord, context: SetupContext): DesiredSetup {
   const { lab, sha256 } = context;
@@ -68,14 +71,17 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
     time: [],
     control: controlLines(record, context),
     // Sorting by path mounts parents before nested mount points.
-    disks: record.spec.disks
+    disks: withMountOptions(record.spec.disks, spec.disks)
       .filter((disk) => !isRawDisk(disk))
       .toSorted((a, b) => compareText(a.path, b.path))
-      .map((disk) => `disk ${diskSerial(disk.id, sha256)} ${disk.fs} ${disk.path}`),
+      .map(({ id, fs, options = [], path }) => `disk ${diskSerial(id, sha256)} ${[fs, ...options].join(',')} ${path}`),
     shares: record.spec.shares.map((share, index) => shareLine(share, (record.firstShareTag ?? 0) + index)),
     user_data: record.spec.userDataSha256 === null ? [] : [`user-data ${record.spec.userDataSha256}`],
   };
-  const hashed = { ...lines, address: nics.length === 0 ? lines.address : [...lines.address, nicFilesRevision] };
+  const hashed = { ...lines };
+  if (nics.length > 0) hashed.address = [...lines.address, nicFilesRevision];
+  if (lines.disks.length > 0) hashed.disks = [...lines.disks, mountFilesRevision];
+  if (lines.shares.length > 0) hashed.shares = [...lines.shares, mountFilesRevision];
   const stages = guestStages.map((stage) => [stage, { lines: lines[stage], digest: digest(hashed[stage], sha256) }]);
   return {
     uuid: instanceIdOf(record),
@@ -141,13 +147,14 @@ function knownHostLines(node: NodeSpec, { nodes }: LabState): readonly string[] 
 
 /**
  * The spec hash in the guest's marker. It omits everything that `up` and `reload` can change in place: the control
- * role, names, NICs, the default image and disk persistence. The marker therefore still matches after an interrupted `up`.
+ * role, names, NICs, the default image, mount options and disk persistence. The marker therefore still matches after an
+ * interrupted `up`.
  */
 export function guestSpecHash(
   { envelope, node }: { readonly envelope: Envelope; readonly node: NodeSpec },
   sha256: Sha256,
 ): SpecHash {
-  const disks = node.disks.map((disk) => ({ ...disk, persistent: false }));
+  const disks = node.disks.map(({ options: _options, ...disk }) => ({ ...disk, persistent: false }));
   const { domain: _, ...fixed } = withNicLayout(node, {});
   return hashSpec(
     { envelope: { ...envelope, image: '' }, node: { ...fixed, disks, aliases: [], control: false } },
@@ -193,7 +200,7 @@ export function isSetupComplete(desired: DesiredSetup, observed: ObservedGuest):
 /** Takes the lines of the `disks` or `shares` stage and returns the paths that are not mounted. */
 export function missingMounts(lines: readonly string[], { mounts }: Pick<ObservedGuest, 'mounts'>): readonly string[] {
   return lines.flatMap((line) => {
-    // `disk SERIAL FS PATH` or `share TAG MODE PATH`.
+    // `disk SERIAL FS[,OPTION...] PATH` or `share TAG MODE PATH`.
     const [keyword, tag = '', , ...rest] = line.split(' ');
     const path = rest.join(' ');
     // /proc/mounts escapes backslashes and spaces in octal.

@@ -14,6 +14,7 @@ import {
 import { bytesPerUnit, formatSize, ipv4Octets } from '../spec/units.ts';
 import { isAutomatic } from '../state/host-ports.ts';
 import { formatForward } from '../state/queries.ts';
+import { readMountOptions } from './mount-options.ts';
 import { readPath } from './step-readers.ts';
 import {
   locateValue,
@@ -46,12 +47,13 @@ export const defaultDiskBytes = 128 * bytesPerUnit.GiB;
 /** A data disk in manifest form. */
 export function writeDisk(
   disk: DiskSpec,
-): Record<Exclude<keyof DiskSpec, 'id' | 'path' | 'sizeBytes'> | 'size', unknown> {
+): Record<Exclude<keyof DiskSpec, 'id' | 'path' | 'sizeBytes' | 'options'> | 'size', unknown> {
   return {
     [isRawDisk(disk) ? 'name' : 'path']: disk.path,
     size: formatSize(disk.sizeBytes),
     fs: disk.fs,
     persistent: disk.persistent,
+    ...(disk.options && { options: disk.options }),
   };
 }
 
@@ -104,7 +106,7 @@ export function readDisks(node: YamlNode, context: ReadContext): readonly DiskSp
 
 function readDisk(node: YamlNode, context: ReadContext): DiskSpec | undefined {
   const fields = readFields(node, context, {
-    fields: ['path', 'name', 'size', 'fs', 'persistent'],
+    fields: ['path', 'name', 'size', 'fs', 'persistent', 'options'],
     required: [],
     example: diskExample,
   });
@@ -118,13 +120,18 @@ function readDisk(node: YamlNode, context: ReadContext): DiskSpec | undefined {
     fields.size === undefined ? defaultDiskBytes : readSize(fields.size, childContext(context, '.size'), diskSizeRule);
   const persistent =
     fields.persistent === undefined ? false : readBoolean(fields.persistent, childContext(context, '.persistent'));
+  const options =
+    fields.options === undefined
+      ? []
+      : readMountOptions(fields.options, childContext(context, '.options'), fs ?? 'auto');
+  if (options === undefined) return undefined;
   if (path === undefined || fs === undefined || sizeBytes === undefined || persistent === undefined) return undefined;
   if (fs === 'xfs' && sizeBytes < minXfsBytes && fields.size !== undefined) {
     const location = locateValue(fields.size, childContext(context, '.size'));
     context.report(failure('disk_too_small', { ...location, fs, suggestion: formatSize(minXfsBytes) }));
     return undefined;
   }
-  return { id: diskId(path), path, sizeBytes, fs, persistent };
+  return { id: diskId(path), path, sizeBytes, fs, persistent, ...(options.length > 0 && { options }) };
 }
 
 /** A raw disk has a name, and every other disk has a path. */

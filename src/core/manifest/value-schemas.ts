@@ -31,9 +31,10 @@ const mountedDisk = z.strictObject({
   size: size.describe('GiB, or a size with a unit; default 128').optional(),
   fs: choice(['auto', 'xfs', 'ext4']).optional(),
   persistent: boolean.describe('kept by destroy and recreate; default false').optional(),
+  options: oneOrMany(z.string()).describe('mount options, such as noatime').optional(),
 });
 
-const rawDisk = mountedDisk.omit({ path: true }).extend({
+const rawDisk = mountedDisk.omit({ path: true, options: true }).extend({
   name: z.string().regex(diskNamePattern).describe('identifies the disk, which is /dev/disk/by-id/virtio-NAME'),
   fs: choice(['none']),
 });

@@ -212,13 +212,13 @@ export const variables = {
     field: 'rootDiskBytes',
   }),
   vm_disks: variable(disks, {
-    help: `Up to ${disksLimit} data disks, each with path, size, fs (auto, xfs or ext4) and persistent. A raw disk has fs: none, and a name instead of a path.`,
+    help: `Up to ${disksLimit} data disks, each with path, size, fs (auto, xfs or ext4), persistent and mount options. A raw disk has fs: none, and a name instead of a path.`,
     example: '[{ path: /data, size: 128GiB, persistent: true }]',
     default: [{ id: 'data', path: '/data', sizeBytes: defaultDiskBytes, fs: 'auto', persistent: false }],
     defaultHelp: 'one 128 GiB disk at /data',
     change: 'grow',
     changeHelp:
-      'reload NODE adds a disk, resize NODE grows one and up applies persistent: true; other changes need recreate NODE',
+      'reload NODE adds a disk, resize NODE grows one and up applies options and persistent: true; other changes need recreate NODE',
     field: 'disks',
   }),
   vm_shares: variable(shares, {

@@ -4,6 +4,7 @@ import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { compareText, nearestName } from '../base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import type { ResolvedLab } from '../manifest/model.ts';
+import { withMountOptions } from '../spec/disks.ts';
 import { type Envelope, hashSpec, type RuntimePolicy, type SharedPolicy, sizesOf, withSizes } from '../spec/spec.ts';
 import { compareAddresses } from '../spec/units.ts';
 import { markDisksPersistent } from '../state/disks.ts';
@@ -122,7 +123,9 @@ export function commitApplied(state: LabState, plan: Plan, names: readonly NodeN
     if (desired === null || !names.includes(name)) continue;
     applied[name] = inheritHostPorts(state, appliedNode(desired));
     const record = nodes[name];
-    if (record !== undefined) nodes[name] = markDisksPersistent(record, desired.spec.disks);
+    if (record === undefined) continue;
+    const disks = withMountOptions(record.spec.disks, desired.spec.disks);
+    nodes[name] = markDisksPersistent({ ...record, spec: { ...record.spec, disks } }, desired.spec.disks);
   }
   const lab: LabRecord = {
     ...withPlannedGroups(state.lab, state, plan),

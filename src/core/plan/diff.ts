@@ -218,7 +218,7 @@ function formatDigest({ userDataSha256 }: NodeSpec): string | null {
   return userDataSha256 === null ? null : `sha256:${userDataSha256}`;
 }
 
-/** Matches disks by id. Only growth and enabling `persistent` avoid the outcome `recreate`. */
+/** Matches disks by id. Only growth, mount options and enabling `persistent` avoid the outcome `recreate`. */
 function compareDisks(from: readonly DiskSpec[], to: readonly DiskSpec[]): readonly ClassifiedChange[] {
   const ids = [...new Set([...from, ...to].map((disk) => disk.id))].sort();
   const changes = ids.flatMap((id) => {
@@ -246,6 +246,7 @@ function compareDisk(a: DiskSpec, b: DiskSpec): readonly ClassifiedChange[] {
     fs: compareValue('recreate', `${path}.fs`, a.fs, b.fs),
     // Removing persistence puts data at risk, so `up` must not apply it.
     persistent: compareValue(b.persistent ? 'record' : 'recreate', `${path}.persistent`, a.persistent, b.persistent),
+    options: compareValue('record', `${path}.options`, a.options ?? [], b.options ?? []),
   };
   return Object.values(changes).flat();
 }

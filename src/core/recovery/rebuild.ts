@@ -5,6 +5,7 @@ import { parseManifest } from '../manifest/inventory.ts';
 import type { ResolvedLab, ResolvedNode } from '../manifest/model.ts';
 import { resolveManifest } from '../manifest/resolve.ts';
 import type { MutatingCommand } from '../plan/actions.ts';
+import { withMountOptions } from '../spec/disks.ts';
 import { withNicLayout } from '../spec/nics.ts';
 import { canonicalJson, hashSpec, type NodeSpec, type PortForward } from '../spec/spec.ts';
 import { isAutomatic } from '../state/host-ports.ts';
@@ -302,13 +303,13 @@ function isDone({ steps }: Operation, name: NodeName): boolean {
 }
 
 /**
- * Applies sizes, names and persistence. node.json has the current NICs. A spec that differs in any other way was meant
- * for another instance.
+ * Applies sizes, names, mount options and persistence. node.json has the current NICs. A spec that differs in any
+ * other way was meant for another instance.
  */
 function applyInPlaceChanges(spec: NodeSpec, { spec: requested }: ResolvedNode): NodeSpec {
   const { cpus, memoryBytes, rootDiskBytes, aliases, domain } = requested;
   const { domain: _, ...withoutDomain } = spec;
-  const disks = spec.disks.map((disk) => {
+  const disks = withMountOptions(spec.disks, requested.disks).map((disk) => {
     const { sizeBytes, persistent } = requested.disks.find(({ id }) => id === disk.id) ?? disk;
     return { ...disk, sizeBytes, persistent: disk.persistent || persistent };
   });

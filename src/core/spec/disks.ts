@@ -10,6 +10,15 @@ export function isRawDisk({ fs }: Pick<DiskSpec, 'fs'>): boolean {
   return fs === 'none';
 }
 
+/** Gives each disk the mount options that it has in `wanted`. */
+export function withMountOptions(disks: readonly DiskSpec[], wanted: readonly DiskSpec[]): readonly DiskSpec[] {
+  return disks.map((disk) => {
+    const { options: _, ...rest } = disk;
+    const { options } = wanted.find(({ id }) => id === disk.id) ?? disk;
+    return { ...rest, ...(options && { options }) };
+  });
+}
+
 export function hasRawDisk({ disks }: Pick<NodeSpec, 'disks'>, id: string): boolean {
   return disks.some((disk) => disk.id === id && isRawDisk(disk));
 }

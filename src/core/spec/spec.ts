@@ -17,6 +17,8 @@ export const diskSpecSchema = z.strictObject({
   fs: z.enum(['auto', 'xfs', 'ext4', 'none']),
   /** Kept by `destroy` and `recreate`. */
   persistent: flag,
+  /** Mount options, which `up` changes in place. Absent if there are none. */
+  options: z.array(text).exactOptional(),
 });
 
 /** A host directory mounted in the guest. */

@@ -52,8 +52,8 @@ export function savedLayout(state: LabState, saved: SavedNode): DiskLayout | nul
   return isCurrent && disks.length === record.disks.length ? null : { disks, diskUuids };
 }
 
-function specOf({ disk: id, path, virtualSizeBytes: sizeBytes, fs, detachedFrom }: RetainedDisk): DiskSpec {
-  return { id, path, sizeBytes, fs, persistent: detachedFrom === undefined };
+function specOf({ disk: id, path, virtualSizeBytes: sizeBytes, fs, options, detachedFrom }: RetainedDisk): DiskSpec {
+  return { id, path, sizeBytes, fs, persistent: detachedFrom === undefined, ...(options && { options }) };
 }
 
 /** A disk that is neither attached nor retained becomes a pending resource. */

@@ -111,6 +111,7 @@ export function toRetainedDisk(record: NodeRecord, resource: Resource, retainedA
     disk: spec.id,
     path: spec.path,
     fs: spec.fs,
+    ...(spec.options && { options: spec.options }),
     virtualSizeBytes: typeof size === 'number' ? size : spec.sizeBytes,
     file: resource.file ?? labPaths.dataDisk(resource.diskUuid),
     retainedAt,

@@ -39,7 +39,7 @@ import { stepErrorSchema, stepStateSchema } from './step-status.ts';
  * Version of the state format. Newer state is read-only, and older state is upgraded by serialize.ts. A release takes an
  * unknown key or value for damage, so even an optional addition after a release needs a new version.
  */
-export const stateSchemaVersion = 4;
+export const stateSchemaVersion = 5;
 
 /** Number of most recent events that the state keeps. */
 export const maxEvents = 500;
@@ -264,6 +264,8 @@ export const retainedDiskSchema = z.lazy(() =>
     disk: text,
     path: text,
     fs: diskSpecSchema.shape.fs,
+    /** For a restore that attaches the disk again. A new node takes the options from the manifest. */
+    options: diskSpecSchema.shape.options,
     virtualSizeBytes: positiveInt,
     file: labPath,
     retainedAt: instant,

@@ -218,6 +218,8 @@ const upgrades: { readonly [from: number]: (fields: Fields) => Fields } = {
   2: (fields) => fields,
   // From schema 4 on, the saved memory of a BIOS guest has a display device, which earlier releases cannot load.
   3: (fields) => fields,
+  // Schema 5 adds the mount options of data disks.
+  4: (fields) => fields,
 };
 
 /** Applies each upgrade in turn. State with a current or unknown version is returned unchanged. */

@@ -55,7 +55,7 @@ export interface DiskFixture {
   /** Resizes the disk and runs the grow script. */
   readonly grow: (toMib: number, options?: { readonly isRaw: boolean }) => string;
   /** Runs the boot mount helper as mount(8) would, and returns its output and exit status. */
-  readonly boot: () => string;
+  readonly boot: (options?: string) => string;
   /** Shadows a program on PATH. */
   readonly wrap: (name: string, body: string) => void;
   /** Makes the scripts run without this program. */
@@ -156,8 +156,8 @@ export function openDiskFixture({ sizeMib = 64 }: { readonly sizeMib?: number } 
       writeFileSync(join(root, 'work', 'script'), script(root, 'grow-disks'));
       return run([`serial=${options?.isRaw === true ? 'raw=' : ''}${toMib * mib}`], '');
     },
-    boot: () => {
-      const line = [join(root, 'mount.paddock'), device, path, '-o', 'discard'];
+    boot: (options = 'discard') => {
+      const line = [join(root, 'mount.paddock'), device, path, '-o', options];
       const { stdout, stderr, status } = spawnSync('sh', line, { encoding: 'utf8', timeout: 60_000 });
       return `${stdout}${stderr}`.replaceAll(root, '') + String(status);
     },
@@ -223,6 +223,7 @@ count_written_sectors() {
     .join('\n')
     .replace('\nfor pair in', `\ndisk_of() { basename "$(cat ${root}/device)"; }\nfor pair in`)
     .replaceAll('/sys/fs/selinux/enforce', `${root}/enforce`)
+    .replaceAll('/run/systemd/system', `${root}/systemd`)
     .replaceAll('/etc/fstab', `${root}/etc/fstab`)
     .replaceAll('/sbin/mount.paddock', `${root}/mount.paddock`)
     .replaceAll('/run/paddock', `${root}/run-paddock`)

@@ -51,9 +51,11 @@ ${commands}`,
 }
 
 test("a service mounts a data disk at boot in the setup's context, only with SELinux", () => {
-  expect(addDisk(false, 'cat fstab; ls')).toMatch(/ paddock discard,nofail 0 0\nbin\nfstab\n$/u);
+  expect(addDisk(false, 'cat fstab; ls')).toMatch(
+    / paddock x-systemd\.before=local-fs\.target,discard,nofail 0 0\nbin\nfstab\n$/u,
+  );
   expect(addDisk(true, 'cat fstab')).toContain(
-    ' paddock x-systemd.requires=paddock-mount-data.service,discard,nofail ',
+    ' paddock x-systemd.before=local-fs.target,x-systemd.requires=paddock-mount-data.service,discard,nofail ',
   );
   expect(addDisk(true, 'cat paddock-mount-data.service').split('\n')).toEqual(
     expect.arrayContaining([

@@ -104,7 +104,12 @@ test('folders inside a shared directory become bind mounts, and an rsync folder 
   expect([vars.vm_shares, differences]).toEqual([[{ host: '.', guest: '/vagrant', readonly: false }], []]);
   expect(steps).toMatchObject([
     { copy: 'conf/', to: '/srv/conf', exclude: ['*.log', '.vagrant/'], owner: 'app', rerun: 'changed' },
-    { run: expect.stringContaining(String.raw`'/vagrant/my\040site /etc/site none bind,nofail,ro 0 0'`), sudo: true },
+    {
+      run: expect.stringContaining(
+        String.raw`'/vagrant/my\040site /etc/site none bind,x-systemd.before=local-fs.target,nofail,ro 0 0'`,
+      ),
+      sudo: true,
+    },
   ]);
 });
 

@@ -120,6 +120,14 @@ describe('an imported lab', () => {
     expect(archiveVersionFor(lab)).toBe(3);
   });
 
+  test('keeps its mount options, which Paddock 0.5 must not read', () => {
+    const { lab, db } = fit(({ spec }) => {
+      spec.disks[0].options = ['noatime'];
+    });
+    expect(db.applied.spec.disks[0].options).toEqual(['noatime']);
+    expect(archiveVersionFor(lab)).toBe(4);
+  });
+
   test('gets no share, public port, bridge or protection from the archive', () => {
     const { lab, db, changes } = fit(({ lab: archived, node, spec }) => {
       setPolicy(archived, 'runtime', { network: 'bridge' });

@@ -119,7 +119,7 @@ export function recordOf(
 export function converged(resolved: ResolvedLab, control: string | null = null): LabState {
   const desired = desiredFromManifest(resolved, { appliedControl: control as NodeName | null, sha256 });
   return {
-    schema: 4,
+    schema: 5,
     version: 7,
     writtenBy: '0.1.0',
     fence: { epoch: 1, owner: null },

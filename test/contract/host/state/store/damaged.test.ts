@@ -195,7 +195,7 @@ test('reads an older state format unchanged, and upgrades it with a notice on th
   const kept = newest.replace('.json', '.schema-1.json');
   expect(up.stderr).toContain(`The original is saved in ${kept}`);
   expect(readFileSync(kept, 'utf8')).toBe(bytes);
-  expect(newestDocument()).toMatchObject({ schema: 4, operation: null });
+  expect(newestDocument()).toMatchObject({ schema: 5, operation: null });
   expect(newestDocument().events.filter(({ kind }) => kind === 'state.upgraded')).toHaveLength(1);
   expect(fakeLab.lab.vms()).toEqual(vms);
 });
