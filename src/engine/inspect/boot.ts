@@ -1,12 +1,12 @@
 // Watches the console of a guest while a command waits for its login.
 import { fail, type Failure, failure, type Result } from '../../core/errors/result.ts';
-import { type BootProgress, type BootStage, readBootProgress } from '../../core/guest/boot-console.ts';
+import { type BootProgress, type BootStage, type DeadEnd, readBootProgress } from '../../core/guest/boot-console.ts';
 import { isReseedDue } from '../../core/guest/wake.ts';
 import type { Halt } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestTarget, ReadyGuest } from '../../ports/guest.ts';
-import { vmTarget } from '../runtime/context.ts';
+import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
 export type BootPorts = Pick<EnginePorts, 'clock' | 'events' | 'hypervisor' | 'layout'>;
@@ -30,6 +30,7 @@ const deadEndGraceMs = 30_000;
 const silenceMs = 60_000;
 /** Output that precedes the wait is shown after this time, because a guest that is up would have answered. */
 const earlierOutputMs = 5_000;
+const deadEndsBeforeKernel: ReadonlySet<DeadEnd> = new Set(['uefi_shell', 'no_bootable_device', 'grub_prompt']);
 const userDataHint = '; its user data may have prevented cloud-init from creating the login user';
 
 /**
@@ -67,6 +68,23 @@ export function awaitLogin(
 ): Promise<Result<ReadyGuest>> {
   const { target, timeoutMs } = wait;
   return watchBoot(ports, wait, ({ signal }) => ports.guest.awaitReady(target, { timeoutMs, signal }));
+}
+
+/**
+ * True if the boot has stopped before any kernel ran. Such a guest ignores the power button, and has nothing to write.
+ * The console can mislead, so a login overrules it.
+ */
+export async function isStuckBeforeKernel(
+  { guest, hypervisor, layout }: Pick<EnginePorts, 'guest' | 'hypervisor' | 'layout'>,
+  record: NodeRecord,
+): Promise<boolean> {
+  const log = await hypervisor.watchConsole(vmTarget(layout, record), AbortSignal.abort(), () => undefined);
+  const { stage, deadEnd } = readBootProgress(log);
+  if (stage !== 'firmware' && stage !== 'boot loader') return false;
+  if (deadEnd === null || !deadEndsBeforeKernel.has(deadEnd.kind)) return false;
+  const target = guestTarget(record);
+  const login = target.ok ? await guest.check(target.value) : target;
+  return !login.ok && login.failures.every(({ reason }) => reason === 'guest_not_ready');
 }
 
 export function haltFailure(node: string, halt: Halt): Failure {

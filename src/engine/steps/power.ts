@@ -16,6 +16,7 @@ import { formatForwards } from '../../core/state/queries.ts';
 import { withOutputs } from '../../core/state/resources.ts';
 import type { VmConfig, VmTarget } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
+import { isStuckBeforeKernel } from '../inspect/boot.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { switchConfig } from '../inspect/network.ts';
@@ -254,10 +255,11 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
       : shutdownTimeoutPolicy(state.operation, instance);
   const { command, steps = [] } = state.operation ?? {};
   const retainsDisk = steps.some(({ action }) => action.kind === 'retain_data_disk' && action.node === context.name);
-  const skipsShutdown =
+  const discardsAllData =
     (command === 'destroy' || command === 'purge') &&
     !retainsDisk &&
     leavesNoData(instance, { deletePersistent: true });
+  const skipsShutdown = discardsAllData || (!permit.force && (await isStuckBeforeKernel(context.ports, instance)));
   const stopped = await context.ports.hypervisor.stop(permit, target, { skipsShutdown, shutDown, onWait, onTimeout });
   if (!stopped.ok) {
     const isShuttingDown = stopped.failures.some(
