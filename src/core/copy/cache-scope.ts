@@ -20,6 +20,8 @@ export interface CacheScope {
   readonly copied: readonly ResolvedNode[];
   /** Any template may then be used, and the build is saved. Otherwise the nodes start from the boot checkpoint. */
   readonly isWholeLab: boolean;
+  /** Every node of the lab may come from a template. A network fault can still rule out `isWholeLab`. */
+  readonly hasAllNodes: boolean;
   readonly booted: readonly BootedNode[];
 }
 
@@ -47,12 +49,12 @@ export function findCacheScope(state: LabState | null, { desired, wait, newNodes
   const obstacle = findCacheObstacle(null, { desired: { ...desired, nodes: copied }, scope: null, wait });
   if (obstacle !== null) return obstacle;
   const nodes = copied.map(({ spec }) => spec.name);
-  const isWholeLab =
+  const hasAllNodes =
     nodes.length === desired.nodes.length &&
-    (state === null || existingNodeNames(state).every((name) => nodes.includes(name))) &&
-    // The steps of a template ran on a working network.
-    (state?.lab?.networkFaults ?? []).length === 0;
-  return { nodes, copied, isWholeLab, booted };
+    (state === null || existingNodeNames(state).every((name) => nodes.includes(name)));
+  // The steps of a template ran on a working network.
+  const isWholeLab = hasAllNodes && (state?.lab?.networkFaults ?? []).length === 0;
+  return { nodes, copied, isWholeLab, hasAllNodes, booted };
 }
 
 export function describeBooted(booted: readonly BootedNode[]): string {

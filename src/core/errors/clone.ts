@@ -29,7 +29,7 @@ export const cloneTexts = {
     class: 'integrity',
     left: 'known',
     message: (f) =>
-      `node ${f.node}: its SSH keys could not be replaced, so it may still accept those of its source${f.warnings.map((text) => ` (${text})`).join('')}. Check that its root file system is writable and has free space`,
+      `node ${f.node}: its SSH keys could not be replaced, so it may still accept those of its source${f.warnings.map((text) => ` (${text})`).join('')}. Check that sudo needs no password or terminal, and that the root file system is writable and has free space`,
     next: (f) => [
       ['ssh', f.node],
       ['start', f.node],

@@ -1,19 +1,16 @@
 // Decides whether memory can be saved and loaded together with a node's shares. The memory includes the state of the
 // share servers: the path and the file handle of each file that the guest knows, but no file data.
 import type { Miss } from '../../core/copy/templates.ts';
-import { sanitizeGuestMessage } from '../../core/guest/results.ts';
 import { settleSharesCommand, shareInUseStatus } from '../../core/guest/share-use.ts';
 import { mappingFoundStatus, sharedMappingCommand } from '../../core/guest/shared-mappings.ts';
 import type { ResolvedNode } from '../../core/manifest/model.ts';
 import { recordedShareTransport } from '../../core/spec/shares.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { SavedMemory, SavedShares } from '../../core/state/saved-vm.ts';
-import type { GuestTarget } from '../../ports/guest.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { askGuest } from './ask-guest.ts';
 import { replacedSourceWarnings, selectShareTransport, shareServerWarnings } from './shares.ts';
-
-const guestCheckTimeoutMs = 60_000;
 
 /** Returns why this host cannot save the memory of new nodes with these shares, or null. */
 export async function findShareObstacle(ports: EnginePorts, nodes: readonly ResolvedNode[]): Promise<Miss | null> {
@@ -81,25 +78,6 @@ export async function settleShares(ports: EnginePorts, record: NodeRecord): Prom
   return status === shareInUseStatus
     ? `a program or a bind mount uses ${detail}, and would fail once the host has replaced it`
     : `its shares could not be flushed (${detail})`;
-}
-
-async function askGuest(
-  { guest }: EnginePorts,
-  target: GuestTarget,
-  command: readonly string[],
-): Promise<{ readonly status: number | null; readonly detail: string }> {
-  let output = '';
-  const status = await guest.capture(target, {
-    command,
-    isInternal: true,
-    stdin: 'none',
-    signal: AbortSignal.timeout(guestCheckTimeoutMs),
-    onOutput({ text }) {
-      output = (output + text).slice(-4096);
-      return Promise.resolve();
-    },
-  });
-  return { status: status.ok ? status.value : null, detail: sanitizeGuestMessage(output) || 'no answer' };
 }
 
 /** Describes the shares of a running node for its saved memory. Undefined if it has none. */

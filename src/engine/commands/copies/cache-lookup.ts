@@ -58,12 +58,16 @@ export async function lookUpTemplate(
 }
 
 export function unusableTemplate({ id }: Template, failures: readonly Failure[]): CacheLookup {
-  // The remedy for a suspended node does not apply to a template.
-  const problems = failures.map((each) =>
-    each.reason === 'saved_memory_unusable' ? `the memory of ${each.node}: ${each.problem}` : describeFailures([each]),
-  );
-  const message = `template ${id} cannot be used: ${problems.join('; ')}`;
+  const message = `template ${id} cannot be used: ${failures.map(describeTemplateFault).join('; ')}`;
   return { result: 'miss', reason: 'template_unusable', message, start: null };
+}
+
+/** The remedies for a suspended node and for a clone do not apply to a template. */
+function describeTemplateFault(fault: Failure): string {
+  if (fault.reason === 'saved_memory_unusable') return `the memory of ${fault.node}: ${fault.problem}`;
+  if (fault.reason === 'keys_not_replaced')
+    return [`the SSH keys of ${fault.node} could not be replaced`, ...fault.warnings].join(': ');
+  return describeFailures([fault]);
 }
 
 function chooseForLab(templates: readonly Template[], key: WantedKey, { nodes }: CacheScope): CacheLookup {

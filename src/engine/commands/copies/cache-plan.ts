@@ -22,6 +22,7 @@ import type { Plan } from '../../../core/plan/model.ts';
 import type { CachePlan, RebuildPlan } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
 import { findShareObstacle } from '../../inspect/saved-shares.ts';
+import { findLabImage } from '../../preflight/lab-images.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { computeKey, type KeyedLab, probedInputs, type StepFiles, withProbedInputs } from './cache-key.ts';
 import { describeFailures } from './template-saver.ts';
@@ -66,11 +67,11 @@ export async function planRebuild(ports: EnginePorts, request: CachePlanRequest)
 async function predictScope(
   ports: EnginePorts,
   request: CachePlanRequest,
-  { nodes, copied, isWholeLab }: CacheScope,
+  scope: CacheScope,
 ): Promise<Result<CachePlan>> {
-  const obstacle = await findShareObstacle(ports, copied);
+  const obstacle = await findShareObstacle(ports, scope.copied);
   if (obstacle !== null) return ok(skipped(obstacle));
-  return predictBest(ports, request, isWholeLab ? predictLab : predictNodes(nodes));
+  return predictBest(ports, request, scope.isWholeLab ? predictLab : predictNodes(scope));
 }
 
 function skipped(miss: Miss): CachePlan {
@@ -87,7 +88,7 @@ async function predictBest(
   if (!templates.ok) return ok(skipped({ reason: 'cache_unusable', message: describeFailures(templates.failures) }));
   const files = await request.readSteps();
   if (!files.ok) return files;
-  const { images, missing } = await findImages(ports, plan);
+  const { images, missing } = await findImages(ports, request);
   const predictions = all(
     await Promise.all(
       assumedProbes(templates.value).map((values) =>
@@ -99,7 +100,12 @@ async function predictBest(
   const rank = ({ result, steps }: Prediction): number =>
     result === 'miss' ? -1 : steps.filter(({ cached }) => cached).length;
   const best = predictions.value.reduce((first, next) => (rank(next) > rank(first) ? next : first));
-  return ok({ ...best, unchecked: [...(best.result === 'miss' ? [] : probedInputs), ...missing] });
+  const hasUnknownImage = plan.nodes.some(({ name, desired }) => desired !== null && !images.has(name));
+  const message =
+    best.reason === 'image_changed' && hasUnknownImage
+      ? `the templates cannot be compared with ${missing.join(' or ')}`
+      : best.message;
+  return ok({ ...best, message, unchecked: [...(best.result === 'miss' ? [] : probedInputs), ...missing] });
 }
 
 /** The values that the templates were saved with, newest first, because the host most likely still has them. */
@@ -111,20 +117,20 @@ function assumedProbes(templates: readonly Template[]): readonly (readonly strin
   return probes.length === 0 ? [[]] : [...new Map(probes.map((values) => [values.join('\n'), values])).values()];
 }
 
+/** If the cache lacks an image, the command uses the lab's copy, or fetches a file that is most likely the same. */
 async function findImages(
-  { images: store, resources }: EnginePorts,
-  { nodes, envelope }: Plan,
+  ports: EnginePorts,
+  { plan: { nodes, envelope }, state }: CachePlanRequest,
 ): Promise<Pick<KeyedLab, 'images'> & { readonly missing: readonly string[] }> {
-  const images = new Map<NodeName, StoredImage>();
+  const arch = envelope.arch === 'native' ? ports.resources.arch() : envelope.arch;
+  const images = new Map<NodeName, Pick<StoredImage, 'digest' | 'arch' | 'boot'>>();
   const missing = new Set<string>();
   for (const { name, desired } of nodes) {
     if (desired === null) continue;
-    const image = await store.resolve(
-      desired.spec.image,
-      envelope.arch === 'native' ? resources.arch() : envelope.arch,
-    );
-    if (image.ok) images.set(name, image.value);
-    else missing.add(`the image ${desired.spec.image}, which is not in the cache`);
+    const cached = await ports.images.resolve(desired.spec.image, arch);
+    const image = cached.ok ? cached.value : await findLabImage(ports, state, desired.spec.image, arch);
+    if (image !== null) images.set(name, image);
+    if (!cached.ok) missing.add(`the image ${desired.spec.image}, which is not in the cache`);
   }
   return { images, missing: [...missing] };
 }
@@ -134,7 +140,7 @@ type Prediction = Omit<CachePlan, 'unchecked'>;
 type Predictor = typeof predictLab;
 
 /** A part of a lab starts from the boot checkpoint, and runs all of its steps. */
-function predictNodes(nodes: readonly NodeName[]): Predictor {
+function predictNodes({ nodes, hasAllNodes }: CacheScope): Predictor {
   return async (ports, templates, lab, files) => {
     const provisioning = { ...files.provisioning, steps: [] };
     const key = await computeKey(ports, upChoice, lab, { ...files, provisioning });
@@ -146,7 +152,7 @@ function predictNodes(nodes: readonly NodeName[]): Predictor {
     const chosen = chooseBootCheckpoint(templates, key.value, nodes);
     if ('reason' in chosen) return ok({ result: 'miss', template: null, ...chosen, steps });
     const result = bootCheckpointResult(files.provisioning, nodes);
-    const message = 'a part of a lab can use only the boot checkpoint';
+    const message = `${hasAllNodes ? 'a lab with a network fault' : 'a part of a lab'} can use only the boot checkpoint`;
     return ok({ result, template: chosen.id, reason: null, message, steps });
   };
 }

@@ -14,17 +14,20 @@ import type { Failure } from '../../../core/errors/result.ts';
 import { settingsStepName } from '../../../core/provision/model.ts';
 import { isRunning } from '../../../core/provision/progress.ts';
 import type { CacheReport } from '../../../core/report/reports.ts';
-import type { LabState } from '../../../core/state/model.ts';
+import type { LabState, NodeRecord } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
+import { askGuest } from '../../inspect/ask-guest.ts';
 import { probeGuests } from '../../inspect/guests.ts';
 import { settleShares } from '../../inspect/saved-shares.ts';
 import { findMemoryBlockers } from '../../preflight/saved-vm.ts';
+import { guestTarget } from '../../runtime/context.ts';
 import type { BetweenSteps, EnginePorts } from '../../runtime/ports.ts';
 import { type CachedUpRequest, computeKey, type KeyedLab } from './cache-key.ts';
 import { freezeLab } from './freeze.ts';
 
 /** A login to an emulated guest on a busy host can take over a minute, and a lost template costs more. */
 const patienceMs = 180_000;
+const sshErrorStatus = 255;
 
 export type Saving = Pick<CacheReport, 'saved' | 'notSaved'>;
 
@@ -144,6 +147,9 @@ export class TemplateSaver {
     if (!state.ok) return { reason: 'save_failed', problem: describeFailures(state.failures) };
     const running = Object.values(state.value?.nodes ?? {}).filter(isRunning);
     const { signal } = this.#build.request;
+    const refusals = await Promise.all(running.map((record) => this.#checkSudo(record)));
+    const refusal = refusals.find((each) => each !== null);
+    if (refusal !== undefined) return refusal;
     const answers = await probeGuests(this.#ports, { state: state.value, running, signal, patienceMs });
     for (const record of running) {
       const { name, uuid } = record;
@@ -162,6 +168,19 @@ export class TemplateSaver {
       if (blocker !== null) return { reason: 'save_failed', problem: `${name} cannot be saved: ${blocker}` };
     }
     return null;
+  }
+
+  /** A copy needs sudo to replace the keys of its template. */
+  async #checkSudo(record: NodeRecord): Promise<Refusal | null> {
+    const target = guestTarget(record);
+    if (!target.ok) return null;
+    const { status, detail } = await askGuest(this.#ports, target.value, ['sudo', '-n', 'true']);
+    // The probe of the guest is more patient, and decides about a guest that does not answer.
+    if (status === 0 || status === null || status === sshErrorStatus) return null;
+    return {
+      reason: 'guest_modified',
+      problem: `sudo fails on ${record.name} (${detail}), and a copy needs it to start`,
+    };
   }
 
   /** Saves the lab as a template of its first `steps` steps, and returns the ID. */

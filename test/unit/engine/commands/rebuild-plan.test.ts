@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
 import { predictsRebuild } from '../../../../src/core/copy/cache-setting.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { planRebuild } from '../../../../src/engine/commands/copies/cache-plan.ts';
+import { planCache, planRebuild } from '../../../../src/engine/commands/copies/cache-plan.ts';
 import { computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
+import { baseImagePath } from '../../../../src/engine/steps/base-images.ts';
 import { rebuildPlanLines } from '../../../../src/ui/steps.ts';
-import { cachedUp, withTimes } from '../cached-lab.ts';
+import { cachedRecreate, cachedUp, labWithCacheOf, withTimes } from '../cached-lab.ts';
 import { lab, upRequest, valueOf } from '../lab.ts';
 import { provisioningOf, withSteps } from '../provision/steps-lab.ts';
 
@@ -24,7 +25,7 @@ async function built(text: string) {
 function planRequest({ ports, store }, text: string, scope = null) {
   const provisioning = provisioningOf(text);
   const request = upRequest(text, { provisioning, scope });
-  const state = store.history.at(-1);
+  const state = store.history.at(-1) ?? null;
   const readSteps = async () => ok({ provisioning, playbooks: new Map() });
   return { plan: valueOf(computePlan(ports, { ...request, state })), state, desired: request.desired, readSteps };
 }
@@ -92,4 +93,39 @@ test('vm_cache alone predicts a rebuild only if one is in question', async () =>
   const everyday = [plain, plain.replace('256MiB', '512MiB'), editStep(plain).replace('vm_cache: true', '')];
   expect(everyday.map((text) => predicts(text))).toEqual([false, false, false]);
   expect([predicts(plain, true), predicts(needsRecreate, false)]).toEqual([true, false]);
+});
+
+test('a network fault is the reason why a whole lab starts from the boot checkpoint', async () => {
+  const it = await built(plain);
+  const request = planRequest(it, plain);
+  const networkFaults = [{ kind: 'partition', groups: [['meta'], ['db-1']] }];
+  const state = { ...request.state, lab: { ...request.state.lab, networkFaults } };
+  expect(await planRebuild(readers(it), { ...request, state })).toMatchObject({
+    result: 'prefix',
+    message: 'a lab with a network fault can use only the boot checkpoint',
+  });
+});
+
+function withoutImageName({ ports }) {
+  const resolve = async (selector) => fail(failure('image_absent', { selector, recipe: null }));
+  const availability = async () => ok({ kind: 'unknown', nearest: null });
+  return { ...ports, images: { ...ports.images, resolve, availability } };
+}
+
+test("after an image's name was removed, the plan and the rebuild both find the template", async () => {
+  const it = await built(plain);
+  it.host.files.set(
+    baseImagePath(it.ports, 'sha256:mini'),
+    JSON.stringify({ virtualSizeBytes: 2 ** 29, snapshots: [] }),
+  );
+  const planned = await planRebuild(withoutImageName(it), planRequest(it, plain));
+  const { cache } = valueOf(await cachedRecreate(withoutImageName(it), plain));
+  expect([planned.result, cache.result, planned.template]).toEqual(['hit', 'hit', cache.template]);
+});
+
+test('the plan of a new lab does not say that an absent image has changed', async () => {
+  const it = labWithCacheOf(await built(plain));
+  expect(valueOf(await planCache(withoutImageName(it), planRequest(it, plain))).message).toBe(
+    'the templates cannot be compared with the image local-mini, which is not in the cache',
+  );
 });
