@@ -43,6 +43,8 @@ export type Event =
       readonly node: NodeName;
       readonly action: ActionKind;
       readonly disk: string | null;
+      /** The step deletes a disk of a replacement that never became the node. */
+      readonly isUnused?: true;
       readonly state: StepState;
     }
   | {

@@ -70,7 +70,7 @@ export function nextLiveModel(model: LiveModel, event: DisplayEvent, atMs: numbe
       );
     case 'step_changed':
       if (event.state !== 'running') return model;
-      return updateRow(model, { node: event.node, atMs, stage: stepKinds[event.action].label });
+      return updateRow(model, { node: event.node, atMs, stage: stepLabel(event) });
     case 'node_finished':
       return updateRow(model, {
         node: event.node,
@@ -184,10 +184,14 @@ function checkLine({ name, needs, failures }: Extract<DisplayEvent, { readonly k
 type StepChanged = Extract<DisplayEvent, { readonly kind: 'step_changed' }>;
 
 function stepLine(event: StepChanged, verbose: boolean): string | null {
-  const { label, milestone } = stepKinds[event.action];
-  const line = `${nodeLabel(event.node)}: ${label}${event.disk === null ? '' : ` (${event.disk})`}`;
+  const { milestone } = stepKinds[event.action];
+  const line = `${nodeLabel(event.node)}: ${stepLabel(event)}${event.disk === null ? '' : ` (${event.disk})`}`;
   if (verbose) return event.state === 'running' ? line : `${line}: ${event.state}`;
   return milestone && event.state === 'running' ? line : null;
+}
+
+function stepLabel({ action, isUnused }: StepChanged): string {
+  return stepKinds[action].label + (isUnused === true ? ' of the unused replacement' : '');
 }
 
 function prefix(node: string | null): string {

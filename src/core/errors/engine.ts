@@ -259,7 +259,7 @@ function deletionAdvice({ node, path, deletable }: EngineFailures['retained_inco
   const steps = {
     now: command,
     after_later_ones: `delete the disks retained after it, then ${command}`,
-    after_its_node: `destroy the node, then ${command}`,
+    after_its_node: `run recreate --delete-persistent ${node}, which erases all disks of the node. To keep its other persistent disks, destroy the node, then ${command}`,
   };
   return `To discard the disk, ${steps[deletable]}`;
 }

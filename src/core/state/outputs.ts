@@ -131,7 +131,7 @@ const guestOutputs = {
   rekeyDue: flag,
   /** A restore booted the guest and did not wait for it, so the next login must. */
   setupDue: flag,
-  /** The NICs or shares have changed since the last setup. */
+  /** The disks, NICs or shares have changed since the last setup. */
   devicesDue: flag,
   /** The user asked Paddock not to set the guest's clock. */
   keepClock: flag,

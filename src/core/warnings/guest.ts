@@ -38,7 +38,7 @@ export const guestWarningTexts = {
   reseed_pending: (f: OnNode, run: CommandFormatter) =>
     `reseed pending: the guest runs from saved memory and may repeat random numbers. To reseed it, run ${run(['up', f.node])}`,
   device_setup_pending: (f: OnNode, run: CommandFormatter) =>
-    `guest setup pending: the guest has not been configured since its NICs or shares changed. To configure it, run ${run(['up', f.node])}`,
+    `guest setup pending: the guest has not been configured since its disks, NICs or shares changed. To configure it, run ${run(['up', f.node])}`,
   peer_keys_not_sent: (f: { problem: string }) =>
     `could not update peer host keys: ${f.problem}. The next up will retry`,
   control_node_stopped: (f: { peers: readonly string[] }) =>

@@ -1,6 +1,8 @@
 // Runs a single step between two commits, so that the state always shows which steps may have had an effect.
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Action, Authorized } from '../../core/plan/actions.ts';
+import { findOtherInstances } from '../../core/plan/step-sequences.ts';
+import type { LabState } from '../../core/state/model.ts';
 import type { Running, OperationStep } from '../../core/state/permits.ts';
 import type { Resource } from '../../core/state/resources.ts';
 import type { StepError, StepState } from '../../core/state/step-status.ts';
@@ -136,7 +138,16 @@ class StepRecorder {
       node: action.node,
       action: action.kind,
       disk: 'disk' in action ? action.disk : null,
+      ...(deletesUnusedDisk(this.#session.state, action) && { isUnused: true }),
       state,
     });
   }
+}
+
+/** A replacement that a later recreate has abandoned is among the superseded instances, and never had a VM. */
+function deletesUnusedDisk(state: LabState, { kind, node, uuid }: Action): boolean {
+  if (kind !== 'remove_root_disk' && kind !== 'remove_data_disk') return false;
+  const { replacement, superseded } = findOtherInstances(state, node);
+  const abandoned = superseded.filter(({ process, guest }) => process === null && guest === null);
+  return [replacement, ...abandoned].some((record) => record?.uuid === uuid);
 }

@@ -339,7 +339,10 @@ async function recreateQuestion(
   const expectPlanArgs = expectPlan === null ? [] : ['--expect-plan', expectPlan];
   return {
     command,
-    lines,
+    lines:
+      plan.source.kind === 'applied'
+        ? [...lines, 'no provisioning step will run, because there is no manifest']
+        : lines,
     expected: expectedAnswer(command, grants),
     nonInteractiveCommand: [
       command,
