@@ -15,7 +15,12 @@ export interface SnapshotFailures {
     readonly intact: readonly NodeName[];
     readonly purpose: 'restore' | 'copy';
   };
-  snapshot_damaged: { readonly snapshot: string; readonly node: NodeName; readonly file: string };
+  snapshot_damaged: {
+    readonly snapshot: string;
+    readonly node: NodeName;
+    readonly file: string;
+    readonly wasDeleted?: true;
+  };
   snapshot_memory_unusable: { readonly snapshot: string; readonly node: NodeName; readonly problem: string };
   snapshot_restore_unfinished: { readonly snapshot: string; readonly node: NodeName };
   disk_snapshot_in_use: { readonly snapshot: string; readonly node: NodeName; readonly path: string };
@@ -77,7 +82,9 @@ export const snapshotTexts = {
     class: 'integrity',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: ${f.file} is missing or lacks the data of snapshot ${f.snapshot}. Restore the original file, or choose another snapshot`,
+      f.wasDeleted === true
+        ? `node ${f.node}: snapshot ${f.snapshot} needs a data disk that was deleted (${f.file}). Choose another snapshot, or copy the remaining disks with disk export --snapshot`
+        : `node ${f.node}: ${f.file} is missing or lacks the data of snapshot ${f.snapshot}. Restore the original file, or choose another snapshot`,
     next: () => [['snapshot', 'list']],
     explanation: 'A file that holds part of the snapshot was deleted or replaced. Restore the original file.',
   },

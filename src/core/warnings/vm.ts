@@ -34,5 +34,5 @@ export const vmWarningTexts = {
     `the host CPU or kernel changed from ${f.from} to ${f.to} since the memory was saved, so the guest may use CPU features that are now missing. If programs crash, run ${run(['restart', f.node])}`,
   saved_memory_left: (f: Caused) => `could not delete the saved memory: ${describeCauses(f)}`,
   sync_failed: (f: { timedOut: boolean }) =>
-    `sync ${f.timedOut ? 'timed out' : 'failed'} in the guest, so the saved disks may lack recent writes`,
+    `sync ${f.timedOut ? 'timed out' : 'failed'} in the guest, so saved or detached disks may lack recent writes`,
 };

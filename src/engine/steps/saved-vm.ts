@@ -50,7 +50,7 @@ export async function saveNode(
   return ok({ ...saved.value, memory: { ...memory, ...cpu, ...(shares && { shares }) } });
 }
 
-/** Runs `sync` in the guest, so that the saved disks include its cached writes. A failure only warns. */
+/** Runs `sync` in the guest, so that its disk files include its cached writes. A failure only warns. */
 export async function flushGuest(
   { guest, events }: EnginePorts,
   record: NodeRecord,

@@ -1,4 +1,5 @@
 // `snapshot restore`: terminates the saved nodes, reverts their disks, and starts the nodes that were running.
+import type { Uuid } from '../../../core/base/primitives.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { withSetupDue } from '../../../core/guest/wake.ts';
@@ -11,6 +12,7 @@ import {
   type RestoreGrant,
 } from '../../../core/plan/authorize-snapshot.ts';
 import { allDataOf } from '../../../core/plan/discarded-data.ts';
+import type { Evidence } from '../../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { restoreLines } from '../../../core/report/snapshots.ts';
 import type { NodeRecord, LabState, CommandOption } from '../../../core/state/model.ts';
@@ -29,7 +31,7 @@ import { type Mutation, type Preview, previewInLab } from '../../runtime/mutatio
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { storeBaseImages } from '../../steps/base-images.ts';
 import { inspectDisks } from '../../steps/disks.ts';
-import { savedFiles } from '../../steps/saved-vm.ts';
+import { flushGuest, savedFiles } from '../../steps/saved-vm.ts';
 import { withSwitchRepair } from '../network/faults.ts';
 import { executeSnapshotWork } from './operation.ts';
 import { observeVms, type RestoreSnapshotRequest, runSnapshotCommand, snapshotPrompt } from './snapshot.ts';
@@ -43,6 +45,7 @@ interface ReviewedRestore extends AuthorizedSnapshot<RestoreGrant> {
 interface PreparedRestore extends HostAssessment {
   readonly grants: readonly RestoreGrant[];
   readonly starting: readonly NodeRecord[];
+  readonly vms: ReadonlyMap<Uuid, Evidence>;
 }
 
 /** Prompts, then returns the selected nodes to their saved state. Other nodes are not affected. */
@@ -78,7 +81,7 @@ async function execute(
   ports: EnginePorts,
   session: StateSession,
   request: RestoreSnapshotRequest,
-  { grants, starting, findings, inputs }: PreparedRestore,
+  { grants, starting, vms, findings, inputs }: PreparedRestore,
 ): Promise<Result<OperationReport>> {
   const stored = await storeBaseImages(ports, findings);
   if (!stored.ok) return markNothingChanged(stored);
@@ -88,12 +91,7 @@ async function execute(
       node: record.name,
       warning: warning('shares_detached', { node: record.name }),
     });
-  for (const grant of grants) {
-    const { name: node } = grant.record;
-    const paths = detachedDisks(grant).map(({ path }) => path);
-    if (paths.length > 0)
-      ports.events.emit({ kind: 'warning', node, warning: warning('disks_detached', { node, paths }) });
-  }
+  await Promise.all(grants.map((grant) => prepareDetachment(ports, grant, vms.get(grant.record.uuid), request.signal)));
   const { stop, revert, start, setUp } = restoreActions(grants, starting);
   const logins = request.wait === 'running' ? [] : setUp;
   // Guests that boot need no common instant. Each keeps its place in the parallel limit until it is ready.
@@ -111,6 +109,22 @@ async function execute(
   const onClose: Transition = (state) =>
     booting.reduce((next, { record }) => updateNode(record.name, withSetupDue)(next), state);
   return executeSnapshotWork(ports, session, { header, phases, inputs, onClose, reportedAction: 'restored' }, request);
+}
+
+/** A detached disk keeps its data, so it needs the guest's cached writes. A guest that cannot flush them only warns. */
+async function prepareDetachment(
+  ports: EnginePorts,
+  grant: RestoreGrant,
+  vm: Evidence | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  const { name: node } = grant.record;
+  const paths = detachedDisks(grant).map(({ path }) => path);
+  if (paths.length === 0) return;
+  ports.events.emit({ kind: 'warning', node, warning: warning('disks_detached', { node, paths }) });
+  if (vm?.kind !== 'running') return;
+  if (vm.paused) ports.events.emit({ kind: 'warning', node, warning: warning('sync_failed', { timedOut: false }) });
+  else await flushGuest(ports, grant.record, signal);
 }
 
 /** Checks the saved data and the requirements for starting, before any VM is terminated. */
@@ -133,7 +147,7 @@ async function prepare(ports: EnginePorts, { state, grants }: ReviewedRestore): 
     }),
   );
   const host = await assessHost(ports, { state, plan: null, needs, isAllOrNothing: true });
-  return host.ok ? ok({ grants, starting, ...host.value }) : host;
+  return host.ok ? ok({ grants, starting, vms: evidence.value, ...host.value }) : host;
 }
 
 /** Predicts a node's record after the revert. It omits the saved memory, which does not match the disks yet. */
@@ -159,7 +173,7 @@ export async function checkSavedData(
   );
   if (deleted.length > 0)
     return deleted.map((file) =>
-      failure('snapshot_damaged', { snapshot, node: record.name, file: ports.layout.absolute(file) }),
+      failure('snapshot_damaged', { snapshot, node: record.name, file: ports.layout.absolute(file), wasDeleted: true }),
     );
   const problems = await checkNodeFiles(ports, record);
   if (problems.length > 0) return problems;
