@@ -96,7 +96,7 @@ export function snapshotListText({ snapshots, incomplete }: SnapshotListReport, 
     ...snapshots
       .filter(({ lostNodes }) => lostNodes.length > 0)
       .map(({ name, nodes, lostNodes }) => {
-        const problem = `cannot restore destroyed or recreated nodes: ${lostNodes.join(', ')}`;
+        const problem = `cannot restore nodes that were destroyed, recreated or lost a disk: ${lostNodes.join(', ')}`;
         const intact = nodes.map((node) => node.name).filter((node) => !lostNodes.includes(node));
         return intact.length === 0
           ? warning(name, problem)

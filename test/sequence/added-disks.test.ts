@@ -28,6 +28,17 @@ fullTest('the name of a snapshot that was deleted from detached disks is free', 
   expectValid([...detach, { kind: 'deleteSnapshot', lab: 'a', snapshot: 's2' }, add, save('s2')]),
 );
 
+fullTest('a new disk does not stand in for the deleted disk of a snapshot', () =>
+  expectValid([
+    ...detach,
+    { kind: 'deleteDisk', ...db, disk: 'wal' },
+    add,
+    restore('s2'),
+    clone('s2', 'b'),
+    restore('s1'),
+  ]),
+);
+
 fullTest('an adoption finds attached and detached disks', () =>
   expectValid([...detach, { kind: 'adopt', lab: 'a' }, add, { kind: 'adopt', lab: 'a' }, up]),
 );

@@ -181,6 +181,21 @@ export const commandKinds: Record<string, CommandKind> = {
       return (world) => world.paddock(command.lab, `snapshot delete ${command.snapshot} --yes`);
     },
   },
+  deleteDisk: {
+    feature: 'snapshots',
+    weight: 1,
+    choices: () => ({ lab, node, disk: ['osd', '/data', ...added] }),
+    apply(command, { lab }) {
+      if (lab.retained[command.node]?.[command.disk] === undefined) return null;
+      takeDisk(lab, command.node, command.disk);
+      for (const { [command.node]: saved } of Object.values(lab.snapshots)) {
+        if (saved?.disks[command.disk] === undefined) continue;
+        Reflect.deleteProperty(saved.disks, command.disk);
+        saved.lacksDisk = true;
+      }
+      return (world) => world.paddock(command.lab, `disk delete ${command.node} ${command.disk} --yes`);
+    },
+  },
   clone: {
     feature: 'copies',
     weight: 3,
@@ -425,6 +440,7 @@ function readNodes({ snapshot, node = null }, { lab, refuse }: Context): Nodes |
   const entries = Object.entries(all).filter(([name]) => node === null || name === node);
   if (lab.awaitsSetup && entries.some(([, each]) => each?.power === 'running')) return null;
   if (entries.some(([, each]) => each === null)) refuse('snapshot_unusable');
+  if (entries.some(([, each]) => each?.lacksDisk)) refuse('snapshot_damaged');
   if (entries.some(([, each]) => each?.power === 'suspended')) refuse('node_suspended');
   if (entries.length === 0) return null;
   const nodes = structuredClone(Object.fromEntries(entries.filter(([, each]) => each !== null)));

@@ -52,6 +52,8 @@ export interface Node {
   steps: Step[];
   wasAdopted?: boolean;
   isClosed?: boolean;
+  /** One of the disks of this saved node has been deleted. */
+  lacksDisk?: boolean;
 }
 
 export type Nodes = Record<string, Node>;

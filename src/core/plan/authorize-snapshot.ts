@@ -14,7 +14,7 @@ import {
   findLabSnapshot,
   hasSavedShares,
   labSnapshots,
-  lostNodes,
+  removedNodes,
   restorableNodes,
   withoutMemory,
 } from '../state/snapshots.ts';
@@ -155,7 +155,7 @@ function selectSavedNodes(
     const problem = `snapshot ${snapshot.name} has no node ${JSON.stringify(unknown)}; it has ${saved.join(', ')}`;
     return fail(failure('usage_error', { problem }));
   }
-  const lost = lostNodes(state, snapshot).filter((name) => requested.includes(name));
+  const lost = removedNodes(state, snapshot).filter((name) => requested.includes(name));
   const restorable = restorableNodes(state, snapshot);
   const intact = restorable.filter((name) => requested.includes(name));
   const unfinished = restorable.filter((name) => state.nodes[name]?.restoring === snapshot.name);
@@ -163,7 +163,9 @@ function selectSavedNodes(
   const isFinishing = purpose === 'restore' && intact.some((name) => unfinished.includes(name));
   if (lost.length > 0 && !isFinishing)
     return fail(failure('snapshot_unusable', { snapshot: snapshot.name, nodes: lost, intact, purpose }));
-  const selected = isFinishing ? [...intact, ...unfinished] : intact;
+  // A node with a deleted disk stays selected, so that the check of its saved data reports it.
+  const present = requested.filter((name) => lost.every((each) => each !== name));
+  const selected = isFinishing ? [...present, ...unfinished] : present;
   return ok(snapshot.nodes.filter(({ name }) => selected.includes(name)));
 }
 

@@ -28,7 +28,7 @@ interface ListedSnapshot {
   /** Saved memory, plus the space that the disks occupied. Unchanged disk data is shared with the current contents. */
   readonly sizeBytes: number;
   readonly nodes: readonly { readonly name: NodeName; readonly running: boolean; readonly memory: boolean }[];
-  /** Nodes that were destroyed or recreated. Only the other nodes can be restored. */
+  /** Nodes that were destroyed or recreated, or lost a saved disk. Only the other nodes can be restored. */
   readonly lostNodes: readonly NodeName[];
 }
 

@@ -1,10 +1,10 @@
 // Queries and state transitions for lab snapshots.
-import type { NodeName, Sha256 } from '../base/primitives.ts';
+import type { NodeName, Sha256, Uuid } from '../base/primitives.ts';
 import { clearedReformatOutputs } from '../spec/disks.ts';
 import { nicLayoutOf, restoredNicLayout } from '../spec/nics.ts';
 import { canonicalJson, type NodeSizes } from '../spec/spec.ts';
 import { commitDisks, savedLayout, withDisks } from './disk-layout.ts';
-import { diskMarks, type NodeRecord, type LabState } from './model.ts';
+import { diskMarks, type NodeRecord, type LabState, type RetainedDisk } from './model.ts';
 import { commitDevices, updateInstance, updateNode, withNics } from './nodes.ts';
 import { withProvisioning } from './provisioning.ts';
 import { beginResize, commitResize, observedSpec } from './resize.ts';
@@ -22,10 +22,26 @@ export function findLabSnapshot(state: LabState, name: string): LabSnapshot | un
 }
 
 /** The saved nodes that have since been destroyed or recreated. */
-export function lostNodes(state: LabState | null, { nodes }: LabSnapshot): readonly NodeName[] {
+export function removedNodes(state: LabState | null, { nodes }: LabSnapshot): readonly NodeName[] {
   return nodes
     .filter(({ name, uuid }) => state?.nodes[name]?.uuid !== uuid || state.nodes[name].phase !== 'committed')
     .map(({ name }) => name);
+}
+
+/** The saved nodes that were removed, or whose saved data was on a disk that has been deleted. */
+export function lostNodes(state: LabState | null, snapshot: LabSnapshot): readonly NodeName[] {
+  const removed = removedNodes(state, snapshot);
+  const isLost = ({ name, disks }: SavedNode): boolean =>
+    state === null ||
+    removed.includes(name) ||
+    disks.some(({ diskUuid }) => diskUuid !== undefined && !hasDisk(state, name, diskUuid));
+  return snapshot.nodes.filter(isLost).map(({ name }) => name);
+}
+
+/** An unfinished replacement returns its reattached disks if it is rolled back. */
+function hasDisk({ nodes, replacements, retained }: LabState, node: NodeName, diskUuid: Uuid): boolean {
+  const holders = [nodes[node]?.disks, replacements[node]?.replacement?.record.disks, retained];
+  return holders.some((disks = []) => disks.some((disk) => disk.diskUuid === diskUuid));
 }
 
 /** The nodes that can return to this snapshot. */
@@ -39,6 +55,13 @@ export function dependentSnapshots(state: LabState | null, nodes: readonly NodeN
   return labSnapshots(state)
     .filter((snapshot) => restorableNodes(state, snapshot).some((name) => nodes.includes(name)))
     .map(({ name }) => name);
+}
+
+/** Names the snapshots to which a node can return only while this retained disk exists. */
+export function snapshotsNeedingDisk(state: LabState, { node, diskUuid }: RetainedDisk): readonly string[] {
+  const retained = state.retained.filter((disk) => disk.diskUuid !== diskUuid);
+  const remaining = dependentSnapshots({ ...state, retained }, [node]);
+  return dependentSnapshots(state, [node]).filter((name) => !remaining.includes(name));
 }
 
 /** Replaces or adds the snapshot with this name. Null removes it. */

@@ -18,7 +18,7 @@ test('snapshot list shows the time, size and nodes, and explains unusable snapsh
   ).toMatchInlineSnapshot(`
     "SNAPSHOT  SAVED (UTC)       SIZE      NODES
     base      2026-01-01 12:00  117.7MiB  meta, db (disks only)
-    warning: base: cannot restore destroyed or recreated nodes: db. To restore the others, run paddock snapshot restore base meta
+    warning: base: cannot restore nodes that were destroyed, recreated or lost a disk: db. To restore the others, run paddock snapshot restore base meta
     warning: next: its save or deletion has not finished. To free its space, run paddock snapshot delete next"
   `);
 });

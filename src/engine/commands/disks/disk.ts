@@ -26,6 +26,7 @@ import { createSteps } from '../../../core/state/operations.ts';
 import { labPaths } from '../../../core/state/paths.ts';
 import { allInstances } from '../../../core/state/queries.ts';
 import { snapshotTag } from '../../../core/state/saved-vm.ts';
+import { snapshotsNeedingDisk } from '../../../core/state/snapshots.ts';
 import { inspectDataDisk, isDiskTruncated, readModificationTimes } from '../../inspect/disks.ts';
 import { observeNodes } from '../../inspect/vms.ts';
 import { fingerprintChange } from '../../runtime/confirmation.ts';
@@ -65,7 +66,7 @@ export function deleteDiskSnapshot(ports: EnginePorts, request: DiskRequest): Pr
   return runDiskChange(ports, snapshotChange(ports, 'disk delete-snapshot', request));
 }
 
-/** Prompts, then deletes the retained disk that `disk export` would read. Its file may already be gone. */
+/** Prompts, then deletes the retained disk that `disk export --retained` would read. Its file may already be gone. */
 export function deleteRetainedDisk(ports: EnginePorts, request: DeleteRequest): Promise<Result<OperationReport>> {
   return runDiskChange(ports, deletionChange(ports, request));
 }
@@ -255,10 +256,15 @@ async function reviewDeletion(
   });
   if (!idle.ok) return idle;
   const actions = labCleanupActions(grant, { retained: [disk], uuid: diskUuid });
-  return ok({ node, actions, details: disk, describe: () => describeDeletion(ports, disk) });
+  const unusable = snapshotsNeedingDisk(state, disk);
+  return ok({ node, actions, details: { disk, unusable }, describe: () => describeDeletion(ports, disk, unusable) });
 }
 
-async function describeDeletion(ports: EnginePorts, disk: RetainedDisk): Promise<readonly string[]> {
+async function describeDeletion(
+  ports: EnginePorts,
+  disk: RetainedDisk,
+  unusableSnapshots: readonly string[],
+): Promise<readonly string[]> {
   const { node, path, virtualSizeBytes, file, retainedAt } = disk;
   const modificationTimes = await readModificationTimes(ports, [file]);
   const image = file in modificationTimes ? await ports.hypervisor.inspectImage(ports.layout.absolute(file)) : null;
@@ -267,6 +273,7 @@ async function describeDeletion(ports: EnginePorts, disk: RetainedDisk): Promise
   return [
     `disk ${path} of ${node}, ${displaySize(virtualSizeBytes)}, retained ${formatTime(retainedAt)}`,
     `  deletes  ${file}, ${formatLastWritten(file, modificationTimes)}${snapshots}`,
+    ...unusableSnapshots.map((snapshot) => `  makes    snapshot ${snapshot} unusable for ${node}`),
     '  keeps    every node and every other disk',
   ];
 }
