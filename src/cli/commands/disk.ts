@@ -72,6 +72,7 @@ const diskExportCommand: Command = {
   arguments: [...anyDiskArguments, { name: 'file', required: true, variadic: false, description: 'File to create' }],
   options: [
     { flags: '--snapshot <name>', description: 'Export this snapshot instead of the current contents' },
+    { flags: '--retained', description: 'Export the retained disk, even if an attached disk has its path' },
     { flags: '--format <format>', description: 'qcow2 or raw (default: qcow2)' },
   ],
   examples: [
@@ -152,6 +153,7 @@ function exportRequest(invocation: Invocation): Result<RequestOf<'disk export'>>
   return ok({
     node,
     path: mountPath(path),
+    retained: flag(invocation, 'retained'),
     snapshot: textOption(invocation, 'snapshot'),
     format,
     to: destination.value,

@@ -4,7 +4,12 @@ import { displaySize } from '../base/text.ts';
 import type { FailureTexts, NextCommand } from './classes.ts';
 
 export interface DiskFailures {
-  unknown_disk: { readonly node: NodeName; readonly path: string; readonly known: readonly string[] };
+  unknown_disk: {
+    readonly node: NodeName;
+    readonly path: string;
+    readonly known: readonly string[];
+    readonly isRetained?: true;
+  };
   unknown_snapshot: {
     readonly node: NodeName;
     readonly path: string;
@@ -70,12 +75,16 @@ export function exportCommand(node: string, path: string): NextCommand {
   return ['disk', 'export', node, path, `${node}-${path.replace(/^\//u, '').replaceAll('/', '-')}.qcow2`];
 }
 
+export function retainedExportCommand(node: string, path: string): NextCommand {
+  return [...exportCommand(node, path), '--retained'];
+}
+
 export const diskTexts = {
   unknown_disk: {
     class: 'usage',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node} has no data disk ${f.path}${f.known.length === 0 ? '' : `; it has ${f.known.join(', ')}`}`,
+      `node ${f.node} has no ${f.isRetained === true ? 'retained' : 'data'} disk ${f.path}${f.known.length === 0 ? '' : `; it has ${f.known.join(', ')}`}`,
     next: () => [['disk', 'list']],
     explanation: 'The node has no data disk with that path or name.',
     commands: ['disk list'],

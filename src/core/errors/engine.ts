@@ -4,7 +4,7 @@ import { displaySize } from '../base/text.ts';
 import type { UnfinishedChange, Deletable } from '../plan/model.ts';
 import type { RegistrationStatus } from '../state/model.ts';
 import type { FailureTexts, CommandFormatter } from './classes.ts';
-import { exportCommand } from './disk.ts';
+import { exportCommand, retainedExportCommand } from './disk.ts';
 import { archOption, type ForeignArch } from './image.ts';
 import { initCommand, type NearVagrantfile } from './manifest.ts';
 import { applicableSuggestions, unfinishedOperationClause, commandToResume, registrationClause } from './hints.ts';
@@ -159,7 +159,7 @@ export const engineTexts = {
       // `disk delete` would select a newer, intact disk first.
       if (f.deletable !== 'now') return [['disk', 'list']];
       const deletion = ['disk', 'delete', f.node, f.path];
-      return f.problem === 'cut_off' ? [exportCommand(f.node, f.path), deletion] : [deletion];
+      return f.problem === 'cut_off' ? [retainedExportCommand(f.node, f.path), deletion] : [deletion];
     },
     explanation:
       'The file of a retained disk is missing or truncated. Restore it, or delete the disk to start with an empty one.',

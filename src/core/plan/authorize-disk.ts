@@ -172,8 +172,11 @@ export function authorizeRetainedDisk(
     const persistent = isPersistentDisk(attached.record, attached.spec.id);
     return fail(failure('disk_attached', { node: name, path, persistent }));
   }
-  const known = [...new Set(retained.map((each) => each.path))].sort(compareText);
-  return fail(failure('unknown_disk', { node: name, path, known }));
+  return fail(failure('unknown_disk', { node: name, path, known: retainedPaths(state, node) }));
+}
+
+export function retainedPaths(state: LabState, node: string): readonly string[] {
+  return [...new Set(retainedDisksOf(state, node).map(({ path }) => path))].sort(compareText);
 }
 
 /** Finds a data disk by mount path, even if it has been deleted or retained. */

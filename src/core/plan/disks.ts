@@ -71,7 +71,7 @@ export function replacementDispositions(
 
 /** Covers the disks that a reload adds to an existing node. */
 export function addedDiskDispositions(record: NodeRecord, spec: NodeSpec, state: LabState): readonly DiskDisposition[] {
-  return newDispositions(addedDisks(record, spec.disks), attachableDisks(state, record));
+  return newDispositions(addedDisks(record, spec.disks), attachableDisks(state, record, spec.disks));
 }
 
 function givenUpDispositions(spec: NodeSpec, state: LabState, givenUp: readonly DiskRef[]): readonly DiskDisposition[] {

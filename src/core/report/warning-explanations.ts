@@ -29,7 +29,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   template_not_saved:
     'The lab was built, but the next build cannot start from it. The message and cache.notSaved give the cause.',
   snapshot_lost_nodes:
-    'A snapshot cannot restore a node that was destroyed or recreated after the save. Restore the other nodes by name, or save a new snapshot.',
+    'A snapshot cannot restore a node that was destroyed or recreated after the save, or whose saved disk was deleted. Restore the other nodes by name, or save a new snapshot.',
   rolling_back:
     'The command did not succeed, and Paddock is undoing its unfinished changes. Wait for the result, which gives the cause.',
   destroy_incomplete: 'An earlier destroy did not finish. Run paddock destroy NODE again.',
@@ -103,7 +103,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   saved_memory_left:
     'The memory that a suspend saved is no longer needed, but could not be deleted. It only takes up space, so fix the cause in the message when convenient.',
   sync_failed:
-    'The guest did not flush its file systems before the save, so the saved disks may lack recent writes. For a consistent copy, stop the node and save again.',
+    'The guest did not flush its file systems before a save or a restore, so saved or detached disks may lack recent writes. For a consistent copy, stop the node and save again.',
 
   // Disks
   snapshot_restore_unfinished:
@@ -143,7 +143,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The guests have another architecture than this host, so they use slow software emulation. For full speed, import the archive on a host of their architecture.',
   firmware_vars_replaced:
     "The node's UEFI variables do not fit the firmware of this host, and were reset. If the guest relies on its own boot entries, add them again.",
-  retained_disk_not_exported: 'An archive contains no retained disks. To copy one, run paddock disk export.',
+  retained_disk_not_exported: 'An archive contains no retained disks. To copy one, run paddock disk export --retained.',
   source_key_exported:
     "The disks were copied from another lab, so the archive may contain that lab's control key. To replace the key, export that lab too.",
   project_exported:

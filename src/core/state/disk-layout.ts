@@ -2,7 +2,7 @@
 import type { Sha256, Uuid } from '../base/primitives.ts';
 import type { ActionOf } from '../plan/actions.ts';
 import type { DiskSpec } from '../spec/spec.ts';
-import { retainedDisksOf, toRetainedDisk } from './disks.ts';
+import { outlivesInstance, retainedDisksOf, toRetainedDisk } from './disks.ts';
 import { isPersistentDisk, type LabState, type NodeRecord, type RetainedDisk } from './model.ts';
 import { commitDevices, dataDiskResource } from './nodes.ts';
 import type { SavedNode } from './saved-vm.ts';
@@ -11,8 +11,12 @@ import type { SavedNode } from './saved-vm.ts';
 export type DiskLayout = Pick<ActionOf<'set_disks'>, 'disks' | 'diskUuids'>;
 
 /** The retained disks that this instance may attach, newest first. */
-export function attachableDisks(state: LabState, { name, uuid }: NodeRecord): readonly RetainedDisk[] {
-  return retainedDisksOf(state, name).filter(({ detachedFrom = uuid }) => detachedFrom === uuid);
+export function attachableDisks(
+  state: LabState,
+  { name, uuid }: NodeRecord,
+  wanted: readonly DiskSpec[],
+): readonly RetainedDisk[] {
+  return retainedDisksOf(state, name).filter((disk) => disk.detachedFrom === uuid || outlivesInstance(disk, wanted));
 }
 
 export function addedDisks({ spec }: NodeRecord, wanted: readonly DiskSpec[]): readonly DiskSpec[] {

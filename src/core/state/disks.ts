@@ -39,7 +39,7 @@ export function lastingDisks(state: LabState, spec: NodeDisks): readonly Retaine
 
 function survivingDisks(state: LabState, { name, disks }: NodeDisks): readonly RetainedDisk[] {
   const current = state.nodes[name];
-  const retained = retainedDisksOf(state, name).filter(({ detachedFrom }) => detachedFrom === undefined);
+  const retained = retainedDisksOf(state, name).filter((disk) => outlivesInstance(disk, disks));
   if (current === undefined || current.phase === 'destroyed') return retained;
   const replacement = state.replacements[name]?.replacement?.record;
   return [
@@ -48,6 +48,11 @@ function survivingDisks(state: LabState, { name, disks }: NodeDisks): readonly R
     ...(replacement === undefined ? [] : reattachedDisks(replacement)),
     ...retained,
   ];
+}
+
+/** A disk that a restore detached passes to another instance only if it was persistent, or is now marked so. */
+export function outlivesInstance({ path, detachedFrom }: RetainedDisk, wanted: readonly DiskSpec[]): boolean {
+  return detachedFrom === undefined || wanted.some((disk) => disk.path === path && disk.persistent);
 }
 
 /** The retained disks of a node, newest first. For equal timestamps, the later entry counts as newer. */

@@ -4,7 +4,7 @@ import { compareText } from '../base/text.ts';
 import type { Action } from '../plan/actions.ts';
 import { type NicLayout, withNicLayout } from '../spec/nics.ts';
 import { hashSpec, type NodeSpec, type SharedPolicy, type ShareSpec } from '../spec/spec.ts';
-import { persistentDisks } from './disks.ts';
+import { outlivesInstance, persistentDisks } from './disks.ts';
 import { inheritHostPorts } from './host-ports.ts';
 import {
   type AppliedNode,
@@ -92,7 +92,8 @@ export function dataDiskResource(node: Pick<NewNode, 'spec' | 'diskUuids' | 'ret
         ? {}
         : {
             virtualSizeBytes: retainedDisk.virtualSizeBytes,
-            ...(retainedDisk.detachedFrom === undefined && { reattached: true }),
+            // The mark keeps a rollback from deleting the disk, and also makes it persistent.
+            ...(outlivesInstance(retainedDisk, node.spec.disks) && { reattached: true }),
             ...diskMarks(retainedDisk),
           },
     error: null,

@@ -1,6 +1,6 @@
 // What an import dropped or changed, and what an export left to do.
 import type { CommandFormatter } from '../errors/classes.ts';
-import { exportCommand } from '../errors/disk.ts';
+import { retainedExportCommand } from '../errors/disk.ts';
 import { type Caused, describeCauses, type OnNode } from './fields.ts';
 
 export const archiveWarningTexts = {
@@ -13,8 +13,8 @@ export const archiveWarningTexts = {
   architecture_pinned: (f: { arch: string }) =>
     `vm_arch changed from native to ${f.arch}, so the guests use slow software emulation`,
   firmware_vars_replaced: () => 'its UEFI variables were reset, because they do not fit the firmware of this host',
-  retained_disk_not_exported: (f: OnNode & { path: string }, run: CommandFormatter) =>
-    `its retained disk ${f.path} is not in the archive. To copy it, run ${run(exportCommand(f.node, f.path))}`,
+  retained_disk_not_exported: (f: OnNode & { path: string; hasNewer: boolean }, run: CommandFormatter) =>
+    `its retained disk ${f.path} is not in the archive. To copy it, ${f.hasNewer ? 'first copy and delete the disks that were retained later for that path, then ' : ''}run ${run(retainedExportCommand(f.node, f.path))}`,
   source_key_exported: (f: { nodes: readonly string[] }) =>
     `the disks of ${f.nodes.join(', ')} were copied from another lab, so the archive may contain that lab's control key. To replace the key, export that lab too`,
   project_exported: () =>

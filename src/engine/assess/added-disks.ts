@@ -15,7 +15,7 @@ interface Reloaded {
 
 export function addedDisksToReattach(state: LabState | null, { grant, record }: Reloaded): readonly DiskToReattach[] {
   if (state === null || record === null || grant === undefined || !('disks' in grant)) return [];
-  return matchDisksToReattach(state, addedDisks(record, grant.disks), attachableDisks(state, record));
+  return matchDisksToReattach(state, addedDisks(record, grant.disks), attachableDisks(state, record, grant.disks));
 }
 
 /** Chooses the UUIDs of the new disks. Returns no fields if the node gets no disk. */

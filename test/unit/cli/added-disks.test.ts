@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { ok } from '../../../src/core/errors/result.ts';
 import { computePlan } from '../../../src/engine/commands/nodes/apply.ts';
 import { upRequest, valueOf } from '../engine/lab.ts';
 import { withDocuments } from '../engine/with-documents.ts';
@@ -14,6 +15,7 @@ const kept = '{ path: /kept, size: 2GiB, persistent: true }';
 
 const attached = ({ host }: ModelCli) => [...host.vms.values()].flatMap(({ config }) => config.dataDisks);
 const serials = (cli: ModelCli) => attached(cli).map(({ serial }) => serial);
+const warningCodes = ({ ports }: ModelCli) => ports.seen.map(({ warning }) => warning?.reason);
 const planned = async (cli: ModelCli) => (await succeed(cli, 'plan')).nodes[0];
 
 async function editedLab(edited: string, original = manifest([osd, data])) {
@@ -80,13 +82,86 @@ test('a plan knows that reload reattaches the disk that a restore detached', asy
   expect(effects()).toMatchObject({ makes: [], attaches: [expect.stringContaining('disk wal')] });
 });
 
-test('a snapshot whose detached disk was deleted is refused', async () => {
+test.each([
+  ['answers', { status: 0, syncs: 1, warns: false }],
+  ['is unreachable', { status: 255, syncs: 1, warns: true }],
+  ['is paused', { isPaused: true, syncs: 0, warns: true }],
+])('a restore syncs only before it detaches a disk, and succeeds if the guest %s', async (_name, row) => {
+  const cli = await editedLab(manifest([osd, data, wal]));
+  for (const line of ['snapshot save old', 'reload']) await succeed(cli, line);
+  if (row.isPaused) for (const [key, vm] of cli.host.vms) cli.host.vms.set(key, { ...vm, state: 'paused' });
+  const calls = [];
+  vi.spyOn(cli.ports.guest, 'capture').mockImplementation(async (_target, { command }) => {
+    calls.push([...command, serials(cli).includes('wal')]);
+    return ok(row.status);
+  });
+  const restored = await cli.run('snapshot restore old --yes');
+  expect([restored.exit, warningCodes(cli).includes('sync_failed')]).toEqual([0, row.warns]);
+  await succeed(cli, 'snapshot restore old --yes');
+  expect(calls).toEqual(Array(row.syncs).fill(['sync', true]));
+});
+
+test('the deletion of a detached disk names the snapshots that need it, which are then marked and refused', async () => {
   const cli = await editedLab(manifest([osd, data, wal]));
   for (const line of ['snapshot save old', 'reload', 'snapshot save new', 'snapshot restore old --yes'])
     await succeed(cli, line);
+  const lost = async () => (await succeed(cli, 'snapshot list')).snapshots.map(({ lostNodes }) => lostNodes);
+  const preview = JSON.stringify(await succeed(cli, 'disk delete meta wal --dry-run'));
+  expect(preview.match(/snapshot \w+ unusable/gu)).toEqual(['snapshot new unusable']);
+  expect(await lost()).toEqual([[], []]);
   await succeed(cli, 'disk delete meta wal --yes');
+  expect(warningCodes(cli)).toContain('snapshot_lost_nodes');
+  expect(await lost()).toEqual([[], ['meta']]);
   expect((await cli.run('snapshot restore new --yes')).answer).toMatchObject({ reason: 'snapshot_damaged' });
   expect(serials(cli)).toEqual(['osd', 'srv-data']);
+});
+
+const persistentWal = manifest([wal.replace(' }', ', persistent: true }')]);
+
+async function labWithDetachedDisk(...later: readonly string[]) {
+  const cli = await editedLab(manifest([wal]), manifest([]));
+  for (const line of ['snapshot save old', 'reload']) await succeed(cli, line);
+  const [{ file }] = attached(cli);
+  await succeed(cli, 'snapshot restore old --yes');
+  cli.manifests.set('paddock.yml', manifest([]));
+  for (const line of later) await succeed(cli, line);
+  return { cli, file };
+}
+
+test.each([
+  ['recreate --yes', []],
+  ['up', ['destroy --yes']],
+  ['reload', ['recreate --yes']],
+])('%s reattaches a detached disk that is now persistent, after %j', async (line, earlier) => {
+  const { cli, file } = await labWithDetachedDisk(...earlier);
+  cli.manifests.set('paddock.yml', persistentWal.replace('1GiB', '512MiB'));
+  expect((await cli.run(line)).answer).toMatchObject({ reason: 'retained_incompatible', left: 'nothing' });
+  cli.manifests.set('paddock.yml', persistentWal);
+  await succeed(cli, line);
+  expect([attached(cli), cli.state().retained]).toMatchObject([[{ file }], []]);
+});
+
+test.each(['recreate --yes', 'destroy --yes'])(
+  '%s keeps the detached disk that a killed recreate took',
+  async (line) => {
+    const { cli, file } = await labWithDetachedDisk();
+    cli.manifests.set('paddock.yml', persistentWal);
+    expect(await cli.killedAt('recreate --yes', 'before hypervisor.stop')).not.toBeNull();
+    for (const each of [line, 'up']) await succeed(cli, each);
+    expect([attached(cli), cli.host.files.has(file)]).toMatchObject([[{ file }], true]);
+  },
+);
+
+test('disk export selects between an attached and a retained disk of one name', async () => {
+  const { cli, file } = await labWithDetachedDisk();
+  cli.manifests.set('paddock.yml', manifest([wal]));
+  await succeed(cli, 'recreate --yes');
+  const [current] = attached(cli);
+  const exportImage = vi.spyOn(cli.ports.hypervisor, 'exportImage');
+  for (const line of ['disk export meta wal /old --retained', 'stop', 'disk export meta wal /new'])
+    await succeed(cli, line);
+  expect(exportImage.mock.calls).toMatchObject([[{ file }], [{ file: current.file }]]);
+  expect((await cli.run('disk export meta / /root --retained')).answer.reason).toBe('unknown_disk');
 });
 
 test.each(['start', 'up', 'snapshot restore old --yes'])('%s creates the disk of a killed reload', async (line) => {

@@ -5,6 +5,7 @@ import { withoutHost } from '../../../core/archive/portable.ts';
 import type { NodeName } from '../../../core/base/primitives.ts';
 import type { FrozenLab } from '../../../core/copy/model.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { whenDeletable } from '../../../core/plan/disks.ts';
 import { pendingGuestUpdates } from '../../../core/guest/pending.ts';
 import type { LabState, NodeRecord } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
@@ -58,8 +59,11 @@ export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<R
 async function warnAboutContents({ events, images, store }: EnginePorts): Promise<void> {
   const state = await store.read();
   if (!state.ok || state.value === null) return;
-  for (const { node, path } of state.value.retained)
-    events.emit({ kind: 'warning', node, warning: warning('retained_disk_not_exported', { node, path }) });
+  for (const disk of state.value.retained) {
+    const { node, path } = disk;
+    const hasNewer = whenDeletable(state.value, disk) === 'after_later_ones';
+    events.emit({ kind: 'warning', node, warning: warning('retained_disk_not_exported', { node, path, hasNewer }) });
+  }
   const nodes: NodeName[] = [];
   for (const { name, phase, origin, image, machine } of Object.values(state.value.nodes)) {
     if (phase !== 'committed' || image === null || machine === null) continue;

@@ -3,7 +3,7 @@ import pLimit from 'p-limit';
 import { describeFailure, markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { findDataChainProblem } from '../../../core/image/facts.ts';
-import { attachedDisk, findDataDisk, unknownDisk } from '../../../core/plan/authorize-disk.ts';
+import { attachedDisk, findDataDisk, retainedPaths, unknownDisk } from '../../../core/plan/authorize-disk.ts';
 import { sortedNodeRecords, selectNodes } from '../../../core/plan/desired.ts';
 import type { DiskExportReport, DiskListReport } from '../../../core/report/schemas.ts';
 import { rootDiskPath } from '../../../core/spec/disks.ts';
@@ -91,6 +91,8 @@ async function inspectDisk(
 export interface DiskExportRequest {
   readonly node: string;
   readonly path: string;
+  /** Selects the most recently retained disk, even if an attached disk has the same path. */
+  readonly retained?: boolean;
   /** Null exports the current contents. */
   readonly snapshot: string | null;
   readonly format: 'qcow2' | 'raw';
@@ -127,19 +129,26 @@ export async function exportDisk(ports: EnginePorts, request: DiskExportRequest)
 }
 
 /** Finds the node's attached disk at this path, or else the most recently retained disk. */
-function findDisk(state: LabState, { node, path }: DiskExportRequest): Result<ExportedDisk> {
+function findDisk(
+  state: LabState,
+  { node, path, retained: wantsRetained = false }: DiskExportRequest,
+): Result<ExportedDisk> {
   const selected = selectNodes([node], { nodes: Object.values(state.nodes), skipped: [] });
   if (!selected.ok) return selected;
   const record = state.nodes[node];
   if (record === undefined) throw new Error(`selected node ${node} is not in the state`);
+  const retained = retainedDisksOf(state, record.name).find((disk) => disk.path === path);
+  if (wantsRetained && retained === undefined)
+    return fail(
+      failure('unknown_disk', { node: record.name, path, known: retainedPaths(state, node), isRetained: true }),
+    );
   if (path === rootDiskPath) {
     if (absentStates.includes(record.rootDisk.state))
       return fail(failure('not_created', { nodes: [record.name], blocked: [] }));
     return ok({ record, spec: { path }, diskUuid: null, restoring: null });
   }
-  const attached = attachedDisk(record, path);
+  const attached = wantsRetained ? null : attachedDisk(record, path);
   if (attached !== null) return ok({ ...attached, restoring: attached.resource.outputs.restoring });
-  const retained = retainedDisksOf(state, record.name).find((disk) => disk.path === path);
   if (retained === undefined) return fail(unknownDisk(record, path));
   // The disk may have been retained in the middle of a restore.
   const previous = findDataDisk(record, path);

@@ -12,7 +12,7 @@ test.each([
     'was truncated',
     ({ host }: ModelCli, file: string) =>
       void host.files.set(file, (host.files.get(file) ?? '').replace('{', '{"cutOff":true,')),
-    ['disk export meta /data meta-data.qcow2', deletion],
+    ['disk export meta /data meta-data.qcow2 --retained', deletion],
   ],
 ])(
   'when the file of a retained disk %s, the suggestion from up gives the node an empty disk',
