@@ -1,20 +1,20 @@
 // Finds the hosts for the dynamic inventory. Problems are reported in the result, not as a failure: if this inventory
 // failed, Ansible would use the static inventory alone and connect to its addresses on the real network.
-import { existsSync } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { DynamicInventory } from '../core/guest/ansible.ts';
 import { checkSshPath, absoluteSshFiles } from '../core/guest/ssh.ts';
 import type { ManifestLocation } from '../core/manifest/loaded.ts';
 import type { LabState } from '../core/state/model.ts';
-import { composeReadOnly, composeState, directories } from './compose.ts';
+import { composeReadOnly, composeState } from './compose.ts';
 import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLab } from './environment.ts';
-import { lastManifest, lastManifestPath, loadManifest } from './manifest.ts';
+import { lastManifestPath, loadManifest } from './manifest.ts';
 import { describeException, openContext } from './open-context.ts';
 import { operations } from './operations.ts';
 import { ansibleHosts } from './operations/connections.ts';
+import { type Evidence, readHistory } from './ownership.ts';
 import { locateLab, requestedServer } from './remote/locate.ts';
-import { selectLab } from './select-lab.ts';
+import { ownershipOf, selectLab } from './select-lab.ts';
 import { rejectOnStall } from './stall.ts';
 
 export interface InventoryReport {
@@ -24,6 +24,8 @@ export interface InventoryReport {
 }
 
 type Caller = Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams'>;
+
+type Location = ManifestLocation & Pick<Environment, 'env'>;
 
 export async function readDynamicInventory(caller: Caller): Promise<InventoryReport> {
   try {
@@ -52,7 +54,7 @@ async function readHosts(caller: Caller): Promise<InventoryReport> {
   const ports = composeReadOnly(environment);
   if (!ports.ok) return blockAll(ports.failures);
 
-  const state = await readOwnState(ports.value, selected.value, { cwd, file });
+  const state = await readOwnState(ports.value, selected.value, { env, cwd, file });
   const lab = state.ok ? state.value : null;
   const failures = state.ok ? [] : state.failures;
   const path = file ?? (lab === null ? null : await lastManifestPath(ports.value, cwd));
@@ -78,7 +80,10 @@ async function readRemoteHosts(
   const context = openContext(ok(null), environment);
   const applied = await operations['manifest path']({}, context);
   if (!applied.ok) return blockAll(applied.failures);
-  const own = await requireOwnProject(lab, { cwd: environment.cwd, file }, () => Promise.resolve(applied.value));
+  const own = await requireOwnProject(lab, { ...environment, file }, async () => ({
+    history: context.remote === undefined ? [] : await readHistory(context.remote, null),
+    data: null,
+  }));
   const inventory = own.ok ? await operations.inventory({ file }, context) : own;
   if (!inventory.ok) return blockAll(inventory.failures);
   const { hosts, ...files } = inventory.value;
@@ -94,42 +99,31 @@ function blockAll(failures: readonly Failure[]): InventoryReport {
 async function readOwnState(
   ports: ReadOnlyPorts,
   lab: SelectedLab,
-  location: ManifestLocation,
+  location: Location,
 ): Promise<Result<LabState | null>> {
   const state = await ports.store.read();
   if (!state.ok) return state;
   if (!state.value?.lab) return ok(null);
   const usable = checkSshPath(lab.home);
   if (!usable.ok) return usable;
-  const own = await requireOwnProject(lab, location, async () => (await lastManifest(ports.store))?.path ?? null);
+  const own = await requireOwnProject(lab, location);
   return own.ok ? state : own;
 }
 
-/** `findApplied` returns the path of the manifest that last changed the lab. */
+/** Also refuses a directory outside every project, because the script cannot see which inventory Ansible reads. */
 async function requireOwnProject(
-  { name, project, selectedBy }: SelectedLab,
-  { cwd, file }: ManifestLocation,
-  findApplied: () => Promise<string | null>,
+  lab: SelectedLab,
+  location: Location,
+  readEvidence?: () => Promise<Evidence>,
 ): Promise<Result<void>> {
+  const { name, project, selectedBy } = lab;
   if (selectedBy !== 'directory' || name === null || project === null) return ok(undefined);
-  if (file !== null && directories.realPath(dirname(file)) === project) return ok(undefined);
-  if (cwd !== null && (await isInProject(cwd, project, findApplied))) return ok(undefined);
-  const problem = `lab ${name} belongs to ${project}. To create a lab for this project, run paddock up --lab NAME. To use lab ${name} from here, set PADDOCK_LAB=${name}`;
-  return fail(failure('usage_error', { problem }));
-}
-
-/**
- * Stricter than the CLI, which uses the default lab outside every project: the script cannot see which inventory Ansible
- * reads. A manifest below the project directory starts another project, as in a Git worktree.
- */
-async function isInProject(cwd: string, project: string, findApplied: () => Promise<string | null>): Promise<boolean> {
-  const ancestors = directories.ancestorsOf(directories.realPath(cwd));
-  const depth = ancestors.indexOf(project);
-  if (depth <= 0) return depth === 0;
-  const applied = await findApplied();
-  for (const directory of ancestors.slice(0, depth)) {
-    if ((await directories.findManifest(directory)) !== null) return false;
-    if (applied !== null && existsSync(join(directory, basename(applied)))) return false;
+  const { cwd, file } = location;
+  for (const start of file === null ? [cwd] : [dirname(file), cwd]) {
+    const ownership = await ownershipOf(lab, location, { cwd: start, manifest: null }, readEvidence);
+    if (ownership.kind === 'owner' || (ownership.kind === 'checkout' && ownership.directory === project))
+      return ok(undefined);
   }
-  return true;
+  const problem = `lab ${name} belongs to ${project}. To create a lab for this project, run "paddock up --lab .". To use lab ${name} from here, set PADDOCK_LAB=${name}`;
+  return fail(failure('usage_error', { problem }));
 }

@@ -37,7 +37,11 @@ export interface SelectedLab {
   readonly home: string;
   /** Null if the lab has no project yet, or was selected by its lab directory. */
   readonly project: string | null;
+  /** The recorded identity of the project directory. */
+  readonly identity?: string | null;
   readonly selectedBy: 'home' | 'name' | 'directory';
+  /** Set for `--lab .`. */
+  readonly isNearest?: true;
   /** The value of `--lab`, if the lab directory overrides it and belongs to another lab. */
   readonly ignoredName?: string;
   /** The absolute path of the specified or discovered manifest. Null if there is no such project file. */

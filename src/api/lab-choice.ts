@@ -1,21 +1,30 @@
 // Chooses the lab for a call, and tells the user which lab that is.
-import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { plainCommand } from '../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
+import { defaultLabName } from '../core/state/paths.ts';
 import { type CallName, traits } from '../core/traits.ts';
 import { warning } from '../core/warnings/catalog.ts';
 import { labRegistry } from './compose.ts';
 import type { OperationContext } from './context.ts';
 import type { Environment, SelectedLab } from './environment.ts';
-import { claimLab, findProjectConflict, offerSeparateLab, preserveProject, type ProjectConflict } from './projects.ts';
+import {
+  findManifestConflict,
+  findProjectConflict,
+  offerSeparateLab,
+  type ProjectConflict,
+} from './project-conflict.ts';
+import { claimLab, findClaim, preserveProject, recordMove } from './projects.ts';
 import { locateLab, requestedServer, noServer } from './remote/locate.ts';
-import { isAtOrBelow, type LabQuery, selectLab } from './select-lab.ts';
+import { type LabQuery, nearestLab, ownershipOf, selectLab } from './select-lab.ts';
 import { vagrantfileNameIn } from './vagrantfile-hint.ts';
 
 interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams' | 'home'> {
   readonly command: CallName;
   readonly lab: string | null;
+  /** The working directory selected `lab` in an earlier call, so the user has not named it. */
+  readonly labInferred?: boolean;
   /** The value of `--remote`. */
   readonly remote: string | null;
   readonly file: string | null;
@@ -45,7 +54,9 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   const query = { env, cwd, file, allowNew, needsManifest, home, lab: request.lab };
   const selected = await selectLab(query);
   if (!selected.ok) return selected;
-  const lab = selected.value;
+  const mayWrite = (traits[command].changes !== 'nothing' || command === 'status') && request.dryRun !== true;
+  // `attach` records and reports a move itself.
+  const lab = mayWrite && command !== 'attach' ? await recordMove(selected.value, query) : selected.value;
   if (lab.ignoredName !== undefined) {
     // The discard guard covers the commands that discard data only in some states.
     if (traits[command].discards) return fail(failure('lab_ambiguous', { name: lab.ignoredName, home: lab.home }));
@@ -69,7 +80,8 @@ export async function withUnknownLab(
   { selected, env }: Pick<OperationContext, 'selected' | 'env'>,
 ): Promise<readonly Failure[]> {
   const name = selected?.selectedBy === 'name' && selected.remote === undefined ? selected.name : null;
-  if (name === null || failures.every(({ reason }) => reason !== 'no_deployment')) return failures;
+  if (name === null || selected?.isNearest === true || failures.every(({ reason }) => reason !== 'no_deployment'))
+    return failures;
   const labs = await labRegistry.read(env);
   if (!labs.ok || labs.value.some((lab) => lab.name === name)) return failures;
   return failures.map((each) => (each.reason === 'no_deployment' ? { ...each, unknownLab: name } : each));
@@ -81,8 +93,9 @@ async function chooseForUp(
   request: LabRequest,
   locate: () => Promise<Result<SelectedLab>>,
 ): Promise<Result<LabChoice>> {
-  const conflict = await findProjectConflict(lab, query);
-  if (conflict !== null && lab.selectedBy === 'name' && query.file === null && lab.name !== 'default')
+  const conflict = await findManifestConflict(lab, query);
+  const isNamed = lab.selectedBy === 'name' && query.file === null && lab.name !== defaultLabName;
+  if (isNamed && conflict !== null && conflict.directory !== conflict.owner)
     return fail(failure('lab_name_taken', conflict));
   if (conflict !== null && lab.selectedBy === 'directory' && request.interactive) {
     await suggestAttach(conflict, request);
@@ -93,14 +106,20 @@ async function chooseForUp(
   }
   const located = await locate();
   if (!located.ok) return located;
-  const claimed = await claimLab(lab, query);
+  // Projects compete for the default lab, so the engine records that claim under the lock, after every check.
+  const isContested =
+    lab.name === defaultLabName &&
+    located.value.remote === undefined &&
+    (await labRegistry.contents(lab.home)) !== 'data';
+  const claimed = await (isContested ? findClaim : claimLab)(lab, query);
   if (!claimed.ok) return claimed;
   if (claimed.value !== null && lab.selectedBy === 'name') {
     const { project, selects } = claimed.value;
     const caveat = selects === lab.name ? '' : `; without --lab, commands there still use lab ${selects}`;
     await request.notify({ kind: 'note', text: `created lab ${lab.name ?? ''} for ${project}${caveat}` });
   }
-  const chosen = await rememberServer({ ...located.value, project: claimed.value?.project ?? lab.project }, query);
+  const { project, identity = null } = claimed.value ?? lab;
+  const chosen = await rememberServer({ ...located.value, project, identity }, query);
   return chosen.ok ? ok(await completeChoice(chosen.value, query, request)) : chosen;
 }
 
@@ -124,31 +143,34 @@ export async function rememberServerOf(
   return remembered.ok && remembered.value.remote !== undefined;
 }
 
-async function completeChoice(lab: SelectedLab, query: LabQuery, request: LabRequest): Promise<LabChoice> {
+async function completeChoice(selected: SelectedLab, query: LabQuery, request: LabRequest): Promise<LabChoice> {
   const { command } = request;
-  const choice = { lab, labOption: await labOption(lab, query), conflict: null };
+  const lab: SelectedLab = request.labInferred === true ? { ...selected, selectedBy: 'directory' } : selected;
+  const choice = { lab, labOption: await labOption(selected, query), conflict: null };
   const { changes } = traits[command];
   const concernsChange = changes === 'lab' || changes === 'nodes' || command === 'plan';
   // `import` refuses another project's lab.
-  const shouldWarn = lab.selectedBy === 'directory' && concernsChange && command !== 'import';
-  const conflict = shouldWarn ? await findProjectConflict(lab, query) : null;
-  if (shouldWarn && command !== 'plan') await warnOutsideProject(lab, request);
-  if (conflict === null) return choice;
+  const needsCheck = lab.selectedBy === 'directory' && concernsChange && command !== 'import';
+  const conflict = needsCheck ? await findProjectConflict(lab, query) : null;
+  if (request.labInferred === true && conflict?.isForeign !== true) return choice;
+  if (needsCheck && command !== 'plan') await warnOutsideProject(lab, request);
+  if (conflict === null || lab.manifest === null) return { ...choice, conflict };
   await suggestAttach(conflict, request);
-  const { name, owner, suggestedName } = conflict;
+  const { name, owner, separateLab } = conflict;
   await request.notify({
     kind: 'warning',
     node: null,
-    warning: warning('lab_of_other_project', { lab: name, owner, suggestedName }),
+    warning: warning('lab_of_other_project', { lab: name, owner, separateLab }),
   });
   return { ...choice, conflict };
 }
 
 /** Outside every project, a command falls back to the default lab, which the user may have forgotten. */
-async function warnOutsideProject({ name, project, manifest }: SelectedLab, request: LabRequest): Promise<void> {
+async function warnOutsideProject(lab: SelectedLab, request: LabRequest): Promise<void> {
+  const { name, project, manifest } = lab;
   const { cwd, file } = request;
   if (name === null || project === null || manifest !== null || file !== null || cwd === null) return;
-  if (isAtOrBelow(cwd, project) || !existsSync(project)) return;
+  if ((await ownershipOf(lab, request, { cwd, manifest })).kind === 'owner') return;
   const vagrantfile = vagrantfileNameIn(cwd) ?? null;
   await request.notify({
     kind: 'warning',
@@ -158,18 +180,19 @@ async function warnOutsideProject({ name, project, manifest }: SelectedLab, requ
 }
 
 /** Suggests `attach` if the lab's project may have moved here, because a new lab would not have its nodes. */
-async function suggestAttach({ owner, move }: ProjectConflict, request: LabRequest): Promise<void> {
+async function suggestAttach({ owner, directory, move }: ProjectConflict, request: LabRequest): Promise<void> {
   if (move === undefined) return;
-  const attach = plainCommand(['attach', move.selectedLab, move.directory]);
+  const attach = plainCommand(['attach', move.selectedLab, directory]);
   await request.notify({
     kind: 'note',
-    text: `note: ${owner} no longer exists. If you moved that project here, run: ${attach}`,
+    text: `note: ${owner} ${owner === directory ? 'was replaced' : 'no longer exists'}. If this is the same project, run: ${attach}`,
   });
 }
 
 /** Commands such as `destroy` take no `-f`, so they need `--lab` if the manifest's location selected the lab. */
 async function labOption(lab: SelectedLab, query: LabQuery): Promise<string | null> {
   if (lab.selectedBy === 'home') return null;
+  if (lab.isNearest === true && query.file === null) return nearestLab;
   if (lab.selectedBy === 'name') return lab.name;
   if (query.file === null) return null;
   const local = await selectLab({ ...query, file: null });
@@ -193,9 +216,12 @@ export async function initProject(
   const selected = await selectLab(query);
   if (!selected.ok) return selected;
   // A new manifest in another directory starts a project, even below an existing project.
-  const conflict = await findProjectConflict(selected.value, { ...query, file: null });
-  if (conflict !== null && selected.value.selectedBy === 'name') return fail(failure('lab_name_taken', conflict));
-  const lab = conflict === null ? selected : await selectLab({ ...query, lab: conflict.suggestedName });
+  const caller = { cwd: dirname(path), manifest: path, startsProject: true };
+  const conflict = await findProjectConflict(selected.value, { ...query, file: null }, caller);
+  const isNamed = selected.value.selectedBy === 'name';
+  if (isNamed && conflict !== null && conflict.directory !== conflict.owner)
+    return fail(failure('lab_name_taken', conflict));
+  const lab = conflict === null || isNamed ? selected : await selectLab({ ...query, lab: conflict.suggestedName });
   if (!lab.ok) return lab;
   const created = await create();
   if (!created.ok) return created;

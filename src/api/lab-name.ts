@@ -1,6 +1,9 @@
 // Derives the name of a new lab from its project directory.
-import { basename } from 'node:path';
+import { createHash } from 'node:crypto';
+import { basename, join } from 'node:path';
+import type { NextCommand } from '../core/errors/classes.ts';
 import type { RegisteredLab } from '../ports/labs.ts';
+import { vagrantfileNameIn } from './vagrantfile-hint.ts';
 
 export function unusedLabName(directory: string, labs: readonly Pick<RegisteredLab, 'name'>[]): string {
   const words = basename(directory)
@@ -12,4 +15,23 @@ export function unusedLabName(directory: string, labs: readonly Pick<RegisteredL
   let name = stem;
   for (let number = 2; taken.has(name); number += 1) name = `${stem}-${number}`;
   return name;
+}
+
+/** Differs for directories of the same name, so that jobs that start at the same time cannot choose the same lab. */
+export function uniqueLabName(directory: string, identity: string | null, labs: readonly RegisteredLab[]): string {
+  const digest = createHash('sha256')
+    .update(`${directory} ${identity ?? ''}`)
+    .digest('hex');
+  return unusedLabName(`${unusedLabName(directory, []).slice(0, 23)}-${digest.slice(0, 8)}`, labs);
+}
+
+/** The command that gives a project a separate lab. It works in any directory. */
+export function separateLabCommand(
+  { directory, manifest }: { readonly directory: string; readonly manifest: string | null },
+  name: string,
+): NextCommand {
+  if (manifest !== null) return ['up', '-f', manifest, '--lab', name];
+  const vagrantfile = vagrantfileNameIn(directory);
+  const source = vagrantfile === undefined ? [] : ['--from', join(directory, vagrantfile)];
+  return ['init', ...source, '-f', join(directory, 'paddock.yml'), '--lab', name];
 }

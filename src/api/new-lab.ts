@@ -8,6 +8,8 @@ import { labOfProject, readLabs, selectByName } from './select-lab.ts';
 export interface NewLab {
   readonly name: string;
   readonly project: string | null;
+  /** A clone has the owner of its source, even if another directory has taken the path of that project. */
+  readonly identity?: string | null | undefined;
   /** The project switches to the new lab if its current lab is empty. Otherwise it keeps its selection. */
   readonly replacesEmptyLab?: true;
 }
@@ -41,7 +43,7 @@ export function thisMachine(context: OperationContext): LabSite<LabPorts> {
 /** Runs `run` on a named lab that has no data. If `run` fails and leaves none, a lab that is new is removed again. */
 export async function withNewLab<Target, T>(
   context: OperationContext,
-  { name, project, replacesEmptyLab, site }: NewLab & { readonly site: LabSite<Target> },
+  { name, project, identity, replacesEmptyLab, site }: NewLab & { readonly site: LabSite<Target> },
   run: (target: Target) => Promise<Result<T>>,
 ): Promise<Result<T>> {
   const { env } = context;
@@ -58,7 +60,9 @@ export async function withNewLab<Target, T>(
   const current = labOfProject(labs.value, project ?? '');
   const priority = (current?.priority ?? 0) - 1;
   const registered =
-    owner === null && project !== null ? await labRegistry.write(env, { name, project, priority }) : ok(undefined);
+    owner === null && project !== null
+      ? await labRegistry.write(env, { name, project, identity, priority })
+      : ok(undefined);
   const result = registered.ok ? await run(target.value) : registered;
   if (!result.ok && isNew && (await site.removeIfEmpty(target.value))) await labRegistry.remove(env, name);
   if (!result.ok || replacesEmptyLab !== true || project === null || current === undefined) return result;

@@ -5,8 +5,9 @@ import { type CallName, traits } from '../core/traits.ts';
 import { warning } from '../core/warnings/catalog.ts';
 import { compose, composeReadOnly, composeSshConfig } from './compose.ts';
 import { type OperationContext, type RemoteCalls } from './context.ts';
-import type { Environment } from './environment.ts';
+import type { Environment, LabPorts } from './environment.ts';
 import { userSshConfig } from './operations/connections.ts';
+import { claimLab } from './projects.ts';
 
 /** A failure to choose the lab is reported only if the operation asks for the lab's ports. */
 export function openContext(choice: Result<unknown>, environment: Environment): OperationContext {
@@ -17,11 +18,21 @@ export function openContext(choice: Result<unknown>, environment: Environment): 
     signal,
     readOnlyPorts: () => (choice.ok ? composeReadOnly(environment) : choice),
     sshConfigPorts: () => (choice.ok ? composeSshConfig(environment) : choice),
-    ports: () => (choice.ok ? compose(environment) : Promise.resolve(choice)),
+    ports: () => (choice.ok ? composeWithClaim(environment) : Promise.resolve(choice)),
     selected: environment.selected,
     ...(environment.selected?.remote !== undefined && { remote: lazyRemoteCalls(environment) }),
     contextOf: (selected, changes) => openContext(ok(null), { ...environment, ...changes, selected }),
   };
+}
+
+async function composeWithClaim(environment: Environment): Promise<Result<LabPorts>> {
+  const { selected, env, cwd } = environment;
+  const ports = await compose(environment);
+  if (!ports.ok || selected === undefined) return ports;
+  return ok({
+    ...ports.value,
+    claimLab: ({ kind }) => claimLab(selected, { env, cwd, file: kind === 'stdin' ? '-' : null }),
+  });
 }
 
 /** Keeps the client out of the start-up of local commands. */
@@ -32,6 +43,7 @@ function lazyRemoteCalls(environment: Environment): RemoteCalls {
   return {
     run: async (...args) => (await load()).run(...args),
     finish: async (...args) => (await load()).finish(...args),
+    operations: async () => (await load()).operations(),
     close: async () => (await calls)?.close(),
   };
 }

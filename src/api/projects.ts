@@ -1,92 +1,100 @@
-// Attaches labs to project directories, and detects a command that is about to use another project's lab.
+// Attaches labs to project directories.
 import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { defaultLabName } from '../core/state/paths.ts';
 import type { RegisteredLab } from '../ports/labs.ts';
-import { directories, labRegistry } from './compose.ts';
-import { composeState, askUser } from './compose.ts';
+import { composeState, directories, labRegistry } from './compose.ts';
 import type { Environment, SelectedLab } from './environment.ts';
-import { unusedLabName } from './lab-name.ts';
+import { isInPlace } from './ownership.ts';
 import { forgetServer } from './remote/registry.ts';
 import {
-  isAtOrBelow,
-  isInDirectory,
+  enclosingDirectories,
+  hasMovedTo,
   labOfProject,
   type LabQuery,
   labsBeforeMove,
   labsOfProject,
+  ownershipOf,
   readLabs,
   selectByName,
 } from './select-lab.ts';
 
 type Location = Pick<LabQuery, 'env' | 'cwd'>;
 
-export interface ProjectConflict {
-  readonly name: string;
-  /** The project directory that the lab belongs to. */
-  readonly owner: string;
-  /** Set if the project may have moved to the manifest's directory. Attaching `selectedLab` keeps the order of its labs. */
-  readonly move?: { readonly directory: string; readonly selectedLab: string };
-  /** An unused name for a separate lab. */
-  readonly suggestedName: string;
-}
-
-/** Returns null unless the manifest and the selected lab belong to different projects. */
-export async function findProjectConflict(lab: SelectedLab, query: LabQuery): Promise<ProjectConflict | null> {
-  const { name, project, manifest } = lab;
-  if (name === null || project === null || manifest === null) return null;
-  const directory = directories.realPath(dirname(manifest));
-  if (directory === project) return null;
-  // Inside a project, `-f` may name any manifest. Without `-f`, a manifest in a subdirectory is a nested project.
-  const isInProject = isInDirectory(manifest, project) || (query.cwd !== null && isAtOrBelow(query.cwd, project));
-  if (query.file !== null && isInProject) return null;
-  const isAbandoned =
-    (await labRegistry.contents(lab.home)) === 'nothing' && (await directories.findManifest(project)) === null;
-  if (name === defaultLabName && isAbandoned) return null;
-  const read = await readLabs(query);
-  const labs = read.ok ? read.value : [];
-  const conflict = { name, owner: project, suggestedName: unusedLabName(directory, labs) };
-  if (existsSync(project)) return conflict;
-  return { ...conflict, move: { directory, selectedLab: labOfProject(labs, project)?.name ?? name } };
-}
-
-/** Asks whether to create a separate lab. Returns null if the input ends or the prompt is interrupted. */
-export async function offerSeparateLab(
-  { name, owner, suggestedName }: ProjectConflict,
-  environment: Pick<Environment, 'streams' | 'signal'>,
-): Promise<boolean | null> {
-  const question = `Lab ${name} belongs to ${JSON.stringify(owner)}.\nCreate the separate lab ${suggestedName} for this project?`;
-  return askUser(environment, question);
-}
-
 interface Claim {
+  readonly name: string;
   readonly project: string;
+  readonly identity: string | null;
+  readonly priority: number;
   /** The lab that the directory selects, which differs from the claimed lab if the directory already had a lab. */
   readonly selects: string;
 }
 
+type ClaimQuery = Pick<LabQuery, 'env' | 'cwd' | 'file'>;
+
+/** Records the result of `findClaim`. Call it before creating nodes. */
+export async function claimLab(lab: SelectedLab, query: ClaimQuery): Promise<Result<Claim | null>> {
+  const claim = await findClaim(lab, query);
+  if (!claim.ok || claim.value === null) return claim;
+  const written = await labRegistry.write(query.env, claim.value);
+  if (written.ok) return claim;
+  // The default lab needs no record, because its history also names the project.
+  return lab.name === defaultLabName ? ok(null) : written;
+}
+
 /**
- * Records the manifest's directory as the project of a new lab, or of a default lab that holds no data. Call it before
- * creating nodes. Returns null if there is nothing to record.
+ * The manifest's directory becomes the project of a new lab, or of a default lab that holds no data. Returns null if
+ * there is nothing to record.
  */
-export async function claimLab(lab: SelectedLab, query: LabQuery): Promise<Result<Claim | null>> {
+export async function findClaim(lab: SelectedLab, query: ClaimQuery): Promise<Result<Claim | null>> {
   const { name, manifest } = lab;
   const manifestDirectory = manifest !== null && existsSync(manifest) ? dirname(manifest) : null;
   const directory = query.file === '-' ? query.cwd : manifestDirectory;
   if (lab.selectedBy === 'home' || name === null || directory === null) return ok(null);
   const project = directories.realPath(directory);
-  if (project === lab.project) return ok(null);
-  if (lab.project !== null && (name !== defaultLabName || !(await isVacant(lab, query)))) return ok(null);
+  // Another command may have claimed the lab since it was selected.
   const labs = await readLabs(query);
   if (!labs.ok) return labs;
-  const current = labOfProject(labs.value, project);
+  const own = labsOfProject(labs.value, project).filter((each) => isInPlace(directories, each));
+  if (own.some((each) => each.name === name)) return ok(null);
+  const isClaimed = labs.value.some((each) => each.name === name && each.project !== null);
+  if (isClaimed && (name !== defaultLabName || !(await isVacant(lab, query)))) return ok(null);
+  const [current] = own;
   const keepsCurrent = current !== undefined && (await labRegistry.contents(current.home)) !== 'nothing';
   const priority = (current?.priority ?? 0) + (keepsCurrent ? -1 : 1);
-  const written = await labRegistry.write(query.env, { name, project, priority });
-  // The default lab needs no record, because its history also names the project.
-  if (!written.ok) return name === defaultLabName ? ok(null) : written;
-  return ok({ project, selects: keepsCurrent ? current.name : name });
+  const identity = directories.identity(project);
+  return ok({ name, project, identity, priority, selects: keepsCurrent ? current.name : name });
+}
+
+/**
+ * Records that the caller's project has moved, or that it is a new checkout of the project that was at the same path.
+ * Best effort. Returns the lab as it is now recorded.
+ */
+export async function recordMove(selected: SelectedLab, query: LabQuery): Promise<SelectedLab> {
+  const labs = selected.selectedBy === 'home' ? null : await labRegistry.read(query.env);
+  if (labs?.ok !== true) return selected;
+  let { identity = null } = selected;
+  for (const project of new Set(enclosingDirectories(labs.value, query))) {
+    const moved = labsBeforeMove(labs.value, project).filter((lab) => hasMovedTo(labs.value, lab, project));
+    const arrived = moved.length > 0 ? moved : await inheritedLabs(labsOfProject(labs.value, project), query);
+    for (const { name, priority } of arrived) {
+      const written = await labRegistry.write(query.env, { name, project, priority });
+      if (written.ok && name === selected.name) identity = directories.identity(project);
+    }
+  }
+  return { ...selected, identity };
+}
+
+/** Stops at the first lab in doubt, because the directory would otherwise select a later lab. */
+async function inheritedLabs(labs: readonly RegisteredLab[], location: Location): Promise<readonly RegisteredLab[]> {
+  const inherited: RegisteredLab[] = [];
+  for (const lab of labs) {
+    const ownership = await ownershipOf(lab, location, { cwd: lab.project, manifest: null });
+    if (ownership.kind !== 'checkout' || ownership.directory !== lab.project) break;
+    inherited.push(lab);
+  }
+  return inherited;
 }
 
 /** True if the lab has no nodes and no disks, whether in its state or in its directory. */

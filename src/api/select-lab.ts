@@ -1,12 +1,18 @@
-// Selects a lab and its manifest. Selection writes nothing and never reads a manifest, so a broken or deleted file
+// Selects a lab and its manifest. Selection writes nothing and never parses a manifest, so a broken or deleted file
 // cannot redirect a command to another lab.
 import { dirname, join, resolve } from 'node:path';
 import { nearestName } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { labData } from '../core/plan/discarded-data.ts';
 import { defaultLabName, isLabName } from '../core/state/paths.ts';
 import type { RegisteredLab } from '../ports/labs.ts';
 import { composeState, directories, labRegistry } from './compose.ts';
 import type { LabLocation, SelectedLab } from './environment.ts';
+import { uniqueLabName } from './lab-name.ts';
+import { type Caller, decideOwnership, type Evidence, isInPlace, type Ownership, readHistory } from './ownership.ts';
+
+/** In place of a name, selects the nearest manifest's own lab. */
+export const nearestLab = '.';
 
 export interface LabQuery extends Pick<LabLocation, 'env' | 'cwd' | 'home'> {
   /** The lab's name, or null to use PADDOCK_LAB or the project directory. */
@@ -25,17 +31,42 @@ export async function selectLab(query: LabQuery): Promise<Result<SelectedLab>> {
   const labs = await readLabs(query);
   if (!labs.ok) return labs;
   const name = query.lab ?? query.env['PADDOCK_LAB'];
+  if (name === nearestLab) return selectNearest(labs.value, query);
   const found = name === undefined ? selectByProject(labs.value, query) : selectByName(labs.value, name, query);
   if (!found.ok) return found;
-  const { home, project } = found.value;
+  const { home, identity } = found.value;
+  const project = currentProject(labs.value, found.value, query);
   const searched = [...searchPath(query.cwd, project), ...(name === undefined || project === null ? [] : [project])];
   return ok({
     name: found.value.name,
     home,
     project,
+    identity,
     selectedBy: name === undefined ? 'directory' : 'name',
     manifest: query.file === null ? await findManifest(searched) : manifestArgument(labs.value, query),
   });
+}
+
+/** Applies the ownership rule. A lab without a project belongs to every caller. */
+export async function ownershipOf(
+  { name, home, project, identity = null }: Pick<SelectedLab, 'name' | 'home' | 'project' | 'identity'>,
+  { env, cwd }: Pick<LabQuery, 'env' | 'cwd'>,
+  caller: Caller,
+  readEvidence = (): Promise<Evidence> => localEvidence({ env, cwd, home }),
+): Promise<Ownership> {
+  if (name === null || project === null) return { kind: 'owner' };
+  return decideOwnership({ directories, readEvidence }, { name, project, identity }, caller);
+}
+
+/** Contacts no server, so the data of a remote lab is unknown. */
+async function localEvidence(location: LabLocation & { readonly home: string }): Promise<Evidence> {
+  const ports = composeState(location);
+  if (!ports.ok) return { history: [], data: null };
+  const read = await ports.value.store.read();
+  const state = read.ok ? read.value : null;
+  const data = state === null ? [] : labData(state);
+  const isUnknown = !read.ok || (data.length === 0 && (await labRegistry.contents(location.home)) === 'data');
+  return { history: await readHistory(ports.value.store, state), data: isUnknown ? null : data };
 }
 
 /** Reads all labs. If a lab has no recorded project, its history supplies the directory. */
@@ -70,9 +101,12 @@ export function labOfProject(labs: readonly RegisteredLab[], directory: string):
   return labsOfProject(labs, directory)[0];
 }
 
-/** The selected lab comes first. */
+/** The selected lab comes first, and the labs of an earlier directory at this path come last. */
 export function labsOfProject(labs: readonly RegisteredLab[], directory: string): readonly RegisteredLab[] {
-  return labs.filter(({ project }) => project === directory).sort((a, b) => b.priority - a.priority);
+  const rank = (lab: RegisteredLab): number => Number(isInPlace(directories, lab));
+  return labs
+    .filter(({ project }) => project === directory)
+    .sort((a, b) => rank(b) - rank(a) || b.priority - a.priority);
 }
 
 /** The labs that are still attached to an earlier path of the directory, with the selected lab first. */
@@ -84,14 +118,60 @@ export function labsBeforeMove(labs: readonly RegisteredLab[], directory: string
   return labsOfProject(labs, oldPath).filter((lab) => lab.identity === identity || lab.identity === null);
 }
 
-function selectByProject(labs: readonly RegisteredLab[], query: LabQuery): Result<RegisteredLab> {
+/** A file system snapshot has the identity of its source, so a project has moved only if it has left its old path. */
+export function hasMovedTo(labs: readonly RegisteredLab[], lab: RegisteredLab, directory: string): boolean {
+  return !isInPlace(directories, lab) && labsBeforeMove(labs, directory).includes(lab);
+}
+
+/** Follows a move that is not recorded yet, if the command runs in the moved directory. */
+function currentProject(labs: readonly RegisteredLab[], lab: RegisteredLab, query: LabQuery): string | null {
+  if (isInPlace(directories, lab)) return lab.project;
+  return enclosingDirectories(labs, query).find((directory) => hasMovedTo(labs, lab, directory)) ?? lab.project;
+}
+
+/** The directories around the manifest in `-f`, then those around the working directory, nearest first. */
+export function enclosingDirectories(labs: readonly RegisteredLab[], query: LabQuery): readonly string[] {
   const manifest = manifestArgument(labs, query);
   const starts = [manifest === null ? null : dirname(manifest), query.cwd].filter((start) => start !== null);
+  return starts.flatMap((start) => directories.ancestorsOf(directories.realPath(start)));
+}
+
+/** Never selects another project's lab. A project without a lab gets an unused name, which `up` registers. */
+async function selectNearest(labs: readonly RegisteredLab[], query: LabQuery): Promise<Result<SelectedLab>> {
+  const argument = manifestArgument(labs, query);
+  const start = argument === null ? query.cwd : dirname(argument);
+  if (start === null) return fail(failure('working_directory_gone', { wanted: 'the nearest manifest' }));
+  const candidatesIn = (path: string): readonly RegisteredLab[] => [
+    ...labsOfProject(labs, path).filter((lab) => lab.identity === directories.identity(path)),
+    ...labsBeforeMove(labs, path).filter((lab) => hasMovedTo(labs, lab, path)),
+    ...labsOfProject(labs, path),
+  ];
+  let directory = directories.realPath(start);
+  for (const ancestor of query.file === null ? directories.ancestorsOf(directory) : []) {
+    if (candidatesIn(ancestor).length === 0 && (await directories.findManifest(ancestor)) === null) continue;
+    directory = ancestor;
+    break;
+  }
+  const manifest = query.file === null ? await findManifest([directory]) : argument;
+  const [lab] = candidatesIn(directory);
+  if (lab !== undefined) {
+    const own = { name: lab.name, home: lab.home, identity: lab.identity, project: directory };
+    const { kind } = await ownershipOf(own, query, { cwd: start, manifest });
+    // Another project can claim the default lab while it is empty, so that lab stays guarded.
+    const selectedBy = lab.name === defaultLabName ? 'directory' : 'name';
+    if (kind === 'owner' || kind === 'checkout') return ok({ ...own, selectedBy, isNearest: true, manifest });
+  }
+  const name = uniqueLabName(directory, directories.identity(directory), labs);
+  const home = labRegistry.directoryOf(query.env, name);
+  return ok({ name, home, project: null, selectedBy: 'name', isNearest: true, manifest });
+}
+
+function selectByProject(labs: readonly RegisteredLab[], query: LabQuery): Result<RegisteredLab> {
   const named = labs.filter(({ name }) => name !== defaultLabName);
-  for (const directory of starts.flatMap((start) => directories.ancestorsOf(directories.realPath(start)))) {
+  for (const directory of enclosingDirectories(labs, query)) {
     const lab = labOfProject(labs, directory);
-    if (lab !== undefined) return ok(lab);
     const [moved, ...others] = labsBeforeMove(labs, directory);
+    if (lab !== undefined && (moved === undefined || lab.identity === directories.identity(directory))) return ok(lab);
     if (moved === undefined) continue;
     // A project whose only lab is the default needs no `attach`.
     if (moved.name === defaultLabName && others.length === 0) return ok(moved);

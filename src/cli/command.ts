@@ -7,7 +7,6 @@ import type { CallName } from '../core/traits.ts';
 import type { NewFiles } from '../ports/host.ts';
 import type { InvocationOptions } from '../ui/errors.ts';
 import type { FinalOutcome, SuggestionContext } from '../ui/outcomes.ts';
-import type { OtherProject } from '../ui/results.ts';
 
 /** A command definition. The parser, the help, shell completion and docs/commands.md are derived from it. */
 export interface Command {
@@ -58,8 +57,6 @@ export interface Invocation extends OperationContext {
   readonly global: GlobalOptions;
   /** The options that suggested commands must repeat. */
   readonly commandOptions: InvocationOptions;
-  /** Set if the lab belongs to another project. */
-  readonly otherProject?: OtherProject | undefined;
   /** Whether stdout may use color. */
   readonly color: boolean;
   /** For commands that open several labs. */

@@ -17,7 +17,10 @@ export const globalOptions: readonly OptionSpec[] = [
   { flags: '--json', description: 'Print the result as JSON' },
   { flags: '--yaml', description: 'Print the result as YAML' },
   { flags: '-v, --verbose', description: 'Print detailed progress on stderr' },
-  { flags: '--lab <name>', description: "Lab name (default: $PADDOCK_LAB or the project's lab)" },
+  {
+    flags: '--lab <name>',
+    description: "Lab name, or . for the nearest manifest's own lab (default: $PADDOCK_LAB or the project's lab)",
+  },
   {
     flags: '--remote <server>',
     description: "Server: [USER@]HOST[:PORT] or none (default: $PADDOCK_REMOTE or the lab's server)",

@@ -169,7 +169,11 @@ function needsManifest(command: Command, input: CommandInput): boolean {
 /** Adds the lab's details, and starts the text of some commands with the lab's name or its server. */
 function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command: { name }, invocation }: Call): CommandOutcome {
   if (outcome.kind !== 'result' && outcome.kind !== 'failed') return outcome;
-  const detailed = withLabDetails(outcome, { command: name, lab, otherProject: invocation.otherProject });
+  const detailed = withLabDetails(outcome, {
+    command: name,
+    lab,
+    otherProject: invocation.commandOptions.otherProject,
+  });
   const heading = headingOf(lab, name, flag(invocation, 'dryRun'));
   if (heading === null) return detailed;
   const withHeading = <T extends Output>(output: T): T => ({ ...output, text: [heading, output.text].join('\n\n') });
@@ -236,7 +240,9 @@ function createInvocation(
   const { color, global, streams } = presentation;
   // Suggested commands repeat `--remote` until the lab remembers its server.
   const remote = choice.ok && choice.value.lab.remote?.isRecorded !== true ? (global.remote ?? null) : null;
-  const commandOptions = { ...presentation.commandOptions, lab: choice.ok ? choice.value.labOption : null, remote };
+  const otherProject = choice.ok ? otherProjectOf(choice.value, presentation.commandOptions.file) : undefined;
+  const lab = choice.ok ? choice.value.labOption : null;
+  const commandOptions = { ...presentation.commandOptions, lab, remote, otherProject };
   const shared = processContext(host);
   const environment: Environment = {
     ...shared,
@@ -261,7 +267,6 @@ function createInvocation(
     ...openContext(choice, environment),
     global,
     commandOptions,
-    otherProject: choice.ok ? otherProjectOf(choice.value, commandOptions.file) : undefined,
     color,
     environment,
     newFiles: composeNewFiles,

@@ -34,11 +34,13 @@ export async function openSession(options: OpenOptions): Promise<Session> {
   const { signal = new AbortController().signal } = options;
   try {
     const request = { ...location, call: null, file };
-    const { home, name, selectedBy } = (await callWorker(request, { env, signal })) as SelectedLab;
+    const { home, name, project, selectedBy, isNearest } = (await callWorker(request, { env, signal })) as SelectedLab;
+    // The name of a lab that does not exist yet would not lead `up` to a manifest in a parent directory.
+    const lab = isNearest === true && project === null && file === undefined ? '.' : name;
     const selected =
       selectedBy === 'home'
         ? { cwd, remote, home, lab: null }
-        : { cwd, remote, home: null, lab: name, labInferred: selectedBy === 'directory' };
+        : { cwd, remote, home: null, lab, labInferred: selectedBy === 'directory' };
     return new Session(home, { ...settings, location: selected });
   } catch (error) {
     if (directory !== null) await removeDirectory(directory);

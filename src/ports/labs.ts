@@ -18,9 +18,13 @@ export interface RegisteredLab {
 
 export interface LabRegistry {
   readonly read: (env: Env) => Promise<Result<readonly RegisteredLab[]>>;
+  /** Without `identity`, the lab belongs to the directory that is now at `project`. */
   readonly write: (
     env: Env,
-    lab: Pick<RegisteredLab, 'name' | 'priority'> & { readonly project: string },
+    lab: Pick<RegisteredLab, 'name' | 'priority'> & {
+      readonly project: string;
+      readonly identity?: string | null | undefined;
+    },
   ) => Promise<Result<void>>;
   readonly remove: (env: Env, name: string) => Promise<Result<void>>;
   readonly directoryOf: (env: Env, name: string) => string;
@@ -45,6 +49,12 @@ export interface Directories {
   readonly ancestorsOf: (path: string) => readonly string[];
   /** A value that survives a rename, or null if the file system has none. */
   readonly identity: (directory: string) => string | null;
+  /** Null if the file system has no creation times. */
+  readonly createdAtMs: (directory: string) => number | null;
+  /** The latest time at which the directory can have left `oldPath`. Null unless it is still in the same parent. */
+  readonly renamedAtMs: (oldPath: string, identity: string) => number | null;
+  /** The SHA-256 digest of a manifest file, or null if it is unreadable. */
+  readonly manifestDigest: (path: string) => Promise<string | null>;
   /** The file name of the directory's manifest. */
   readonly findManifest: (directory: string) => Promise<string | null>;
 }

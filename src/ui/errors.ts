@@ -5,7 +5,7 @@ import type { FailureClass, NextCommand } from '../core/errors/classes.ts';
 import { orderSuggestions } from '../core/errors/hints.ts';
 import type { Failure } from '../core/errors/result.ts';
 import type { FailedCommand } from '../core/state/step-status.ts';
-import { type CallName, isCallName, readsManifest } from '../core/traits.ts';
+import { type CallName, isCallName, readsManifest, traits } from '../core/traits.ts';
 
 /** One failure in JSON output. */
 interface FailureJson {
@@ -38,6 +38,16 @@ export interface InvocationOptions {
   readonly lab?: string | null;
   /** Value of `--remote`, if the lab does not remember it. */
   readonly remote?: string | null;
+  readonly otherProject?: OtherProject | undefined;
+}
+
+/** Describes a lab that belongs to another project. */
+export interface OtherProject {
+  readonly owner: string;
+  /** The caller may not discard the lab's data. */
+  readonly isForeign: boolean;
+  /** The command line that creates a separate lab. */
+  readonly remedy: string;
 }
 
 /** Builds the JSON output of a failed command. `failures` must not be empty. */
@@ -50,7 +60,7 @@ export function commandFailureJson(failures: readonly Failure[], options: Invoca
   return {
     ...first,
     nodes: [...new Set(described.flatMap(({ nodes }) => nodes))],
-    next: next.map((command) => formatCommand(command, options)),
+    next: formatSuggestions(next, options),
     failures: described,
   };
 }
@@ -62,7 +72,7 @@ export function failureJson(failure: Failure, options: InvocationOptions): Failu
     reason: described.reason,
     message: described.message,
     nodes: affectedNodes(failure),
-    next: described.next.map((command) => formatCommand(command, options)),
+    next: formatSuggestions(described.next, options),
     left: described.left,
     operationId: 'operationId' in failure ? failure.operationId : null,
     command: 'command' in failure && typeof failure.command === 'object' ? failure.command : null,
@@ -111,6 +121,18 @@ export function stderrLines(stderr: string): readonly string[] {
   return text === '' ? [] : text.split('\n').map((line) => `  ${line}`);
 }
 
+export function formatSuggestions(commands: readonly NextCommand[], options: InvocationOptions): readonly string[] {
+  return [...new Set(commands.map((command) => formatSuggestion(command, options)))];
+}
+
+/** Suggests a separate lab in place of a command that would change another project's lab. */
+export function formatSuggestion(next: NextCommand, options: InvocationOptions): string {
+  const { otherProject } = options;
+  const command = commandOf(next);
+  const changesLab = command !== undefined && ['lab', 'nodes'].includes(traits[command].changes);
+  return changesLab && otherProject?.isForeign === true ? otherProject.remedy : formatCommand(next, options);
+}
+
 /** Formats a suggested command for pasting into a shell, with the current `--home`, `--lab` and `-f` options. */
 export function formatCommand(next: NextCommand, options: InvocationOptions): string {
   const nameLength = commandOf(next)?.split(' ').length ?? 1;
@@ -120,7 +142,8 @@ export function formatCommand(next: NextCommand, options: InvocationOptions): st
   if (remote !== null && !next.includes('--remote')) program.push('--remote', remote);
   const argv = [...program, ...next.slice(0, nameLength)];
   // Stdin cannot be read twice, so show a placeholder.
-  if (options.file !== null && takesManifest(next)) argv.push('-f', options.file === '-' ? 'FILE' : options.file);
+  if (options.file !== null && takesManifest(next) && !next.includes('-f'))
+    argv.push('-f', options.file === '-' ? 'FILE' : options.file);
   return shellQuote([...argv, ...next.slice(nameLength)]);
 }
 

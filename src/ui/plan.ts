@@ -19,7 +19,7 @@ import type { DestructionDocument, MissingImage, PlanDocument, ValidateDocument 
 import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import type { Warning } from '../core/warnings/catalog.ts';
-import { type InvocationOptions, formatCommand } from './errors.ts';
+import { type InvocationOptions, formatCommand, formatSuggestion, formatSuggestions } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
 import { missingImageLine, outOfSupportLines } from './images.ts';
 import { closedNodeLines } from './network.ts';
@@ -27,8 +27,6 @@ import { cachePlanLines, plannedSteps, rebuildPlanLines, stepPlanLines } from '.
 import { warningMessages, warningsJson } from './warnings.ts';
 
 interface PlanView {
-  /** Set if the lab belongs to another project. `remedy` is the command line that creates a separate lab. */
-  readonly otherProject?: { readonly owner: string; readonly remedy: string } | undefined;
   /** The cached result of the accelerator probe, or null if it has never run. */
   readonly probed: AcceleratorReport | null;
   readonly missingImages?: readonly MissingImage[];
@@ -83,16 +81,9 @@ function openingNote({ nodes }: Plan): readonly string[] {
   return [`warning: this plan gives ${names} internet access. To keep ${names} closed, set vm_internet: false`];
 }
 
-/** In another project's lab, the plan's own commands would change that project's nodes. */
 function nextLines(plan: Plan, view: PlanView): readonly string[] {
-  const { commandOptions, otherProject } = view;
-  const commands = suggestedCommands(plan).map((command) =>
-    formatCommand([...command, ...cacheFlags(command[0], view)], commandOptions),
-  );
-  if (otherProject === undefined) return commands.map((command) => `next: ${command}`);
-  const alternatives = commands.map((command) => `  ${command}`);
-  const heading = alternatives.length === 0 ? [] : [`or, to change the lab of ${otherProject.owner}:`];
-  return [`next: ${otherProject.remedy}`, ...heading, ...alternatives];
+  const commands = suggestedCommands(plan).map((command) => [...command, ...cacheFlags(command[0], view)]);
+  return formatSuggestions(commands, view.commandOptions).map((command) => `next: ${command}`);
 }
 
 function cacheLines({ scope }: Plan, { cache, rebuild }: PlanView): readonly string[] {
@@ -336,7 +327,7 @@ export function planJson(
     ...(rebuild && { rebuild }),
     ...(missingImages.length === 0 ? {} : { missingImages }),
     ...(warnings.length > 0 && warningsJson(warnings, options)),
-    blocked: plan.blocked.map((block) => ({ ...block, next: block.next.map((next) => formatCommand(next, options)) })),
+    blocked: plan.blocked.map((block) => ({ ...block, next: formatSuggestions(block.next, options) })),
     note,
   };
 }
@@ -360,7 +351,7 @@ function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nod
     specHash: desired?.specHash ?? null,
     settled,
     leaves,
-    next: next === null ? null : formatCommand(next, options),
+    next: next === null ? null : formatSuggestion(next, options),
   };
 }
 

@@ -6,7 +6,7 @@ import type { ChangeResult } from '../api/operations/changes.ts';
 import type { Cloned } from '../api/operations/clone.ts';
 import { formatNotice, type Notice } from '../core/manifest/diagnostics.ts';
 import type { StatusReport } from '../core/report/reports.ts';
-import { formatCommand } from './errors.ts';
+import { formatCommand, type OtherProject } from './errors.ts';
 import {
   operationOutcome,
   type FinalOutcome,
@@ -20,26 +20,18 @@ import { planJson, planText } from './plan.ts';
 import { statusJson, statusText, operationText } from './status.ts';
 import { suggestedByWarnings } from './warnings.ts';
 
-/** The project that owns the lab, if that is not the caller's. */
-export interface OtherProject {
-  readonly owner: string;
-  /** The command line that creates a separate lab. */
-  readonly remedy: string;
-}
-
 interface PlanContext extends Pick<SuggestionContext, 'commandOptions'> {
   readonly color: boolean;
-  readonly otherProject?: OtherProject | undefined;
 }
 
 export function otherProjectOf({ conflict }: LabChoice, file: string | null): OtherProject | undefined {
   if (conflict === null) return undefined;
-  return { ...conflict, remedy: formatCommand(['up', '--lab', conflict.suggestedName], { file, home: null }) };
+  return { ...conflict, remedy: formatCommand(conflict.separateLab, { file, home: null }) };
 }
 
-export function planOutcome(planned: Planned, { commandOptions, color, otherProject }: PlanContext): FinalOutcome {
+export function planOutcome(planned: Planned, { commandOptions, color }: PlanContext): FinalOutcome {
   const { plan, missingImages, note, notices, probed, cache, rebuild, avoidsCache, warnings } = planned;
-  const view = { probed, commandOptions, note, missingImages, otherProject, cache, rebuild, avoidsCache, warnings };
+  const view = { probed, commandOptions, note, missingImages, cache, rebuild, avoidsCache, warnings };
   return withNotices(success({ json: planJson(plan, view), text: planText(plan, { ...view, color }) }), notices);
 }
 

@@ -4,17 +4,13 @@ import { operations, type RequestOf, type ResultOf } from '../api/operations.ts'
 import type { OperationCall, WorkerOperation } from '../api/worker-protocol.ts';
 import { connectionInventory } from '../core/guest/ansible.ts';
 import { type FinalOutcome, success, type SuggestionContext } from '../ui/outcomes.ts';
-import { changeOutcome, type OtherProject, planOutcome, statusOutcome, cloneOutcome } from '../ui/results.ts';
-
-interface View extends SuggestionContext {
-  readonly otherProject: OtherProject | undefined;
-}
+import { changeOutcome, planOutcome, statusOutcome, cloneOutcome } from '../ui/results.ts';
 
 type Renderer<Name extends WorkerOperation> = (
   operation: Name,
   request: RequestOf<Name>,
   result: ResultOf<Name>,
-  view: View,
+  view: SuggestionContext,
 ) => FinalOutcome | Promise<FinalOutcome>;
 
 const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
@@ -50,7 +46,7 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
 export async function callOperation<Name extends WorkerOperation>(
   { operation, request }: OperationCall<Name>,
   context: OperationContext,
-  view: View,
+  view: SuggestionContext,
 ): Promise<FinalOutcome> {
   const result = await operations[operation](request, context);
   if (!result.ok) return { kind: 'failed', failures: result.failures, report: null };

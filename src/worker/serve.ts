@@ -3,7 +3,7 @@ import type { Environment } from '../api/environment.ts';
 import { chooseLab } from '../api/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
 import { suggestedManifest } from '../api/operations.ts';
-import { findProjectConflict } from '../api/projects.ts';
+import { findManifestConflict } from '../api/project-conflict.ts';
 import { locateLab, requestedServer } from '../api/remote/locate.ts';
 import { selectLab } from '../api/select-lab.ts';
 import type {
@@ -57,13 +57,14 @@ async function select({ cwd, home, lab, remote, file }: WorkerRequest): Promise<
     const problem = `PADDOCK_HOME selects ${selected.value.home} instead of lab ${ignoredName}; unset it or omit the lab option`;
     return failed([failure('usage_error', { problem })]);
   }
-  const conflict = selected.value.selectedBy === 'directory' ? await findProjectConflict(selected.value, query) : null;
-  if (conflict === null) {
+  const conflict = selected.value.selectedBy === 'directory' ? await findManifestConflict(selected.value, query) : null;
+  // A new directory at the owner's path may be a later checkout. The guard decides when a call would discard data.
+  if (conflict === null || conflict.directory === conflict.owner) {
     const server = requestedServer(remote, process.env);
     const located = server.ok ? await locateLab(selected.value, { ...query, server: server.value }) : server;
     return located.ok ? { kind: 'result', json: located.value } : failed(located.failures);
   }
-  const problem = `lab ${conflict.name} belongs to ${conflict.owner}; pass lab: '${conflict.suggestedName}' or temporary: true`;
+  const problem = `lab ${conflict.name} belongs to ${conflict.owner}; pass lab: '${conflict.suggestedName}', lab: '.' or temporary: true`;
   return failed([failure('usage_error', { problem })]);
 }
 
@@ -77,6 +78,7 @@ async function run(call: OperationCall, request: WorkerRequest, signal: AbortSig
     ...location,
     command,
     lab,
+    labInferred: request.labInferred === true,
     remote,
     file,
     needsManifest,
@@ -85,17 +87,17 @@ async function run(call: OperationCall, request: WorkerRequest, signal: AbortSig
   });
   if (!choice.ok) return { kind: 'failed', error: commandFailureJson(choice.failures, { file, home }) };
 
-  const commandOptions = { file, home, lab: choice.value.labOption };
+  const otherProject = otherProjectOf(choice.value, file);
+  const commandOptions = { file, home, lab: choice.value.labOption, otherProject };
   const selected = choice.value.lab;
   const environment: Environment = {
     ...location,
-    selected: request.labInferred === true ? { ...selected, selectedBy: 'directory' } : selected,
+    selected,
     openEvents: () => Promise.resolve({ emit: (event) => void sendEvent(event, commandOptions) }),
     ...(request.canApprove && { approver: { confirm: (question) => confirm(question, signal) } }),
   };
   const context = openContext(choice, environment);
-  const otherProject = otherProjectOf(choice.value, file);
-  const view = { commandOptions, otherProject, findManifest: () => suggestedManifest(context) };
+  const view = { commandOptions, findManifest: () => suggestedManifest(context) };
   const outcome = withLabDetails(await callOperation(call, context, view), {
     command,
     lab: selected,

@@ -36,8 +36,8 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
     };
     if ('name' in target) {
       const { thisMachine, withNewLab } = await import('../new-lab.ts');
-      const project = context.selected?.project ?? null;
-      return withNewLab(context, { name: target.name, project, site: thisMachine(context) }, fill);
+      const { project = null, identity } = context.selected ?? {};
+      return withNewLab(context, { name: target.name, project, identity, site: thisMachine(context) }, fill);
     }
     const home = 'home' in target ? target.home : join(dirname(source.layout.home), target.sibling);
     const ports = await context.contextOf(labAt(home)).ports();

@@ -52,7 +52,8 @@ export async function clone(
       const cloned = await callServer(lab, 'clone', { ...request, target }, context);
       return cloned.ok ? ok({ ...cloned.value, home: copy.selected.home }) : cloned;
     });
-  if ('name' in place) return withNewLab(context, { name: place.name, project: lab.selected.project, site }, fill);
+  const { project, identity } = lab.selected;
+  if ('name' in place) return withNewLab(context, { name: place.name, project, identity, site }, fill);
   const copy = await site.open(labAt(place.home));
   return copy.ok ? fill(copy.value) : copy;
 }

@@ -1,18 +1,19 @@
 // Errors in selecting a lab and in attaching it to a project directory.
-import type { FailureTexts } from './classes.ts';
+import type { FailureTexts, NextCommand } from './classes.ts';
 import { didYouMean } from './hints.ts';
 
 export interface LabFailures {
   lab_unknown: { readonly name: string; readonly nearest: string | null };
-  /** `move` is set if `owner` no longer exists. */
   lab_ambiguous: { readonly name: string; readonly home: string };
+  /** `move` is set if `owner` no longer exists. */
   lab_name_taken: { readonly name: string; readonly owner: string; readonly move?: { readonly selectedLab: string } };
   /** `directory` is the project of the working directory. */
   lab_of_other_project: {
     readonly name: string;
     readonly owner: string;
     readonly directory: string;
-    readonly suggestedName: string;
+    readonly isOwnerGone: boolean;
+    readonly separateLab: NextCommand;
   };
   /** `isTarget`: the lab was to become a copy. */
   lab_not_empty: { readonly name: string; readonly isTarget?: true; readonly isRemote?: true };
@@ -33,12 +34,12 @@ export const labTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `--lab selects lab ${f.name}, but --home or PADDOCK_HOME selects ${f.home}. This command discards data, so omit --lab, or omit --home and unset PADDOCK_HOME`,
+      `--lab selects lab ${f.name}, but --home or PADDOCK_HOME selects ${f.home}. This command discards data or changes disks, so omit --lab, or omit --home and unset PADDOCK_HOME`,
     next: () => [],
     explanation:
       'A command that discards data was given two different labs. Omit --lab, or omit --home and unset PADDOCK_HOME.',
     details: [
-      'This covers the commands that delete disk data, and stop --force on a suspended node. Other commands warn and use the lab directory.',
+      'This covers the commands that delete disk data or change disks, and stop --force on a suspended node. Other commands warn and use the lab directory.',
     ],
     commands: ['list'],
   },
@@ -47,7 +48,7 @@ export const labTexts = {
     left: 'nothing',
     message: (f) =>
       `lab ${f.name} belongs to ${f.owner}. Choose another name, or attach the lab here if the project has moved`,
-    next: (f) => [['list'], ['attach', f.move?.selectedLab ?? f.name]],
+    next: (f) => (f.move === undefined ? [['list']] : [['list'], ['attach', f.move.selectedLab]]),
     explanation: 'The lab belongs to another project. Choose another name, or attach the lab to this project.',
     commands: ['list'],
   },
@@ -55,17 +56,17 @@ export const labTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `lab ${f.name} belongs to ${f.owner}, and this command would discard data that was not created from ${f.directory}. Create a separate lab for this project, or add --lab ${f.name} to change that lab anyway`,
-    next: (f) => [['up', '--lab', f.suggestedName]],
+      `lab ${f.name} belongs to ${f.isOwnerGone ? 'the project that was in ' : ''}${f.owner}, and this command would discard its data or change its disks from ${f.directory}. Create a separate lab for this project, ${f.isOwnerGone ? 'attach the lab here if this is the same project, ' : ''}or add --lab ${f.name} to change that lab anyway`,
+    next: (f) => [f.separateLab],
     explanation:
-      "The working directory has its own manifest but uses another project's lab, as a copy or a clone does. A command that discards data there needs --lab.",
+      "The working directory is in a project that uses another project's lab, as a copy or a worktree does. A command that discards data or changes disks there needs --lab.",
     details: [
-      'The refusal applies if the other project directory still exists, and a node or persistent disk that would lose data was not created from here. Paddock looks that up in the last 200 operations.',
-      'It covers the commands that delete disk data, and stop --force on a suspended node. Other commands that change the lab only warn, and ssh, exec and cp do not.',
-      '--lab, --home, PADDOCK_LAB and PADDOCK_HOME lift the refusal; --yes and -f do not.',
-      'A directory outside every project has no manifest, so its commands act on the lab default.',
+      "A manifest or a Vagrantfile marks a project. The refusal also applies after the lab's project was renamed or deleted, and in a new directory at its path.",
+      'It covers deleting disk data, adding, growing or reattaching a disk, and stop --force on a suspended node. Other commands that change the lab only warn, and ssh, exec and cp do not.',
+      '--lab NAME, --home, PADDOCK_LAB and PADDOCK_HOME lift the refusal; --yes and -f do not.',
+      "It does not apply outside every project, in a new checkout with a byte-identical manifest after the owner's directory has gone, or where up -f created the nodes from the owner's manifest.",
     ],
-    commands: ['list', 'up --lab <name>'],
+    commands: ['list', 'up --lab .'],
   },
   lab_not_empty: {
     class: 'conflict',

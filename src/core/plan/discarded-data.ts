@@ -1,8 +1,10 @@
-// Identifies the data that a command discards, by the UUIDs of the instances and disks that hold it.
+// Identifies the data that a command discards or changes, by the UUIDs of the instances and disks that hold it.
 import type { Uuid } from '../base/primitives.ts';
-import { persistentDisks } from '../state/disks.ts';
+import { persistentDisks, reattachableDisks } from '../state/disks.ts';
 import type { NodeRecord, Operation, LabState } from '../state/model.ts';
+import { existingInstances } from '../state/queries.ts';
 import { givenUpDisks, type Grant } from './actions.ts';
+import type { Plan } from './model.ts';
 
 export function discardedByGrants(state: LabState | null, grants: readonly Grant[]): readonly Uuid[] {
   const discarded: Uuid[] = [];
@@ -17,6 +19,33 @@ export function discardedByGrants(state: LabState | null, grants: readonly Grant
     if (grant.kind === 'recreate' || discardsMemory) discarded.push(record.uuid);
   }
   return discarded;
+}
+
+/** The discarded data, the instances whose disks change, and the retained disks that new nodes take over. */
+export function affectedByPlan({
+  state,
+  plan,
+  grants,
+}: {
+  readonly state: LabState | null;
+  readonly plan: Plan;
+  readonly grants: readonly Grant[];
+}): readonly Uuid[] {
+  if (state === null) return [];
+  const affected = [...discardedByGrants(state, grants)];
+  for (const { name, desired, changes } of plan.nodes) {
+    const grant = grants.find(({ node }) => node === name);
+    if (grant === undefined || desired === null) continue;
+    if (grant.kind === 'create')
+      affected.push(...reattachableDisks(state, desired.spec).map(({ diskUuid }) => diskUuid));
+    const record = state.nodes[name];
+    if (record !== undefined && changes.some(({ path }) => /^vm_disks?\b/u.test(path))) affected.push(record.uuid);
+  }
+  return affected;
+}
+
+export function labData(state: LabState): readonly Uuid[] {
+  return [...existingInstances(state).flatMap(allDataOf), ...state.retained.map(({ diskUuid }) => diskUuid)];
 }
 
 /** The instance and its persistent disks, which may be older than the instance. */

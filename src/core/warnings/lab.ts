@@ -9,8 +9,8 @@ import { type Caused, describeCauses, type OnNode } from './fields.ts';
 export const labWarningTexts = {
   lab_option_ignored: (f: { lab: string; home: string }) =>
     `ignoring --lab ${f.lab}, because --home or PADDOCK_HOME selects ${f.home}`,
-  lab_of_other_project: (f: { lab: string; owner: string; suggestedName: string }, run: CommandFormatter) =>
-    `lab ${f.lab} belongs to ${f.owner}. For a separate lab, run: ${run(['up', '--lab', f.suggestedName])}`,
+  lab_of_other_project: (f: { lab: string; owner: string; separateLab: readonly string[] }, run: CommandFormatter) =>
+    `lab ${f.lab} belongs to ${f.owner}. For a separate lab, run: ${run(f.separateLab)}`,
   outside_project: (f: { lab: string; owner: string; vagrantfile: string | null }, run: CommandFormatter) =>
     `this directory has no manifest, so the command uses lab ${f.lab} of ${f.owner}${f.vagrantfile === null ? '' : `. For a lab from this Vagrantfile, run: ${run(['init', '--from', f.vagrantfile])}`}`,
   ssh_config_not_updated: (f: Caused) => `ssh configuration: ${describeCauses(f)}`,

@@ -28,7 +28,7 @@ export interface Mutation<Reviewed, Prepared, State = LabState, Value = Operatio
   readonly lock: LockRequest;
   /** Authorizes the command. Read-only. `confirmedHash` is absent until the user has confirmed the change. */
   readonly review: (state: State | LabState, confirmedHash?: string) => Result<Reviewed> | Promise<Result<Reviewed>>;
-  /** The instances and disks whose data the change discards. */
+  /** The instances and disks whose data the change discards, or whose disks it alters. */
   readonly discards: (reviewed: Reviewed) => readonly Uuid[];
   /** Checks the VMs and the host. Does not change the lab. */
   readonly prepare: (reviewed: Reviewed, lock: { readonly isHeld: boolean }) => Promise<Result<Prepared>>;

@@ -45,8 +45,10 @@ export interface EnginePorts {
   readonly approver: Approver;
   /** Set by `holdLock`. Commands then run under that lock, and leave it held. */
   readonly heldLock?: StateSession;
-  /** Fails if the caller may not discard the data of these instances and disks, because it is another project's. */
+  /** Fails if the caller may not discard or change these instances and disks, because it is another project's. */
   readonly discardGuard: (state: LabState | null, discarded: readonly Uuid[]) => Promise<Result<void>>;
+  /** Gives a lab that holds no data to the manifest's project. Called under the lock, before nodes are created. */
+  readonly claimLab?: (source: PlanSource) => Promise<Result<unknown>>;
 }
 
 /** The options of every command that runs steps. */

@@ -1,15 +1,15 @@
 // The user's labs and their project directories. A record is kept outside the lab directory so that it survives a
 // purge. Otherwise a repeated purge in the same project would select another lab.
-import { lstatSync, statSync } from 'node:fs';
+import { type BigIntStats, lstatSync, readdirSync, statSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { all, fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { defaultLabName, isLabName, labDirectories } from '../../core/state/paths.ts';
 import type { Directories, LabRegistry, RegisteredLab } from '../../ports/labs.ts';
 import { ensureDirectory, replacePrivateFile } from '../files/atomic-write.ts';
 import { ancestorsOf, fileFailure, listDirectory, readPrivateFile, realPath, removeIfKind } from '../files/fs.ts';
-import { findDefaultManifest } from '../files/inputs.ts';
+import { findDefaultManifest, manifestDigest } from '../files/inputs.ts';
 import { readRemoteRecord, removeRemoteRecord, writeRemoteRecord } from '../remote/lab-files.ts';
 import { labDirectoryOf, type LayoutOptions, registryDirectory } from './layout.ts';
 
@@ -41,6 +41,9 @@ export const directories: Directories = {
   realPath,
   ancestorsOf,
   identity: directoryIdentity,
+  createdAtMs,
+  renamedAtMs,
+  manifestDigest,
   findManifest: findDefaultManifest,
 };
 
@@ -68,13 +71,13 @@ async function readRecord(env: Env, name: string): Promise<Result<RegisteredLab>
 
 async function writeRecord(
   env: Env,
-  { name, project, priority }: { readonly name: string; readonly project: string; readonly priority: number },
+  { name, project, priority, identity = directoryIdentity(project) }: Parameters<LabRegistry['write']>[1],
 ): Promise<Result<void>> {
   const created = await ensureDirectory(realPath(registryDirectory(env)));
   if (!created.ok) return created;
   const path = recordPath(env, name);
   try {
-    await replacePrivateFile(path, `${JSON.stringify({ project, identity: directoryIdentity(project), priority })}\n`);
+    await replacePrivateFile(path, `${JSON.stringify({ project, identity, priority })}\n`);
     return ok(undefined);
   } catch (error) {
     return fail(fileFailure(error, { path, doing: 'write it' }));
@@ -91,9 +94,31 @@ function recordPath(env: Env, name: string): string {
 
 /** Inode numbers are reused, so a file system without creation times gives no identity. */
 function directoryIdentity(directory: string): string | null {
+  const stats = statWithBirthtime(directory);
+  return stats === null ? null : `${String(stats.ino)}:${String(stats.birthtimeNs)}`;
+}
+
+function createdAtMs(directory: string): number | null {
+  const stats = statWithBirthtime(directory);
+  return stats === null ? null : Number(stats.birthtimeMs);
+}
+
+function renamedAtMs(oldPath: string, identity: string): number | null {
+  const parent = dirname(oldPath);
   try {
-    const { ino, birthtimeNs } = statSync(directory, { bigint: true });
-    return birthtimeNs === 0n ? null : `${String(ino)}:${String(birthtimeNs)}`;
+    const renamed = readdirSync(parent, { withFileTypes: true }).find(
+      (entry) => entry.isDirectory() && directoryIdentity(join(parent, entry.name)) === identity,
+    );
+    return renamed === undefined ? null : Math.floor(statSync(join(parent, renamed.name)).ctimeMs);
+  } catch {
+    return null;
+  }
+}
+
+function statWithBirthtime(path: string): BigIntStats | null {
+  try {
+    const stats = statSync(path, { bigint: true });
+    return stats.birthtimeNs === 0n ? null : stats;
   } catch {
     return null;
   }

@@ -3,7 +3,7 @@ import type { Uuid } from '../../../core/base/primitives.ts';
 import { mapValues } from '../../../core/base/schema.ts';
 import { frozenFiles } from '../../../core/copy/model.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
-import { allDataOf, discardedByGrants } from '../../../core/plan/discarded-data.ts';
+import { affectedByPlan, allDataOf, discardedByGrants } from '../../../core/plan/discarded-data.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { allInstances, existingInstances } from '../../../core/state/queries.ts';
 import { holdLock } from '../../runtime/lock.ts';
@@ -46,7 +46,7 @@ export async function bootInsteadOfCopies(
   }
   onBoot();
   const confirmed = discardedByGrants(prepared.state, prepared.grants);
-  const discardGuard = allowOnly([...confirmed, ...copiedData, ...added.map(({ uuid }) => uuid)]);
+  const discardGuard = allowOnly([...affectedByPlan(prepared), ...copiedData, ...added.map(({ uuid }) => uuid)]);
   return converge({ ...ports, discardGuard }, { ...repeated, deletePersistent: [...confirmed, ...copiedData] });
 }
 

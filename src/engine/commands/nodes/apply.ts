@@ -9,7 +9,7 @@ import { authorizeDeletion } from '../../../core/plan/authorize-persistent.ts';
 import { replacementLines } from '../../../core/plan/describe.ts';
 import { appliedDiffers, effectiveControlNode, commitApplied } from '../../../core/plan/desired.ts';
 import { internetChange } from '../../../core/plan/diff.ts';
-import { discardedByGrants } from '../../../core/plan/discarded-data.ts';
+import { affectedByPlan } from '../../../core/plan/discarded-data.ts';
 import type { CurrentPlan } from '../../../core/plan/hash.ts';
 import type { Plan, PlannedCommand } from '../../../core/plan/model.ts';
 import { makePlan, type PlanRequest } from '../../../core/plan/planner.ts';
@@ -99,7 +99,7 @@ function planMutation(
     lock: { command, signal },
     review: (labState, confirmedHash) =>
       reviewPlan(ports, { ...request, expectPlan: confirmedHash ?? request.expectPlan }, labState),
-    discards: ({ state: labState, grants }) => discardedByGrants(labState, grants),
+    discards: affectedByPlan,
     prepare: async (reviewed, lock) => {
       const steps = await checkPlannedSteps(ports, request, reviewed);
       if (!steps.ok) return steps;
@@ -256,6 +256,8 @@ async function execute(
   request: ConvergeRequest,
   prepared: PreparedPlan,
 ): Promise<Result<OperationReport>> {
+  const claimed = await ports.claimLab?.(prepared.plan.source);
+  if (claimed?.ok === false) return markNothingChanged(claimed);
   const template = (await request.chooseTemplate?.(prepared)) ?? ok(null);
   if (!template.ok) return markNothingChanged(template);
   const before = session.state;

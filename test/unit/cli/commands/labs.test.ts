@@ -148,16 +148,23 @@ describe('a moved project with several labs', () => {
     renameSync(at('first'), at('moved'));
     const attach = `attach ${lab} ${at('moved')}`;
     expect(await json('moved', 'status')).toMatchObject({ reason: 'project_moved', next: [`paddock ${attach}`] });
-    expect((await json('moved', 'up --lab exp')).next).toContain(`paddock attach ${lab}`);
     expect(await json('moved', attach)).toMatchObject({ switchedFrom: null });
     expect(await json('moved', 'status')).toMatchObject({ lab });
     expect(await projects()).toEqual({ default: at('moved'), exp: at('moved'), trial: at('moved'), web: at('web') });
+  });
+
+  it('is recorded by a command that names one of them', async () => {
+    renameSync(at('first'), at('moved'));
+    await run('moved', 'status --lab exp');
+    expect(await projects()).toEqual({ default: at('moved'), exp: at('moved'), trial: at('moved'), web: at('web') });
+    expect(await json('moved', 'status')).toMatchObject({ lab: 'default' });
   });
 
   it('reports a switch, and keeps the order of the other labs, also on another file system', async () => {
     await run('first', 'attach trial');
     cpSync(at('first'), at('moved'), { recursive: true });
     rmSync(at('first'), { recursive: true });
+    expect((await json('moved', 'up --lab exp')).next).toContain('paddock attach trial');
     expect(await json('moved', 'attach exp')).toMatchObject({ moved: ['trial', 'default'], switchedFrom: 'trial' });
     await run('moved', 'forget exp');
     expect(await json('moved', 'status')).toMatchObject({ lab: 'trial' });
@@ -223,7 +230,8 @@ describe('messages', () => {
     mkdirSync(at('clone'));
     writeFileSync(at('clone/paddock.yml'), twoNodes);
     expect((await run('clone', 'plan')).stderr).not.toContain('paddock attach');
-    renameSync(at('first'), at('moved'));
+    cpSync(at('first'), at('moved'), { recursive: true });
+    rmSync(at('first'), { recursive: true });
     const attach = `attach default ${at('moved')}`;
     expect((await run('moved', 'plan')).stderr).toContain(`paddock ${attach}`);
     await run('moved', attach);

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { mkdirSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
@@ -24,13 +25,15 @@ function from(directory, selectedBy = 'directory', choice = {}) {
   const project = join(root, 'original');
   const selected = { name: 'default', home: '/h', project, selectedBy, manifest: null, ...choice };
   const location = { selected, cwd: join(root, directory), env: { HOME: root }, home: null };
-  const guardPorts = { store: fixture.store, directories, labRegistry };
+  // The model's clock is unrelated to the times of real directories.
+  const guardPorts = { store: fixture.store, directories: { ...directories, createdAtMs: () => null }, labRegistry };
   const discardGuard = (document, discarded) => requireOwnData(guardPorts, location, { state: document, discarded });
   return { ...fixture.ports, discardGuard };
 }
 
 function request(text, manifest, changes = {}) {
-  return upRequest(text, { source: { kind: 'file', path: join(root, manifest), sha256: '0'.repeat(64) }, ...changes });
+  const sha256 = createHash('sha256').update(text).digest('hex');
+  return upRequest(text, { source: { kind: 'file', path: join(root, manifest), sha256 }, ...changes });
 }
 
 async function up(text, manifest, changes = {}) {
@@ -107,11 +110,11 @@ test('a lab whose project is gone can be destroyed from a copy', async () => {
   expect(reasonsOf(await destroy(from('copy'), stateRequest()))).toEqual([]);
 });
 
-test('a script can destroy the nodes that it created, and no others', async () => {
+test("adding a node to another project's lab gives no right to discard data there", async () => {
   await up(oneNode, 'original/paddock.yml');
   await up(twoNodes, 'copy/paddock.yml');
   expect(reasonsOf(await destroy(from('copy'), stateRequest()))).toEqual(refused);
-  expect(reasonsOf(await destroy(from('copy/src'), stateRequest({ scope: ['node-1'] })))).toEqual([]);
+  expect(reasonsOf(await destroy(from('copy/src'), stateRequest({ scope: ['node-1'] })))).toEqual(refused);
 });
 
 test('nodes that were created here from a manifest elsewhere can be purged', async () => {
@@ -119,13 +122,13 @@ test('nodes that were created here from a manifest elsewhere can be purged', asy
   expect(reasonsOf(await purge(from('copy'), stateRequest()))).toEqual([]);
 });
 
-test("the original's persistent disk stays protected after a copy has attached it", async () => {
+test("a copy attaches the original's persistent disk only by name, and the disk stays protected", async () => {
   await up(oneNode, 'original/paddock.yml');
   valueOf(await destroy(from('original'), stateRequest()));
-  await up(oneNode, 'copy/paddock.yml');
+  expect(reasonsOf(await converge(from('copy'), request(oneNode, 'copy/paddock.yml')))).toEqual(refused);
+  valueOf(await converge(from('copy', 'name'), request(oneNode, 'copy/paddock.yml')));
   expect(reasonsOf(await purge(from('copy'), stateRequest()))).toEqual(refused);
   expect(reasonsOf(await destroy(from('copy'), stateRequest({ deletePersistent: true })))).toEqual(refused);
-  expect(valueOf(await destroy(from('copy'), stateRequest())).retained).toHaveLength(1);
 });
 
 test('commands that keep the data work in a copy', async () => {

@@ -1,0 +1,54 @@
+// Project directories that share one user's labs, for the tests of ownership.
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { runInProcess } from '../unit/cli/run-in-process.ts';
+import { type Rig, World } from './world.ts';
+
+export const persistentDisk = { path: '/data', size: '64MiB', persistent: true };
+
+/** Manifests with different titles describe the same node, so only ownership can refuse a command. */
+export function manifest(title: string, variables = {}): string {
+  const node = { nodename: 'a', vm_image: 'local-base', vm_cpu: 1, vm_mem: '256MiB', vm_disk: '1GiB', vm_disks: [] };
+  return `# ${title}\n${JSON.stringify({ all: { hosts: { '10.10.10.10': { ...node, ...variables } } } })}\n`;
+}
+
+/** File times advance in ticks of up to 10 ms. */
+const nextTick = () => setTimeout(12);
+
+export async function openProjects(rig: Rig) {
+  const world = new World(rig);
+  await world.paddock(null, `image import ${rig.baseImage} --name base --boot bios`);
+  const at = (path) => join(world.paths.project, path);
+  const list = (path) => (existsSync(path) ? readdirSync(path) : []);
+  const registry = join(world.paths.home, '.paddock-labs');
+  return {
+    at,
+    registry,
+    env: world.env,
+    close: () => world.remove(),
+    remove: (path) => rmSync(at(path), { recursive: true }),
+    async write(path, text) {
+      await nextTick();
+      mkdirSync(join(dirname(at(path)), 'src'), { recursive: true });
+      writeFileSync(at(path), text);
+    },
+    async move(from, to) {
+      await nextTick();
+      mkdirSync(dirname(at(to)), { recursive: true });
+      renameSync(at(from), at(to));
+    },
+    async run(directory, line, env = {}) {
+      const argv = [...line.replace(/^paddock /u, '').split(' '), '--json'];
+      const options = { cwd: directory === null ? null : at(directory), env: { ...world.env, ...env } };
+      const { exit, stdout, stderr } = await runInProcess(argv, world.paths.home, options);
+      return { ...JSON.parse(stdout), exit, stderr };
+    },
+    /** The names of the instances and the data disks of each lab that has any. */
+    data() {
+      const labs = new Set(['default', ...list(registry).map((name) => name.replace('.json', ''))]);
+      const filesOf = (lab) => ['nodes', 'disks'].flatMap((name) => list(join(world.labDirectory(lab), name)));
+      return Object.fromEntries([...labs].map((lab) => [lab, filesOf(lab)]).filter(([, files]) => files.length > 0));
+    },
+  };
+}
