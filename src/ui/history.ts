@@ -123,16 +123,21 @@ export function recoverText({ dryRun, operations, accepted }: RecoverReport, opt
   if (accepted?.length === 0) return 'nothing was interrupted, and no VM needs --accept';
   const verb = dryRun ? 'would be' : 'is';
   return [
-    ...operations.flatMap(({ id, command, status, steps }) => [
+    ...operations.flatMap(({ id, command, status, steps, next = [] }) => [
       `operation ${id} (${command})`,
-      ...recoveredStepLines(steps, options),
+      ...recoveredStepLines(steps, options, { showsNext: next.length === 0 }),
       `the operation ${verb} ${status === 'closed' ? 'recovered' : 'left open'}`,
+      ...next.map((each) => `next: ${formatCommand(each, options)}`),
     ]),
     ...(accepted ?? []).map(({ node }) => `${node}: the VM ${verb} recorded as stopped`),
   ].join('\n');
 }
 
-function recoveredStepLines(steps: readonly RecoveredStep[], options: InvocationOptions): readonly string[] {
+function recoveredStepLines(
+  steps: readonly RecoveredStep[],
+  options: InvocationOptions,
+  { showsNext }: { readonly showsNext: boolean },
+): readonly string[] {
   if (steps.length === 0) return [];
   const rows = steps.map((step) => [
     step.node ?? '-',
@@ -140,10 +145,10 @@ function recoveredStepLines(steps: readonly RecoveredStep[], options: Invocation
     step.recorded,
     describeEvidence(step),
     step.accepted ? `${step.verdict} (accepted)` : step.verdict,
-    step.next === null ? '' : formatCommand(step.next, options),
+    ...(showsNext ? [step.next === null ? '' : formatCommand(step.next, options)] : []),
   ]);
   return [
-    ...formatTable(['NODE', 'STEP', 'RECORDED', 'OBSERVED', 'VERDICT', 'NEXT'], rows),
+    ...formatTable(['NODE', 'STEP', 'RECORDED', 'OBSERVED', 'VERDICT', ...(showsNext ? ['NEXT'] : [])], rows),
     ...steps.flatMap(({ id, check }) => (check === null ? [] : [`check: ${id}: ${check}`])),
   ];
 }
@@ -161,8 +166,9 @@ export function recoverJson(
 ): RecoverDocument {
   return {
     dryRun,
-    operations: operations.map((operation) => ({
+    operations: operations.map(({ next, ...operation }) => ({
       ...operation,
+      ...(next && { next: next.map((each) => formatCommand(each, options)) }),
       steps: operation.steps.map((step) => ({
         ...step,
         next: step.next === null ? null : formatCommand(step.next, options),

@@ -4,6 +4,7 @@ import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { failure, type Failure, type Reason } from '../core/errors/result.ts';
 import type { OperationReport } from '../core/report/reports.ts';
+import { finishRecreateCommands } from '../core/report/unfinished-recreate.ts';
 import {
   commandFailureJson,
   type CommandFailureJson,
@@ -25,8 +26,8 @@ export interface Output {
 
 export interface FailedReport extends Output {
   readonly status: 'error' | 'partial' | 'cancelled';
-  /** The command line that resumes the unfinished work. */
-  readonly retry?: string | null;
+  /** The command lines that resume the unfinished work, in order. */
+  readonly retry?: readonly string[];
   /** The node on which each of the outcome's failures occurred, in the same order. */
   readonly failureNodes?: readonly (string | null)[];
 }
@@ -101,8 +102,11 @@ export function failedOutcomeJson(outcome: FailedOutcome, options: InvocationOpt
     const node = report?.failureNodes?.[index] ?? null;
     return node === null || each.nodes.length > 0 ? each : { ...each, nodes: [node] };
   });
-  const next = [...new Set([firstSuggestion, ...failed.next, report?.retry ?? null])].filter((line) => line !== null);
-  return { ...failed, failures, next };
+  const retry = report?.retry ?? [];
+  // A sequence keeps its order, and may delete two retained disks with the same line.
+  const sequence = retry.length > 1 ? retry : [];
+  const lines = [...new Set([firstSuggestion, ...failed.next, ...retry])].filter((line) => line !== null);
+  return { ...failed, failures, next: [...lines.filter((line) => !sequence.includes(line)), ...sequence] };
 }
 
 /** Converts the report of a change to an outcome, with a retry command if it is incomplete. */
@@ -139,9 +143,10 @@ export async function operationOutcome(
       : failures;
   // A retry would fail in the same way until the user has repaired the node.
   const retryArgs =
-    failures.length > 0 && failures.every(needsManualRepair) ? null : retryCommand(command, report, context);
-  const retry =
-    retryArgs === null ? null : formatCommand(retryArgs, { ...context.commandOptions, file: retryManifest(context) });
+    failures.length > 0 && failures.every(needsManualRepair) ? [] : retryCommands(command, report, context);
+  const retry = retryArgs.map((args) =>
+    formatCommand(args, { ...context.commandOptions, file: retryManifest(context) }),
+  );
   const failureNodes = report.failures.map(({ node }) => node);
   return {
     kind: 'failed',
@@ -161,14 +166,19 @@ export function repeatedFlags(options: RetryOptions): readonly string[] {
   return flags;
 }
 
-/** Returns the command that resumes only the unfinished work, or null if the operation is complete. */
-export function retryCommand(
-  command: string,
-  report: OperationReport,
-  { arguments: names, options }: Repeated,
-): NextCommand | null {
-  if (report.status === 'complete') return null;
-  if (report.cache?.rebuildCommand !== undefined) return report.cache.rebuildCommand;
+/** Returns the commands that resume only the unfinished work, in order. */
+export function retryCommands(command: string, report: OperationReport, repeated: Repeated): readonly NextCommand[] {
+  if (report.status === 'complete') return [];
+  if (report.cache?.rebuildCommand !== undefined) return [report.cache.rebuildCommand];
+  if (report.remainder === undefined) return [retryCommand(command, report, repeated)];
+  return finishRecreateCommands(report.remainder, {
+    names: repeated.arguments,
+    flags: repeatedFlags(repeated.options),
+    mayHaveSteps: report.provisioning !== undefined,
+  });
+}
+
+function retryCommand(command: string, report: OperationReport, { arguments: names, options }: Repeated): NextCommand {
   // For `up`, the cache serves only an empty lab.
   const isTooLate = command === 'up' && report.nodes.some(({ state }) => state !== 'destroyed');
   const cache = options.cache === true && isTooLate ? undefined : options.cache;
@@ -223,10 +233,12 @@ function hasCompleteSteps({ steps }: OperationReport): boolean {
   return steps.every(({ state }) => state === 'complete');
 }
 
-function unfinishedNodes({ nodes, failures }: OperationReport): readonly string[] {
-  const failed = new Set<string | null>(failures.map(({ node }) => node));
+/** After a rollback, only its steps show that a node is unfinished. */
+function unfinishedNodes({ nodes, failures, steps }: OperationReport): readonly string[] {
+  const due = steps.filter(({ state, kind }) => state !== 'complete' && kind !== 'introduce_peers');
+  const unfinished = new Set<string | null>([...failures, ...due].map(({ node }) => node));
   return nodes
-    .filter(({ name, state }) => state === 'error' || state === 'pending' || failed.has(name))
+    .filter(({ name, state }) => state === 'error' || state === 'pending' || unfinished.has(name))
     .map(({ name }) => name);
 }
 

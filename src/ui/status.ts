@@ -192,7 +192,7 @@ function actionLabel(action: NodeReport['action']): string {
   return action === 'none' ? 'unchanged' : action.replace('_', ' ');
 }
 
-export function operationJson(report: OperationReport, options: InvocationOptions): object {
+export function operationJson({ remainder: _, ...report }: OperationReport, options: InvocationOptions): object {
   return {
     ...report,
     nodes: report.nodes.map((node) => ({ ...node, ...warningsJson(node.warnings, options) })),

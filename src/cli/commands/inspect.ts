@@ -99,7 +99,7 @@ async function runAdopt(request: RequestOf<'adopt'>, invocation: Invocation): Pr
 async function recoverOutcome(report: RecoverReport, invocation: Invocation): Promise<CommandResult> {
   const steps = report.operations.flatMap((operation) => operation.steps);
   const commandOptions = await suggestionOptions(
-    steps.map(({ next }) => next),
+    [...steps.map(({ next }) => next), ...report.operations.flatMap(({ next = [] }) => next)],
     suggestionContext(invocation),
   );
   const output = { json: recoverJson(report, commandOptions), text: recoverText(report, commandOptions) };

@@ -4,11 +4,12 @@ import type { NextCommand } from '../errors/classes.ts';
 import { type MutatingCommand, noNode } from '../plan/actions.ts';
 import { compareEnvelope } from '../plan/diff.ts';
 import { stepKinds } from '../plan/step-kinds.ts';
-import type { ClassifiedStep } from '../recovery/verdicts.ts';
+import { blockingSteps, type ClassifiedStep } from '../recovery/verdicts.ts';
 import type { CommandOption, ArchivedOperation, NodeRecord, Operation, LabState, StepRecord } from '../state/model.ts';
 import { readsManifest, traits } from '../traits.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import type { OperationHistory, PastOperation, PastStep, RecoveredOperation, RecoveredStep } from './reports.ts';
+import { findRecreateRemainder, finishRecreateCommands, flagsForUp } from './unfinished-recreate.ts';
 
 /** Reports an interrupted operation. The state must already include the verdicts. */
 export function recoveredOperation(
@@ -23,7 +24,34 @@ export function recoveredOperation(
     command,
     status,
     steps: classified.map((each) => recoveredStep({ operation, state, classified: each })),
+    ...(command === 'recreate' &&
+      classified.every(isDecided) && { next: finishRecreate(operation, classified, state) }),
   };
+}
+
+function isDecided({ verdict, evidence }: ClassifiedStep): boolean {
+  return verdict !== 'resolved' && verdict !== 'manual' && (verdict !== 'retry' || evidence.seen.kind !== 'unknown');
+}
+
+/** Also covers the nodes that had no step in progress. */
+function finishRecreate(
+  operation: Operation,
+  classified: readonly ClassifiedStep[],
+  state: LabState,
+): readonly NextCommand[] {
+  const { scope, asked } = operation;
+  const remainder = findRecreateRemainder(operation, state);
+  // `--cache` is not recorded, but only the cache makes a replacement a copy.
+  const usedCache = scope.some((name) => state.replacements[name]?.replacement?.record.origin !== undefined);
+  const commands = finishRecreateCommands(remainder, {
+    names: asked?.whole === true ? [] : scope,
+    flags: [...(usedCache ? ['--cache'] : []), ...(asked?.options ?? [])],
+    mayHaveSteps: operation.manifest !== null,
+  });
+  // Unlike `recreate`, `up` cannot take over a pending stop.
+  const blocking =
+    remainder.toReplace.length > 0 ? [] : blockingSteps(classified, { by: 'up', interrupted: 'recreate' });
+  return blocking.length === 0 ? commands : [['stop', ...blocking.map(({ step }) => step.action.node)], ...commands];
 }
 
 function recoveredStep(context: RecoveryContext): RecoveredStep {
@@ -103,15 +131,16 @@ function resumeCommand({ operation, state, classified }: RecoveryContext): reado
   const { command } = operation;
   const { node, kind } = classified.step.action;
   const original = originalCommand(operation, [node]);
-  // `up` accepts the recorded options of `recreate` and `reload`.
   const options = originalOptions(operation);
   // Few commands other than the original may take over a pending start or stop.
   const rule = stepKinds[kind].recovery;
   if (classified.verdict === 'retry' && (rule === 'starts_vm' || rule === 'stops_vm'))
     return finishPowerChangeCommand(operation, [classified.step]);
   switch (command) {
-    case 'recreate':
-      return [...finishRecreateCommand(state, node), ...options];
+    case 'recreate': {
+      const finishing = finishRecreateCommand(state, node);
+      return [...finishing, ...(finishing[0] === 'up' ? flagsForUp(options) : options)];
+    }
     case 'reload':
       // `up` cannot apply shares that are still pending.
       if (options.includes('--shares')) return original;
@@ -207,10 +236,12 @@ export function finishRecreateCommand(
   const replacement = replacements[node]?.replacement ?? null;
   if (current === undefined || current.phase === 'destroyed') return ['recreate', node];
   if (replacement === null) return ['up', node];
-  // Lab-wide settings need a whole-lab recreate.
-  return compareEnvelope(current.labSettings, replacement.record.labSettings).length > 0
-    ? ['recreate']
-    : ['recreate', node];
+  const isOutdated = ({ labSettings }: NodeRecord): boolean =>
+    compareEnvelope(labSettings, replacement.record.labSettings).length > 0;
+  if (!isOutdated(current)) return ['recreate', node];
+  // Lab-wide settings need one recreate of all nodes that lack them.
+  const existing = Object.values(nodes).filter(({ phase }) => phase !== 'destroyed');
+  return ['recreate', ...(existing.every(isOutdated) ? [] : existing.filter(isOutdated).map(({ name }) => name))];
 }
 
 /** Rebuilds the command line for these nodes. `destroy --delete-persistent` takes no node arguments. */

@@ -16,6 +16,7 @@ import type { OrphanedNode, OrphanedDisk } from '../state/orphans.ts';
 import type { SizeProgress } from '../state/resize.ts';
 import type { FailedCommand, StepState } from '../state/step-status.ts';
 import type { Warning } from '../warnings/catalog.ts';
+import type { RecreateRemainder } from './unfinished-recreate.ts';
 
 /** A report as it appears in JSON, where warnings are messages. */
 export type WithWarningText<Report extends { readonly nodes: readonly object[] }> = Omit<
@@ -138,6 +139,8 @@ export interface OperationReport {
   readonly provisioning?: StepsReport;
   /** Present for `up --cache`. */
   readonly cache?: CacheReport;
+  /** Present for `recreate`. The output shows it only as suggested commands. */
+  readonly remainder?: RecreateRemainder;
 }
 
 export interface CacheReport {
@@ -329,6 +332,8 @@ export interface RecoveredOperation {
   /** `closed` if recovery is complete. */
   readonly status: 'open' | 'closed';
   readonly steps: readonly RecoveredStep[];
+  /** For `recreate`, the commands that finish it on all nodes, in order. They replace those of the steps. */
+  readonly next?: readonly (readonly string[])[];
 }
 
 export interface RecoveredStep {

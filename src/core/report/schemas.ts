@@ -178,6 +178,10 @@ const recoverDocumentSchema = z.strictObject({
       command: z.string(),
       status: z.enum(['open', 'closed']).describe('closed: recovery is complete'),
       steps: z.array(step),
+      next: z
+        .array(z.string())
+        .optional()
+        .describe('Commands that finish a recreate. Run them in order, instead of those of the steps'),
     }),
   ),
   accepted: z

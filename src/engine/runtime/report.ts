@@ -8,6 +8,7 @@ import { noNode } from '../../core/plan/actions.ts';
 import type { Outcome } from '../../core/plan/model.ts';
 import { recreateWarnings } from '../../core/report/history.ts';
 import type { NodeFailure, NodeReport, OperationReport } from '../../core/report/reports.ts';
+import { findRecreateRemainder } from '../../core/report/unfinished-recreate.ts';
 import type { NodeRecord, Operation, LabState } from '../../core/state/model.ts';
 import { activeFaults, faultNodes } from '../../core/state/network-faults.ts';
 import { recordedPower } from '../../core/state/power.ts';
@@ -27,7 +28,8 @@ export function operationReport(
     outcome === null
       ? ({ operationId: null, status: 'complete', steps: [], failures: [] } as const)
       : summarizeOperation(outcome.operation, outcome.runs);
-  return { ...summary, nodes, retained: state.retained };
+  const remainder = outcome?.operation.command === 'recreate' && findRecreateRemainder(outcome.operation, state);
+  return { ...summary, nodes, retained: state.retained, ...(remainder !== false && { remainder }) };
 }
 
 function summarizeOperation(

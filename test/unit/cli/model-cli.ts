@@ -93,7 +93,7 @@ export async function copyOf(cli: ModelCli): Promise<ModelCli> {
   return copy;
 }
 
-type World = Lab & { readonly manifests: ReadonlyMap<string, string> };
+type World = Lab & { readonly manifests: ReadonlyMap<string, string>; readonly signal?: AbortSignal };
 
 function wordsOf(line: string): readonly string[] {
   return line.split(' ').filter((word, index) => word !== '' && !(index === 0 && word === 'paddock'));
@@ -142,7 +142,7 @@ export function contextOf(world: World) {
   return {
     env: {},
     cwd: '/work',
-    signal: new AbortController().signal,
+    signal: world.signal ?? new AbortController().signal,
 
     sshConfigPorts: () => ok(ports as unknown as SshConfigPorts),
     readOnlyPorts: () => ok({ identifiers, layout, store, processes, manifests: files, inspection, cachedAccelerator }),

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { retryCommand } from '../../../src/ui/outcomes.ts';
+import { retryCommands } from '../../../src/ui/outcomes.ts';
 import type { Failure } from '../../../src/core/errors/result.ts';
 import type { NodeName } from '../../../src/core/base/primitives.ts';
 import type { NodeReport, OperationReport } from '../../../src/core/report/reports.ts';
@@ -19,53 +19,52 @@ function report(status: OperationReport['status'], states: readonly NodeReport['
 const typed = (names: readonly string[], options = {}) => ({ arguments: names, options });
 
 test('suggests no retry for a finished command', () => {
-  expect(retryCommand('up', report('complete', ['running']), typed([]))).toBeNull();
+  expect(retryCommands('up', report('complete', ['running']), typed([]))).toEqual([]);
 });
 
 test('retries only nodes that failed or were not attempted', () => {
   const partial = report('partial', ['running', 'error', 'pending']);
-  expect(retryCommand('up', partial, typed([]))).toEqual(['up', 'b', 'c']);
+  expect(retryCommands('up', partial, typed([]))).toEqual([['up', 'b', 'c']]);
   const unready = {
     ...report('partial', ['running', 'running', 'running']),
     failures: [{ node: 'c' as NodeName, stage: 'set_up_guest', failure: silent }],
   };
-  expect(retryCommand('up', unready, typed([]))).toEqual(['up', 'c']);
+  expect(retryCommands('up', unready, typed([]))).toEqual([['up', 'c']]);
 });
 
 test('keeps the original scope if every node failed', () => {
-  expect(retryCommand('up', report('error', ['error', 'error']), typed([]))).toEqual(['up']);
-  expect(retryCommand('up', report('error', ['error', 'error']), typed(['a', 'b']))).toEqual(['up', 'a', 'b']);
-  expect(retryCommand('purge', report('error', []), typed([]))).toEqual(['purge']);
-  expect(retryCommand('resize', report('error', ['error']), typed([], { all: true }))).toEqual(['resize', '--all']);
+  expect(retryCommands('up', report('error', ['error', 'error']), typed([]))).toEqual([['up']]);
+  expect(retryCommands('up', report('error', ['error', 'error']), typed(['a', 'b']))).toEqual([['up', 'a', 'b']]);
+  expect(retryCommands('purge', report('error', []), typed([]))).toEqual([['purge']]);
+  expect(retryCommands('resize', report('error', ['error']), typed([], { all: true }))).toEqual([['resize', '--all']]);
   const partial = report('partial', ['running', 'error']);
-  expect(retryCommand('resize', partial, typed([], { all: true }))).toEqual(['resize', 'b']);
+  expect(retryCommands('resize', partial, typed([], { all: true }))).toEqual([['resize', 'b']]);
 });
 
 test('repeats options that define the operation and drops single-run options', () => {
   const partial = report('partial', ['stopped', 'error']);
-  expect(retryCommand('stop', partial, typed([], { force: true }))).toEqual(['stop', '--force', 'b']);
-  expect(retryCommand('up', partial, typed([], { wait: false, expectPlan: 'x' }))).toEqual(['up', '--no-wait', 'b']);
-  expect(retryCommand('destroy', partial, typed([], { yes: true }))).toEqual(['destroy', 'b']);
+  expect(retryCommands('stop', partial, typed([], { force: true }))).toEqual([['stop', '--force', 'b']]);
+  expect(retryCommands('up', partial, typed([], { wait: false, expectPlan: 'x' }))).toEqual([['up', '--no-wait', 'b']]);
+  expect(retryCommands('destroy', partial, typed([], { yes: true }))).toEqual([['destroy', 'b']]);
 });
 
 test('adds no node names to a lab-wide command', () => {
   const partial = report('partial', ['destroyed', 'error']);
-  expect(retryCommand('destroy', partial, typed([], { deletePersistent: true }))).toEqual([
-    'destroy',
-    '--delete-persistent',
+  expect(retryCommands('destroy', partial, typed([], { deletePersistent: true }))).toEqual([
+    ['destroy', '--delete-persistent'],
   ]);
-  expect(retryCommand('purge', partial, typed([]))).toEqual(['purge']);
+  expect(retryCommands('purge', partial, typed([]))).toEqual([['purge']]);
 });
 
 test('repeats --no-cache, and adds no flag that was not typed', () => {
-  expect(retryCommand('up', report('error', []), typed([], { cache: false }))).toEqual(['up', '--no-cache']);
-  expect(retryCommand('up', report('error', []), typed([], { cache: undefined }))).toEqual(['up']);
+  expect(retryCommands('up', report('error', []), typed([], { cache: false }))).toEqual([['up', '--no-cache']]);
+  expect(retryCommands('up', report('error', []), typed([], { cache: undefined }))).toEqual([['up']]);
 });
 
 test('repeats --cache only for a lab that is still empty', () => {
   const cached = typed([], { cache: true });
-  expect(retryCommand('up', report('error', ['running', 'running']), cached)).toEqual(['up']);
-  expect(retryCommand('up', report('cancelled', ['running', 'pending']), cached)).toEqual(['up', 'b']);
-  expect(retryCommand('up', report('error', ['destroyed']), cached)).toEqual(['up', '--cache']);
-  expect(retryCommand('up', report('error', []), cached)).toEqual(['up', '--cache']);
+  expect(retryCommands('up', report('error', ['running', 'running']), cached)).toEqual([['up']]);
+  expect(retryCommands('up', report('cancelled', ['running', 'pending']), cached)).toEqual([['up', 'b']]);
+  expect(retryCommands('up', report('error', ['destroyed']), cached)).toEqual([['up', '--cache']]);
+  expect(retryCommands('up', report('error', []), cached)).toEqual([['up', '--cache']]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { retryCommand } from '../../../src/ui/outcomes.ts';
+import { retryCommands } from '../../../src/ui/outcomes.ts';
 import { plainNodes } from '../engine/lab.ts';
 import { savedLab, succeed } from './snapshot-lab.ts';
 
@@ -74,5 +74,5 @@ test.each([
   [{ setClock: true }, ['--set-clock']],
 ])('a retry repeats %o', (options, flags) => {
   const report = { status: 'cancelled', nodes: [], steps: [], failures: [] };
-  expect(retryCommand('resume', report, { arguments: [], options })).toEqual(['resume', ...flags]);
+  expect(retryCommands('resume', report, { arguments: [], options })).toEqual([['resume', ...flags]]);
 });

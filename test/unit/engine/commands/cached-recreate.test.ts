@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { archiveVersionFor } from '../../../../src/core/archive/description.ts';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { retryCommand } from '../../../../src/ui/outcomes.ts';
+import { retryCommands } from '../../../../src/ui/outcomes.ts';
 import { modelTemplateRoot } from '../../../fakes/model-templates.ts';
 import { cachedRecreate, cachedUp, labWithCacheOf, withTimes } from '../cached-lab.ts';
 import { copyInto, otherLab, sendFrozen } from '../copy.ts';
@@ -170,13 +170,13 @@ test.each([
   const it = await builtLab();
   it.host.steps.ends.set('db-1 last', [{ kind: 'exit', status: 1 }]);
   const report = valueOf(await cachedRecreate(it.ports, edited, changes));
-  expect(retryCommand('recreate', report, { arguments: [], options: {} })?.join(' ')).toBe(next);
+  expect(retryCommands('recreate', report, { arguments: [], options: {} })).toEqual([next.split(' ')]);
 });
 
 test('the retry of a failed recreate with --delete-persistent keeps its nodes', async () => {
   const it = await builtLab();
   const options = { deletePersistent: true, cache: true };
   const report = valueOf(await cachedRecreate(withFullDisk(it, 'meta'), manifest, { ...options, scope: ['meta'] }));
-  const retry = retryCommand('recreate', report, { arguments: ['meta'], options });
-  expect(retry).toEqual(['recreate', '--cache', '--delete-persistent', 'meta']);
+  const retry = retryCommands('recreate', report, { arguments: ['meta'], options });
+  expect(retry).toEqual([['recreate', '--cache', '--delete-persistent', 'meta']]);
 });

@@ -4,7 +4,7 @@ import { computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
 import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
 import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
-import { retryCommand } from '../../../../src/ui/outcomes.ts';
+import { retryCommands } from '../../../../src/ui/outcomes.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { lab, reasonsOf, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { apply, provision, provisioningOf, statuses, withSteps } from './steps-lab.ts';
@@ -61,8 +61,8 @@ describe('a failure', () => {
       failures: [{ node: 'db-1', failure: { step: 'a', command: { exitStatus: 3 } } }],
     });
     expect(it.host.vms.size).toBe(2);
-    expect(retryCommand('up', report, { arguments: [], options: {} })).toEqual(['up']);
-    expect(retryCommand('recreate', report, { arguments: ['db'], options: {} })).toEqual(['up', 'db']);
+    expect(retryCommands('up', report, { arguments: [], options: {} })).toEqual([['up']]);
+    expect(retryCommands('recreate', report, { arguments: ['db'], options: {} })).toEqual([['up', 'db']]);
     await apply(it.ports, manifest);
     expect(it.host.steps.runs).toEqual(['meta a', 'db-1 a', ...allRuns.slice(1)]);
   });
