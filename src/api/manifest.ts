@@ -14,6 +14,7 @@ import type { LabHost } from '../engine/commands/guests/access.ts';
 import type { ManifestFiles } from '../ports/host.ts';
 import type { StateStore } from '../ports/state.ts';
 import type { ReadOnlyPorts } from './environment.ts';
+import { checkLocalPlays } from './local-plays.ts';
 
 /** The machine whose directories the shares name. Without `home`, a path below `~` stays as it is. */
 interface ShareServer {
@@ -59,8 +60,9 @@ export async function loadManifest(
   );
   if (!absolute.ok) return absolute;
   const source: PlanSource = path === null ? { kind: 'stdin', sha256 } : { kind: 'file', path, sha256 };
+  const notices = [...resolved.value.notices, ...(await checkLocalPlays(manifests, resolved.value, folder))];
   return ok({
-    desired: withAbsoluteUserData(withUserData(absolute.value, userData.value), folder),
+    desired: withAbsoluteUserData(withUserData({ ...absolute.value, notices }, userData.value), folder),
     source,
     groups: resolved.value.groups,
     inventory: { directory: (await manifests.expandPath('.', folder)) ?? '/', path, text },

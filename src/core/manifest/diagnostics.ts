@@ -76,6 +76,7 @@ function sortByPosition(errors: Iterable<Failure>): readonly Failure[] {
 }
 
 export type NoticeReason =
+  | 'all_includes_localhost'
   | 'connection_differs'
   | 'decimal_size'
   | 'duplicate_key'

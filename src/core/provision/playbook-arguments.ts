@@ -31,7 +31,11 @@ export function playbookSettings({ name, action, args }: ProvisionStep): {
 }
 
 export function addsInventory(args: readonly string[]): boolean {
-  return valuesOf(args, options.inventory).length > 0;
+  return inventoriesInArguments(args).length > 0;
+}
+
+export function inventoriesInArguments(args: readonly string[]): readonly string[] {
+  return valuesOf(args, options.inventory);
 }
 
 export function setsLimit(args: readonly string[]): boolean {

@@ -3,6 +3,8 @@ import type { NoticeReason } from '../manifest/diagnostics.ts';
 
 /** One or two sentences each. */
 export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
+  all_includes_localhost:
+    'An inventory of a playbook step lists localhost, so a play with hosts: all also runs on your computer. Set localhost: false on the step, or remove the host, which hosts: localhost does not need.',
   connection_differs:
     "The value of ansible_host or ansible_user differs from the node's address or login user. For the lab's connection settings, run paddock inventory.",
   decimal_size: 'A size in a decimal unit, such as 4GB, was rounded up. For the binary size, write 4GiB.',
