@@ -88,7 +88,7 @@ export function createAdapters(
       scriptsDirectory: join(assets, 'guest'),
       terminal: { stdin: stdin.isTTY === true, stdout: stdout.isTTY === true },
     }),
-    stepHost: createStepHost(programs, env, layout),
+    stepHost: createStepHost(programs, env, layout, join(assets, 'ansible')),
     packages: createHostPackages({
       ...host,
       programs,

@@ -1,6 +1,7 @@
 // The interface through which provisioning steps use the host: their secrets, files and logs, and Ansible.
 import type { Result } from '../core/errors/result.ts';
 import type { AnsibleHost } from '../core/guest/ansible.ts';
+import type { FactScope } from '../core/provision/facts.ts';
 import type { StepEnd } from '../core/provision/launch.ts';
 import type { InventorySource, SecretSource, Variables } from '../core/provision/model.ts';
 import type { FileTree } from '../core/provision/trees.ts';
@@ -16,6 +17,8 @@ export interface StepHost {
   requireAnsible(): Result<void>;
   /** Runs ansible-playbook with the user's environment. If this process dies, only the current task finishes. */
   runPlaybook(request: PlaybookRequest): Promise<Result<StepEnd>>;
+  /** The files of qemu/ansible by name, for the control node. */
+  readAnsibleScripts(): Promise<Variables>;
   /** Does nothing if the log cannot be written. */
   appendLog(path: string, text: string): void;
 }
@@ -30,6 +33,7 @@ export interface PlaybookRequest {
   readonly blockedHosts: readonly string[];
   /** The inventory names of the nodes outside the limit whose facts the playbook gets. */
   readonly peers: readonly string[];
+  readonly facts: FactScope;
   /** The step's `args`. They precede Paddock's connections and options, which therefore win. */
   readonly stepArguments?: readonly string[];
   /** The step's `extra_vars`, as a YAML document. */

@@ -98,7 +98,10 @@ function clientProject(
 }
 
 /** The logs stay on the server. */
-function clientStepHost({ ansible }: ServerCall, { client, playbooks }: ClientSession): Omit<StepHost, 'appendLog'> {
+function clientStepHost(
+  { ansible }: ServerCall,
+  { client, playbooks }: ClientSession,
+): Omit<StepHost, 'appendLog' | 'readAnsibleScripts'> {
   return {
     readSecret: async (source) =>
       (await client.call('readSecret', source))?.answer ?? { problem: 'the connection to the client was lost' },

@@ -96,7 +96,14 @@ const changes = {
     listUnknownFiles: false,
     truncateLogs: true,
   },
-  stepHost: { readSecret: false, pack: false, requireAnsible: false, runPlaybook: true, appendLog: false },
+  stepHost: {
+    readSecret: false,
+    pack: false,
+    requireAnsible: false,
+    readAnsibleScripts: false,
+    runPlaybook: true,
+    appendLog: false,
+  },
   guest: {
     awaitReady: true,
     check: false,

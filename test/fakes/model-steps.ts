@@ -41,6 +41,7 @@ export function modelStepHost(host: ModelHost): StepHost {
     requireAnsible: () =>
       host.steps.hasAnsible ? ok(undefined) : fail(failure('tool_missing', { tool: 'ansible-playbook', packages: '' })),
     runPlaybook: async (request) => ok(runOnce(host, `host ${request.arguments.join(' ')}`)),
+    readAnsibleScripts: async () => ({}),
     appendLog: (_path, text) => void host.steps.log.push(text),
   };
 }

@@ -66,7 +66,7 @@ export function createClientPorts(
   return {
     approver: approver ?? createTerminalApprover({ input: stdin, output: stderr, signal }),
     scripts: createScriptFiles(stdin),
-    stepHost: createStepHost(createPrograms(), env, layout),
+    stepHost: createStepHost(createPrograms(), env, layout, join(packageRoot(), 'qemu', 'ansible')),
   };
 }
 

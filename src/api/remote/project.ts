@@ -88,7 +88,10 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
     },
     pack: (tree) => ports.stepHost.pack(ownTree(tree)),
     checkSize: (tree) => ports.stepHost.checkSize(ownTree(tree)),
-    runPlaybook(id, { hosts, peers, arguments: args, variables, timeoutSeconds, stepArguments, extraVars, galaxy }) {
+    runPlaybook(
+      id,
+      { hosts, peers, facts, arguments: args, variables, timeoutSeconds, stepArguments, extraVars, galaxy },
+    ) {
       const options = args.slice(0, -1);
       const settings = {
         ...(stepArguments && { stepArguments }),
@@ -111,7 +114,7 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
         const keys = await fetchKeys(lab);
         if (!keys.ok) return keys;
         return ports.stepHost.runPlaybook({
-          ...{ inventory, blockedHosts, peers, arguments: args, variables, timeoutSeconds },
+          ...{ inventory, blockedHosts, peers, facts, arguments: args, variables, timeoutSeconds },
           ...settings,
           hosts: routeHosts(lab, hosts),
           signal: AbortSignal.any([cancel.signal, worker.closed]),

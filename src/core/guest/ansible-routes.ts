@@ -10,7 +10,10 @@ export const loopbackRoute = {
   ansible_ssh_password: '',
 };
 
-export const blockedRoute = { ...loopbackRoute, ansible_ssh_args: '-F /dev/null -o ProxyCommand=false' };
+const failingProxy = '-F /dev/null -o ProxyCommand=false';
+
+/** pytest-testinfra reads only the extra arguments. */
+export const blockedRoute = { ...loopbackRoute, ansible_ssh_args: failingProxy, ansible_ssh_extra_args: failingProxy };
 
 /** Any group or host can override a variable of `all`. ssh also refuses port 0, so one override is not enough. */
 export const blockedByDefault = { ...blockedRoute, ansible_ssh_port: 0 };

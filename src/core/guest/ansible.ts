@@ -34,23 +34,32 @@ interface StepHosts {
   readonly blockedHosts: readonly string[];
 }
 
-/** For a step on the host. `--limit` does not apply to `delegate_to`, so SSH to anything but a node must fail. */
+/** `paddock_route` tells qemu/ansible/ssh.sh which node a host is. No other connection plugin would consult it. */
+const noRoute = { ansible_connection: 'ssh', paddock_route: 'none' };
+
+/** For a step on the host. */
 export function renderStepInventory({ hosts, blockedHosts }: StepHosts, files: SshFiles): string {
-  // The variable would outrank the `connection: local` of a play.
-  const { ansible_connection: _, ...vars } = blockedByDefault;
-  return renderYaml({
-    all: { vars, hosts: { ...block(blockedHosts), ...connectionInventory(hosts, files).all.hosts } },
+  const nodes = hosts.map((host) => {
+    const variables = { ...hostVariables(host, files), ansible_ssh_extra_args: '', paddock_route: host.address };
+    return [host.hostKey, variables] as const;
   });
+  return renderYaml({ all: { hosts: { ...block(blockedHosts), ...Object.fromEntries(nodes) } } });
 }
 
 /**
- * For a step on the control node. `all` stays open, because tasks there reach a node by any of its names. With `routesFrom`,
- * the address of the control node, it also replaces the connection variables of an inventory that the step adds.
+ * For a step on the control node. With `routesFrom`, the address of the control node, it also replaces the connection
+ * variables of an inventory that the step adds.
  */
-export function renderControlInventory({ hosts, blockedHosts }: StepHosts, routesFrom: string | null = null): string {
+export function renderControlInventory({ hosts, blockedHosts }: StepHosts, routesFrom: string | null): string {
   const nodes = hosts.map((host) => {
-    const route = routesFrom === null ? {} : controlRoute(host, routesFrom);
-    return [host.hostKey, { ...route, paddock_private_interface: host.privateInterface }] as const;
+    const variables = {
+      ...(routesFrom !== null && controlRoute(host, routesFrom)),
+      ...(host.connection && { ansible_control_path: controlPath(host.connection) }),
+      ansible_host: host.address,
+      paddock_route: host.address,
+      paddock_private_interface: host.privateInterface,
+    };
+    return [host.hostKey, variables] as const;
   });
   return renderYaml({ all: { hosts: { ...block(blockedHosts), ...Object.fromEntries(nodes) } } });
 }
@@ -61,7 +70,7 @@ function controlRoute({ address, connection }: AnsibleHost, controlAddress: stri
     ...route,
     // A local connection is right only for the control node.
     ...(address !== controlAddress && { ansible_connection }),
-    ...{ ansible_host: address, ansible_ssh_host: address, ansible_port: 22, ansible_ssh_port: 22 },
+    ...{ ansible_ssh_host: address, ansible_port: 22, ansible_ssh_port: 22 },
     ...(connection && { ansible_user: connection.user, ansible_ssh_user: connection.user }),
     ansible_ssh_private_key_file: '~/.ssh/paddock_control',
   };
@@ -76,7 +85,7 @@ export function renderBlockingInventory(hosts: readonly AnsibleHost[]): string {
   const isRemote =
     'inventory_hostname not in ["localhost", "127.0.0.1", "::1"] and ' +
     'ansible_connection | default("") not in ["local", "ansible.builtin.local"]';
-  const compose = Object.entries(blockedByDefault).map(([name, value]) => {
+  const compose = Object.entries(noRoute).map(([name, value]) => {
     const condition = name === 'ansible_connection' ? `${isOther} and ${isRemote}` : isOther;
     return [name, `${JSON.stringify(value)} if ${condition} else paddock_undefined`] as const;
   });
@@ -85,7 +94,7 @@ export function renderBlockingInventory(hosts: readonly AnsibleHost[]): string {
 
 /** The hosts share one object, which YAML writes once. */
 function block(hostKeys: readonly string[]): Readonly<Record<string, Variables>> {
-  return Object.fromEntries(hostKeys.map((hostKey) => [hostKey, blockedByDefault]));
+  return Object.fromEntries(hostKeys.map((hostKey) => [hostKey, noRoute]));
 }
 
 export const factsTaskName = 'Paddock gathers the facts of another node';
@@ -167,6 +176,7 @@ function mayBeTemplate(value: unknown): boolean {
 function hostVariables({ address, connection, privateInterface }: AnsibleHost, files: SshFiles): Variables {
   // Without an entry, Ansible would dial the inventory address on the real network.
   if (connection === null) return { ...blockedRoute, ansible_host: address };
+  const route = sshRoute(connection, files);
   return {
     ...loopbackRoute,
     // Playbooks use ansible_host as the address between nodes. SSH dials ansible_ssh_host.
@@ -176,11 +186,21 @@ function hostVariables({ address, connection, privateInterface }: AnsibleHost, f
     ansible_user: connection.user,
     ansible_ssh_user: connection.user,
     ansible_ssh_private_key_file: files.loginKey,
-    ansible_ssh_args: sshArguments(connection, files),
-    // Every node is 127.0.0.1, so a control_path without the port would give them all one connection.
-    ansible_control_path: `%(directory)s/${connection.uuid.slice(-10)}-%%r`,
+    ansible_ssh_args: `${route} -o ControlMaster=auto -o ControlPersist=60s`,
+    // pytest-testinfra dials ansible_host as ansible_user, and ignores ansible_ssh_args.
+    ansible_ssh_extra_args: `${route} -o User=${connection.user}`,
+    ansible_control_path: controlPath(connection),
     ...(privateInterface !== undefined && { paddock_private_interface: privateInterface }),
   };
+}
+
+/** Every node is 127.0.0.1, so a control_path without the port would give them all one connection. */
+function controlPath(connection: SshConnection): string {
+  return `%(directory)s/${controlSocketPrefix(connection)}%%r`;
+}
+
+export function controlSocketPrefix({ uuid }: SshConnection): string {
+  return `${uuid.slice(-10)}-`;
 }
 
 const routeOptions: ReadonlySet<string> = new Set([
@@ -193,13 +213,11 @@ const routeOptions: ReadonlySet<string> = new Set([
   'IdentitiesOnly',
 ]);
 
-/** Ansible splits this value as a shell does, and OpenSSH then splits the known-hosts path at spaces. */
-function sshArguments(connection: SshConnection, files: SshFiles): string {
+/** The options that lead ssh to a node, as shell words. OpenSSH splits the known-hosts path at spaces again. */
+export function sshRoute(connection: SshConnection, files: SshFiles): string {
   const knownHosts = `'"${files.knownHosts.replaceAll("'", `'\\''`)}"'`;
-  const options = sshOptions(connection, { ...files, knownHosts })
+  const options = sshOptions({ proxyCommand: 'none', ...connection }, { ...files, knownHosts })
     .filter(([name]) => routeOptions.has(name))
     .map(([name, value]) => (name === 'ProxyCommand' ? `-o '${name}=${value}'` : `-o ${name}=${value}`));
-  return ['-F /dev/null', '-o HostName=127.0.0.1', '-o ControlMaster=auto', '-o ControlPersist=60s', ...options].join(
-    ' ',
-  );
+  return ['-F /dev/null', '-o HostName=127.0.0.1', `-o Port=${connection.port}`, ...options].join(' ');
 }

@@ -2,7 +2,6 @@
 import type { NodeName } from '../base/primitives.ts';
 import { findFullMountPoint } from '../guest/commands.ts';
 import { interpreterOf, selectsInterpreter } from '../guest/interpreter.ts';
-import { extractCommand } from './copy-command.ts';
 import type { LoadedAction, Provisioning, ShellOptions, StepArguments, Variables } from './model.ts';
 import { quote } from './quote.ts';
 
@@ -146,39 +145,6 @@ function repeatUntilSuccess(command: string): string {
     'before=$now',
     'sleep 1; done',
   ].join('; ');
-}
-
-/** Where a playbook with `run_on: control` finds the manifest's directory, relative to the login user's home. */
-const projectDirectory = 'paddock-project';
-
-/**
- * The payload is an archive of the project. `files` are written into it, and ansible-playbook is run there. `extraVars`
- * may hold passwords, so their file is private and is deleted afterwards.
- */
-export function controlPlaybookCommand(
-  files: Variables,
-  args: readonly string[],
-  { extraVars, galaxy }: { readonly extraVars?: string; readonly galaxy?: readonly string[] },
-): string {
-  const writes = Object.entries(files).map(([name, text]) => `printf %s ${quote(text)} >${quote(name)}`);
-  const enter = [
-    `to=${projectDirectory}; ${extractCommand}`,
-    'cd "$to"',
-    'export LC_ALL=C.UTF-8 PATH="${paddock_path:+$paddock_path:}$PATH:$HOME/.local/bin"',
-  ];
-  const words = args.map(quote).join(' ');
-  const start =
-    extraVars === undefined
-      ? [`exec ansible-playbook ${words}`]
-      : [
-          'paddock_vars=$(mktemp)',
-          `trap 'rm -f "$paddock_vars"' EXIT`,
-          "trap 'exit 143' TERM",
-          `printf %s ${quote(extraVars)} >"$paddock_vars"`,
-          `ansible-playbook --extra-vars="@$paddock_vars" ${words}`,
-        ];
-  const install = galaxy === undefined ? [] : [`ansible-galaxy ${galaxy.map(quote).join(' ')}`];
-  return [...enter, ...writes, ...install, ...start].join(' && ');
 }
 
 /** The variables that describe the node and the lab to a step. */

@@ -13,6 +13,8 @@ export const labDirectories = {
   /** The lab's own hard links or copies of the base images and frozen files that its nodes use. */
   bases: 'bases',
   keys: 'keys',
+  /** Ansible's cached facts, on the machine that runs the playbooks. */
+  facts: 'facts',
   /** The queue of commands that wait for the lock. A ticket does not grant the lock. */
   waiting: 'waiting',
 } as const;
@@ -58,6 +60,11 @@ export const labPaths = {
   /** Included from the user's SSH configuration after `ssh-config --install`. */
   sshConfig: 'keys/ssh_config',
 } as const;
+
+/** True for the files in `facts/`, including temporary files. */
+export function isFactFile(name: string): boolean {
+  return /^(?:[0-9a-f]{16}-[0-9a-f]{16}-\d+|\.draft-[0-9a-f-]{36})$/u.test(name);
+}
 
 /** True for the files of a saved VM in a node directory, including temporary files. */
 export function isSavedVmFile(name: string): boolean {

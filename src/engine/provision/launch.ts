@@ -6,21 +6,18 @@ import {
   renderControlInventory,
   renderFactsPlaybook,
 } from '../../core/guest/ansible.ts';
+import { controlPlaybookCommand } from '../../core/provision/control-playbook.ts';
 import { copyCommand } from '../../core/provision/copy-command.ts';
-import {
-  controlPlaybookCommand,
-  executeCommand,
-  labVariables,
-  shellStep,
-  type StepEnd,
-  type StepLaunch,
-} from '../../core/provision/launch.ts';
+import type { FactOwner } from '../../core/provision/facts.ts';
+import { executeCommand, labVariables, shellStep, type StepEnd, type StepLaunch } from '../../core/provision/launch.ts';
 import type { ProvisionStep, StepEnvironment, Variables } from '../../core/provision/model.ts';
 import { addsInventory, playbookSettings } from '../../core/provision/playbook-arguments.ts';
+import { renderControlRoutes } from '../../core/provision/playbook-routes.ts';
 import { isRunning, type Job, type Selection } from '../../core/provision/progress.ts';
 import { findResult } from '../../core/provision/results.ts';
 import { sentTree } from '../../core/provision/trees.ts';
 import { type Nic, nodeMac } from '../../core/spec/devices.ts';
+import { canonicalJson, namesOf } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import type { Secrets } from './preflight.ts';
 import { guestTarget } from '../runtime/context.ts';
@@ -109,7 +106,7 @@ async function controlPlaybook(
   job: NewJob,
   { playbook, site }: { readonly playbook: string; readonly site: NodeRecord },
 ): Promise<Result<Content>> {
-  const { inventory, blockedHosts, nodes } = context.run.provisioning;
+  const { inventory, blockedHosts } = context.run.provisioning;
   const { directory, path, text } = inventory;
   const payload = await packOnce(context, job.step);
   if (!payload.ok) return payload;
@@ -119,7 +116,7 @@ async function controlPlaybook(
   const { stepArguments = [], ...settings } = playbookSettings(job.step);
   const hosts = await ansibleHosts(context);
   const hasInventory = addsInventory(stepArguments);
-  const routesFrom = hasInventory ? (nodes.find(({ name }) => name === site.name)?.address ?? '') : null;
+  const routesFrom = hasInventory ? site.address : null;
   const inventories = {
     ...(hasInventory && { '.paddock-other-hosts.yml': renderBlockingInventory(hosts) }),
     '.paddock-interfaces.yml': renderControlInventory({ hosts, blockedHosts }, routesFrom),
@@ -138,14 +135,40 @@ async function controlPlaybook(
     ...playbookOptions(context, job),
     ...playbooks,
   ];
-  // Ansible would only warn about an inventory that it cannot read.
-  const variables = hasInventory ? { ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED: 'true' } : {};
+  const scripts = {
+    ...(await context.ports.stepHost.readAnsibleScripts()),
+    'routes.sh': renderControlRoutes(hosts, site.address, guestNames(context.state)),
+  };
+  const nodes = factOwners(context, job);
   // Only the login user has the key to the other nodes.
   return ok({
-    command: controlPlaybookCommand(files, args, settings),
-    variables,
+    command: controlPlaybookCommand({ files, scripts, nodes, args, ...settings }),
     payload: payload.value,
     sudo: false,
+  });
+}
+
+/** The names and further addresses by which guests reach each node. */
+function guestNames({ nodes }: LabState): ReadonlyMap<string, readonly string[]> {
+  const names = new Map<string, readonly string[]>();
+  for (const { address, spec, phase } of Object.values(nodes)) {
+    const further = (spec.nics ?? []).flatMap(({ addresses }) => addresses).map((each) => each.replace(/\/.*/u, ''));
+    if (phase !== 'destroyed') names.set(address, [...namesOf(spec), ...further]);
+  }
+  return names;
+}
+
+function factOwners({ ports, run: { provisioning }, state }: JobContext, { records }: NewJob): readonly FactOwner[] {
+  const playbooks = provisioning.steps.filter(({ action }) => action.kind === 'playbook' && action.runOn === 'control');
+  return provisioning.nodes.map(({ name, hostKey }) => {
+    const record = state.nodes[name]?.phase === 'destroyed' ? undefined : state.nodes[name];
+    return {
+      hostKey,
+      instance: ports.identifiers.sha256(canonicalJson(record === undefined ? [] : [record.uuid, record.spec])),
+      results: record?.provisioning?.results ?? [],
+      hasPlayed: playbooks.some((step) => findResult(provisioning, step, name, record?.provisioning) !== undefined),
+      isDue: records.some((due) => due.name === name),
+    };
   });
 }
 
@@ -164,6 +187,7 @@ export async function runPlaybookOnHost(
     hosts: await ansibleHosts(context),
     blockedHosts: run.provisioning.blockedHosts,
     peers: findPeers(context, job),
+    facts: { run: { digest: job.attempt.digest, at: ports.clock.now() }, nodes: factOwners(context, job) },
     ...playbookSettings(step),
     arguments: [...playbookOptions(context, job), step.action.path],
     variables: stepVariables(context, step),

@@ -1,29 +1,32 @@
 // Implements the StepHost port.
-import { appendFileSync, closeSync, constants, openSync } from 'node:fs';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { appendFileSync, closeSync, constants, existsSync, openSync } from 'node:fs';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { renderBlockingInventory, renderFactsPlaybook, renderStepInventory } from '../../core/guest/ansible.ts';
-import { absoluteSshFiles, checkSshPath } from '../../core/guest/ssh.ts';
+import { absoluteSshFiles, checkSshPath, type SshFiles } from '../../core/guest/ssh.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
 import type { SecretSource, Variables } from '../../core/provision/model.ts';
 import { addsInventory } from '../../core/provision/playbook-arguments.ts';
+import { renderHostRoutes } from '../../core/provision/playbook-routes.ts';
 import type { HostEnvironment } from '../../core/provision/settings.ts';
+import { labDirectories } from '../../core/state/paths.ts';
 import type { Programs } from '../../ports/host.ts';
 import type { PlaybookRequest, Secret, StepHost } from '../../ports/provision.ts';
 import type { Layout } from '../../ports/state.ts';
-import { fileFailure } from '../files/fs.ts';
+import { errorCode, fileFailure } from '../files/fs.ts';
 import { expandPath } from '../files/inputs.ts';
 import { anyExitStatus, isInstalled, searchPath } from '../system/exec.ts';
+import { loadFacts } from './fact-cache.ts';
 import { checkSize, pack, readRegularFile } from './files.ts';
 
 const ansible = { executable: 'ansible-playbook', packages: 'ansible-core' } as const;
 /** All variables of a step reach the guest in one environment variable, which Linux limits to 128 KiB. */
 const maxSecretBytes = 32 * 1024;
 
-/** `layout` locates the keys with which a playbook reaches the guests. */
-export function createStepHost(programs: Programs, env: HostEnvironment, layout: Layout): StepHost {
+/** `layout` locates the keys with which a playbook reaches the guests, and `scripts` is the path of qemu/ansible. */
+export function createStepHost(programs: Programs, env: HostEnvironment, layout: Layout, scripts: string): StepHost {
   return {
     readSecret: (source, directory) => readSecret(source, directory, env),
     pack,
@@ -33,7 +36,14 @@ export function createStepHost(programs: Programs, env: HostEnvironment, layout:
         ? ok(undefined)
         : fail(failure('tool_missing', { tool: ansible.executable, packages: ansible.packages }));
     },
-    runPlaybook: (request) => runPlaybook(programs, { env, layout }, request),
+    runPlaybook: (request) => runPlaybook(programs, { env, layout, scripts }, request),
+    async readAnsibleScripts() {
+      const read = async (name: string): Promise<[string, string]> => [
+        name,
+        await readFile(join(scripts, name), 'utf8'),
+      ];
+      return Object.fromEntries(await Promise.all(['run-playbook.sh', 'ssh.sh', 'paddock_step.py'].map(read)));
+    },
     appendLog,
   };
 }
@@ -55,23 +65,19 @@ async function readSecret(source: SecretSource, directory: string, env: HostEnvi
 
 async function runPlaybook(
   programs: Programs,
-  { env, layout }: { readonly env: HostEnvironment; readonly layout: Layout },
+  { env, layout, scripts }: { readonly env: HostEnvironment; readonly layout: Layout; readonly scripts: string },
   request: PlaybookRequest,
 ): Promise<Result<StepEnd>> {
-  const { inventory, peers, galaxy, timeoutSeconds, signal } = request;
+  const { inventory, galaxy, timeoutSeconds, signal } = request;
   const usable = checkSshPath(layout.home);
   if (!usable.ok) return usable;
   let directory: string | null = null;
   try {
-    directory = await mkdtemp(join(tmpdir(), 'paddock-ansible-'));
-    const manifest = inventory.path ?? join(directory, 'manifest.yml');
-    const connections = join(directory, 'connections.yml');
-    if (inventory.path === null) await writeFile(manifest, inventory.text);
-    await writeFile(connections, renderStepInventory(request, absoluteSshFiles(layout)));
-    const facts = join(directory, 'facts.yml');
-    if (peers.length > 0) await writeFile(facts, renderFactsPlaybook(peers));
-    const args = peers.length > 0 ? request.arguments.toSpliced(-1, 0, facts) : request.arguments;
-    const own = await writeStepOptions(request, directory);
+    directory = await mkdtemp(resolve(tmpdir(), 'paddock-ansible-'));
+    const files = absoluteSshFiles(layout);
+    const args = await writeStepFiles(request, directory, files);
+    const facts = { saved: layout.absolute(labDirectories.facts), working: join(directory, 'facts') };
+    const saveFacts = await loadFacts(facts, request.facts);
     const deadline = performance.now() + timeoutSeconds * 1000;
     const run = (executable: string, words: readonly string[]): ReturnType<Programs['relay']> =>
       programs.relay({
@@ -91,7 +97,13 @@ async function runPlaybook(
       });
     let exit = galaxy === undefined ? ok(0) : await run('ansible-galaxy', galaxy);
     if (exit.ok && exit.value === 0)
-      exit = await run(ansible.executable, ['-i', manifest, ...own, '-i', connections, ...args]);
+      exit = await run('/bin/sh', [join(scripts, 'run-playbook.sh'), directory, facts.working, ...args]);
+    // The lab may have been purged meanwhile. The playbook has run, so an error must not hide its outcome.
+    if (existsSync(files.loginKey)) {
+      await saveFacts().catch((error: unknown) => {
+        request.onOutput(`paddock: cannot save the cached facts in ${facts.saved}: ${errorCode(error)}\n`);
+      });
+    }
     if (exit.ok) return ok({ kind: 'exit', status: exit.value });
     const [problem] = exit.failures;
     if (problem?.reason === 'interrupted') return ok({ kind: 'cancelled' });
@@ -102,6 +114,24 @@ async function runPlaybook(
   } finally {
     if (directory !== null) await rm(directory, { recursive: true, force: true });
   }
+}
+
+/** Returns the arguments of ansible-playbook. */
+async function writeStepFiles(
+  request: PlaybookRequest,
+  directory: string,
+  files: SshFiles,
+): Promise<readonly string[]> {
+  const { inventory, hosts, peers } = request;
+  const manifest = inventory.path ?? join(directory, 'manifest.yml');
+  const connections = join(directory, 'connections.yml');
+  if (inventory.path === null) await writeFile(manifest, inventory.text);
+  await writeFile(connections, renderStepInventory(request, files));
+  await writeFile(join(directory, 'routes.sh'), renderHostRoutes(hosts, files));
+  const facts = join(directory, 'facts.yml');
+  if (peers.length > 0) await writeFile(facts, renderFactsPlaybook(peers));
+  const args = peers.length > 0 ? request.arguments.toSpliced(-1, 0, facts) : request.arguments;
+  return ['-i', manifest, ...(await writeStepOptions(request, directory)), '-i', connections, ...args];
 }
 
 /** Returns the arguments for the step's `extra_vars` and `args`. A file keeps the variables out of the process list. */
@@ -133,8 +163,6 @@ function ansibleEnvironment(env: HostEnvironment, { PATH: stepPath = '', ...vari
     ...Object.fromEntries(set),
     PATH: `${stepPath === '' ? '' : `${stepPath}:`}${searchPath(env['PATH'])}`,
     PYTHONUNBUFFERED: '1',
-    // Without the second inventory, Ansible would only warn and dial the addresses on the real network.
-    ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED: 'true',
     ...variables,
   };
 }

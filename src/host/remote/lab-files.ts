@@ -4,9 +4,16 @@ import { rmdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { all, fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { type RemoteRecord, remoteRecordName, remoteRecordSchema } from '../../core/remote/record.ts';
-import { labDirectories, labPaths } from '../../core/state/paths.ts';
+import { isFactFile, labDirectories, labPaths } from '../../core/state/paths.ts';
 import { ensureDirectory, replacePrivateFile } from '../files/atomic-write.ts';
-import { fileFailure, listDirectory, readPrivateFile, realPath, removeIfKind } from '../files/fs.ts';
+import {
+  fileFailure,
+  listDirectory,
+  readPrivateFile,
+  realPath,
+  removeIfKind,
+  removeKnownDirectory,
+} from '../files/fs.ts';
 import { addIgnoreFile, removeIgnoreFile } from '../state/git-ignore.ts';
 
 const maxFileBytes = 1024 * 1024;
@@ -54,7 +61,7 @@ export async function writeKeys(home: string, keys: ReadonlyMap<string, string>)
   return all(await Promise.all([...keys].map(([name, text]) => writeIfChanged(join(directory, name), text))));
 }
 
-/** Also deletes the generated SSH configuration. */
+/** Also deletes the generated SSH configuration and the cached facts. */
 export async function removeKeys(home: string): Promise<Result<unknown>> {
   const directory = join(home, labDirectories.keys);
   const names = await listDirectory(directory);
@@ -63,7 +70,7 @@ export async function removeKeys(home: string): Promise<Result<unknown>> {
   const own = names.value.filter((name) => fixed.includes(name) || name.startsWith(inheritedKeyPrefix));
   const removed = all(await Promise.all(own.map((name) => removeIfKind(join(directory, name), 'file'))));
   await rmdir(directory).catch(() => undefined);
-  return removed;
+  return removed.ok ? removeKnownDirectory(join(home, labDirectories.facts), isFactFile) : removed;
 }
 
 async function writeIfChanged(path: string, text: string): Promise<Result<void>> {

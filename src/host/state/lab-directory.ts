@@ -4,7 +4,7 @@ import { lstat, readdir, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { all, fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { labDirectories, labPaths, parseNodeDirectoryName } from '../../core/state/paths.ts';
+import { isFactFile, labDirectories, labPaths, parseNodeDirectoryName } from '../../core/state/paths.ts';
 import { runIfLockHeld } from '../../core/state/permits.ts';
 import { decodeDirectoryOwner } from '../../core/state/serialize.ts';
 import type { LabDirectory, Layout, NodeDirectory } from '../../ports/state.ts';
@@ -242,7 +242,7 @@ interface ErasableDirectory {
   readonly isKnown: FileNameFilter;
 }
 
-/** Lists the operation and key directories, each with the file names that may be deleted from it. */
+/** Lists the operation, key and fact directories, each with the file names that may be deleted from it. */
 async function listErasable(layout: Pick<Layout, 'absolute'>): Promise<Result<readonly ErasableDirectory[]>> {
   const archive = layout.absolute(labDirectories.operations);
   const names = await listDirectory(archive);
@@ -251,6 +251,7 @@ async function listErasable(layout: Pick<Layout, 'absolute'>): Promise<Result<re
   return ok([
     ...operations.map((name) => ({ directory: join(archive, name), isKnown: isOperationFile })),
     { directory: layout.absolute(labDirectories.keys), isKnown: isKeyFile },
+    { directory: layout.absolute(labDirectories.facts), isKnown: isFactFile },
   ]);
 }
 

@@ -22,7 +22,7 @@ const manifest = `all:
       - { name: control, playbook: site.yml, inputs: [], run_on: control }
   hosts:
     10.10.10.10: { nodename: meta, vm_env: { ROLE: primary, SECRET: { from_file: conf/secret } } }
-    balancer: { vm_skip: true, ansible_ssh_port: 22 }
+    balancer: { vm_skip: true, ansible_host: server, ansible_ssh_port: 22 }
 `;
 
 let hosts: RemoteHosts;
@@ -31,9 +31,14 @@ const inGuest = (script) => guest('meta', script);
 
 beforeAll(async () => {
   hosts = await openRemoteHosts();
-  const tasks = [{ raw: 'echo {{ hostvars.balancer.ansible_ssh_port }} >port' }];
+  const tasks = [
+    { raw: 'id', delegate_to: 'balancer', ignore_unreachable: true, register: 'skipped' },
+    { raw: 'echo {{ "paddock: refused" in skipped.msg }} >refused', vars: { ansible_ssh_common_args: '-J balancer' } },
+    { set_fact: { color: 'red', cacheable: true } },
+  ];
   hosts.write('paddock.yml', manifest);
   hosts.write('site.yml', JSON.stringify([{ hosts: 'all', gather_facts: false, tasks }]));
+  hosts.write('ansible.cfg', '[defaults]\nfact_caching = jsonfile\nfact_caching_connection = facts\n');
   hosts.write('conf/token', 'token-4711');
   hosts.write('conf/secret', 'abc');
   hosts.write('ansible-playbook', '#!/bin/sh\n');
@@ -44,7 +49,8 @@ afterAll(() => hosts.close());
 test('steps send no secret file, and block skipped hosts', async () => {
   expect(await json('plan --no-cache --remote server')).not.toHaveProperty('cache');
   expect((await json('up --remote server', { timeoutMs: 400_000 })).cache.saved).not.toBeNull();
-  expect(await inGuest('ls /etc/app; ls paddock-project/conf; cat port')).toBe('key\nlink\nkey\nlink\n0\n');
+  expect(await inGuest('ls /etc/app; ls paddock-project/conf; cat refused')).toBe('key\nlink\nkey\nlink\nTrue\n');
+  await shell('test ! -e facts && grep -rq color ~/.paddock/facts');
 });
 
 test('vm_cache leaves an existing lab alone', async () => {

@@ -1,5 +1,5 @@
 // The options of a playbook step, from the manifest to real Ansible. A stand-in for ssh runs each command here
-// unless OpenSSH would refuse its route, and a local shell stands in for the control node.
+// unless its route has a proxy, and a local shell stands in for the control node.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,12 +14,13 @@ import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { packRole } from '../../../fakes/galaxy-role.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { fullTest } from '../../../setup/tiers.ts';
+import { ansibleScripts, writeProject } from '../../../lab/ansible-project.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';
 
 // With -G, OpenSSH prints its effective configuration and does not connect.
 const ssh = `#!/bin/sh
-config=$(ssh -G -F /dev/null "$@") || exit 255
-case $config in *'proxycommand false'*) exit 255 ;; esac
+config=$(PATH=\${PATH#*:} ssh -G -F /dev/null "$@") || exit 255
+case $config in *proxycommand* | *proxyjump*) exit 255 ;; esac
 for command; do :; done
 ROUTE=$(echo "$config" | sed -nE 's/^(user|hostname|port) //p; s,^identityfile .*/,,p' | xargs) exec sh -c "$command"
 `;
@@ -44,6 +45,8 @@ const values = String.raw`
           literal: !unsafe "{{ kept }}"
           shared: from-step`;
 let root = '';
+let generation = 0;
+let results = [];
 
 const write = (name, text) => writeFileSync(join(root, 'project', name), text);
 const result = () => readFileSync(join(root, 'result'), 'utf8');
@@ -54,7 +57,7 @@ async function runStep(runOn: string, options: string, ...plays: object[]) {
   write(
     'paddock.yml',
     `all:
-  hosts: { a: { ansible_host: 10.10.10.10 }, b: { ansible_host: 10.10.10.11 } }
+  hosts: { a: { ansible_host: 10.10.10.10 }, b: { ansible_host: 10.10.10.11 }, skipped: { vm_skip: true } }
   vars:
     vm_provision:
       - name: site
@@ -65,22 +68,29 @@ async function runStep(runOn: string, options: string, ...plays: object[]) {
 `,
   );
   const env = {
-    PATH: process.env.PATH,
+    PATH: `${root}:${process.env.PATH}`,
     HOME: root,
     TMPDIR: join(root, 'tmp'),
-    ANSIBLE_SSH_EXECUTABLE: join(root, 'ssh'),
   };
   const layout = { home: join(root, 'lab'), cache: join(root, 'cache'), absolute: (path) => join(root, 'lab', path) };
-  const stepHost = createStepHost(createPrograms(), env, layout);
-  const ports = { layout, stepHost, manifests: createManifestFiles(process.stdin), identifiers: createIdentifiers() };
+  const stepHost = createStepHost(createPrograms(), env, layout, ansibleScripts);
+  const ports = {
+    layout,
+    stepHost,
+    clock: { now: () => new Date().toISOString() },
+    manifests: createManifestFiles(process.stdin),
+    identifiers: createIdentifiers(),
+  };
   const manifest = valueOf(await loadManifest(ports, { file: null, cwd: join(root, 'project') }));
   const provisioning = valueOf(await readProvisioning(ports, manifest, {}));
   const [a, b] = ['a', 'b'].map((name, index) => ({
     ...{
       name,
-      uuid: name,
+      uuid: `${name}${generation}`,
+      address: `10.10.10.1${index}`,
+      provisioning: { results },
       phase: 'committed',
-      spec: {},
+      spec: { name, aliases: [`${name}-alias`] },
       vm: { state: 'complete', outputs: {} },
       sshPort: 2200 + index,
       labSettings: { envelope: { user: 'dba' } },
@@ -90,7 +100,7 @@ async function runStep(runOn: string, options: string, ...plays: object[]) {
   const secrets = { byStep: new Map(), inherited: new Map() };
   const run = { provisioning, secrets, signal: new AbortController().signal };
   const context = { ports, run, state: { nodes: { a, b } }, payloads: new Map() };
-  const job = { step: provisioning.steps[1], records: [a] };
+  const job = { step: provisioning.steps[1], records: [a], attempt: { digest: 'digest' } };
   if (runOn === 'host') {
     let output = '';
     const end = await runPlaybookOnHost(context, job, { add: (text) => (output += text) });
@@ -108,12 +118,14 @@ async function runStep(runOn: string, options: string, ...plays: object[]) {
 
 beforeEach(() => {
   root = temporaryDirectory('paddock-playbook-');
+  writeProject(root, { 'lab/keys/login': '' });
+  results = [];
   for (const name of ['project', 'tmp']) mkdirSync(join(root, name));
   writeFileSync(join(root, 'ssh'), ssh, { mode: 0o755 });
 });
 
 describe.each([
-  ['host', /^a red dba 127.0.0.1 2200 (?!old)\S+\nb red dba 127.0.0.1 2201 (?!old)\S+\nbuilder red\nlocalhost red\n$/u],
+  ['host', /^a red dba 127.0.0.1 2200 login\nb red dba 127.0.0.1 2201 login\nbuilder red\nlocalhost red\n$/u],
   [
     'control',
     /^a red dba 10.10.10.10 22 paddock_control\nb red dba 10.10.10.11 22 paddock_control\nbuilder red\nlocalhost red\n$/u,
@@ -132,6 +144,62 @@ describe.each([
     expect(status, output).toBe(0);
     expect(result()).toMatch(reached);
   });
+
+  test('the variables of a play move no connection, and only nodes are reached', async () => {
+    const tasks = ['b', 'skipped', 'unlisted.invalid'].map((name) => ({
+      raw: `echo $ROUTE >>${root}/result`,
+      delegate_to: name,
+      ignore_unreachable: true,
+    }));
+    const vars = {
+      ansible_ssh_host: 'real.invalid',
+      ansible_ssh_port: 2022,
+      ansible_ssh_user: 'app',
+      ansible_ssh_common_args: '-J jump.invalid -o ProxyCommand=proxy',
+    };
+    const alias = { hosts: 'a', tasks: [{ ...tasks[0], delegate_to: 'b-alias' }] };
+    const { status, output } = await runStep(runOn, '', { hosts: 'a', vars, tasks }, alias);
+    expect(status, output).toBe(0);
+    expect(result().match(/^\S+ \S+ \S+/gmu)).toEqual(
+      runOn === 'host' ? ['app 127.0.0.1 2201'] : ['app 10.10.10.11 22', 'dba 10.10.10.11 22'],
+    );
+  });
+
+  fullTest(
+    'cached facts pass to the next step, are gathered again for a copy, and end with the node',
+    async () => {
+      writeProject(join(root, 'project'), {
+        'ansible.cfg':
+          '[defaults]\nfact_caching = yaml\nfact_caching_connection = facts\ngathering = smart\nlibrary = modules\n[ssh_connection]\ntransfer_method = piped\n',
+        'modules/setup': `#!/bin/sh\necho gathered >>${root}/result; echo '{"ansible_facts": {}}'`,
+      });
+      const tasks = [
+        { raw: `echo {{ color | default('none') }} >>${root}/result` },
+        { set_fact: { color: 'red', cacheable: true } },
+      ];
+      const play = async () => {
+        writeFileSync(join(root, 'result'), '');
+        const { status, output } = await runStep(runOn, '', {
+          hosts: 'a',
+          gather_facts: undefined,
+          vars: { ansible_remote_tmp: root },
+          tasks,
+        });
+        expect(status, output).toBe(0);
+        results = [{ step: 'site', digest: 'digest', status: 'done', at: new Date().toISOString() }];
+        return result();
+      };
+      expect(await play()).toBe('gathered\nnone\n');
+      expect(await play()).toBe('red\n');
+      generation += 1;
+      expect(await play()).toBe('gathered\nred\n');
+      generation += 1;
+      results = [];
+      expect(await play()).toBe('gathered\nnone\n');
+      expect(readdirSync(join(root, runOn === 'host' ? 'project' : 'paddock-project'))).not.toContain('facts');
+    },
+    300_000,
+  );
 
   test('extra_vars have the types that Ansible gives them, and leave no file', async () => {
     write('vars.yml', 'shared: from-file');

@@ -1,12 +1,11 @@
-// Real Ansible with a stand-in for ssh, which runs each command here unless OpenSSH would refuse its route.
-import { spawnSync } from 'node:child_process';
+// Real Ansible with a stand-in for ssh, which runs each command here unless its route has a proxy.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { renderControlInventory } from '../../../../src/core/guest/ansible.ts';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { ansibleScripts } from '../../../lab/ansible-project.ts';
 import { valueOf } from '../../../unit/engine/lab.ts';
 import { provisioningOf } from '../../../unit/engine/provision/steps-lab.ts';
 
@@ -21,8 +20,8 @@ const manifest = `all:
 `;
 // With -G, OpenSSH prints its effective configuration and does not connect.
 const ssh = `#!/bin/sh
-config=$(ssh -G -F /dev/null "$@") || exit 255
-case $config in *'proxycommand false'*) exit 255 ;; esac
+config=$(PATH=\${PATH#*:} ssh -G -F /dev/null "$@") || exit 255
+case $config in *proxycommand* | *proxyjump*) exit 255 ;; esac
 for command; do :; done
 PORT=$(echo "$config" | sed -n 's/^port //p') exec sh -c "$command"
 `;
@@ -43,8 +42,9 @@ const result = () => readFileSync(join(cwd, 'result'), 'utf8');
 async function runOnHost(peers = []) {
   let output = '';
   const layout = { home: cwd, absolute: (path) => join(cwd, path) };
-  const end = await createStepHost(createPrograms(), env, layout).runPlaybook({
+  const end = await createStepHost(createPrograms(), env, layout, ansibleScripts).runPlaybook({
     ...{ hosts, blockedHosts, peers, variables: {}, timeoutSeconds: 110, signal: new AbortController().signal },
+    facts: { nodes: [] },
     inventory: { directory: cwd, path: null, text: manifest },
     arguments: ['--limit=a,localhost', 'site.yml'],
     onOutput: (text) => (output += text),
@@ -56,27 +56,17 @@ beforeEach(() => {
   cwd = temporaryDirectory('paddock-playbook-');
   write('ssh', ssh);
   env = {
-    PATH: process.env.PATH,
+    PATH: `${cwd}:${process.env.PATH}`,
     HOME: cwd,
     LANG: 'C.UTF-8',
-    ANSIBLE_SSH_EXECUTABLE: join(cwd, 'ssh'),
     ANSIBLE_REMOTE_TMP: cwd,
   };
 });
 
 test('on the host, a delegated task reaches only nodes and this machine', async () => {
-  delegateTo('balancer', '10.10.10.99', 'unlisted.invalid', 'b', 'localhost', 'builder');
+  delegateTo('balancer', '10.10.10.99', 'unlisted.invalid', 'down', 'b', 'localhost', 'builder');
   await runOnHost();
   expect(result()).toBe('b\nlocalhost\nbuilder\n');
-});
-
-test('on the control node, a delegated task reaches no skipped host', () => {
-  delegateTo('balancer', '10.10.10.99', 'b', '10.10.10.11', 'builder');
-  write('paddock.yml', manifest);
-  write('overrides.yml', renderControlInventory({ hosts, blockedHosts }));
-  const args = ['-i', 'paddock.yml', '-i', 'overrides.yml', 'site.yml'];
-  expect(spawnSync('ansible-playbook', args, { cwd, env, encoding: 'utf8' })).toMatchObject({ status: 0 });
-  expect(result()).toBe('b\n10.10.10.11\nbuilder\n');
 });
 
 test('a playbook has the facts of a peer, even if another peer is unreachable', async () => {

@@ -1,0 +1,116 @@
+"""The vars plugin of a playbook step. It covers the routes that extra variables cannot pin."""
+import os
+
+from ansible import constants
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
+from ansible.inventory.host import Host
+from ansible.plugins.action import ActionBase
+from ansible.plugins.connection import ConnectionBase
+from ansible.plugins.vars import BaseVarsPlugin
+from ansible.plugins.vars.host_group_vars import VarsModule as VarsFiles
+
+WORK = __file__.rpartition('/ansible_collections/')[0]
+# As extra variables, these would also apply to local tasks and to hosts without a node.
+NODE_VARIABLES = ('ansible_host', 'ansible_connection', 'ansible_control_path')
+# These speak SSH without the ssh program.
+SSH_LIBRARIES = ('paramiko', 'libssh', 'network_cli', 'netconf')
+
+recorded = set()
+
+
+class VarsModule(BaseVarsPlugin):
+    """Runs after the other vars plugins, and so outranks host_vars files but not a play."""
+
+    def get_vars(self, loader, path, entities, cache=True):
+        variables = {}
+        for entity in entities if isinstance(entities, list) else [entities]:
+            if isinstance(entity, Host):
+                if node_address(entity.vars):
+                    variables.update((name, entity.vars[name]) for name in NODE_VARIABLES if name in entity.vars)
+            elif entity.name == 'all':
+                record_names(loader, path, entity.get_hosts())
+        return variables
+
+
+def node_address(variables):
+    route = variables.get('paddock_route')
+    return None if route == 'none' else route
+
+
+def record_names(loader, path, hosts):
+    """Lists the names and addresses of the inventory's hosts, which ssh.sh refuses unless they are a node's."""
+    names = set()
+    for host in hosts:
+        if (path, host.name) in recorded:
+            continue
+        recorded.add((path, host.name))
+        names.add(host.name)
+        for variables in (host.vars, read_host_vars(loader, path, host)):
+            names.update(variables[name] for name in ('ansible_host', 'ansible_ssh_host')
+                         if isinstance(variables.get(name), str))
+    names.difference_update(constants.LOCALHOST, [''])
+    if names:
+        with open(os.path.join(WORK, 'inventory-names'), 'ab') as listing:
+            listing.write(''.join(name + '\n' for name in names).encode('utf-8'))
+
+
+def read_host_vars(loader, path, host):
+    try:
+        return VarsFiles().get_vars(loader, path, [host])
+    except AnsibleError:
+        # A host outside the limit may have a vault that the step cannot open.
+        return {}
+
+
+def execute_module(action, module_name=None, module_args=None, *args, **options):
+    environment = action._task.environment
+    try:
+        if module_args and '_local_rsync_path' in module_args:
+            route_synchronize(action, module_args, options.get('task_vars') or {})
+        return original_execute_module(action, module_name, module_args, *args, **options)
+    finally:
+        action._task.environment = environment
+
+
+def route_synchronize(action, arguments, task_vars):
+    """synchronize ignores the connection. It dials ansible_host with the first ssh on the PATH of its task."""
+    address = node_address(task_vars)
+    is_to_node = address and retarget(action, arguments, task_vars, address)
+    if action._connection.transport == 'local':
+        environment = {}
+        action._compute_environment_string(environment)
+        environment['PATH'] = os.path.join(WORK, 'transport') + ':' + environment.get('PATH', os.environ['PATH'])
+        action._task.environment = [environment]
+    elif is_to_node:
+        # rsync runs on another node, without ssh.sh.
+        for name in ('ssh_args', '_ssh_args'):
+            if arguments.get(name):
+                arguments[name] = '-o ProxyCommand=none -o HostName=%s %s' % (address, arguments[name])
+
+
+def retarget(action, arguments, task_vars, address):
+    """Gives the remote path the node's address and port, and the user of its connection. False if it names another host."""
+    side = 'src' if arguments.get('mode') == 'pull' else 'dest'
+    host = task_vars['hostvars'][task_vars['inventory_hostname']].get('ansible_host', address)
+    login, separator, path = arguments[side].partition('%s]:' % host if ':' in host else '%s:' % host)
+    login = login.lstrip('[')
+    if not separator or '/' in login or login[-1:] not in ('', '@'):
+        return False
+    if login and 'ansible_ssh_user' in task_vars and not action._task.args[side].startswith(login):
+        login = '%s@' % action._templar.template(task_vars['ansible_ssh_user'])
+    arguments['dest_port'] = 22
+    arguments[side] = '%s%s:%s' % (login, address, path)
+    return True
+
+
+def init_connection(connection, *args, **options):
+    name = str(connection.transport).split('.')[-1]
+    if name in SSH_LIBRARIES:
+        raise AnsibleConnectionFailure(
+            'paddock: a step cannot keep the connection plugin %s within the lab. Use ansible_connection: ssh' % name)
+    original_init_connection(connection, *args, **options)
+
+
+# Ansible has no hook for either, and a plugin of the same name would not replace a fully qualified one.
+original_execute_module, ActionBase._execute_module = ActionBase._execute_module, execute_module
+original_init_connection, ConnectionBase.__init__ = ConnectionBase.__init__, init_connection

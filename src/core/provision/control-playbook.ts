@@ -1,0 +1,69 @@
+// The shell text that launches a playbook step on the control node.
+import { extractCommand } from './copy-command.ts';
+import { type FactOwner, gatheredFact } from './facts.ts';
+import type { Variables } from './model.ts';
+import { quote } from './quote.ts';
+
+/** Where the playbook finds the manifest's directory, relative to the login user's home. */
+const projectDirectory = 'paddock-project';
+
+interface ControlPlaybook {
+  /** Written into the project. */
+  readonly files: Variables;
+  /** The files of qemu/ansible, and routes.sh. */
+  readonly scripts: Variables;
+  readonly nodes: readonly FactOwner[];
+  readonly args: readonly string[];
+  readonly extraVars?: string;
+  readonly galaxy?: readonly string[];
+}
+
+/**
+ * The payload is an archive of the project, in which ansible-playbook runs. `extraVars` may hold passwords, so their file
+ * is private and is deleted afterwards.
+ */
+export function controlPlaybookCommand({ files, scripts, nodes, args, extraVars, galaxy }: ControlPlaybook): string {
+  const commands = [
+    `to=${projectDirectory}; ${extractCommand}`,
+    'paddock_state=$PWD/.paddock-ansible',
+    'cd "$to"',
+    'mkdir -p -m 700 "$paddock_state"',
+    'paddock_work=$(mktemp -d "$paddock_state/run.XXXXXX")',
+    `trap 'rm -rf "$paddock_work" "$paddock_vars"' EXIT`,
+    "trap 'exit 143' TERM",
+    ...write(files, ''),
+    ...write(scripts, '"$paddock_work"/'),
+    'chmod 700 "$paddock_work/ssh.sh"',
+    expireFacts,
+    ...nodes.map(
+      ({ hostKey, instance, hasPlayed }) => `expire_facts ${quote(hostKey)} ${instance} ${String(hasPlayed)}`,
+    ),
+    'export LC_ALL=C.UTF-8 PATH="${paddock_path:+$paddock_path:}$PATH:$HOME/.local/bin"',
+  ];
+  const words = args.map(quote);
+  if (galaxy !== undefined) commands.push(`ansible-galaxy ${galaxy.map(quote).join(' ')}`);
+  if (extraVars !== undefined) {
+    commands.push('paddock_vars=$(mktemp)', `printf %s ${quote(extraVars)} >"$paddock_vars"`);
+    words.unshift('--extra-vars="@$paddock_vars"');
+  }
+  commands.push(`sh "$paddock_work/run-playbook.sh" "$paddock_work" "$paddock_state/facts" ${words.join(' ')}`);
+  return `paddock_vars=; ${commands.join(' && ')}`;
+}
+
+function write(files: Variables, prefix: string): readonly string[] {
+  return Object.entries(files).map(([name, text]) => `printf %s ${quote(text)} >${prefix}${quote(name)}`);
+}
+
+/**
+ * The cache is restored and copied with the control node, so only a new instance outdates a node's facts. Since version
+ * 2.19, Ansible starts the name of a file with its format.
+ */
+const expireFacts = [
+  'expire_facts() { paddock_seen=$paddock_state/instance-$1',
+  '[ -f "$paddock_seen" ] && read -r paddock_instance <"$paddock_seen" && [ "$paddock_instance" = "$2" ] && return',
+  'for paddock_file in "$paddock_state/facts/$1" "$paddock_state"/facts/s[0-9]_"$1"',
+  'do [ -f "$paddock_file" ] || continue',
+  `if $3; then sed -i s/${gatheredFact.name}/${gatheredFact.outdated}/ "$paddock_file"; else rm "$paddock_file"; fi`,
+  'done',
+  'echo "$2" >"$paddock_seen"; }',
+].join('; ');

@@ -1,0 +1,58 @@
+// Generates routes.sh, with which qemu/ansible/ssh.sh leads the connections of a playbook step to the nodes.
+import { shellQuote } from '../base/text.ts';
+import { type AnsibleHost, controlSocketPrefix, sshRoute } from '../guest/ansible.ts';
+import type { SshConnection, SshFiles } from '../guest/ssh.ts';
+
+interface Route {
+  /** Further names of the node. */
+  readonly names: readonly string[];
+  /** Shell words. */
+  readonly options: string;
+  readonly port: number;
+}
+
+/** On the host, only the inventory's names mean a node. Any other name may belong to a real machine. */
+export function renderHostRoutes(hosts: readonly AnsibleHost[], files: SshFiles): string {
+  const key = shellQuote(['-o', `IdentityFile="${files.loginKey}"`]);
+  return renderRoutes(hosts, (_address, connection) => ({
+    names: [],
+    options: `${sshRoute(connection, files)} ${key}`,
+    port: connection.port,
+  }));
+}
+
+/** `names` has the host names and further addresses of the nodes, by inventory address. */
+export function renderControlRoutes(
+  hosts: readonly AnsibleHost[],
+  controlAddress: string,
+  names: ReadonlyMap<string, readonly string[]>,
+): string {
+  return renderRoutes(hosts, (address) => {
+    const isSelf = address === controlAddress;
+    // The only node of a lab has no pinned host key, and its connection never leaves the guest.
+    const trust = isSelf
+      ? ['StrictHostKeyChecking=no', 'UserKnownHostsFile=/dev/null', 'LogLevel=ERROR']
+      : [`HostKeyAlias=${address}`, 'UserKnownHostsFile=~/.ssh/paddock_known_hosts'];
+    return {
+      names: [...(names.get(address) ?? []), ...(isSelf ? ['localhost', '127.0.0.1'] : [])],
+      options: shellQuote([`HostName=${address}`, 'ProxyCommand=none', ...trust].flatMap((each) => ['-o', each])),
+      port: 22,
+    };
+  });
+}
+
+function renderRoutes(
+  hosts: readonly AnsibleHost[],
+  routeOf: (address: string, connection: SshConnection) => Route,
+): string {
+  const cases: string[] = [];
+  for (const { hostKey, address, connection } of hosts) {
+    if (connection === null) continue;
+    const { names, options, port } = routeOf(address, connection);
+    const values = { options, port, address, user: connection.user, socket: `${controlSocketPrefix(connection)}%r` };
+    const patterns = [...new Set([address, hostKey, ...names])].map((name) => shellQuote([name]));
+    const assignments = Object.entries(values).map(([name, value]) => `paddock_${name}=${shellQuote([String(value)])}`);
+    cases.push(`${patterns.join('|')}) ${assignments.join(' ')} ;;`);
+  }
+  return ['find_route() {', 'case $1 in', ...cases, '*) return 1 ;;', 'esac', '}', ''].join('\n');
+}

@@ -1,0 +1,212 @@
+// Playbook steps of a project whose settings lead to real servers. A listener stands for those servers.
+/** @module-tag root */
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { ansibleEnvironment, ansibleVersions, openRealServers, writeProject } from '../../lab/ansible-project.ts';
+import { openLab } from '../../lab/open-lab.ts';
+
+const real = '192.0.2.5';
+const jump = '-o ProxyJump=192.0.2.9';
+const direct = { ansible_ssh_host: real, ansible_ssh_port: 22 };
+const config = '[defaults]\nfact_caching = jsonfile\nfact_caching_connection = facts\ngathering = smart\n';
+const realFacts = '{"color": "real"}';
+
+const record = (words = '') => ({ raw: `echo $(id -un)@$(hostname) ${words} >>/home/dba/reached` });
+const local = (task) => ({ ...task, delegate_to: 'localhost' });
+const refused = (task) => ({
+  block: [
+    { ...task, register: 'outcome', ignore_unreachable: true, ignore_errors: true },
+    { assert: { that: '"paddock: " in outcome | string' } },
+  ],
+});
+// The mini guest has no rsync, so the remote command only records the login.
+const synchronize = (options = {}) => ({
+  'ansible.posix.synchronize': { src: 'site.yml', dest: '/tmp/', rsync_path: `${record().raw}; :`, ...options },
+  failed_when: false,
+});
+
+const rows = {
+  'routes in group_vars, and ssh_args in ansible.cfg': {
+    files: {
+      'group_vars/all.yml': { ansible_port: 22, ansible_ssh_common_args: jump },
+      'ansible.cfg': `${config}[ssh_connection]\nssh_args = ${jump}\nssh_executable = /usr/bin/ssh\n`,
+    },
+  },
+  'an address, a port and a user in host_vars': {
+    hostVars: { ansible_host: real, ansible_port: 22, ansible_user: 'ops' },
+    tasks: [record('{{ ansible_host }} {{ hostvars.web.ansible_host }} {{ hostvars.balancer.ansible_host }}')],
+    reached: 'dba@web 10.10.10.10 10.10.10.10 192.0.2.6\n',
+  },
+  'ansible_ssh_host in host_vars': { hostVars: direct },
+  'ansible_ssh_host and ansible_ssh_args in host_vars': { hostVars: { ...direct, ansible_ssh_args: '-C' } },
+  'a jump host in host_vars, also for sftp and scp': {
+    hostVars: { ansible_ssh_common_args: jump, ansible_sftp_extra_args: `-J ${real}` },
+    files: { 'plays/record.sh': `#!/bin/sh\n${record().raw}\n` },
+    tasks: ['sftp', 'scp'].map((method) => ({
+      script: 'record.sh',
+      vars: { ansible_ssh_transfer_method: method, ansible_remote_tmp: '/tmp' },
+    })),
+    reached: 'dba@web\ndba@web\n',
+  },
+  'a jump host in a play': { vars: { ansible_ssh_common_args: `-J ${real} -p 22` } },
+  'a jump host from set_fact': { tasks: [{ set_fact: { ...direct, ansible_ssh_common_args: jump } }, record()] },
+  'a route in extra variables': { args: ['-e', JSON.stringify({ ...direct, ansible_ssh_executable: '/usr/bin/ssh' })] },
+  'agent forwarding in a task': {
+    under: ['ssh-agent'],
+    tasks: [
+      { ...record('$SSH_AUTH_SOCK'), vars: { ansible_ssh_extra_args: '-A -o ForwardAgent=yes -o ControlPath=none' } },
+    ],
+  },
+  'a local connection in host_vars': { hostVars: { ansible_connection: 'local' } },
+  'delegation to an unlisted, an added or a skipped host, or to the address of a node': {
+    tasks: [
+      { add_host: { name: 'added', ...direct, ansible_ssh_args: '-C' } },
+      { add_host: { name: 'container', ansible_host: '10.10.10.10', ansible_port: 2022 } },
+      ...[real, 'added', 'container', 'balancer'].map((host) => refused({ ...record(), delegate_to: host })),
+      { ...record(), delegate_to: '10.10.10.10' },
+    ],
+  },
+  'an unlisted host with a jump host in group_vars': {
+    files: { 'group_vars/all.yml': { ansible_ssh_port: 22, ansible_ssh_args: jump } },
+    tasks: [refused({ ...record(), delegate_to: real }), record()],
+  },
+  'paramiko in a task': {
+    tasks: [
+      refused({ ...record(), vars: { ...direct, ansible_connection: 'ansible.builtin.paramiko_ssh' } }),
+      record(),
+    ],
+  },
+  synchronize: {
+    hostVars: { ansible_port: 22, ansible_user: 'ops', ansible_ssh_common_args: jump },
+    tasks: [
+      synchronize(),
+      { set_fact: { ansible_host: real } },
+      { ...synchronize({ use_ssh_args: true, mode: 'pull' }), environment: { PATH: '/usr/bin:/bin' } },
+      refused(synchronize({ dest: '192.0.2.7:/tmp/' })),
+    ],
+    reached: 'dba@web\ndba@web\n',
+  },
+  'ssh in a local task': {
+    hostVars: { ansible_host: real },
+    tasks: [
+      ...[`ssh ops@${real} id`, 'scp paddock.yml 192.0.2.6:', 'ssh balancer id'].map((raw) => refused(local({ raw }))),
+      local({ command: { argv: ['ssh', 'web', '-J', real, 'echo dba@`hostname` >>reached'] } }),
+    ],
+  },
+  'Git over SSH to a host outside the inventory': {
+    tasks: [local({ raw: 'git ls-remote git@192.0.2.80:repository', failed_when: false }), record()],
+    dialed: ['192.0.2.80'],
+  },
+  'local tasks, and an account that the playbook chooses': {
+    tasks: [
+      { raw: 'test -e {{ playbook_dir }}', vars: { ansible_connection: 'local' } },
+      { raw: 'test -e {{ playbook_dir }}', delegate_to: '127.0.0.1' },
+      { ...record(), vars: { ansible_ssh_user: 'deploy' } },
+    ],
+    reached: 'deploy@web\n',
+  },
+  reset_connection: {
+    hostVars: direct,
+    tasks: [
+      { raw: 'echo $SSH_CLIENT >client' },
+      { raw: 'test "$SSH_CLIENT" = "$(cat client)"' },
+      { meta: 'reset_connection' },
+      { raw: 'test "$SSH_CLIENT" != "$(cat client)"' },
+      record(),
+    ],
+  },
+  'enable_plugins, an added inventory and a vars plugin': {
+    files: {
+      'ansible.cfg': `${config}vars_plugins = own\n[inventory]\nenable_plugins = ini\n`,
+      'own/size.py':
+        'from ansible.plugins.vars import BaseVarsPlugin\nclass VarsModule(BaseVarsPlugin):\n    def get_vars(self, *_):\n        return {"size": 7}\n',
+      hosts: `web ansible_host=${real} role=front\nother ansible_host=192.0.2.8\n`,
+    },
+    args: ['-i', 'hosts'],
+    tasks: [
+      refused({ ...record(), delegate_to: 'other' }),
+      refused(local({ raw: 'ssh 192.0.2.8 id' })),
+      record('{{ role }} {{ size }}'),
+    ],
+    reached: 'dba@web front 7\n',
+  },
+};
+
+const lab = openLab({ manifest: '', isolateNetwork: true, homeName: "the lab's home" });
+const cwd = join(lab.folder, 'project');
+const paddock = lab.with({ cwd, timeoutMs: 400_000 });
+let servers;
+
+/** Paddock itself reads the host_vars beside the manifest, so those of a row are beside the playbook. */
+function writeRow({ files = {}, hostVars = {}, vars = {}, tasks = [record()], args = [] }) {
+  const node = { ansible_host: '10.10.10.10', vm_image: 'local-mini', vm_cpu: 1, vm_mem: '256MiB', vm_disks: [] };
+  const hosts = { web: node, balancer: { ansible_host: '192.0.2.6', vm_skip: true } };
+  const step = { name: 'site', playbook: 'plays/site.yml', manual: true, args };
+  rmSync(join(cwd, 'group_vars'), { recursive: true, force: true });
+  writeProject(cwd, {
+    'paddock.yml': { all: { hosts, vars: { vm_provision: [step] } } },
+    'ansible.cfg': config,
+    'facts/web': realFacts,
+    'plays/host_vars/web.yml': hostVars,
+    'plays/site.yml': [{ hosts: 'web', gather_facts: false, vars, tasks }],
+    ...files,
+  });
+}
+
+beforeAll(async () => {
+  writeRow({});
+  await paddock.check('up');
+  const addAccount = `echo deploy:x:2000:2000::/home/deploy:/bin/sh >>/etc/passwd; echo 'deploy:*:1::::::' >>/etc/shadow
+    mkdir /home/deploy; cp -a /home/dba/.ssh /home/deploy; chown -R 2000 /home/deploy
+    touch /home/dba/reached; chmod 666 /home/dba/reached; chmod 755 /home/dba`;
+  await paddock.guest('web', addAccount, { sudo: true, errexit: true });
+  servers = await openRealServers(lab);
+});
+afterAll(() => lab.close(servers?.close));
+
+afterEach(() => {
+  expect(readdirSync(join(cwd, 'facts'))).toEqual(['web']);
+  expect(readFileSync(join(cwd, 'facts/web'), 'utf8')).toBe(realFacts);
+});
+
+describe.each(ansibleVersions)('with the %s Ansible', (version) => {
+  test.each(Object.entries(rows))('%s', async (_, { tasks = [record()], under = [], ...row }) => {
+    writeRow({ ...row, tasks: [{ set_fact: { cached: true, cacheable: true } }, ...tasks] });
+    const { exit, stderr } = await paddock.run('provision --step site', { env: ansibleEnvironment(version), under });
+    const reached = await paddock.guest('web', 'cat reached; : >reached');
+    expect({ exit, reached, dialed: servers.takeDialed() }, stderr).toEqual({
+      exit: 0,
+      reached: row.reached ?? 'dba@web\n',
+      dialed: row.dialed ?? [],
+    });
+  });
+});
+
+test.each(ansibleVersions)('the facts that the %s Ansible caches follow the node', async (version) => {
+  const env = ansibleEnvironment(version);
+  const replaceColor = async (color, target = paddock) => {
+    const tasks = [{ raw: 'echo {{ color | default("none") }} >color' }, { set_fact: { color, cacheable: true } }];
+    writeRow({ tasks });
+    await target.check('provision --step site', { env });
+    return target.guest('web', 'cat color', { trim: true });
+  };
+  expect(await replaceColor('red')).toBe('none');
+  await paddock.check(`snapshot save ${version}`);
+  expect(await replaceColor('green')).toBe('red');
+  await paddock.check(`snapshot restore ${version} --yes`);
+  await paddock.check(`clone ${version}`);
+  expect(await replaceColor('white', paddock.named(version))).toBe('none');
+  await paddock.named(version).check('purge --yes');
+  expect(await replaceColor('blue')).toBe('red');
+  await paddock.check('recreate --yes');
+  writeRow({ tasks: [{ assert: { that: 'color is undefined' } }] });
+  await paddock.check('provision --step site', { env });
+  expect(servers.takeDialed()).toEqual([]);
+});
+
+test('purge deletes the cached facts', async () => {
+  expect(existsSync(join(lab.home, 'facts'))).toBe(true);
+  await paddock.check('purge --yes');
+  expect(existsSync(join(lab.home, 'facts'))).toBe(false);
+});
