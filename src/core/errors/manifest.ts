@@ -1,6 +1,5 @@
 // Errors in a manifest, in four groups: the file, its YAML syntax, the inventory structure and variable values.
 import { formatPosition, type Position } from '../base/primitives.ts';
-import { shellQuote } from '../base/text.ts';
 import type { FailureText, FailureTexts, NextCommand } from './classes.ts';
 import { didYouMean } from './hints.ts';
 
@@ -349,10 +348,10 @@ const inventoryTexts = {
   },
   manifest_is_ini: {
     ...positionedError(
-      (f) =>
-        `this is an INI inventory, and Paddock reads YAML. Convert it with: ansible-inventory -i ${f.at.file === '<stdin>' ? 'FILE' : shellQuote([f.at.file])} --list -y --export > converted.yml`,
+      () =>
+        'this is an INI inventory, and Paddock reads YAML. List its hosts in paddock.yml, as in all: { hosts: { web: { ansible_host: 10.10.10.10 } } }. A playbook step can still read this file with args: [-i, FILE]',
     ),
-    explanation: 'The file is an INI inventory. Convert it to YAML with ansible-inventory.',
+    explanation: 'The file is an INI inventory. List its hosts in a YAML manifest.',
   },
   manifest_is_vagrantfile: {
     ...positionedError(() => 'this is a Vagrantfile, and Paddock reads YAML. Convert it to a manifest first'),

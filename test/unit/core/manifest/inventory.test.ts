@@ -71,11 +71,13 @@ describe('structure', () => {
   });
 
   test.each(['; lab\n[db]\n10.1.1.5', 'a ansible_host=10.1.1.5', 'a\r\n[all:vars]\r\nx=1', '10.1.1.5\n'])(
-    'INI %j gets the conversion command',
+    'INI %j gets a valid example, and no command that decrypts vaults',
     (text) => {
       const { failures } = readText(text, 'my hosts');
       expect(failures).toMatchObject([{ reason: 'manifest_is_ini' }]);
-      expect(messages(failures)[0]).toContain("ansible-inventory -i 'my hosts' --list -y --export");
+      const [message] = messages(failures);
+      expect(message).not.toContain('ansible-inventory');
+      expect(resolved(/all: .*\}/u.exec(message)[0]).nodes).toHaveLength(1);
     },
   );
 });
