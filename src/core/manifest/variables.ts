@@ -284,7 +284,7 @@ export const variables = {
         'A copied file goes into its destination if that is a directory or ends in a slash. It replaces an existing file by a rename where possible, so it can update a running program.',
         "Without mode, a new file has its mode from the host, but its owner can read and write it. A replaced single file keeps its mode, plus the owner's execute bit of the source, unless an earlier run of the copy gave it that mode.",
         'owner is user or user:group, by name or number, and a user alone implies its primary group. Directories that the step did not create keep their owners and modes.',
-        "A string in a playbook's args is split with the quotes of a shell, but is not expanded. An inventory there needs Ansible's auto plugin, and --extra-vars there overrides extra_vars.",
+        "A string in a playbook's args is split with the quotes of a shell, but is not expanded. --extra-vars there overrides extra_vars.",
         "The lab's copy of the manifest lacks the values of extra_vars, so the step cannot run from that copy. The step's digest still covers them and the output does not mask them, so pass a password as a secret in env.",
         'With localhost: false, a task with delegate_to: localhost still runs.',
       ],

@@ -51,18 +51,26 @@ beforeAll(async () => {
 }, timeoutMs);
 afterAll(() => lab.close(servers?.close));
 
-test.each(ansibleVersions)('synchronize copies in both directions with the %s Ansible', async (version) => {
-  writeProject(lab.folder, { [`sent/${version}`]: version });
-  await lab.check('provision web --step site', { env: ansibleEnvironment(version) });
-  expect(await lab.guest('web', `cat /root/sent/${version}`, { sudo: true })).toBe(version);
-  expect(readFileSync(join(lab.folder, 'returned', version), 'utf8')).toBe(version);
-  expect(servers.takeDialed()).toEqual([]);
-});
+test.each(ansibleVersions)(
+  'synchronize copies in both directions with the %s Ansible',
+  { timeout: timeoutMs },
+  async (version) => {
+    writeProject(lab.folder, { [`sent/${version}`]: version });
+    await lab.check('provision web --step site', { env: ansibleEnvironment(version) });
+    expect(await lab.guest('web', `cat /root/sent/${version}`, { sudo: true })).toBe(version);
+    expect(readFileSync(join(lab.folder, 'returned', version), 'utf8')).toBe(version);
+    expect(servers.takeDialed()).toEqual([]);
+  },
+);
 
-test.each(ansibleVersions)('testinfra reaches the node through the inventory of the %s Ansible', async (version) => {
-  const pytest = [...lab.enterNetwork, '/usr/bin/python3', '-m', 'pytest', 'test_lab.py'];
-  const env = { ...lab.env, ...ansibleEnvironment(version) };
-  const { stdout } = await spawnCommand(pytest, { cwd: lab.folder, env, timeoutMs }).finished;
-  expect(stdout).toContain('2 passed');
-  expect(servers.takeDialed()).toEqual([]);
-});
+test.each(ansibleVersions)(
+  'testinfra reaches the node through the inventory of the %s Ansible',
+  { timeout: timeoutMs },
+  async (version) => {
+    const pytest = [...lab.enterNetwork, '/usr/bin/python3', '-m', 'pytest', 'test_lab.py'];
+    const env = { ...lab.env, ...ansibleEnvironment(version) };
+    const { stdout } = await spawnCommand(pytest, { cwd: lab.folder, env, timeoutMs }).finished;
+    expect(stdout).toContain('2 passed');
+    expect(servers.takeDialed()).toEqual([]);
+  },
+);
