@@ -33,6 +33,19 @@ test("a copy of a project cannot delete the original's lab by accident", async (
   expect([lab.state().version, lab.vms().length]).toEqual([version, 1]);
 });
 
+test("the library's lab . never selects the original's lab", async () => {
+  const open = (project) =>
+    paddock.openLab({ lab: '.', cwd: join(project, 'test'), env: { ...lab.env, PADDOCK_HOME: undefined } });
+  expect(await (await open(original)).status()).toMatchObject({ lab: 'default' });
+  const separate = await open(copy);
+  expect(await separate.plan()).toMatchObject({
+    source: { path: join(copy, 'paddock.yml') },
+    nodes: [{ outcome: 'create' }],
+  });
+  await separate.purge({ yes: true });
+  expect(lab.vms()).toHaveLength(1);
+});
+
 test('provision in the copy warns before its step runs', async () => {
   const step = 'vm_provision: [{ name: init, run: echo step-output }]';
   writeFileSync(join(copy, 'paddock.yml'), oneNode.replace('vm_disks: []', `vm_disks: [], ${step}`));

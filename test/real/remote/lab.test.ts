@@ -1,7 +1,7 @@
 /** @module-tag root */
 // A lab on a server, used from a client that has no QEMU.
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { remoteCli } from '../../lab/remote-cli.ts';
@@ -181,6 +181,13 @@ test('a copy of the project cannot discard the lab', async () => {
   const cwd = join(hosts.homes.client, 'copy');
   hosts.write(join(cwd, 'paddock.yml'), manifest());
   expect(await json('destroy --yes', { cwd, exit: 4 })).toMatchObject({ reason: 'lab_of_other_project' });
+  const [{ project }] = (await json('list')).labs;
+  renameSync(project, `${project}-renamed`);
+  try {
+    expect(await json('destroy --yes', { cwd, exit: 4 })).toMatchObject({ reason: 'lab_of_other_project' });
+  } finally {
+    renameSync(`${project}-renamed`, project);
+  }
 });
 
 test('stop --force keeps suspended memory in a dry run, and if --lab names another lab than --home', async () => {
