@@ -152,7 +152,7 @@ is_raw_disk() {
 }
 
 probe_and_mount() {
-  local device="$1" number="$2" path="$3" options="$4" mounted_at type
+  local device="$1" number="$2" path="$3" options="$4" mounted_at type wanted
   : >"$WORK_DIR/output"
   mounted_at=$(first_mount_point "$number")
   [ "$mounted_at" != "$(mount_table_path "$path")" ] || return 0
@@ -174,7 +174,13 @@ probe_and_mount() {
   # Mount points under /run do not survive a reboot.
   mkdir -p "$path" 2>"$WORK_DIR/output" || return 32
   read_fstab_options "$path"
-  mount_with_fallback "$device" "$type" "$path" "$options" "$REPLY" || return 32
+  wanted=$REPLY
+  # BusyBox passes no flags to a helper, whereas util-linux passes at least one of these two.
+  if ! has_option "$options" rw && ! has_option "$options" ro; then
+    drop_options "$wanted" "$options"
+    options=${REPLY:+$REPLY,}$options
+  fi
+  mount_with_fallback "$device" "$type" "$path" "$options" "$wanted" || return 32
 }
 
 # With ext4 multiple mount protection, the kernel can block for up to ten minutes.

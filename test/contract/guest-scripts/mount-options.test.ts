@@ -39,6 +39,12 @@ test('the mount helper passes on a remount and its failure, and setup keeps the 
   expect(disk.boot('remount,unknown')).toMatch(/\n32$/u);
 });
 
+test('the mount helper adds the flags that BusyBox leaves out', () => {
+  setUp('noexec');
+  disk.unmount();
+  expect([disk.boot('discard'), inEffect()]).toEqual(['0', expect.arrayContaining(['noexec'])]);
+});
+
 test('options are added, changed and removed in place', () => {
   setUp();
   expect(setUp('noatime', 'noexec', 'sync', 'commit=30')).toEqual(done);
