@@ -44,8 +44,11 @@ test('a running lab of 0.2 with a port forward and a share is taken over without
   expect(lab.state()).toEqual(state);
   const unchanged = { nodes: names.map(() => ({ warnings: [] })) };
   expect(JSON.parse(await current('status', '--check', '--json'))).toMatchObject(unchanged);
-  // An operation would mean that a guest was set up again, or that a forward was replaced.
-  expect(JSON.parse(await current('up', '--json'))).toMatchObject({ ...unchanged, operationId: null });
+  // Only the guest with mounts is set up again, for its new mount helper. No forward is replaced.
+  expect(JSON.parse(await current('up', '--json'))).toMatchObject(unchanged);
+  const { steps } = lab.documents().findLast(({ operation }) => operation !== null).operation;
+  expect(steps).toMatchObject([{ action: { kind: 'set_up_guest', node: 'meta' } }]);
+  expect(await current('exec', 'meta', '--', 'cat', '/sbin/mount.paddock')).toContain('remount');
   expect(lab.vms()).toEqual(vms);
   expect(sshConfig()).not.toContain('GSSAPI');
   await expectWorking('taken-over');
