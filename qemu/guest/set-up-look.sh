@@ -85,8 +85,7 @@ try_readonly_mount() {
     umount "$WORK_DIR/probe"
 }
 
-# Seconds to wait for the lock or a mount. systemd kills a mount after 90 s without giving a reason. BusyBox mounts
-# sequentially, so this wait also delays its boot.
+# Seconds to wait for the lock or a mount. BusyBox mounts sequentially, so this wait also delays its boot.
 MOUNT_TIMEOUT_SECONDS=60
 
 # Sets $REPLY to the uptime in seconds. Unlike the wall clock, uptime cannot be stepped.
@@ -124,6 +123,8 @@ mount_helper() {
     echo "$path: its disk is a raw disk, so it is not mounted" >&2
     return 32
   fi
+  # Services start when the helper gives up, so it allows for a long log replay, also of the disks ahead of this one.
+  [ ! -d /run/systemd/system ] || MOUNT_TIMEOUT_SECONDS=$((MOUNT_TIMEOUT_SECONDS * 10))
   # A concurrent setup probes and mounts the same disks.
   exec 9>/run/paddock.lock
   if ! acquire_lock; then

@@ -147,6 +147,8 @@ add_fstab_entry() {
   if [ "$type" = paddock ] && has_selinux && has_systemd && write_mount_service "$serial" "$path" "$options"; then
     options=x-systemd.requires=$REPLY,$options
   fi
+  # By default, systemd gives up after 90 s. This limit exceeds those of the helper for the lock and the mount together.
+  if has_systemd; then options=x-systemd.mount-timeout=21min,$options; fi
   # Use the serial because device order can change between boots.
   print_fstab_entry "/dev/disk/by-id/virtio-$serial" "$(escape_mount_path "$path")" "$type" "$options" >>"$WORK_DIR/fstab"
 }

@@ -28,7 +28,7 @@ function reboot() {
 test('under systemd, services wait for a disk that the boot does not require', () => {
   mkdirSync(join(disk.root, 'systemd'));
   setUp('noatime');
-  expect(fstabOptions()).toBe('x-systemd.before=local-fs.target,discard,noatime,nofail');
+  expect(fstabOptions()).toBe('x-systemd.before=local-fs.target,x-systemd.mount-timeout=21min,discard,noatime,nofail');
 });
 
 test('the mount helper passes on a remount and its failure, and setup keeps the remount', () => {

@@ -55,7 +55,7 @@ test("a service mounts a data disk at boot in the setup's context, only with SEL
     / paddock x-systemd\.before=local-fs\.target,discard,nofail 0 0\nbin\nfstab\n$/u,
   );
   expect(addDisk(true, 'cat fstab')).toContain(
-    ' paddock x-systemd.before=local-fs.target,x-systemd.requires=paddock-mount-data.service,discard,nofail ',
+    ' paddock x-systemd.before=local-fs.target,x-systemd.mount-timeout=21min,x-systemd.requires=paddock-mount-data.service,discard,nofail ',
   );
   expect(addDisk(true, 'cat paddock-mount-data.service').split('\n')).toEqual(
     expect.arrayContaining([

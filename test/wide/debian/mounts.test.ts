@@ -20,7 +20,8 @@ const manifest = (options: string) => `all:
 
 /**
  * An ordinary service logs the file systems that it finds. Both mounts are held until that service has run, or for a
- * minute. cloud-init is disabled, because it delays services.
+ * minute. The disk's mount then takes longer than systemd's default timeout. cloud-init is disabled, because it delays
+ * services.
  */
 const installUnits = `touch /etc/cloud/cloud-init.disabled
 cd /etc/systemd/system
@@ -37,6 +38,7 @@ Before=data.mount src.mount
 Type=oneshot
 RemainAfterExit=yes
 ExecStart=-/usr/bin/timeout 60 sh -c 'until [ -s /run/app ]; do sleep 2; done'
+ExecStart=/bin/sh -c 'exec 9>/run/paddock.lock; flock 9; [ -e /skip-hold ] || sleep 100 &'
 END
 ln -s ../app.service ../slow-mount.service multi-user.target.wants/`;
 
@@ -90,7 +92,7 @@ withRealQemu(() => {
       writeFileSync(lab.manifest, manifest('logbufs=99'));
       await lab.check('up');
       await asRoot(`entries=$(sed -n 's|-data /data |-gone /gone |p; s|-0 /src |-7 /lost |p' /etc/fstab)
-echo "$entries" >>/etc/fstab`);
+echo "$entries" >>/etc/fstab; touch /skip-hold`);
       expect(await warningsOf('restart')).toEqual([expect.stringMatching(/without the options logbufs=99.*logbufs/u)]);
       await asRoot('systemctl is-system-running --wait || :');
       expect(await asRoot('journalctl -b -u gone.mount -u lost.mount')).toMatch(
