@@ -89,6 +89,9 @@ need_full_test_packages() {
   need man-db man
   need rpm rpmbuild
   need zsh zsh
+  need rsync rsync
+  need python3-pytest /usr/lib/python3/dist-packages/pytest
+  need python3-testinfra /usr/lib/python3/dist-packages/testinfra
   # The tests load Vagrant as a library of Debian's Ruby.
   need vagrant /usr/bin/vagrant
 }
