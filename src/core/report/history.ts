@@ -19,18 +19,30 @@ export function recoveredOperation(
 ): RecoveredOperation {
   const { id, command } = operation;
   const { status, state } = now;
+  const next = classified.every(isDecided) ? finishOperation(operation, classified, state) : null;
   return {
     id,
     command,
     status,
     steps: classified.map((each) => recoveredStep({ operation, state, classified: each })),
-    ...(command === 'recreate' &&
-      classified.every(isDecided) && { next: finishRecreate(operation, classified, state) }),
+    ...(next !== null && { next }),
   };
 }
 
 function isDecided({ verdict, evidence }: ClassifiedStep): boolean {
   return verdict !== 'resolved' && verdict !== 'manual' && (verdict !== 'retry' || evidence.seen.kind !== 'unknown');
+}
+
+/** Returns null where the suggestions of the steps apply. */
+function finishOperation(
+  operation: Operation,
+  classified: readonly ClassifiedStep[],
+  state: LabState,
+): readonly NextCommand[] | null {
+  const { command, planHash } = operation;
+  if (command === 'recreate') return finishRecreate(operation, classified, state);
+  // A save to the cache is recorded as an `up` without a plan. It pauses all guests, even between its steps.
+  return command === 'up' && planHash === null ? [['up']] : null;
 }
 
 /** Also covers the nodes that had no step in progress. */
@@ -92,10 +104,11 @@ function commandAfterVerdict(context: RecoveryContext): readonly string[] | null
   }
 }
 
-/** Operations do not record mount paths, so disk commands point to `disk list`. */
+/** Operations record neither mount paths nor the other side of a copy, so such commands point to a listing. */
 function retryCommand(context: RecoveryContext): readonly string[] {
   const { command } = context.operation;
   if (traits[command].history.omits === 'disk') return ['disk', 'list'];
+  if (traits[command].history.omits === 'other side') return ['status'];
   // `purge` takes no node arguments.
   return command === 'purge' || context.classified.step.action.node === noNode ? [command] : resumeCommand(context);
 }
@@ -122,6 +135,7 @@ interface RecoveryContext {
  */
 export function finishPowerChangeCommand(operation: Operation, steps: readonly StepRecord[]): readonly string[] {
   const nodes = [...new Set(steps.map(({ action }) => action.node))];
+  if (traits[operation.command].history.omits !== null) return ['stop', ...nodes];
   const onlyStops = steps.every(({ action }) => stepKinds[action.kind].recovery === 'stops_vm');
   return operation.command === 'recreate' && onlyStops ? ['stop', ...nodes] : originalCommand(operation, nodes);
 }
@@ -255,7 +269,9 @@ function originalCommand(operation: Operation, nodes: readonly string[]): readon
 }
 
 /** If no options were stored, `--force` is inferred from the steps. */
-function originalOptions({ asked, steps }: Operation): readonly CommandOption[] {
+function originalOptions({ command, asked, steps }: Operation): readonly CommandOption[] {
+  // The cache destroys unusable copies by force, for which `destroy` has no option.
+  if (command === 'destroy') return (asked?.options ?? []).filter((option) => option !== '--force');
   if (asked !== undefined) return asked.options;
   return steps.some(({ action }) => action.kind === 'stop_vm' && action.force) ? ['--force'] : [];
 }

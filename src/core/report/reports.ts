@@ -332,7 +332,7 @@ export interface RecoveredOperation {
   /** `closed` if recovery is complete. */
   readonly status: 'open' | 'closed';
   readonly steps: readonly RecoveredStep[];
-  /** For `recreate`, the commands that finish it on all nodes, in order. They replace those of the steps. */
+  /** The commands that finish a `recreate` or a cached build, in order. They replace those of the steps. */
   readonly next?: readonly (readonly string[])[];
 }
 
