@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Finished } from '../lab/run-command.ts';
 import type { ChainedCommand } from './command-chain.ts';
 import type { FakeLab } from './fake-lab.ts';
+import { expectRecoverSuggestionsParse } from './suggestions.ts';
 
 /** A lab, with fake or real machines, and the environment of its commands. */
 export type ChainLab = Pick<FakeLab, 'lab' | 'env'>;
@@ -37,7 +38,9 @@ export class ChainRunner {
       PADDOCK_CRASH_AFTER_MS: death?.afterMs === undefined ? undefined : String(death.afterMs),
     };
     const finished = await this.#lab.lab.run(words, { env });
-    return { ...finished, points: pointsOf(this.#log) };
+    const points = pointsOf(this.#log);
+    if (finished.signal === 'SIGKILL') await expectRecoverSuggestionsParse(this.#lab, `killed ${points.at(-1)}`);
+    return { ...finished, points };
   }
 }
 

@@ -17,6 +17,7 @@ import { createCrashTrigger } from './crash-trigger.ts';
 import { cloneLab } from './model/clone-lab.ts';
 import { fullTest } from '../setup/tiers.ts';
 import { sample, upTo } from './sample.ts';
+import { expectModelSuggestionsParse } from './suggestions.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [] }
@@ -103,6 +104,7 @@ test('on the model host, a rerun or up completes a peer introduction killed at a
       const it = cloneLab(begun);
       const trigger = createCrashTrigger(at);
       await Promise.race([again.recreate(withCrashPoints(it.ports, trigger)), trigger.death]);
+      await expectModelSuggestionsParse(it, `killed at ${at}`);
       const ended = valueOf(await again[next](modelPorts(it.host, { store: it.store, pid: 3 })));
       const name = `killed ${points[at - 1]}, then ${next}`;
       expect(ended.status, name).toBe('complete');

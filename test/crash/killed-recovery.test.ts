@@ -7,6 +7,7 @@ import { firstManifest } from './command-chain.ts';
 import { type FakeLab, openFakeLab } from './fake-lab.ts';
 import { labState } from './lab-state.ts';
 import { sample } from './sample.ts';
+import { expectRecoverSuggestionsParse } from './suggestions.ts';
 
 let mortal: CrashBuild;
 let it: FakeLab;
@@ -36,6 +37,7 @@ async function run(
   rmSync(log(), { force: true });
   const env = { ...it.env, PADDOCK_CRASH_LOG: log(), PADDOCK_CRASH_AT: dieAt };
   const finished = await it.lab.run(words, { env });
+  if (finished.signal === 'SIGKILL') await expectRecoverSuggestionsParse(it, `killed at ${dieAt}`);
   return { ...finished, points: readFileSync(log(), 'utf8').trimEnd().split('\n') };
 }
 

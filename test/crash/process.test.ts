@@ -6,6 +6,7 @@ import { killAt } from './kill-at.ts';
 import { expectNoDuplicateVms, labState } from './lab-state.ts';
 import { fullTest } from '../setup/tiers.ts';
 import { sample } from './sample.ts';
+import { expectRecoverSuggestionsParse } from './suggestions.ts';
 
 const manifest = `all:
   vars: { vm_image: local-empty, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -54,6 +55,7 @@ test.each(sampledRounds)('round %i: rerunning killed commands gives the uninterr
     for (const moment of moments) {
       const killed = fakeLab.lab.start(command.words, fakeLab);
       if (await killAt(killed, { state: join(fakeLab.lab.home, 'state'), ...moment })) kills += 1;
+      await expectRecoverSuggestionsParse(fakeLab, name);
       expectNoDuplicateVms(fakeLab);
     }
     const again = await fakeLab.lab.run(command.words, fakeLab);

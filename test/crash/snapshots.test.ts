@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { contents, runningLab, savedData, savedLab, succeed, vmStates } from '../unit/cli/snapshot-lab.ts';
 import { killedClis } from './model/killed-clis.ts';
+import { expectModelSuggestionsParse } from './suggestions.ts';
 
 const restored = { disks: ['saved'], memory: ['saved', 'saved'] };
 
@@ -43,6 +44,7 @@ test.each([
 test('a killed save that is repeated for fewer nodes releases the others', async () => {
   const cli = await runningLab();
   await cli.killedAt('snapshot save base', 'before hypervisor.cont');
+  await expectModelSuggestionsParse(cli, 'killed before the guests continue');
   await succeed(cli, 'snapshot save base node-1');
   expect(vmStates(cli)).toEqual(['running', 'running']);
   expect(savedData(cli)).toEqual(Array(2).fill(expect.stringContaining('/node-1-')));

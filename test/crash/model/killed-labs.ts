@@ -7,6 +7,7 @@ import type { Lab } from '../../unit/engine/lab.ts';
 import { withCrashPoints } from '../crash-ports.ts';
 import { createCrashTrigger } from '../crash-trigger.ts';
 import { sample } from '../sample.ts';
+import { expectModelSuggestionsParse } from '../suggestions.ts';
 import { cloneData, cloneLab, type LabData } from './clone-lab.ts';
 
 type Command = (ports: ModelPorts) => Promise<unknown>;
@@ -30,7 +31,7 @@ interface Point {
 
 /**
  * Yields the lab after each kill, with the ports of a new process. Consecutive kills that leave equal data are yielded
- * once. `begun` is not changed.
+ * once. `begun` is not changed. Fails if a command that is suggested after a kill does not parse.
  */
 export async function* killedLabs(begun: Lab, command: Command, options: KillOptions = {}) {
   const { stride = 1, offset = 0, minPoints = 1, lastPoint = null } = options;
@@ -42,7 +43,9 @@ export async function* killedLabs(begun: Lab, command: Command, options: KillOpt
     const left = data ?? (await runUntilKilled(cloneLab(begun, pid), command, createCrashTrigger(at)));
     if (previous !== undefined && isSame(previous, left)) continue;
     previous = left;
-    yield { killed: cloneLab(left, pid + 1), at, label: `killed ${name} (point ${at})` };
+    const label = `killed ${name} (point ${at})`;
+    await expectModelSuggestionsParse(left, label);
+    yield { killed: cloneLab(left, pid + 1), at, label };
   }
 }
 

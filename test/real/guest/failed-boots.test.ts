@@ -57,6 +57,22 @@ withRealQemu(() => {
       expect(await lab.guest('meta', 'hostname')).toBe('meta\n');
     });
 
+    test('is replaced without a forced stop, although the node has a persistent disk', async () => {
+      const lab = await openLabWithoutLoader('bios');
+      const vars = { vm_image: 'local-mini', vm_cpu: 1, vm_mem: 256, vm_disk: 1 };
+      const meta = {
+        nodename: 'meta',
+        vm_image: 'local-empty',
+        vm_disks: [{ path: '/p', size: '64M', persistent: true }],
+      };
+      writeFileSync(lab.manifest, JSON.stringify({ all: { vars, hosts: { '10.10.10.10': meta } } }));
+      expect((await lab.run('up')).stderr).toContain('No bootable device');
+      replaceManifest(lab, 'local-empty', 'local-mini');
+      expect(await lab.output('plan')).toContain('next: paddock recreate meta');
+      await lab.check('recreate meta --yes');
+      expect(await lab.guest('meta', 'hostname')).toBe('meta\n');
+    });
+
     test('is not bootable under BIOS, which the library and doctor also report', async () => {
       const lab = await openLabWithoutLoader('bios');
       await expectFailedBoot(lab, 'up', /^No bootable device/u);
