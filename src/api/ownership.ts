@@ -116,8 +116,8 @@ async function isNewCheckout(inquiry: Inquiry, { directory, manifest }: Project)
   if (isInPlace(directories, owner) || manifest === null) return false;
   const createdAtMs = directories.createdAtMs(directory);
   const renamedAtMs = owner.identity === null ? null : directories.renamedAtMs(owner.project, owner.identity);
-  // A copy that existed beside the owner does not inherit the lab when the owner gets a new name.
-  if (renamedAtMs !== null && (createdAtMs ?? 0) < renamedAtMs) return false;
+  // The owner still exists under a new name. Neither an older copy nor a directory at its old path takes its lab.
+  if (renamedAtMs !== null && (directory === owner.project || (createdAtMs ?? 0) < renamedAtMs)) return false;
   const sha256 = await directories.manifestDigest(manifest);
   // The caller's own commands are in the history too, and prove nothing.
   const earlier = history.filter((each) => createdAtMs === null || Date.parse(each.startedAt) < createdAtMs);

@@ -104,6 +104,17 @@ describe('with a lab', () => {
     await check('one', 'recreate --yes');
   });
 
+  test('a copy at the old path of a renamed project does not take its lab', async () => {
+    const before = projects.data();
+    await projects.move('one', 'one.old');
+    await projects.write('one/paddock.yml', manifest('one'));
+    await check('one', 'status');
+    await check('one', 'purge --yes --lab .');
+    await expectRefusal('one');
+    expect(projects.data()).toEqual(before);
+    expect(await check('one.old', 'status --lab .')).toMatchObject({ lab: 'default' });
+  });
+
   test('a deleted working directory must name the lab', async () => {
     expect(await projects.run(null, 'purge --yes')).toMatchObject({ reason: 'usage_error' });
     await check(null, 'purge --yes --lab default');
