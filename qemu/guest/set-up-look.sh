@@ -85,7 +85,8 @@ try_readonly_mount() {
     umount "$WORK_DIR/probe"
 }
 
-# Seconds to wait for the lock or a mount. BusyBox mounts sequentially, so this wait also delays its boot.
+# Global MOUNT_TIMEOUT_SECONDS: the limit for the lock or a mount, which only the entry point of mount.paddock raises.
+# BusyBox mounts sequentially, so this wait also delays its boot.
 MOUNT_TIMEOUT_SECONDS=60
 
 # Sets $REPLY to the uptime in seconds. Unlike the wall clock, uptime cannot be stepped.

@@ -111,7 +111,7 @@ remount_flags() {
 # list every option under its own name, so a change counts as applied only if the table shows the new option or value.
 verify_remount() {
   local device="$1" path="$2" previous="$3" wanted="$4" listed missing kept='' option
-  listed=$(TARGET=$(mount_table_path "$path") awk '$2 == ENVIRON["TARGET"] { options = $4 } END { print options }' /proc/self/mounts)
+  listed=$(TARGET="$(mount_table_path "$path")" awk '$2 == ENVIRON["TARGET"] { options = $4 } END { print options }' /proc/self/mounts)
   has_option "$listed" discard || listed=$listed,nodiscard
   drop_options "$wanted" "$MOUNT_FLAGS,$previous,$listed"
   missing=$REPLY

@@ -52,7 +52,7 @@ ${commands}`,
 
 test("a service mounts a data disk at boot in the setup's context, only with SELinux", () => {
   expect(addDisk(false, 'cat fstab; ls')).toMatch(
-    / paddock x-systemd\.before=local-fs\.target,discard,nofail 0 0\nbin\nfstab\n$/u,
+    / paddock x-systemd\.before=local-fs\.target,x-systemd\.mount-timeout=21min,discard,nofail 0 0\nbin\nfstab\n$/u,
   );
   expect(addDisk(true, 'cat fstab')).toContain(
     ' paddock x-systemd.before=local-fs.target,x-systemd.mount-timeout=21min,x-systemd.requires=paddock-mount-data.service,discard,nofail ',
