@@ -1,5 +1,6 @@
 // The outside world of a lab in a network namespace: servers that log every request, and a guest script that calls them.
 import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { startServer } from './company-network.ts';
@@ -34,6 +35,13 @@ export async function openOutside(enterNetwork: readonly string[]) {
       expect(await reachedBy(guest)).toEqual([]);
     },
   };
+}
+
+/** The command prefix under which QEMU forwards the queries of its guests to these servers. */
+export function withOutsideResolver(directory: string) {
+  const resolver = join(directory, 'resolv.conf');
+  writeFileSync(resolver, 'nameserver 127.0.0.1\n');
+  return ['unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/resolv.conf && exec "$@"', resolver];
 }
 
 const dnsQuery = (name: string) => `\\0\\1\\1\\0\\0\\1\\0\\0\\0\\0\\0\\0\\5${name}\\0\\0\\1\\0\\1`;

@@ -6,24 +6,24 @@ import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { buildCommand } from './build-command.ts';
 import { buildRelease } from './build-release.ts';
 import { checkExit } from './commands.ts';
-import { type LabOptions, openLab } from './open-lab.ts';
+import { type CommandOptions, type LabOptions, openLab } from './open-lab.ts';
 import { spawnCommand } from './run-command.ts';
 
 const timeoutMs = 10 * 60_000;
 
-type UpgradeOptions = Pick<LabOptions, 'isolateNetwork' | 'qemu11'>;
+type UpgradeOptions = Pick<LabOptions, 'isolateNetwork' | 'qemu11'> & Pick<CommandOptions, 'under'>;
 
 /** Opens a lab with the mini image of a release. `released` and `current` run a command that must succeed. */
-export function openUpgradeLab(version: Version, manifest: string, options: UpgradeOptions = {}) {
+export function openUpgradeLab(version: Version, manifest: string, { under = [], ...options }: UpgradeOptions = {}) {
   const release = buildRelease(version);
   buildCommand();
   const cache = temporaryDirectory('paddock-upgrade-');
   cpSync(release.images, join(cache, 'images'), { recursive: true });
-  const lab = openLab({ ...options, manifest, cache });
+  const lab = openLab({ ...options, manifest, cache }).with({ under });
   onTestFinished(() => lab.close());
   const runRelease = (...args: string[]) => {
     const node = options.qemu11 === true ? join(lab.folder, '.host/node') : process.execPath;
-    const argv = [...lab.enterNetwork, ...lab.enterHost, node, release.program, ...args];
+    const argv = [...lab.enterNetwork, ...lab.enterHost, ...under, node, release.program, ...args];
     return spawnCommand(argv, { cwd: lab.folder, env: lab.env, timeoutMs }).finished;
   };
   const released = async (...args: string[]) => checkExit(args, await runRelease(...args)).stdout;

@@ -2,7 +2,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { openOutside } from '../lab/outside.ts';
+import { temporaryDirectory } from '../fakes/temporary-directory.ts';
+import { openOutside, withOutsideResolver } from '../lab/outside.ts';
 import { guestMarks, openUpgradeLab, withoutBootId } from '../lab/upgrade-lab.ts';
 
 const timeout = 20 * 60_000;
@@ -27,7 +28,8 @@ const manifest = `all:
 `;
 
 test('running, suspended and closed nodes of 0.5 work, and repeat no step', { timeout }, async () => {
-  const { lab, released, current, expectTakeover } = openUpgradeLab('0.5.0', manifest, { isolateNetwork: true });
+  const options = { isolateNetwork: true, under: withOutsideResolver(temporaryDirectory('paddock-resolver-')) };
+  const { lab, released, current, expectTakeover } = openUpgradeLab('0.5.0', manifest, options);
   writeFileSync(join(lab.folder, 'note'), 'copied\n');
   writeFileSync(
     join(lab.folder, 'site.yml'),

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
-import { openOutside } from '../../lab/outside.ts';
+import { openOutside, withOutsideResolver } from '../../lab/outside.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -44,9 +44,7 @@ withRealQemu(() => {
     cache = mkdtempSync(join(tmpdir(), 'paddock-closed-'));
     copyMiniImages(prepareMiniImage(), cache);
     const plain = openLab({ manifest: manifest({}), cache, isolateNetwork: true });
-    const resolver = join(plain.folder, 'resolv.conf');
-    writeFileSync(resolver, 'nameserver 127.0.0.1\n');
-    const under = ['unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/resolv.conf && exec "$@"', resolver];
+    const under = withOutsideResolver(plain.folder);
     lab = plain.with({ under, timeoutMs: 400_000 });
     outside = await openOutside(lab.enterNetwork);
   });
