@@ -12,7 +12,7 @@ import { lastManifestPath, loadManifest } from './manifest.ts';
 import { describeException, openContext } from './open-context.ts';
 import { operations } from './operations.ts';
 import { ansibleHosts } from './operations/connections.ts';
-import { type Evidence, readHistory } from './ownership.ts';
+import { type OwnershipEvidence, readHistory } from './ownership.ts';
 import { locateLab, requestedServer } from './remote/locate.ts';
 import { ownershipOf, selectLab } from './select-lab.ts';
 import { rejectOnStall } from './stall.ts';
@@ -114,7 +114,7 @@ async function readOwnState(
 async function requireOwnProject(
   lab: SelectedLab,
   location: Location,
-  readEvidence?: () => Promise<Evidence>,
+  readEvidence?: () => Promise<OwnershipEvidence>,
 ): Promise<Result<void>> {
   const { name, project, selectedBy } = lab;
   if (selectedBy !== 'directory' || name === null || project === null) return ok(undefined);

@@ -14,7 +14,7 @@ export interface Owner extends Pick<RegisteredLab, 'name' | 'identity'> {
   readonly project: string;
 }
 
-export interface Evidence {
+export interface OwnershipEvidence {
   /** Newest first. */
   readonly history: readonly Operation[];
   /** The instances and disks in question, or null if they are unknown. */
@@ -44,14 +44,17 @@ export type Ownership =
   | { readonly kind: 'outside' }
   | ({ readonly kind: 'checkout' | 'creator' | 'foreign' } & Project);
 
-interface Inquiry extends Evidence {
+interface Inquiry extends OwnershipEvidence {
   readonly directories: Directories;
   readonly owner: Owner;
 }
 
 /** Classifies the caller's project. Reads no evidence in the owner's directory, because the history is slow to read. */
 export async function decideOwnership(
-  { directories, readEvidence }: { readonly directories: Directories; readonly readEvidence: () => Promise<Evidence> },
+  {
+    directories,
+    readEvidence,
+  }: { readonly directories: Directories; readonly readEvidence: () => Promise<OwnershipEvidence> },
   owner: Owner,
   caller: Caller,
 ): Promise<Ownership> {
@@ -147,7 +150,7 @@ async function isCreator(inquiry: Inquiry, { directory }: Project): Promise<bool
 }
 
 /** Undefined stands for data whose creation is not in the history. */
-function creationsOf({ history, data }: Evidence): readonly (Operation | undefined)[] {
+function creationsOf({ history, data }: OwnershipEvidence): readonly (Operation | undefined)[] {
   return data === null ? [undefined] : [...new Set(data.map((uuid) => findCreation(history, uuid)))];
 }
 

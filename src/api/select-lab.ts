@@ -9,7 +9,14 @@ import type { RegisteredLab } from '../ports/labs.ts';
 import { composeState, directories, labRegistry } from './compose.ts';
 import type { LabLocation, SelectedLab } from './environment.ts';
 import { uniqueLabName } from './lab-name.ts';
-import { type Caller, decideOwnership, type Evidence, isInPlace, type Ownership, readHistory } from './ownership.ts';
+import {
+  type Caller,
+  decideOwnership,
+  type OwnershipEvidence,
+  isInPlace,
+  type Ownership,
+  readHistory,
+} from './ownership.ts';
 
 /** In place of a name, selects the nearest manifest's own lab. */
 export const nearestLab = '.';
@@ -52,14 +59,14 @@ export async function ownershipOf(
   { name, home, project, identity = null }: Pick<SelectedLab, 'name' | 'home' | 'project' | 'identity'>,
   { env, cwd }: Pick<LabQuery, 'env' | 'cwd'>,
   caller: Caller,
-  readEvidence = (): Promise<Evidence> => localEvidence({ env, cwd, home }),
+  readEvidence = (): Promise<OwnershipEvidence> => localEvidence({ env, cwd, home }),
 ): Promise<Ownership> {
   if (name === null || project === null) return { kind: 'owner' };
   return decideOwnership({ directories, readEvidence }, { name, project, identity }, caller);
 }
 
 /** Contacts no server, so the data of a remote lab is unknown. */
-async function localEvidence(location: LabLocation & { readonly home: string }): Promise<Evidence> {
+async function localEvidence(location: LabLocation & { readonly home: string }): Promise<OwnershipEvidence> {
   const ports = composeState(location);
   if (!ports.ok) return { history: [], data: null };
   const read = await ports.value.store.read();

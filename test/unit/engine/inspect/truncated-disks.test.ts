@@ -93,7 +93,10 @@ test('a replacement instance never reuses a truncated disk, and no suggested com
   const refused = await converge(fixture.ports, upRequest(oneNode));
   expect(refused).toMatchObject({ failures: [{ reason: 'kept_disk_lost', file, problem: 'cut_off' }] });
   // The remaining data is exported before the disk is deleted.
-  expect(suggestedCommands(refused)).toEqual([exporting, ['disk', 'delete', 'meta', '/data']]);
+  expect(suggestedCommands(refused)).toEqual([
+    [...exporting, '--retained'],
+    ['disk', 'delete', 'meta', '/data'],
+  ]);
   expect(fixture.host.effects).toEqual([]);
 });
 
