@@ -11,7 +11,7 @@ from ansible.plugins.vars.host_group_vars import VarsModule as VarsFiles
 
 WORK = __file__.rpartition('/ansible_collections/')[0]
 # As extra variables, these would also apply to local tasks and to hosts without a node.
-NODE_VARIABLES = ('ansible_host', 'ansible_connection', 'ansible_control_path')
+NODE_VARIABLES = ('ansible_host', 'ansible_user', 'ansible_connection', 'ansible_control_path')
 # These speak SSH without the ssh program.
 SSH_LIBRARIES = ('paramiko', 'libssh', 'network_cli', 'netconf')
 

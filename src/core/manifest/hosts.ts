@@ -56,7 +56,7 @@ export function checkConnection({ address, vars, named }: Host, user: string, no
   const [toAddress, toUser] = [target?.value ?? address, login?.value ?? user];
   const at = toAddress === address ? login?.at : target?.at;
   if (at === undefined || (toAddress === address && toUser === user)) return;
-  const message = `${named.name}: Ansible connects to ${showText(toUser)}@${showText(toAddress)}, but the node is ${user}@${address}; paddock inventory prints the connection settings for the lab`;
+  const message = `${named.name}: outside a step, Ansible connects to ${showText(toUser)}@${showText(toAddress)}, but the node is ${user}@${address}; paddock inventory prints the connection settings for the lab`;
   notify({ level: 'warning', reason: 'connection_differs', at, message });
 }
 

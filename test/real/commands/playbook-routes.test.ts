@@ -35,8 +35,11 @@ const rows = {
   },
   'an address, a port and a user in host_vars': {
     hostVars: { ansible_host: real, ansible_port: 22, ansible_user: 'ops' },
-    tasks: [record('{{ ansible_host }} {{ hostvars.web.ansible_host }} {{ hostvars.balancer.ansible_host }}')],
-    reached: 'dba@web 10.10.10.10 10.10.10.10 192.0.2.6\n',
+    tasks: [
+      record('{{ ansible_host }} {{ hostvars.web.ansible_host }} {{ hostvars.balancer.ansible_host }}'),
+      record('{{ ansible_user }}'),
+    ],
+    reached: 'dba@web 10.10.10.10 10.10.10.10 192.0.2.6\ndba@web dba\n',
   },
   'ansible_ssh_host in host_vars': { hostVars: direct },
   'ansible_ssh_host and ansible_ssh_args in host_vars': { hostVars: { ...direct, ansible_ssh_args: '-C' } },
