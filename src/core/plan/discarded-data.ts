@@ -21,7 +21,7 @@ export function discardedByGrants(state: LabState | null, grants: readonly Grant
   return discarded;
 }
 
-/** The discarded data, the instances whose disks change, and the retained disks that new nodes take over. */
+/** The discarded data, the instances whose disks change or lose protection, and the retained disks of new nodes. */
 export function affectedByPlan({
   state,
   plan,
@@ -39,7 +39,10 @@ export function affectedByPlan({
     if (grant.kind === 'create')
       affected.push(...reattachableDisks(state, desired.spec).map(({ diskUuid }) => diskUuid));
     const record = state.nodes[name];
-    if (record !== undefined && changes.some(({ path }) => /^vm_disks?\b/u.test(path))) affected.push(record.uuid);
+    const affectsDisks = changes.some(
+      ({ path, to }) => /^vm_disks?\b/u.test(path) || (path === 'vm_protect' && to === false),
+    );
+    if (record !== undefined && affectsDisks) affected.push(record.uuid);
   }
   return affected;
 }
