@@ -115,6 +115,14 @@ describe('with a lab', () => {
     expect(await check('one.old', 'status --lab .')).toMatchObject({ lab: 'default' });
   });
 
+  test('another project removes protection only by name', async () => {
+    await projects.write('one/paddock.yml', manifest('one', { vm_protect: true }));
+    await check('one', 'up');
+    await projects.write('two/paddock.yml', manifest('one', { vm_protect: false }));
+    for (const line of ['up --yes', 'unprotect']) await expectRefusal('two', line);
+    expect(await check('two', 'unprotect --lab default')).toMatchObject({ unprotected: ['a'] });
+  });
+
   test('a deleted working directory must name the lab', async () => {
     expect(await projects.run(null, 'purge --yes')).toMatchObject({ reason: 'usage_error' });
     await check(null, 'purge --yes --lab default');

@@ -5,7 +5,7 @@ import { ok, type Result } from '../../../core/errors/result.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import { type LabState, recordEvent } from '../../../core/state/model.ts';
 import { withLock } from '../../runtime/lock.ts';
-import { requireState } from '../../runtime/mutation.ts';
+import { guardDiscarded, requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
 
 /** Returns the selected nodes that were protected. */
@@ -22,6 +22,9 @@ export async function unprotect(
     const { nodes, lab } = session.state;
     const names = selected.value ?? Object.values(nodes).map(({ name }) => name);
     const unprotected = names.filter((name) => lab?.applied[name]?.protect === true);
+    const instances = unprotected.flatMap((name) => nodes[name]?.uuid ?? []);
+    const allowed = await guardDiscarded(ports, session.state, instances);
+    if (!allowed.ok) return allowed;
     const at = ports.clock.now();
     const committed = await session.commit((current) =>
       unprotected.reduce((next, node) => removeProtection(next, node, at), current),
