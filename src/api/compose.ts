@@ -62,7 +62,7 @@ export function composeDiscardGuard(
   location: LabLocation,
 ): LabPorts['discardGuard'] {
   return async (state, discarded) => {
-    const { requireOwnData } = await import('./discard-guard.ts');
+    const { requireOwnData } = await import('./selection/discard-guard.ts');
     return requireOwnData({ store, directories, labRegistry }, location, { state, discarded });
   };
 }

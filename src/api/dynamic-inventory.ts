@@ -12,9 +12,9 @@ import { lastManifestPath, loadManifest } from './manifest.ts';
 import { describeException, openContext } from './open-context.ts';
 import { operations } from './operations.ts';
 import { ansibleHosts } from './operations/connections.ts';
-import { type OwnershipEvidence, readHistory } from './ownership.ts';
+import { type OwnershipEvidence, readHistory } from './selection/ownership.ts';
 import { locateLab, requestedServer } from './remote/locate.ts';
-import { ownershipOf, selectLab } from './select-lab.ts';
+import { ownershipOf, selectLab } from './selection/select-lab.ts';
 import { rejectOnStall } from './stall.ts';
 
 export interface InventoryReport {

@@ -9,7 +9,7 @@ import { openContext } from './open-context.ts';
 import { operations } from './operations.ts';
 import type { Summary } from './operations/inspect.ts';
 import { locateLab } from './remote/locate.ts';
-import { readLabs } from './select-lab.ts';
+import { readLabs } from './selection/select-lab.ts';
 
 type Lab = Pick<SelectedLab, 'name' | 'home' | 'project'>;
 

@@ -1,11 +1,11 @@
 // Runs one command line, from parsing to output and exit status.
 import { composeNewFiles } from '../api/compose.ts';
 import { describeLab, type Environment, type Streams, type SelectedLab } from '../api/environment.ts';
-import { chooseLab, type LabChoice, withUnknownLab } from '../api/lab-choice.ts';
+import { chooseLab, type LabChoice, withUnknownLab } from '../api/selection/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
-import { selectLab } from '../api/select-lab.ts';
+import { selectLab } from '../api/selection/select-lab.ts';
 import { rejectOnStall } from '../api/stall.ts';
-import { withVagrantfileHint } from '../api/vagrantfile-hint.ts';
+import { withVagrantfileHint } from '../api/selection/vagrantfile-hint.ts';
 import { oneLine } from '../core/base/text.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';

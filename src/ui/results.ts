@@ -1,6 +1,6 @@
 // Renders the results of the operations that both the CLI and the library offer, so that the two agree.
 import type { SelectedLab } from '../api/environment.ts';
-import type { LabChoice } from '../api/lab-choice.ts';
+import type { LabChoice } from '../api/selection/lab-choice.ts';
 import type { Applied, Planned } from '../api/operations/apply.ts';
 import type { ChangeResult } from '../api/operations/changes.ts';
 import type { Cloned } from '../api/operations/clone.ts';

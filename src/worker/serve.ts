@@ -1,11 +1,11 @@
 // Runs one library call, with an IPC channel in place of the terminal.
 import type { Environment } from '../api/environment.ts';
-import { chooseLab } from '../api/lab-choice.ts';
+import { chooseLab } from '../api/selection/lab-choice.ts';
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
 import { suggestedManifest } from '../api/operations.ts';
-import { findManifestConflict } from '../api/project-conflict.ts';
+import { findManifestConflict } from '../api/selection/project-conflict.ts';
 import { locateLab, requestedServer } from '../api/remote/locate.ts';
-import { selectLab } from '../api/select-lab.ts';
+import { selectLab } from '../api/selection/select-lab.ts';
 import type {
   CallerMessage,
   OperationCall,

@@ -7,8 +7,8 @@ import type { ImportReport } from '../../engine/commands/copies/import.ts';
 import { directories } from '../compose.ts';
 import { type OperationContext, withPorts } from '../context.ts';
 import { lastManifestPath, loadManifest } from '../manifest.ts';
-import type { NewLab } from '../new-lab.ts';
-import { isAtOrBelow } from '../select-lab.ts';
+import type { NewLab } from '../selection/new-lab.ts';
+import { isAtOrBelow } from '../selection/select-lab.ts';
 import type { ChangeRequest } from './changes.ts';
 
 interface ArchiveRequest extends Pick<ChangeRequest, 'parallel'> {
@@ -40,7 +40,7 @@ export async function importLab(
   const withLab = async <T>(create: () => Promise<Result<T>>): Promise<Result<T>> => {
     const lab = importTarget(context);
     if (lab === null) return create();
-    const { thisMachine, withNewLab } = await import('../new-lab.ts');
+    const { thisMachine, withNewLab } = await import('../selection/new-lab.ts');
     return withNewLab(context, { ...lab, site: thisMachine(context) }, create);
   };
   return withPorts(context, (ports) => engine.importLab(ports, { ...request, withLab, signal: context.signal }));

@@ -35,7 +35,7 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
       return report.ok ? ok({ report: report.value, scope: null, home: ports.layout.home }) : report;
     };
     if ('name' in target) {
-      const { thisMachine, withNewLab } = await import('../new-lab.ts');
+      const { thisMachine, withNewLab } = await import('../selection/new-lab.ts');
       const { project = null, identity } = context.selected ?? {};
       return withNewLab(context, { name: target.name, project, identity, site: thisMachine(context) }, fill);
     }

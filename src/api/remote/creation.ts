@@ -3,7 +3,7 @@ import { ok, type Result } from '../../core/errors/result.ts';
 import { labRegistry } from '../compose.ts';
 import type { OperationContext } from '../context.ts';
 import { type SelectedLab, labAt } from '../environment.ts';
-import { type LabSite, withNewLab } from '../new-lab.ts';
+import { type LabSite, withNewLab } from '../selection/new-lab.ts';
 import type { RequestOf, ResultOf } from '../operations.ts';
 import { importTarget } from '../operations/archive.ts';
 import { callServer } from './call.ts';

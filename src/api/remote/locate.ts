@@ -8,8 +8,8 @@ import { parseServer } from '../../core/remote/server.ts';
 import { defaultLabName } from '../../core/state/paths.ts';
 import { directories, labRegistry } from '../compose.ts';
 import type { LabLocation, SelectedLab } from '../environment.ts';
-import { unusedLabName } from '../lab-name.ts';
-import { labOfProject } from '../select-lab.ts';
+import { unusedLabName } from '../selection/lab-name.ts';
+import { labOfProject } from '../selection/select-lab.ts';
 
 type Env = LabLocation['env'];
 

@@ -5,7 +5,7 @@ import { isReplaced, remoteLabsDirectory, type RemoteRecord, usedRecord } from '
 import type { RegisteredLab } from '../../ports/labs.ts';
 import { labRegistry } from '../compose.ts';
 import type { Environment } from '../environment.ts';
-import { readLabs, selectByName } from '../select-lab.ts';
+import { readLabs, selectByName } from '../selection/select-lab.ts';
 import { requestedServer, noServer, otherRemoteLabs } from './locate.ts';
 
 /**

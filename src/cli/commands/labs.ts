@@ -40,7 +40,7 @@ const attachCommand: Command = {
     const { attachServer } = await import('../../api/remote/registry.ts');
     const recorded = await attachServer(invocation.environment, name, invocation.global.remote ?? null);
     if (!recorded.ok) return recorded;
-    const { attachLab } = await import('../../api/projects.ts');
+    const { attachLab } = await import('../../api/selection/projects.ts');
     const attached = await attachLab(invocation, name, directory.value);
     if (!attached.ok) return attached;
     const { project, previous, moved, switchedFrom } = attached.value;
@@ -61,7 +61,7 @@ const forgetCommand: Command = {
   examples: ['paddock forget web', 'paddock forget web --detach'],
   async run(invocation) {
     const [name = ''] = invocation.arguments;
-    const { forgetLab } = await import('../../api/projects.ts');
+    const { forgetLab } = await import('../../api/selection/projects.ts');
     const forgotten = await forgetLab(invocation.environment, name, { detach: flag(invocation, 'detach') });
     return forgotten.ok ? success({ json: { lab: name }, text: `removed lab ${name} from the list` }) : forgotten;
   },

@@ -1,6 +1,6 @@
 // The `network` and `hosts` subcommands, which inject network faults and connect the host to a lab.
 import { describeLab } from '../../api/environment.ts';
-import type { OwnedLab } from '../../api/lab-owner.ts';
+import type { OwnedLab } from '../../api/selection/lab-owner.ts';
 import { operations, type ResultOf } from '../../api/operations.ts';
 import { requestedServer, noServer } from '../../api/remote/locate.ts';
 import { type Result, fail, failure, ok } from '../../core/errors/result.ts';
@@ -256,7 +256,7 @@ async function openLab(invocation: Invocation, command: string): Promise<Result<
   if (!requested.ok) return requested;
   const server = requested.value ?? invocation.selected?.remote?.server;
   if (server !== undefined && server !== noServer) return fail(failure('remote_unsupported', { server, command }));
-  const { openAsOwner } = await import('../../api/lab-owner.ts');
+  const { openAsOwner } = await import('../../api/selection/lab-owner.ts');
   return openAsOwner(invocation.environment, {
     lab: invocation.global.lab ?? null,
     file: textOption(invocation, 'file'),

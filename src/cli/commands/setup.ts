@@ -1,5 +1,5 @@
 // `init`, `doctor`, `setup`, `explain`, `version` and `completion`.
-import { initProject, rememberServerOf } from '../../api/lab-choice.ts';
+import { initProject, rememberServerOf } from '../../api/selection/lab-choice.ts';
 import { operations } from '../../api/operations.ts';
 import { version } from '../../api/version.ts';
 import { presetNames } from '../../core/manifest/presets.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { requireOwnData } from '../../../../src/api/discard-guard.ts';
+import { requireOwnData } from '../../../../src/api/selection/discard-guard.ts';
 import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
 import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
 import { importDisk } from '../../../../src/engine/commands/disks/import.ts';

@@ -1,8 +1,8 @@
 // Makes a command that lacks a manifest or a lab suggest the conversion of the Vagrantfile in the working directory.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Failure } from '../core/errors/result.ts';
-import type { OperationContext } from './context.ts';
+import type { Failure } from '../../core/errors/result.ts';
+import type { OperationContext } from '../context.ts';
 
 /** The names that Vagrant looks for. */
 const vagrantfileNames = ['Vagrantfile', 'vagrantfile'];

@@ -1,13 +1,13 @@
 // Selects a lab and its manifest. Selection writes nothing and never parses a manifest, so a broken or deleted file
 // cannot redirect a command to another lab.
 import { dirname, join, resolve } from 'node:path';
-import { nearestName } from '../core/base/text.ts';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
-import { labData } from '../core/plan/discarded-data.ts';
-import { defaultLabName, isLabName } from '../core/state/paths.ts';
-import type { RegisteredLab } from '../ports/labs.ts';
-import { composeState, directories, labRegistry } from './compose.ts';
-import type { LabLocation, SelectedLab } from './environment.ts';
+import { nearestName } from '../../core/base/text.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { labData } from '../../core/plan/discarded-data.ts';
+import { defaultLabName, isLabName } from '../../core/state/paths.ts';
+import type { RegisteredLab } from '../../ports/labs.ts';
+import { composeState, directories, labRegistry } from '../compose.ts';
+import type { LabLocation, SelectedLab } from '../environment.ts';
 import { uniqueLabName } from './lab-name.ts';
 import {
   type Caller,

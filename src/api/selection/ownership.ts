@@ -1,12 +1,12 @@
 // The rule that decides whether a lab belongs to the caller. It only reads, and treats doubt as another project's lab.
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import type { Uuid } from '../core/base/primitives.ts';
-import { findCreation } from '../core/plan/discarded-data.ts';
-import type { LabState, Operation } from '../core/state/model.ts';
-import { defaultLabName } from '../core/state/paths.ts';
-import type { Directories, RegisteredLab } from '../ports/labs.ts';
-import type { StateStore } from '../ports/state.ts';
+import type { Uuid } from '../../core/base/primitives.ts';
+import { findCreation } from '../../core/plan/discarded-data.ts';
+import type { LabState, Operation } from '../../core/state/model.ts';
+import { defaultLabName } from '../../core/state/paths.ts';
+import type { Directories, RegisteredLab } from '../../ports/labs.ts';
+import type { StateStore } from '../../ports/state.ts';
 import { vagrantfileNameIn } from './vagrantfile-hint.ts';
 
 /** The recorded project of a lab. */

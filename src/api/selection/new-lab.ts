@@ -1,8 +1,8 @@
 // Opens and registers the lab that a clone or an import fills.
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
-import { labRegistry } from './compose.ts';
-import type { OperationContext } from './context.ts';
-import type { LabPorts, SelectedLab } from './environment.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { labRegistry } from '../compose.ts';
+import type { OperationContext } from '../context.ts';
+import type { LabPorts, SelectedLab } from '../environment.ts';
 import { labOfProject, readLabs, selectByName } from './select-lab.ts';
 
 export interface NewLab {
@@ -32,11 +32,11 @@ export function thisMachine(context: OperationContext): LabSite<LabPorts> {
       }
       const ports = await context.contextOf(lab).ports();
       if (!ports.ok) return ports;
-      const { requireCopyTarget } = await import('../engine/commands/copies/copy.ts');
+      const { requireCopyTarget } = await import('../../engine/commands/copies/copy.ts');
       const empty = await requireCopyTarget(ports.value);
       return empty.ok ? ports : empty;
     },
-    removeIfEmpty: async (ports) => (await import('../engine/commands/copies/copy.ts')).removeIfEmpty(ports),
+    removeIfEmpty: async (ports) => (await import('../../engine/commands/copies/copy.ts')).removeIfEmpty(ports),
   };
 }
 

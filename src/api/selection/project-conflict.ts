@@ -1,9 +1,9 @@
 // Detects a command that is about to use another project's lab, and offers a separate lab.
 import { dirname, join } from 'node:path';
-import type { NextCommand } from '../core/errors/classes.ts';
-import { defaultLabName } from '../core/state/paths.ts';
-import { askUser, directories, labRegistry } from './compose.ts';
-import type { Environment, SelectedLab } from './environment.ts';
+import type { NextCommand } from '../../core/errors/classes.ts';
+import { defaultLabName } from '../../core/state/paths.ts';
+import { askUser, directories, labRegistry } from '../compose.ts';
+import type { Environment, SelectedLab } from '../environment.ts';
 import { separateLabCommand, unusedLabName } from './lab-name.ts';
 import { type Caller, isInPlace } from './ownership.ts';
 import { isInDirectory, labOfProject, type LabQuery, ownershipOf, readLabs } from './select-lab.ts';

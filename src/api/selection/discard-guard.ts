@@ -1,10 +1,10 @@
 // Keeps a command from discarding the data or changing the disks of a lab that the user may not mean.
-import type { Uuid } from '../core/base/primitives.ts';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
-import type { LabState } from '../core/state/model.ts';
-import type { Directories, LabRegistry } from '../ports/labs.ts';
-import type { StateStore } from '../ports/state.ts';
-import type { LabLocation } from './environment.ts';
+import type { Uuid } from '../../core/base/primitives.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { LabState } from '../../core/state/model.ts';
+import type { Directories, LabRegistry } from '../../ports/labs.ts';
+import type { StateStore } from '../../ports/state.ts';
+import type { LabLocation } from '../environment.ts';
 import { separateLabCommand, unusedLabName } from './lab-name.ts';
 import { decideOwnership, isInPlace, readHistory } from './ownership.ts';
 

@@ -1,10 +1,10 @@
 // Opens a lab as its owner, for the commands that root may run on behalf of another user.
 import { stat } from 'node:fs/promises';
 import { userInfo } from 'node:os';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
-import { dropPrivileges, type RootShell, rootShell } from './adapters.ts';
-import { compose } from './compose.ts';
-import type { Environment, LabPorts, SelectedLab } from './environment.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { dropPrivileges, type RootShell, rootShell } from '../adapters.ts';
+import { compose } from '../compose.ts';
+import type { Environment, LabPorts, SelectedLab } from '../environment.ts';
 import { type LabQuery, selectLab } from './select-lab.ts';
 
 interface OwnerQuery extends Pick<LabQuery, 'lab' | 'file'> {

@@ -1,14 +1,14 @@
 // Chooses the lab for a call, and tells the user which lab that is.
 import { dirname } from 'node:path';
-import { plainCommand } from '../core/errors/catalog.ts';
-import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
-import type { Event } from '../core/events.ts';
-import { defaultLabName } from '../core/state/paths.ts';
-import { type CallName, traits } from '../core/traits.ts';
-import { warning } from '../core/warnings/catalog.ts';
-import { labRegistry } from './compose.ts';
-import type { OperationContext } from './context.ts';
-import type { Environment, SelectedLab } from './environment.ts';
+import { plainCommand } from '../../core/errors/catalog.ts';
+import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import type { Event } from '../../core/events.ts';
+import { defaultLabName } from '../../core/state/paths.ts';
+import { type CallName, traits } from '../../core/traits.ts';
+import { warning } from '../../core/warnings/catalog.ts';
+import { labRegistry } from '../compose.ts';
+import type { OperationContext } from '../context.ts';
+import type { Environment, SelectedLab } from '../environment.ts';
 import {
   findManifestConflict,
   findProjectConflict,
@@ -16,7 +16,7 @@ import {
   type ProjectConflict,
 } from './project-conflict.ts';
 import { claimLab, findClaim, preserveProject, recordMove } from './projects.ts';
-import { locateLab, requestedServer, noServer } from './remote/locate.ts';
+import { locateLab, requestedServer, noServer } from '../remote/locate.ts';
 import { type LabQuery, nearestLab, ownershipOf, selectLab } from './select-lab.ts';
 import { vagrantfileNameIn } from './vagrantfile-hint.ts';
 

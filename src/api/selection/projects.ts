@@ -1,13 +1,13 @@
 // Attaches labs to project directories.
 import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
-import { defaultLabName } from '../core/state/paths.ts';
-import type { RegisteredLab } from '../ports/labs.ts';
-import { composeState, directories, labRegistry } from './compose.ts';
-import type { Environment, SelectedLab } from './environment.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { defaultLabName } from '../../core/state/paths.ts';
+import type { RegisteredLab } from '../../ports/labs.ts';
+import { composeState, directories, labRegistry } from '../compose.ts';
+import type { Environment, SelectedLab } from '../environment.ts';
 import { isInPlace } from './ownership.ts';
-import { forgetServer } from './remote/registry.ts';
+import { forgetServer } from '../remote/registry.ts';
 import {
   enclosingDirectories,
   hasMovedTo,

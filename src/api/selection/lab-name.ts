@@ -1,8 +1,8 @@
 // Derives the name of a new lab from its project directory.
 import { createHash } from 'node:crypto';
 import { basename, join } from 'node:path';
-import type { NextCommand } from '../core/errors/classes.ts';
-import type { RegisteredLab } from '../ports/labs.ts';
+import type { NextCommand } from '../../core/errors/classes.ts';
+import type { RegisteredLab } from '../../ports/labs.ts';
 import { vagrantfileNameIn } from './vagrantfile-hint.ts';
 
 export function unusedLabName(directory: string, labs: readonly Pick<RegisteredLab, 'name'>[]): string {
