@@ -250,6 +250,8 @@ export interface Status {
     readonly ports: readonly string[];
     /** Present if the node is closed by `vm_internet: false`. */
     readonly internet?: false | undefined;
+    /** The provisioning steps whose last run failed. Absent if there are none. */
+    readonly failedSteps?: readonly string[] | undefined;
     readonly warnings: readonly string[];
   }[];
   /** The ways out of the closed nodes. Absent if there are none. */

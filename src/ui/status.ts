@@ -75,6 +75,8 @@ function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly str
   if (ports.length > 0) lines.push(detail(`forwards ${collapsePortRanges(ports).join(', ')}`));
   lines.push(...shares.map(describeShare).map(detail));
   if (resize !== null) lines.push(detail(describeResize(resize)), `  next: ${formatCommand(resize.next, options)}`);
+  const showLog = formatCommand(['logs', '--source', 'provision', name], options);
+  for (const step of node.failedSteps ?? []) lines.push(detail(`step ${step} failed; for its output, run ${showLog}`));
   if (guest?.answers === true)
     lines.push(
       detail(`guest is reachable, ${describeClock(guest)}`),

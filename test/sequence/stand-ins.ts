@@ -81,9 +81,8 @@ function withCachedInfo(programs, answers) {
 
 const processMethods =
   `features probeAccelerator cachedAccelerator checkNameServer listVms replacedDisks observe inspectVm
-  readExitCause discard cont stop pause terminate forwardPorts listForwards memoryBlockers plugCpus setMemory`.split(
-    /\s+/u,
-  );
+  readExitCause discard cont stop pause terminate forwardPorts listForwards memoryBlockers plugCpus setMemory
+  shareServer launchShare stopShares servedShares`.split(/\s+/u);
 
 function standInHypervisor(real, host, self) {
   const model = modelHypervisor(host);

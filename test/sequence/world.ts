@@ -1,6 +1,6 @@
 // The real side of one sequence: a home directory, an image cache and a project, and the command line that acts on them.
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { composeState } from '../../src/api/compose.ts';
 import { labDirectoryOf } from '../../src/host/state/layout.ts';
@@ -50,11 +50,18 @@ export class World {
   async paddock(lab: string | null, line: string) {
     const argv = [...(lab === null ? [] : ['--lab', lab]), ...line.trim().split(/ +/u)];
     this.log.push(`paddock ${argv.join(' ')}`);
-    const { home, project } = this.paths;
-    const { exit, stdout } = await runInProcess([...argv, '--json'], home, { cwd: project, env: this.env });
+    const { exit, stdout } = await this.run([...argv, '--json']);
     const result = JSON.parse(stdout);
     if (exit !== 0) throw new CommandFailed(line.split(' ')[0], result);
     return result;
+  }
+
+  run(argv: readonly string[]) {
+    return runInProcess(argv, this.paths.home, { cwd: this.paths.project, env: this.env });
+  }
+
+  writeManifest(all: object): void {
+    writeFileSync(join(this.paths.project, 'paddock.yml'), JSON.stringify({ all }));
   }
 
   labDirectory(lab: string): string {

@@ -83,7 +83,7 @@ function sortByDisposition(disks: readonly DiskDisposition[]): readonly DiskDisp
 function formatDisposition(disk: DiskDisposition, written: LastWritten): string {
   const last = disk.file === null ? '' : `, ${formatLastWritten(disk.file, written)}`;
   const size = displaySize(disk.currentBytes ?? disk.targetBytes ?? 0);
-  const label = `${disk.path === null ? 'root disk' : `disk ${disk.path}`}, ${size}${last}`;
+  const label = `${diskTitle(disk)}, ${size}${last}`;
   switch (disk.end) {
     case 'replaced':
       return `  deletes ${label}, and makes ${disk.path === null ? 'a new one' : 'an empty one'}${newSizeSuffix(disk)}`;
@@ -122,15 +122,13 @@ function growthSuffix({ currentBytes, targetBytes }: DiskDisposition): string {
 /** Lists everything that a destroy or purge deletes or keeps. */
 export function destructionLines(destruction: Destruction, written: LastWritten): readonly string[] {
   const { nodes, retained, untouched, home } = destruction;
+  const line = ({ end, sizeBytes, file }: AffectedDisk, title: string): string =>
+    `  ${end === 'deleted' ? 'deletes' : 'keeps  '} ${title}, ${displaySize(sizeBytes)}, ${formatLastWritten(file, written)}`;
   const nodeLines = nodes.flatMap(({ name, address, disks }) => [
     `node ${name} (${address})`,
-    ...disks.map(
-      (disk) => `  ${dispositionVerb(disk)} ${formatNodeDisk(disk)}, ${formatLastWritten(disk.file, written)}`,
-    ),
+    ...disks.map((disk) => line(disk, diskTitle(disk))),
   ]);
-  const retainedLines = retained.map(
-    (disk) => `  ${dispositionVerb(disk)} ${formatRetainedDisk(disk)}, ${formatLastWritten(disk.file, written)}`,
-  );
+  const retainedLines = retained.map((disk) => line(disk, `retained ${diskTitle(disk)} of ${disk.node}`));
   const snapshotLines = (destruction.unusableSnapshots ?? []).map((snapshot) =>
     unusableSnapshotLine(snapshot, 'the destroyed nodes'),
   );
@@ -156,16 +154,8 @@ export function destructionLines(destruction: Destruction, written: LastWritten)
   ];
 }
 
-function dispositionVerb({ end }: AffectedDisk): string {
-  return end === 'deleted' ? 'deletes' : 'keeps  ';
-}
-
-function formatNodeDisk({ path, sizeBytes }: AffectedDisk): string {
-  return `${path === null ? 'root disk' : `disk ${path}`}, ${displaySize(sizeBytes)}`;
-}
-
-function formatRetainedDisk({ node, path, sizeBytes }: AffectedDisk): string {
-  return `retained disk ${path ?? ''} of ${node}, ${displaySize(sizeBytes)}`;
+export function diskTitle({ path, persistent = false }: Pick<DiskDisposition, 'path' | 'persistent'>): string {
+  return path === null ? 'root disk' : `${persistent ? 'persistent ' : ''}disk ${path}`;
 }
 
 /** Modification times by path relative to the lab directory. Missing files have no entry. */

@@ -23,6 +23,7 @@ export interface DiskDisposition {
   readonly end: 'replaced' | 'deleted' | 'kept' | 'set_aside' | 'attached' | 'made';
   /** Null for the root disk. */
   readonly path: string | null;
+  readonly persistent?: boolean;
   /** Relative to the lab directory. Null for a new disk. */
   readonly file: string | null;
   /** Null for a new disk. */
@@ -78,9 +79,10 @@ function givenUpDispositions(spec: NodeSpec, state: LabState, givenUp: readonly 
   const disks = lastingDisks(state, spec);
   return givenUp
     .flatMap(({ diskUuid }) => disks.find((disk) => disk.diskUuid === diskUuid) ?? [])
-    .map(({ path, file, virtualSizeBytes }) => ({
+    .map(({ path, file, virtualSizeBytes, detachedFrom }) => ({
       end: 'deleted',
       path,
+      persistent: detachedFrom === undefined,
       file,
       currentBytes: virtualSizeBytes,
       targetBytes: null,
@@ -108,10 +110,10 @@ function reattachCandidates(spec: NodeSpec, state: LabState, givenUp: readonly D
 
 function newDispositions(disks: readonly DiskSpec[], candidates: readonly RetainedDisk[]): readonly DiskDisposition[] {
   const reattached = matchRetainedDisks(disks, candidates);
-  return disks.map(({ id, path, sizeBytes: targetBytes }) => {
+  return disks.map(({ id, path, persistent, sizeBytes: targetBytes }) => {
     const match = reattached.find(({ wanted }) => wanted.id === id)?.disk;
-    if (match === undefined) return { end: 'made', path, file: null, currentBytes: null, targetBytes };
-    return { end: 'attached', path, file: match.file, currentBytes: match.virtualSizeBytes, targetBytes };
+    if (match === undefined) return { end: 'made', path, persistent, file: null, currentBytes: null, targetBytes };
+    return { end: 'attached', path, persistent, file: match.file, currentBytes: match.virtualSizeBytes, targetBytes };
   });
 }
 
@@ -136,8 +138,10 @@ function existingDisposition(
   }
   const oldSpec = current.spec.disks.find(({ id }) => id === resource.disk);
   if (resource.kind !== 'data_disk' || oldSpec === undefined) return [];
-  const details = { path: oldSpec.path, file: resource.file, currentBytes: sizeOf(resource, oldSpec.sizeBytes) };
   const successor = to?.disks.find((disk) => disk.id === oldSpec.id && isRawDisk(disk) === isRawDisk(oldSpec));
+  const persistent = retains(current, resource) || successor?.persistent === true;
+  const currentBytes = sizeOf(resource, oldSpec.sizeBytes);
+  const details = { path: oldSpec.path, persistent, file: resource.file, currentBytes };
   const targetBytes = successor?.sizeBytes ?? null;
   const match = reattached.find(({ disk }) => disk === oldSpec.id);
   if (targetBytes !== null && match?.diskUuid === resource.diskUuid) return [{ ...details, end: 'kept', targetBytes }];

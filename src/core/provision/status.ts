@@ -1,7 +1,7 @@
 // Compares the provisioning steps with what a node instance has recorded.
 import type { NodeName } from '../base/primitives.ts';
 import type { NodeRecord } from '../state/model.ts';
-import type { StepResult } from '../state/step-records.ts';
+import type { NodeProvisioning, StepResult } from '../state/step-records.ts';
 import type { Provisioning, ProvisionStep, NodeStepPlan, StepStatus, StepDescription } from './model.ts';
 import { findResult } from './results.ts';
 import { noSettings } from './settings.ts';
@@ -45,6 +45,12 @@ function statusOf(
     return record?.provisioning?.isIncomplete === true && action.kind === 'playbook' ? 'unknown' : 'pending';
   const isEdited = fileProblem === undefined && result.digest !== digest && result.digest !== legacyDigest;
   return result.status === 'done' && isEdited ? 'changed' : result.status;
+}
+
+/** Omits a step that has left the manifest, or is running again. */
+export function failedStepNames({ results, attempt }: NodeProvisioning = { results: [] }): readonly string[] {
+  const failed = results.filter(({ status, latestDigest }) => status === 'failed' && latestDigest !== null);
+  return failed.map(({ step }) => step).filter((step) => step !== attempt?.step);
 }
 
 /** True if the node lacks a step. Neither a manual step nor a step with `rerun: always` that has succeeded is drift. */

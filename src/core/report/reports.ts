@@ -101,6 +101,7 @@ export interface NodeStatus {
   readonly pid: number | null;
   /** An unfinished resize and the command that resumes it. */
   readonly resize: { readonly sizes: readonly SizeProgress[]; readonly next: NextCommand } | null;
+  readonly failedSteps?: readonly string[];
   /** Null if the guest was not probed. */
   readonly guest: GuestAnswer | null;
   readonly warnings: readonly Warning[];

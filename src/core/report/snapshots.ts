@@ -7,6 +7,7 @@ import {
   rewoundShares,
   type RestoreGrant,
 } from '../plan/authorize-snapshot.ts';
+import { diskTitle } from '../plan/describe.ts';
 import { hasInternet, type NicLayout } from '../spec/nics.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { diskPath } from '../spec/disks.ts';
@@ -73,17 +74,15 @@ export function restoreLines(
 function restoredNodeLines(grant: RestoreGrant): readonly string[] {
   const { record, saved } = grant;
   const spec = grant.diskLayout ?? record.spec;
-  const disks = saved.disks.map(({ disk, sizeBytes }) => {
-    const label = disk === null ? 'root disk' : `disk ${diskPath(spec, disk)}`;
-    const isPersistent =
-      isPersistentDisk(record, disk) || spec.disks.some(({ id, persistent }) => id === disk && persistent);
-    return `  rewinds  ${isPersistent ? 'persistent ' : ''}${label}, ${displaySize(sizeBytes)}`;
-  });
+  const label = (disk: string | null, path = disk && diskPath(spec, disk)): string => {
+    const persistent = isPersistentDisk(record, disk) || spec.disks.some((each) => each.id === disk && each.persistent);
+    return diskTitle({ path, persistent });
+  };
   const withoutMemory = `  discards memory, and ${saved.wasRunning ? 'boots the node' : 'leaves the node stopped'}`;
   return [
     `node ${record.name} (${record.address}) loses all later changes`,
-    ...disks,
-    ...detachedDisks(grant).map(({ path }) => `  detaches disk ${path}, and retains its data`),
+    ...saved.disks.map(({ disk, sizeBytes }) => `  rewinds  ${label(disk)}, ${displaySize(sizeBytes)}`),
+    ...detachedDisks(grant).map(({ id, path }) => `  detaches ${label(id, path)}, and retains its data`),
     saved.memory === null ? withoutMemory : '  rewinds  memory',
     ...nicLines(grant),
     ...shareLines(grant),

@@ -17,7 +17,7 @@ test('recreating the whole lab requires confirmation even if no node exists', as
   expect(asked).toEqual([
     'node meta (10.10.10.10) is created',
     '  makes   root disk, 1GiB',
-    '  makes   disk /data, 1GiB, empty',
+    '  makes   persistent disk /data, 1GiB, empty',
     'node node-1 (10.10.10.11) is created',
     '  makes   root disk, 1GiB',
   ]);

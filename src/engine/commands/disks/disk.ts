@@ -15,13 +15,19 @@ import {
   findDataDisk,
 } from '../../../core/plan/authorize-disk.ts';
 import { requireUnusedDiskSnapshot } from '../../../core/plan/authorize-snapshot.ts';
-import { formatLastWritten } from '../../../core/plan/describe.ts';
+import { diskTitle, formatLastWritten } from '../../../core/plan/describe.ts';
 import { labCleanupActions } from '../../../core/plan/steps.ts';
 import { unknownVmFailure } from '../../../core/recovery/evidence.ts';
 import type { DiskCommandName } from '../../../core/report/history.ts';
 import type { NodeReport, OperationReport } from '../../../core/report/reports.ts';
 import { countDiskSnapshots, snapshotName, maxSnapshots } from '../../../core/spec/disks.ts';
-import type { NodeRecord, Operation, RetainedDisk, LabState } from '../../../core/state/model.ts';
+import {
+  isPersistentDisk,
+  type NodeRecord,
+  type Operation,
+  type RetainedDisk,
+  type LabState,
+} from '../../../core/state/model.ts';
 import { createSteps } from '../../../core/state/operations.ts';
 import { labPaths } from '../../../core/state/paths.ts';
 import { allInstances } from '../../../core/state/queries.ts';
@@ -271,7 +277,7 @@ async function describeDeletion(
   const count = image?.ok === true ? image.value.snapshots.length : 0;
   const snapshots = count === 0 ? '' : `, and ${count === 1 ? 'the snapshot' : `${count} snapshots`} on it`;
   return [
-    `disk ${path} of ${node}, ${displaySize(virtualSizeBytes)}, retained ${formatTime(retainedAt)}`,
+    `${diskTitle({ path, persistent: disk.detachedFrom === undefined })} of ${node}, ${displaySize(virtualSizeBytes)}, retained ${formatTime(retainedAt)}`,
     `  deletes  ${file}, ${formatLastWritten(file, modificationTimes)}${snapshots}`,
     ...unusableSnapshots.map((snapshot) => `  makes    snapshot ${snapshot} unusable for ${node}`),
     '  keeps    every node and every other disk',
@@ -377,7 +383,7 @@ function describeSnapshotChange(
   const size = resource.outputs.virtualSizeBytes;
   const label = `${snapshot.name}, taken ${formatTime(snapshot.takenAt)}`;
   return [
-    `disk ${spec.path} of ${record.name}, ${displaySize(size ?? spec.sizeBytes)}`,
+    `${diskTitle({ ...spec, persistent: isPersistentDisk(record, spec.id) })} of ${record.name}, ${displaySize(size ?? spec.sizeBytes)}`,
     ...(command === 'disk restore'
       ? [
           `  replaces its contents with the snapshot ${label}`,

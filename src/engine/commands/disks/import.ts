@@ -3,12 +3,12 @@ import { displaySize } from '../../../core/base/text.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { DiskFileInfo, ImageInfo } from '../../../core/image/facts.ts';
 import { type AuthorizedImport, authorizeImport, importAction } from '../../../core/plan/authorize-disk.ts';
-import { formatLastWritten } from '../../../core/plan/describe.ts';
+import { diskTitle, formatLastWritten } from '../../../core/plan/describe.ts';
 import { settingsStepName } from '../../../core/provision/model.ts';
 import { parseSavedManifest } from '../../../core/recovery/rebuild.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { formatSize } from '../../../core/spec/units.ts';
-import type { LabState } from '../../../core/state/model.ts';
+import { isPersistentDisk, type LabState } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { isDiskTruncated, readModificationTimes } from '../../inspect/disks.ts';
 import type { Preview } from '../../runtime/mutation.ts';
@@ -114,8 +114,9 @@ async function reviewImport(
   const describe = async (): Promise<readonly string[]> => {
     const written = formatLastWritten(target.file, await readModificationTimes(ports, [target.file]));
     const snapshots = current.value.snapshots.map(({ name }) => name);
+    const persistent = record.disks.some((each) => each.diskUuid === diskUuid && isPersistentDisk(record, each.disk));
     return [
-      `disk ${path} of ${record.name}, ${displaySize(current.value.virtualSizeBytes)}`,
+      `${diskTitle({ path, persistent })} of ${record.name}, ${displaySize(current.value.virtualSizeBytes)}`,
       `  deletes  its current contents, ${written}`,
       `  writes   ${file}, ${format}, ${displaySize(sizeBytes)}`,
       `  keeps    ${snapshots.length === 0 ? '' : `its snapshots (${snapshots.join(', ')}) and `}every other disk`,

@@ -7,6 +7,7 @@ import { staleHostsWarnings } from '../../../core/guest/setup.ts';
 import { closedNodeWarnings } from '../../../core/network/internet.ts';
 import { sharedAddressWarnings } from '../../../core/plan/address-conflicts.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
+import { failedStepNames } from '../../../core/provision/status.ts';
 import { adoptionNote } from '../../../core/recovery/adopt.ts';
 import {
   exitedUnexpectedly,
@@ -197,6 +198,7 @@ async function nodeStatus(
   const details = { live, exit: exitCause, lacksDisks: diskWarnings.length > 0, shutdownRequested: stopRequested };
   const isClosed = !hasInternet(spec) && !openVms.includes(instance.uuid);
   const openWarnings = hasInternet(spec) || isClosed ? [] : [warning('closed_node_open', { node: record.name })];
+  const failedSteps = failedStepNames(record.provisioning);
   const hasSsh = sshPort !== null && (state?.lab ?? null) !== null;
   return {
     name: record.name,
@@ -216,6 +218,7 @@ async function nodeStatus(
     ...(isClosed && { internet: false as const }),
     pid: evidence.kind === 'running' ? evidence.pid : null,
     resize: pendingResize(record),
+    ...(failedSteps.length > 0 && { failedSteps }),
     guest,
     warnings: [...openWarnings, ...diskWarnings, ...(await nodeWarnings(ports, state, node))],
   };

@@ -100,7 +100,7 @@ test('lists the disk and refuses without a terminal or --yes', async () => {
     answer: { reason: 'confirmation_required', next: ['paddock disk delete meta /data --yes'] },
   });
   expect(asked).toEqual([
-    'disk /data of meta, 1GiB, retained 2026-01-01 00:00 UTC',
+    'persistent disk /data of meta, 1GiB, retained 2026-01-01 00:00 UTC',
     `  deletes  ${file.replace('/home/u/.paddock/', '')}, last written 2026-01-01 00:00 UTC`,
     '  keeps    every node and every other disk',
   ]);

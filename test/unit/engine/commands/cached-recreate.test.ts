@@ -158,7 +158,7 @@ test('--delete-persistent lists and deletes the retained disks of the recreated 
   expect([stateOf(it).retained.length, asked.filter((line) => line.includes('/data'))]).toEqual([1, []]);
   const report = valueOf(await cachedRecreate({ ...it.ports, approver }, manifest, changes));
   expect(report).toMatchObject({ status: 'complete', retained: [] });
-  expect(asked).toContainEqual(expect.stringMatching(/deletes disk \/data/u));
+  expect(asked).toContainEqual(expect.stringMatching(/deletes persistent disk \/data/u));
   expect(dataFiles(it)).toHaveLength(1);
 });
 

@@ -214,8 +214,8 @@ describe('without confirmation', () => {
       'node node-1 (10.10.10.11)',
       '  deletes root disk, 1GiB, last written 2026-01-01 00:00 UTC, and makes a new one of 768MiB',
       '  deletes disk /log, 1GiB, last written 2026-01-01 00:00 UTC, and makes an empty one',
-      '  keeps   disk /data, 1GiB, last written 2026-01-01 00:00 UTC',
-      '  keeps   disk /old, 1GiB, last written 2026-01-01 00:00 UTC, set aside: to reattach it, add its path or name to the manifest and recreate again',
+      '  keeps   persistent disk /data, 1GiB, last written 2026-01-01 00:00 UTC',
+      '  keeps   persistent disk /old, 1GiB, last written 2026-01-01 00:00 UTC, set aside: to reattach it, add its path or name to the manifest and recreate again',
       'node-1',
     ]);
   });
