@@ -11,6 +11,10 @@ stage_disks() {
     prepare_disk "$serial" "${fs%%,*}" "$path" "$history" "$options" </dev/null
   done
   persist_mounts || warn 'data disks will not be mounted after a reboot: /etc/fstab or /sbin/mount.paddock cannot be written'
+  if [ -s "$WORK_DIR/fstab" ] && has_systemd; then
+    install_mount_generator || warn 'a boot will wait for a disk that was just detached: /etc/systemd/system-generators cannot be written'
+  fi
+  unmask_detached_mounts
   warn_about_repeated_ids
 }
 

@@ -226,6 +226,7 @@ export const guestScripts = {
     'set-up-look',
     'set-up-options',
     'set-up-mount',
+    'set-up-detached',
     'set-up-check',
     'set-up-disks',
     'set-up-shares',

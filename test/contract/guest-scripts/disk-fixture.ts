@@ -224,6 +224,8 @@ count_written_sectors() {
     .replace('\nfor pair in', `\ndisk_of() { basename "$(cat ${root}/device)"; }\nfor pair in`)
     .replaceAll('/sys/fs/selinux/enforce', `${root}/enforce`)
     .replaceAll('/run/systemd/system', `${root}/systemd`)
+    .replaceAll('/etc/systemd', `${root}/etc/systemd`)
+    .replaceAll('/run/systemd/generator', `${root}/generator`)
     .replaceAll('/etc/fstab', `${root}/etc/fstab`)
     .replaceAll('/sbin/mount.paddock', `${root}/mount.paddock`)
     .replaceAll('/run/paddock', `${root}/run-paddock`)
