@@ -4,7 +4,7 @@ import { isRekeyDue } from '../guest/wake.ts';
 import { finishRecreateCommand } from '../report/history.ts';
 import { type NicLayout, nicLayoutOf, restoredNicLayout } from '../spec/nics.ts';
 import { canonicalJson, type DiskSpec } from '../spec/spec.ts';
-import { type DiskLayout, savedLayout } from '../state/disk-layout.ts';
+import { type DiskLayout, disksLeftOut, savedLayout } from '../state/disk-layout.ts';
 import { unfinishedRestores } from '../state/disks.ts';
 import type { NodeRecord, LabState } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
@@ -255,12 +255,9 @@ function rewindDiskActions({ record, diskLayout }: RestoreGrant): readonly Actio
   return [...addedDiskActions(record), { kind: 'set_disks', node: record.name, uuid: record.uuid, ...diskLayout }];
 }
 
-/** The disks that were added after the snapshot. */
+/** The attached disks that the snapshot lacks. */
 export function detachedDisks({ record, diskLayout }: RestoreGrant): readonly DiskSpec[] {
-  const detached = record.disks.filter(
-    ({ disk, diskUuid }) => diskLayout !== null && diskLayout.diskUuids[disk] !== diskUuid,
-  );
-  return record.spec.disks.filter(({ id }) => detached.some(({ disk }) => disk === id));
+  return diskLayout === null ? [] : disksLeftOut(record, diskLayout);
 }
 
 /** The shares that the saved memory needs. Null if the node keeps its current shares. */

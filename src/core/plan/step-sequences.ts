@@ -88,7 +88,7 @@ interface DiskGrowth {
 }
 
 function reattachedDiskGrowth(record: NodeRecord): DiskGrowth {
-  // A disk that a restore detached has no mark when it returns.
+  // A detached disk that is not persistent has no mark when it returns.
   const mayBeSmaller = ({ outputs }: Resource): boolean => outputs.reattached === true || hasNewDevices(record);
   const { name: node, uuid, spec, disks } = record;
   const images = spec.disks.flatMap(({ id: disk, sizeBytes }): readonly Action[] => {

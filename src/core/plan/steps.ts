@@ -19,6 +19,7 @@ import {
 } from './actions.ts';
 import { sharedAddress } from './address-conflicts.ts';
 import {
+  addedDiskActions,
   creationActions,
   destructionActions,
   teardownActions,
@@ -51,7 +52,7 @@ interface NodeObservation {
   readonly others?: OtherInstances;
   /** New port forwards for a running VM. Absent if unchanged. */
   readonly forwards?: readonly PortForward[];
-  /** The disks after a `reload` that adds some, and the retained disks among them. */
+  /** The disks after a `reload` that adds or detaches some, and the retained disks among them. */
   readonly newDisks?: DiskLayout & { readonly retained: readonly RetainedDisk[] };
 }
 
@@ -181,7 +182,10 @@ function restartActions(
   }
   if (newDisks !== undefined) {
     const { retained, ...layout } = newDisks;
-    actions.push({ kind: 'set_disks', ...target, ...layout });
+    // An interrupted addition is finished first, so that every retained disk has a file.
+    const isDetached = (action: Action): boolean =>
+      'disk' in action && layout.disks.every(({ id }) => id !== action.disk);
+    actions.push(...addedDiskActions(record).filter(isDetached), { kind: 'set_disks', ...target, ...layout });
     changed = withDevicesDue(withDisks(changed, layout, retained));
   }
   return [...actions, ...startActions(changed)];

@@ -1,11 +1,11 @@
-// Changes which data disks an existing instance has. `reload` adds disks, and a restore returns to the saved disks.
+// Changes which data disks an existing instance has. `reload` applies the manifest's list, and a restore the saved list.
 import type { Sha256, Uuid } from '../base/primitives.ts';
 import type { ActionOf } from '../plan/actions.ts';
 import type { DiskSpec } from '../spec/spec.ts';
 import { outlivesInstance, retainedDisksOf, toRetainedDisk } from './disks.ts';
 import { isPersistentDisk, type LabState, type NodeRecord, type RetainedDisk } from './model.ts';
 import { commitDevices, dataDiskResource } from './nodes.ts';
-import type { SavedNode } from './saved-vm.ts';
+import type { SavedDisk, SavedNode } from './saved-vm.ts';
 
 /** The complete list of a node's data disks. A UUID names an attached disk, a retained disk or a disk to create. */
 export type DiskLayout = Pick<ActionOf<'set_disks'>, 'disks' | 'diskUuids'>;
@@ -23,8 +23,13 @@ export function addedDisks({ spec }: NodeRecord, wanted: readonly DiskSpec[]): r
   return wanted.filter(({ id }) => spec.disks.every((disk) => disk.id !== id));
 }
 
+/** The attached disks that a layout leaves out. */
+export function disksLeftOut({ spec, disks }: NodeRecord, { diskUuids }: DiskLayout): readonly DiskSpec[] {
+  return spec.disks.filter(({ id }) => disks.some(({ disk, diskUuid }) => disk === id && diskUuids[id] !== diskUuid));
+}
+
 /** Attached disks keep their specs, because other steps apply sizes and persistence. */
-export function extendedLayout(
+export function wantedLayout(
   record: NodeRecord,
   wanted: readonly DiskSpec[],
   added: { readonly retained: readonly RetainedDisk[]; readonly newUuid: () => Uuid },
@@ -52,7 +57,10 @@ export function savedLayout(state: LabState, saved: SavedNode): DiskLayout | nul
     disks.push(spec);
     diskUuids[spec.id] = found.diskUuid;
   }
-  const isCurrent = record.disks.every(({ disk, diskUuid }) => diskUuids[disk] === diskUuid);
+  // Raw disks can be reattached in another order.
+  const isCurrent = record.disks.every(
+    ({ disk, diskUuid }, index) => disks[index]?.id === disk && diskUuids[disk] === diskUuid,
+  );
   return isCurrent && disks.length === record.disks.length ? null : { disks, diskUuids };
 }
 
@@ -70,7 +78,11 @@ export function withDisks(record: NodeRecord, layout: DiskLayout, retained: read
       record.disks.find(({ diskUuid }) => diskUuid === diskUuids[id]) ??
       dataDiskResource({ spec, diskUuids, retained: reattached }, id),
   );
-  return { ...record, spec, disks };
+  const { origin } = record;
+  if (origin === undefined) return { ...record, spec, disks };
+  // A later disk with the ID of a detached disk must start empty. The detached file itself names its layer.
+  const layers = Object.entries(origin.dataLayers).filter(([id]) => spec.disks.some((disk) => disk.id === id));
+  return { ...record, spec, disks, origin: { ...origin, dataLayers: Object.fromEntries(layers) } };
 }
 
 /** Applies a layout to the current instance of a node. Every disk that it leaves out is retained. */
@@ -89,5 +101,21 @@ export function commitDisks(
       retained.push(isPersistentDisk(record, disk.disk) ? disk : { ...disk, detachedFrom: record.uuid });
   }
   const change = (instance: NodeRecord): NodeRecord => withDisks(instance, layout, state.retained);
-  return { ...commitDevices(state, { node: record.name, uuid: record.uuid }, change, sha256), retained };
+  const target = { node: record.name, uuid: record.uuid };
+  return { ...commitDevices(identifySavedDisks(state, record), target, change, sha256), retained };
+}
+
+/** A snapshot from Paddock 0.4 or older names its disks only by ID, which cannot identify a detached disk. */
+function identifySavedDisks(state: LabState, { uuid, disks }: NodeRecord): LabState {
+  const { lab } = state;
+  if (lab?.snapshots === undefined) return state;
+  const identify = (saved: SavedDisk): SavedDisk => {
+    const diskUuid = saved.diskUuid ?? disks.find(({ disk }) => disk === saved.disk)?.diskUuid;
+    return diskUuid === undefined ? saved : { ...saved, diskUuid };
+  };
+  const snapshots = lab.snapshots.map((snapshot) => ({
+    ...snapshot,
+    nodes: snapshot.nodes.map((node) => (node.uuid === uuid ? { ...node, disks: node.disks.map(identify) } : node)),
+  }));
+  return { ...state, lab: { ...lab, snapshots } };
 }

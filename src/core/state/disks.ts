@@ -50,7 +50,7 @@ function survivingDisks(state: LabState, { name, disks }: NodeDisks): readonly R
   ];
 }
 
-/** A disk that a restore detached passes to another instance only if it was persistent, or is now marked so. */
+/** A detached disk passes to another instance only if it was persistent, or is now marked so. */
 export function outlivesInstance({ path, detachedFrom }: RetainedDisk, wanted: readonly DiskSpec[]): boolean {
   return detachedFrom === undefined || wanted.some((disk) => disk.path === path && disk.persistent);
 }

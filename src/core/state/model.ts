@@ -269,7 +269,7 @@ export const retainedDiskSchema = z.lazy(() =>
     virtualSizeBytes: positiveInt,
     file: labPath,
     retainedAt: instant,
-    /** Set if the disk was not persistent when a restore detached it from this instance. See `outlivesInstance`. */
+    /** Set if the disk was not persistent when it was detached from this instance. See `outlivesInstance`. */
     detachedFrom: uuid.exactOptional(),
     ...diskMarksSchema.shape,
   }),

@@ -32,11 +32,11 @@ export const inheritanceSchema = z.strictObject({
   loginUid: nonNegativeInt.nullable(),
 });
 
-/** Never changes. The files are in `bases/` for as long as the node needs them. */
+/** The files are in `bases/` for as long as the node needs them. */
 export type Origin = Infer<typeof originSchema>;
 export const originSchema = inheritanceSchema.extend({
   rootLayer: frozenFileSchema('layer'),
-  /** By DiskSpec.id. */
+  /** By DiskSpec.id. Detaching a disk removes its entry. */
   dataLayers: recordOf(/^[a-z][a-z0-9-]*$/u, frozenFileSchema('layer')),
   /** The copy began with `vm_protect`. It has no saved manifest from which a rebuilt state could learn that. */
   wasProtected: flag.exactOptional(),

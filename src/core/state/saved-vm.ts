@@ -79,7 +79,7 @@ const savedDiskSchema = z.lazy(() =>
   z.strictObject({
     /** DiskSpec.id, or null for the root disk. */
     disk: text.nullable(),
-    /** Absent for the root disk, and in a snapshot from Paddock 0.4 or older, whose disks cannot be detached. */
+    /** Absent for the root disk, and in a snapshot from Paddock 0.4 or older until the node's disks change. */
     diskUuid: uuid.exactOptional(),
     sizeBytes: positiveInt,
     marks: diskMarksSchema,

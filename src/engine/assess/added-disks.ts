@@ -2,7 +2,7 @@
 import { failure, type Failure } from '../../core/errors/result.ts';
 import type { StepGrant } from '../../core/plan/steps.ts';
 import { finishRecreateCommand } from '../../core/report/history.ts';
-import { addedDisks, attachableDisks, type DiskLayout, extendedLayout } from '../../core/state/disk-layout.ts';
+import { addedDisks, attachableDisks, type DiskLayout, wantedLayout } from '../../core/state/disk-layout.ts';
 import type { LabState, NodeRecord, RetainedDisk } from '../../core/state/model.ts';
 import type { DiskToReattach } from '../preflight/findings.ts';
 import { matchDisksToReattach } from '../preflight/storage.ts';
@@ -18,7 +18,7 @@ export function addedDisksToReattach(state: LabState | null, { grant, record }: 
   return matchDisksToReattach(state, addedDisks(record, grant.disks), attachableDisks(state, record, grant.disks));
 }
 
-/** Chooses the UUIDs of the new disks. Returns no fields if the node gets no disk. */
+/** Chooses the UUIDs of the new disks. Returns no fields if the list of disks stays the same. */
 export function allocateAddedDisks(
   { identifiers }: EnginePorts,
   state: LabState,
@@ -27,11 +27,11 @@ export function allocateAddedDisks(
   const { grant, record } = node;
   if (record === null || grant === undefined || !('disks' in grant)) return {};
   const retained = addedDisksToReattach(state, node).map(({ disk }) => disk);
-  const layout = extendedLayout(record, grant.disks, { retained, newUuid: () => identifiers.uuid() });
+  const layout = wantedLayout(record, grant.disks, { retained, newUuid: () => identifiers.uuid() });
   return { newDisks: { ...layout, retained } };
 }
 
-/** The replacement of an interrupted recreate may hold the retained disk that the node should get. */
+/** The replacement of an interrupted recreate may hold a disk that the node should attach or detach. */
 export function addedDiskRefusals(
   state: LabState | null,
   { grant }: { readonly grant: StepGrant },

@@ -198,14 +198,17 @@ export async function findUntrackedDisks(
   return ok({ known, unidentified: [...unidentified] });
 }
 
-/** True if a restore has taken the disk from the instance that created it. */
+/** True if a reload or a restore has taken the disk from the instance that created it. */
 function wasDetached(
   archive: readonly ArchivedOperation[],
   created: ActionOf<(typeof ownerStepKinds)[number]>,
 ): boolean {
   const { uuid, disk, diskUuid } = created;
+  const creationIndex = archive.findIndex(({ operation }) => operation.steps.some(({ action }) => action === created));
+  // The archive is ordered newest first.
   return archive
-    .flatMap(({ operation }) => (operation.command === 'snapshot restore' ? operation.steps : []))
+    .slice(0, creationIndex + 1)
+    .flatMap(({ operation }) => operation.steps)
     .some(({ action }) => action.kind === 'set_disks' && action.uuid === uuid && action.diskUuids[disk] !== diskUuid);
 }
 
