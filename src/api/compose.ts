@@ -4,8 +4,7 @@ import { listVms } from '../backends/qemu/process/process-table.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { ShareServer } from '../core/spec/shares.ts';
 import type { SshConfigPorts } from '../engine/commands/guests/access.ts';
-import type { ImageLookup } from '../engine/preflight/images.ts';
-import type { TransportPorts } from '../engine/preflight/share-transport.ts';
+import type { PlanCheckPorts } from '../engine/preflight/findings.ts';
 import { realPath } from '../host/files/fs.ts';
 import { createNewFiles, createManifestFiles } from '../host/files/inputs.ts';
 import { createSshConfigFiles } from '../host/ssh/config.ts';
@@ -82,25 +81,26 @@ export function composeReadOnly(environment: Environment): Result<ReadOnlyPorts>
   const state = composeState(environment);
   if (!state.ok) return state;
   const { layout, processes } = state.value;
+  const inspectNetwork = async () => {
+    const { createHostNetwork } = await import('../host/network/devices.ts');
+    return createHostNetwork({ ...hostInfo(environment), programs: createPrograms(), home: layout.home }).inspect();
+  };
   return ok({
     ...state.value,
     manifests: withProjectManifest(createManifestFiles(environment.streams.stdin), environment),
     async inspection() {
       const { createLabDirectory } = await import('../host/state/lab-directory.ts');
       const { findMissingFiles, inspectShareAsCurrentUser } = await import('../host/state/node-files.ts');
+      const { createHostResources } = await import('../host/system/resources.ts');
       return {
         ...state.value,
-        ...imageLookup(environment, layout),
+        images: imageLookup(environment, layout),
+        resources: createHostResources(),
+        hostNetwork: { inspect: once(inspectNetwork) },
         home: createLabDirectory(layout),
         nodeFiles: { missing: findMissingFiles, probeShare: inspectShareAsCurrentUser },
         hypervisor: lazyHypervisor(environment, layout),
       };
-    },
-    hostNetwork: {
-      async inspect() {
-        const { createHostNetwork } = await import('../host/network/devices.ts');
-        return createHostNetwork({ ...hostInfo(environment), programs: createPrograms(), home: layout.home }).inspect();
-      },
     },
     async cachedAccelerator(arch) {
       const { readCachedAccelerator } = await import('../backends/qemu/host/capabilities.ts');
@@ -179,21 +179,18 @@ export function withLabName(approver: Approver, { selected }: LabLocation): Appr
   };
 }
 
-function imageLookup(environment: Environment, layout: Layout): ImageLookup & Pick<TransportPorts, 'images'> {
+function imageLookup(environment: Environment, layout: Layout): PlanCheckPorts['images'] {
   const hostArch = hostInfo(environment).arch;
   const cache = { folder: layout.cache, recipes: join(packageRoot(), 'qemu', 'images'), hostArch };
   return {
-    resources: { arch: () => hostArch },
-    images: {
-      async availability(selector, arch) {
-        const { imageAvailability } = await import('../host/images/lookup.ts');
-        return imageAvailability(cache, selector, arch);
-      },
-      async resolve(selector, arch) {
-        const { resolveImage, toStoredImage } = await import('../host/images/lookup.ts');
-        const record = await resolveImage(cache, selector, arch);
-        return record.ok ? ok(toStoredImage(cache, record.value)) : record;
-      },
+    async availability(selector, arch) {
+      const { imageAvailability } = await import('../host/images/lookup.ts');
+      return imageAvailability(cache, selector, arch);
+    },
+    async resolve(selector, arch) {
+      const { resolveImage, toStoredImage } = await import('../host/images/lookup.ts');
+      const record = await resolveImage(cache, selector, arch);
+      return record.ok ? ok(toStoredImage(cache, record.value)) : record;
     },
   };
 }
@@ -218,10 +215,18 @@ function lazyHypervisor(
       return isTruncatedImage(file);
     },
     listVms: () => listVms(system.createProcesses()),
-    shareServer: async () => (await load()).shareServer(),
+    // Asking QEMU would write to the cache, so assume a build with 9p.
+    features: () => Promise.resolve(ok({ nineP: true })),
+    shareServer: once(async () => (await load()).shareServer()),
     observe: async (target) => (await load()).observe(target),
     inspectImage: async (file) => (await load()).inspectImage(file),
   };
+}
+
+/** For a probe that runs a program, and that several checks need. */
+function once<T>(probe: () => Promise<T>): () => Promise<T> {
+  let result: Promise<T> | undefined;
+  return () => (result ??= probe());
 }
 
 /** Finds virtiofsd for a command that has no lab. */

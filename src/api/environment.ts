@@ -5,10 +5,8 @@ import type { Readable, Writable } from 'node:stream';
 import { oneLine } from '../core/base/text.ts';
 import type { TextDestination } from '../core/base/wrap.ts';
 import type { RemoteRecord } from '../core/remote/record.ts';
-import type { FileCheckPorts } from '../engine/preflight/plan-blockers.ts';
 import type { OrphanScanPorts } from '../engine/inspect/orphans.ts';
-import type { ImageLookup } from '../engine/preflight/images.ts';
-import type { TransportPorts } from '../engine/preflight/share-transport.ts';
+import type { PlanCheckPorts } from '../engine/preflight/findings.ts';
 import type { DiskScanPorts } from '../engine/recovery/scan.ts';
 import type { EnginePorts } from '../engine/runtime/ports.ts';
 import type { Archives } from '../ports/archives.ts';
@@ -94,9 +92,8 @@ export interface ReadOnlyPorts {
   readonly layout: Layout;
   readonly store: StateStore;
   readonly processes: Processes;
-  /** Read-only access to the lab directory and the image cache, loaded on demand. */
-  readonly inspection: () => Promise<OrphanScanPorts & DiskScanPorts & FileCheckPorts & ImageLookup & TransportPorts>;
-  readonly hostNetwork: EnginePorts['hostNetwork'];
+  /** Read-only access to the host, the lab directory and the image cache, loaded on demand. */
+  readonly inspection: () => Promise<OrphanScanPorts & DiskScanPorts & Omit<PlanCheckPorts, 'events'>>;
   /** The cached result of the accelerator probe for guests of this architecture. */
   readonly cachedAccelerator: (arch: 'native' | 'amd64' | 'arm64') => ReturnType<Hypervisor['cachedAccelerator']>;
 }

@@ -1,12 +1,11 @@
 // Computes the plan for a lab without changing it.
 import { predictsRebuild, usesCache } from '../core/copy/cache-setting.ts';
 import { plainCommand } from '../core/errors/catalog.ts';
-import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
+import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { Notice } from '../core/manifest/diagnostics.ts';
 import { expandGroups } from '../core/manifest/groups.ts';
-import type { ManifestLocation } from '../core/manifest/loaded.ts';
+import type { LoadedManifest, ManifestLocation } from '../core/manifest/loaded.ts';
 import { closedNodeWarnings } from '../core/network/internet.ts';
-import { blockedBy } from '../core/plan/planner.ts';
 import type { Plan } from '../core/plan/model.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { isOutdatedState } from '../core/recovery/adopt.ts';
@@ -14,17 +13,19 @@ import { operationNote } from '../core/report/history.ts';
 import { hasWritableShare } from '../core/spec/share-access.ts';
 import { cacheNotices, lockNotices, sandboxNotices, type SharingNode } from '../core/spec/share-semantics.ts';
 import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
+import type { MissingImage } from '../core/report/schemas.ts';
 import type { LabState } from '../core/state/model.ts';
 import { describeWarning, type Warning } from '../core/warnings/catalog.ts';
-import { addFileBlockers } from '../engine/preflight/plan-blockers.ts';
+import { addPreflightBlockers } from '../engine/assess/plan-blockers.ts';
 import { computePlan } from '../engine/commands/nodes/apply.ts';
 import { requireDisksRegistered, requireCurrentState, requireRegistered } from '../engine/inspect/orphans.ts';
 import { selectShareTransport } from '../engine/inspect/shares.ts';
-import { checkPlanImages, type ImageLookup } from '../engine/preflight/images.ts';
-import { checkShareTransport, type TransportPorts } from '../engine/preflight/share-transport.ts';
+import type { PlanCheckPorts } from '../engine/preflight/findings.ts';
+import { findMissingImages } from '../engine/preflight/images.ts';
+import { withUnverifiedLabImages } from '../engine/preflight/lab-images.ts';
 import type { LabPorts, ReadOnlyPorts } from './environment.ts';
 import { withImageUrls } from './hosted-images.ts';
-import { loadManifestOrApplied, type ProtectionRequest } from './manifest.ts';
+import { type AppliedSpecs, loadManifestOrApplied, type ProtectionRequest } from './manifest.ts';
 import { loadProvisioning, readSteps } from './provisioning.ts';
 
 interface PlanOptions extends ManifestLocation, ProtectionRequest {
@@ -36,7 +37,9 @@ interface PlanOptions extends ManifestLocation, ProtectionRequest {
   readonly cache?: { readonly option: boolean | undefined; readonly ports: () => Promise<Result<LabPorts>> };
 }
 
-export interface CheckedPlan extends Awaited<ReturnType<typeof checkPlanImages>> {
+export interface CheckedPlan {
+  readonly plan: Plan;
+  readonly missingImages: readonly MissingImage[];
   /** Describes a running or interrupted operation that may make the plan stale. */
   readonly note: string | null;
   readonly notices: readonly Notice[];
@@ -47,11 +50,6 @@ export interface CheckedPlan extends Awaited<ReturnType<typeof checkPlanImages>>
   /** An option overrides `vm_cache: true`, so the suggested commands need it too. */
   readonly avoidsCache?: true;
 }
-
-type SharePorts = TransportPorts & Pick<ImageLookup, 'resources'>;
-
-/** Asking QEMU would write to the cache, so the plan assumes a build with 9p. */
-const assumedFeatures = { nineP: true };
 
 /** Compares a manifest with the lab, without locking or changing anything. */
 export async function planLab(
@@ -84,9 +82,7 @@ export async function planLab(
   if (!plan.ok) return plan;
 
   // `up` refuses to create a node over an orphaned VM or disk, so the plan reports the same conflict.
-  const newNodes = plan.value.nodes
-    .filter(({ outcome, committed }) => outcome === 'create' && committed === null)
-    .map(({ name }) => name);
+  const newNodes = plan.value.nodes.filter(({ committed }) => committed === null).map(({ name }) => name);
   if (newNodes.length > 0) {
     const nodes = labExists ? await requireNoOrphans(ports, labState) : ok(null);
     if (!nodes.ok) return nodes;
@@ -94,22 +90,9 @@ export async function planLab(
     if (!disks.ok) return disks;
   }
 
-  const checked = await addFileBlockers(plan.value, labState, ports.inspection);
-  const inspection = probingShareServerOnce(await ports.inspection());
-  const shares = await checkPlannedShares(inspection, checked, labState);
-  const bridge = await checkPlannedBridge(ports, checked);
-  const blocked = [...checked.blocked, ...[...shares.failures, ...bridge].map(blockedBy)];
-  const lookup = withImageUrls(await ports.inspection(), desired?.imageUrls);
-  const withImages = await checkPlanImages(lookup, { ...checked, blocked }, labState);
-  const at = desired?.nodes.find(({ spec }) => hasWritableShare(spec))?.at;
-  const shareNotices = shares.warnings.flatMap((each): Notice[] => {
-    const { reason, message } = describeWarning(each, plainCommand);
-    return at === undefined ? [] : [{ level: 'warning', reason, at, message }];
-  });
-  const limits = await shareLimitNotices(inspection, desired?.nodes ?? [], checked, labState);
-  const notices = [...(desired?.notices ?? []), ...shareNotices, ...limits];
-  const warnings = closedNodeWarnings(labState, { selected: checked.nodes, plan: checked });
-  const result = { ...withImages, note: operationNote(labState, ports.processes), notices, warnings };
+  const checked = await checkHost(ports, plan.value, labState, manifest.value);
+  const warnings = closedNodeWarnings(labState, { selected: plan.value.nodes, plan: plan.value });
+  const result = { ...checked, note: operationNote(labState, ports.processes), warnings };
   if (cache?.option === false && desired?.cache === true) return ok({ ...result, avoidsCache: true });
   const choice = { option: cache?.option, desired, state: labState };
   const [forUp, forRebuild] = [usesCache('up', choice), predictsRebuild(result.plan, choice)];
@@ -130,20 +113,36 @@ export async function planLab(
   return ok({ ...result, ...(predicted && { cache: predicted.value }), ...(rebuild && { rebuild }) });
 }
 
-/** Finding the share server runs a program, and two checks need the answer. */
-function probingShareServerOnce(inspection: SharePorts): SharePorts {
-  const { hypervisor } = inspection;
-  let server: ReturnType<typeof hypervisor.shareServer> | undefined;
-  return { ...inspection, hypervisor: { shareServer: () => (server ??= hypervisor.shareServer()) } };
+async function checkHost(
+  ports: ReadOnlyPorts,
+  unchecked: Plan,
+  state: LabState | null,
+  { desired, userData }: LoadedManifest | AppliedSpecs,
+): Promise<Pick<CheckedPlan, 'plan' | 'missingImages' | 'notices'>> {
+  const notices = [...(desired?.notices ?? [])];
+  const at = desired?.nodes.find(({ spec }) => hasWritableShare(spec))?.at;
+  // Warnings about shares concern the manifest. Those about the host's current load are left to the command.
+  const emit: PlanCheckPorts['events']['emit'] = (event) => {
+    if (event.kind !== 'warning' || !event.warning.reason.startsWith('share_') || at === undefined) return;
+    const { reason, message } = describeWarning(event.warning, plainCommand);
+    notices.push({ level: 'warning', reason, at, message });
+  };
+  const inspection = withImageUrls(await ports.inspection(), desired?.imageUrls);
+  const host = { ...inspection, images: withUnverifiedLabImages(inspection, state), events: { emit } };
+  const plan = await addPreflightBlockers(host, { plan: unchecked, state, userData });
+  notices.push(...(await shareLimitNotices(host, desired?.nodes ?? [], plan, state)));
+  const withNewRootDisk = plan.nodes.filter(({ action, committed }) => committed === null || action === 'recreate');
+  const specs = withNewRootDisk.flatMap((node) => node.desired?.spec ?? []);
+  return { plan, notices, missingImages: await findMissingImages(host, specs, plan.envelope.arch) };
 }
 
 async function shareLimitNotices(
-  { hypervisor }: SharePorts,
+  { hypervisor }: PlanCheckPorts,
   desired: readonly Omit<SharingNode, 'record'>[],
   plan: Plan,
   state: LabState | null,
 ): Promise<readonly Notice[]> {
-  const replaced = new Set(plan.nodes.filter(({ outcome }) => outcome === 'recreate').map(({ name }) => name));
+  const replaced = new Set(plan.nodes.filter(({ action }) => action === 'recreate').map(({ name }) => name));
   const nodes = desired
     .filter(({ spec }) => spec.shares.length > 0)
     .map(({ spec, at }) => ({
@@ -155,36 +154,10 @@ async function shareLimitNotices(
   const server = await hypervisor.shareServer();
   if (!server.ok) return lockNotices(nodes);
   const served = nodes.filter((node) => {
-    const transport = selectShareTransport(server, assumedFeatures, node);
+    const transport = selectShareTransport(server, { nineP: true }, node);
     return transport.ok && transport.value.kind === 'virtiofs';
   });
   return [...sandboxNotices(served, server.value), ...lockNotices(nodes), ...cacheNotices(served, server.value)];
-}
-
-async function checkPlannedBridge(ports: ReadOnlyPorts, { runtime, nodes }: Plan): Promise<readonly Failure[]> {
-  if (runtime.network !== 'bridge') return [];
-  const { checkBridge } = await import('../core/network/bridge.ts');
-  const addresses = nodes.flatMap(({ desired }) => desired?.spec.address ?? []);
-  const host = await ports.hostNetwork.inspect();
-  return host.ok ? checkBridge(host.value, addresses) : host.failures;
-}
-
-async function checkPlannedShares(
-  inspection: SharePorts,
-  { envelope, nodes }: Plan,
-  state: LabState | null,
-): ReturnType<typeof checkShareTransport> {
-  return checkShareTransport(inspection, {
-    arch: envelope.arch === 'native' ? inspection.resources.arch() : envelope.arch,
-    features: assumedFeatures,
-    login: envelope,
-    creates: nodes
-      .filter(({ outcome }) => outcome === 'create' || outcome === 'recreate')
-      .flatMap(({ desired }) => desired?.spec ?? []),
-    starts: nodes
-      .filter(({ outcome, effects }) => outcome === 'unchanged' && effects.starts)
-      .flatMap(({ name }) => state?.nodes[name] ?? []),
-  });
 }
 
 /** Reads the state, and fails if the history shows that it is an outdated copy. */

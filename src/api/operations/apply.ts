@@ -80,7 +80,7 @@ export async function validate(
   // The check of a remote lab's manifest needs no connection, so its images are left to `plan`.
   const checked = server === undefined ? specs : [];
   const lookup = withImageUrls(await ports.value.inspection(), manifest.value.desired.imageUrls);
-  const { missingImages } = await findMissingImages(lookup, checked, envelope.arch);
+  const missingImages = await findMissingImages(lookup, checked, envelope.arch);
   return ok({ desired: { envelope, runtime, nodes, skipped, notices }, source: manifest.value.source, missingImages });
 }
 

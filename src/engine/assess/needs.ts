@@ -28,7 +28,6 @@ import { findUnresumableReplacements, requireNoDiskLoss } from '../inspect/disks
 import { workingForwards } from '../inspect/forwards.ts';
 import { type GuestProbes, prefetchGuestProbes, checkGuest } from '../inspect/guests.ts';
 import { observeNodes, runningVmWarnings, warnIfMonitorUnavailable } from '../inspect/vms.ts';
-import { checkShareSources } from '../preflight/preflight.ts';
 import { checkSpareMemory } from '../preflight/spare-memory.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { addedDiskRefusals } from './added-disks.ts';
@@ -119,9 +118,6 @@ export async function decideNeeds(
   const nodes = grantedNodes(review);
   const survey = await surveyLab(ports, review, nodes, probing);
   const refusals = nodes.flatMap((node) => findRefusals(ports, node, survey));
-  // Even a stopped node must not trade working shares for shares that keep it from starting.
-  const reloaded = nodes.flatMap(({ grant, desired }) => ('shares' in grant && desired !== null ? [desired.spec] : []));
-  refusals.push(...(await checkShareSources(ports, reloaded)));
   refusals.push(...nodes.flatMap((node) => addedDiskRefusals(review.state, node)));
   if (refusals.length > 0) return fail(...refusals);
   return all(
@@ -129,7 +125,7 @@ export async function decideNeeds(
   );
 }
 
-function grantedNodes({ state, grants, plan }: Review): readonly GrantedNode[] {
+export function grantedNodes({ state, grants, plan }: Review): readonly GrantedNode[] {
   const desiredNodes = new Map(plan?.nodes.map(({ name, desired }) => [name, desired]));
   const nodes: GrantedNode[] = [];
   for (const grant of grants.filter(isStepGrant)) {
@@ -325,14 +321,11 @@ export function needsNewInstance({ need, record, others }: NodeNeed): boolean {
 }
 
 /** Returns the node's record as it will be once its resize has begun, or null if it is not being resized. */
-export function recordWithPendingResize({
-  need,
-  grant,
-  record,
-  desired = null,
-  launched,
-}: Pick<NodeNeed, 'need' | 'record' | 'launched'> & Partial<NodeNeed>): NodeRecord | null {
-  const resizes = need === 'resize' || (grant !== undefined && 'resizes' in grant);
+export function recordWithPendingResize(
+  node: Pick<NodeNeed, 'need' | 'record' | 'desired' | 'launched'> & { readonly grant: StepGrant },
+): NodeRecord | null {
+  const { need, grant, record, desired, launched } = node;
+  const resizes = need === 'resize' || 'resizes' in grant;
   if (!resizes || record === null || desired === null) return null;
   // A VM that an earlier attempt stopped must still be started.
   return beginResize(record, sizesOf(desired.spec), { startDue: launched === 'own' || isStartDue(record) });

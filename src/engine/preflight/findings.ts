@@ -1,6 +1,6 @@
 // The inputs and results of preflight.
 import type { NodeName, Uuid } from '../../core/base/primitives.ts';
-import type { Failure } from '../../core/errors/result.ts';
+import type { Failure, Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import type { Deletable } from '../../core/plan/model.ts';
 import type { NodeShares } from '../../core/spec/shares.ts';
@@ -18,7 +18,9 @@ export interface PreflightRequest {
   /** The login user of new nodes. */
   readonly login: Pick<Envelope, 'user' | 'uid'>;
   /** The nodes that the manifest gives `vm_dns`. Empty for a command that reads no manifest. */
-  readonly withOwnDns?: readonly NodeName[];
+  readonly withOwnDns: readonly NodeName[];
+  /** An unusable share of these nodes refuses the command. Any other node fails by itself when it starts. */
+  readonly withRequiredShares: readonly NodeName[];
   /** New nodes and replacement instances that have no files yet. */
   readonly creates: readonly NodeSpec[];
   /** The instances that entries of `creates` will replace. */
@@ -53,14 +55,29 @@ export interface DiskToReattach {
   readonly deletable: Deletable;
 }
 
+/** Ports that write nothing, download nothing and need no QEMU. */
+export interface PlanCheckPorts extends Pick<EnginePorts, 'layout' | 'identifiers' | 'processes' | 'hostNetwork'> {
+  readonly events: Pick<EnginePorts['events'], 'emit'>;
+  readonly images: Pick<EnginePorts['images'], 'availability' | 'resolve'>;
+  readonly nodeFiles: Pick<EnginePorts['nodeFiles'], 'missing' | 'probeShare'>;
+  readonly resources: Pick<EnginePorts['resources'], 'arch' | 'memory' | 'diskSpace'>;
+  readonly hypervisor: Pick<EnginePorts['hypervisor'], 'isTruncated' | 'shareServer'> & {
+    readonly features: (arch: PreflightRequest['arch']) => Promise<Result<{ readonly nineP: boolean }>>;
+  };
+}
+
 /** A read-only preflight check. */
-export interface Check {
+export type Check = CheckWith<true, PlanCheckPorts> | CheckWith<false, EnginePorts>;
+
+interface CheckWith<InPlan, Ports> {
+  /** Whether `plan` runs the check too. */
+  readonly inPlan: InPlan;
   /** A label for progress output. */
   readonly name: string;
   /** The requirement, phrased to follow the word "needs". */
   readonly needs: string;
   /** Returns every problem found, or an empty list. */
-  readonly run: (ports: EnginePorts, needs: PreflightRequest) => Promise<readonly Failure[]>;
+  readonly run: (ports: Ports, request: PreflightRequest) => Promise<readonly Failure[]>;
 }
 
 export interface PreflightResult {

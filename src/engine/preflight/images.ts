@@ -1,56 +1,60 @@
 // Checks that the images for new nodes and the base images of existing nodes are available and intact.
-import type { NextCommand } from '../../core/errors/classes.ts';
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import type { StoredImage } from '../../core/image/records.ts';
-import type { Plan } from '../../core/plan/model.ts';
-import { blockedBy } from '../../core/plan/planner.ts';
 import type { MissingImage } from '../../core/report/schemas.ts';
-import type { NodeSpec } from '../../core/spec/spec.ts';
-import type { LabState } from '../../core/state/model.ts';
+import type { Envelope, NodeSpec } from '../../core/spec/spec.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { findBaseImage } from '../steps/base-images.ts';
-import type { PreflightResult, PreflightRequest } from './findings.ts';
-import { findLabImage, type LabImagePorts } from './lab-images.ts';
+import type { Check, PlanCheckPorts, PreflightResult, PreflightRequest } from './findings.ts';
+
+export const checkImageChoice: Check = {
+  name: 'image choice',
+  needs: 'a known image that fits every new root disk',
+  inPlan: true,
+  run: async ({ images }, { creates, arch }) => {
+    const failures: Failure[] = [];
+    for (const [selector, specs] of groupByImage(creates)) {
+      const found = await images.availability(selector, arch);
+      if (!found.ok) failures.push(...found.failures);
+      else if (found.value.kind === 'cached') failures.push(...checkRootDiskSizes(specs, found.value.image));
+      else if (found.value.kind === 'unknown')
+        failures.push(failure('image_unknown', { selector, nearest: found.value.nearest }));
+    }
+    return failures;
+  },
+};
 
 /** Verifies the cached image of every node to create, and lists the images to download or build. */
 export async function findImages(
   ports: EnginePorts,
   needs: PreflightRequest,
 ): Promise<Result<Pick<PreflightResult, 'images' | 'missingImages'>>> {
-  const bySelector = new Map<string, Result<StoredImage | null>>();
-  for (const selector of new Set(needs.creates.map((spec) => spec.image))) {
-    bySelector.set(selector, await findImage(ports, selector, needs.arch));
-  }
-  const failures = [...bySelector.values()].flatMap((each) => (each.ok ? [] : each.failures));
-  failures.push(...(await checkPageSize(ports, needs)));
+  const { creates, arch } = needs;
   const images = new Map<NodeName, StoredImage>();
-  for (const spec of needs.creates) {
-    const found = bySelector.get(spec.image);
-    if (found?.ok !== true || found.value === null) continue;
-    images.set(spec.name, found.value);
-    failures.push(...checkRootDiskSize(spec, found.value));
+  const missingImages: PreflightResult['missingImages'][number][] = [];
+  const failures: Failure[] = [];
+  for (const [selector, specs] of groupByImage(creates)) {
+    const found = await ports.images.availability(selector, arch);
+    // `checkImageChoice` reports an image that cannot be obtained.
+    if (!found.ok || found.value.kind !== 'cached') {
+      missingImages.push({ selector, arch });
+      continue;
+    }
+    const image = await ports.images.resolve(selector, arch);
+    if (!image.ok) return image;
+    const verified = await ports.images.verify(image.value);
+    if (!verified.ok) failures.push(...verified.failures);
+    for (const { name } of specs) images.set(name, image.value);
   }
-  const missingImages = [...bySelector]
-    .filter(([, found]) => found.ok && found.value === null)
-    .map(([selector]) => ({ selector, arch: needs.arch }));
+  failures.push(...(await checkPageSize(ports, needs)));
   return failures.length === 0 ? ok({ images, missingImages }) : fail(...failures);
 }
 
-/** Returns null for an image that must first be downloaded or built. */
-async function findImage(
-  ports: EnginePorts,
-  selector: string,
-  arch: PreflightRequest['arch'],
-): Promise<Result<StoredImage | null>> {
-  const available = await ports.images.availability(selector, arch);
-  if (!available.ok) return available;
-  if (available.value.kind === 'download' || available.value.kind === 'build') return ok(null);
-  const found = await ports.images.resolve(selector, arch);
-  if (!found.ok) return found;
-  const verified = await ports.images.verify(found.value);
-  return verified.ok ? found : verified;
+function groupByImage<Spec extends Pick<NodeSpec, 'image'>>(specs: readonly Spec[]): ReadonlyMap<string, Spec[]> {
+  const selectors = [...new Set(specs.map(({ image }) => image))];
+  return new Map(selectors.map((selector) => [selector, specs.filter(({ image }) => image === selector)]));
 }
 
 /** The arm64 kernel of EL8 uses 64 KiB pages. HVF runs it on the host's CPU, which has only 4 KiB and 16 KiB pages. */
@@ -68,11 +72,11 @@ async function checkPageSize({ hypervisor }: EnginePorts, needs: PreflightReques
     : [];
 }
 
-function checkRootDiskSize({ name: node, rootDiskBytes: diskBytes }: NodeSpec, image: StoredImage): readonly Failure[] {
-  const imageBytes = image.virtualSizeBytes;
-  return diskBytes >= imageBytes
-    ? []
-    : [failure('image_too_large', { node, image: image.alias, imageBytes, diskBytes })];
+function checkRootDiskSizes(specs: readonly NodeSpec[], stored: StoredImage): readonly Failure[] {
+  const { alias: image, virtualSizeBytes: imageBytes } = stored;
+  return specs
+    .filter(({ rootDiskBytes }) => rootDiskBytes < imageBytes)
+    .map((spec) => failure('image_too_large', { node: spec.name, image, imageBytes, diskBytes: spec.rootDiskBytes }));
 }
 
 /** Finds and verifies the base image of every existing node that will start. */
@@ -110,71 +114,18 @@ function restoreRemedy({ alias, recipe }: FailureOf<'image_damaged'>): FailureOf
   return { kind: alias.startsWith('local-') ? 'import' : 'pull', alias };
 }
 
-/** Looks up an image offline, without writing. */
-export interface ImageLookup {
-  readonly images: Pick<EnginePorts['images'], 'availability'>;
-  readonly resources: Pick<EnginePorts['resources'], 'arch'>;
-}
-
-/** Checks the images of the nodes that need a new root disk, and adds any blockers to the plan. */
-export async function checkPlanImages(
-  lookup: ImageLookup & LabImagePorts,
-  plan: Plan,
-  state: LabState | null,
-): Promise<{ readonly plan: Plan; readonly missingImages: readonly MissingImage[] }> {
-  const specs = plan.nodes
-    .filter(({ action, committed }) => committed === null || action === 'recreate')
-    .flatMap(({ desired }) => desired?.spec ?? []);
-  const arch = plan.envelope.arch === 'native' ? lookup.resources.arch() : plan.envelope.arch;
-  const missing = await findMissingImages(lookup, specs, arch);
-  const inLab = new Set<string>();
-  for (const { image, status } of missing.missingImages)
-    if (status === 'unknown' && (await findLabImage(lookup, state, image, arch)) !== null) inLab.add(image);
-  const missingImages = missing.missingImages.filter(({ image }) => !inLab.has(image));
-  const refusals = missing.refusals.filter(
-    ({ cause }) => cause.reason !== 'image_unknown' || !inLab.has(cause.selector),
-  );
-  const refused = new Set(refusals.flatMap(({ nodes }) => nodes));
-  const blocked = plan.blocked.map((block): Plan['blocked'][number] => ({
-    ...block,
-    next: block.next.filter((next) => !recreatesAny(next, refused)),
-  }));
-  for (const { nodes, cause } of refusals) blocked.push({ ...blockedBy(cause), nodes });
-  const nodes = plan.nodes.map((node) => (refused.has(node.name) ? { ...node, next: null } : node));
-  return { plan: { ...plan, nodes, blocked }, missingImages };
-}
-
-/** A `recreate` without node names covers the whole lab. */
-function recreatesAny([verb, ...names]: NextCommand, nodes: ReadonlySet<string>): boolean {
-  return verb === 'recreate' && (names.length === 0 ? nodes.size > 0 : names.some((name) => nodes.has(name)));
-}
-
-interface ImageCheckResult {
-  readonly missingImages: readonly MissingImage[];
-  /** Why nodes cannot be created: an unknown image or an unreadable cache record. */
-  readonly refusals: readonly { readonly nodes: readonly string[]; readonly cause: Failure }[];
-}
-
 /** Finds the images of these nodes that are not in the cache. */
 export async function findMissingImages(
-  lookup: ImageLookup,
+  { images, resources }: Pick<PlanCheckPorts, 'images' | 'resources'>,
   specs: readonly Pick<NodeSpec, 'name' | 'image'>[],
-  arch: Plan['envelope']['arch'],
-): Promise<ImageCheckResult> {
-  const missingImages: MissingImage[] = [];
-  const refusals: ImageCheckResult['refusals'][number][] = [];
-  for (const image of new Set(specs.map((spec) => spec.image))) {
-    const nodes = specs.filter((spec) => spec.image === image).map(({ name }) => name);
-    const found = await lookup.images.availability(image, arch === 'native' ? lookup.resources.arch() : arch);
-    if (!found.ok) {
-      refusals.push(...found.failures.map((cause) => ({ nodes, cause })));
-    } else if (found.value.kind === 'unknown') {
-      const { nearest } = found.value;
-      missingImages.push({ image, nodes, status: 'unknown', nearest });
-      refusals.push({ nodes, cause: failure('image_unknown', { selector: image, nearest }) });
-    } else if (found.value.kind !== 'cached') {
-      missingImages.push({ image, nodes, status: found.value.kind, nearest: null });
-    }
+  arch: Envelope['arch'],
+): Promise<readonly MissingImage[]> {
+  const missing: MissingImage[] = [];
+  for (const [image, users] of groupByImage(specs)) {
+    const found = await images.availability(image, arch === 'native' ? resources.arch() : arch);
+    if (!found.ok || found.value.kind === 'cached') continue;
+    const nearest = found.value.kind === 'unknown' ? found.value.nearest : null;
+    missing.push({ image, nodes: users.map(({ name }) => name), status: found.value.kind, nearest });
   }
-  return { missingImages, refusals };
+  return missing;
 }

@@ -7,11 +7,9 @@ import { warning } from '../../core/warnings/catalog.ts';
 import type { ImageStore } from '../../ports/images.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { baseImagePath } from '../steps/base-images.ts';
+import type { PlanCheckPorts } from './findings.ts';
 
-export interface LabImagePorts extends Pick<EnginePorts, 'layout'> {
-  readonly nodeFiles: Pick<EnginePorts['nodeFiles'], 'missing'>;
-}
-
+type LabImagePorts = Pick<PlanCheckPorts, 'layout' | 'nodeFiles' | 'images'>;
 type Arch = StoredImage['arch'];
 type LabImage = Omit<StoredImage, 'virtualSizeBytes'>;
 
@@ -54,6 +52,16 @@ export function withLabImages(ports: EnginePorts, state: LabState | null): Image
       return image === null ? fetched : ok(image);
     },
   };
+}
+
+/** The image store for a plan. Only qemu-img knows the size of the lab's copy, so the copy fits every root disk. */
+export function withUnverifiedLabImages(ports: LabImagePorts, state: LabState | null): PlanCheckPorts['images'] {
+  const availability: ImageStore['availability'] = async (selector, arch) => {
+    const found = await ports.images.availability(selector, arch);
+    const copy = found.ok && found.value.kind === 'unknown' ? await findLabImage(ports, state, selector, arch) : null;
+    return copy === null ? found : ok({ kind: 'cached', image: { ...copy, virtualSizeBytes: 0 } });
+  };
+  return { ...ports.images, availability };
 }
 
 /** Finds the base image of a node that was made from an image of this name. Does not read the file. */

@@ -4,7 +4,7 @@ import { catalogFirmware, findCatalogImage } from '../../core/image/catalog.ts';
 import { checkBridge } from '../../core/network/bridge.ts';
 import { multicastGroup } from '../../core/spec/devices.ts';
 import { hasInternet } from '../../core/spec/nics.ts';
-import { type NodeShares, shareOverlaps } from '../../core/spec/shares.ts';
+import { shareOverlaps } from '../../core/spec/shares.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
 import { recordedPower } from '../../core/state/power.ts';
@@ -16,10 +16,10 @@ import { selectTransport } from '../inspect/network.ts';
 import { identifyShareSource, type SourcePorts } from '../inspect/shares.ts';
 import type { HostPreflight } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import type { Check, PreflightRequest, PreflightResult } from './findings.ts';
-import { findBaseImages, findImages } from './images.ts';
+import type { Check, PlanCheckPorts, PreflightRequest, PreflightResult } from './findings.ts';
+import { checkImageChoice, findBaseImages, findImages } from './images.ts';
 import { checkShareTransport } from './share-transport.ts';
-import { checkDisks, checkFiles, checkRetainedDisks, checkSpace } from './storage.ts';
+import { checkDisks, checkFiles, checkRetainedDisks, checkRetainedFiles, checkSpace } from './storage.ts';
 
 /** Runs all checks in parallel and returns every failure at once. */
 export async function preflight(ports: EnginePorts, needs: PreflightRequest): Promise<Result<PreflightResult>> {
@@ -45,6 +45,13 @@ export async function preflight(ports: EnginePorts, needs: PreflightRequest): Pr
   return host.ok && images.ok && bases.ok && failures.length === 0
     ? ok({ host: host.value, ...images.value, bases: bases.value })
     : fail(...failures);
+}
+
+/** Runs the checks that a plan can run. A plan also reports a share that would fail only its own node. */
+export async function preflightPlan(ports: PlanCheckPorts, needs: PreflightRequest): Promise<readonly Failure[]> {
+  const request = { ...needs, withRequiredShares: specsToLaunch(needs).map(({ name }) => name) };
+  const results = checks.filter((check) => check.inPlan).map((check) => check.run(ports, request));
+  return (await Promise.all(results)).flat();
 }
 
 /** Requires a QEMU with user networking, and an accelerator that can run a test guest. */
@@ -96,6 +103,7 @@ function specsToLaunch({ creates, starts, restarts }: PreflightRequest): readonl
 const checkMemory: Check = {
   name: 'memory',
   needs: 'memory for the guests to start',
+  inPlan: true,
   run: (ports, { creates, starts, resizes, replaces }) => {
     const { availableBytes, totalBytes } = ports.resources.memory();
     const starting = [...creates, ...starts.map(requestedSpec)];
@@ -128,9 +136,10 @@ const checkMemory: Check = {
 const checkNameServer: Check = {
   name: 'DNS',
   needs: 'a name server for the guests',
+  inPlan: false,
   run: async ({ hypervisor, events }, needs) => {
     const open = specsToLaunch(needs).filter(hasInternet);
-    if (open.every(({ name }) => needs.withOwnDns?.includes(name) === true)) return [];
+    if (open.every(({ name }) => needs.withOwnDns.includes(name))) return [];
     const checked = await hypervisor.checkNameServer('quick');
     if (checked.ok && checked.value !== null) return [];
     const unusable = checked.ok ? undefined : checked.failures.find((each) => each.reason === 'name_server_unusable');
@@ -144,6 +153,7 @@ const checkNameServer: Check = {
 const checkPorts: Check = {
   name: 'ports',
   needs: 'the host ports of forwards',
+  inPlan: false,
   run: (_ports, { portConflicts }) => Promise.resolve(portConflicts),
 };
 
@@ -151,6 +161,7 @@ const checkPorts: Check = {
 const checkPrivateNetwork: Check = {
   name: 'private network',
   needs: 'a usable transport for the private network',
+  inPlan: false,
   run: async ({ identifiers, labSwitch, resources }, { labId }) => {
     if (labId === null || selectTransport({ identifiers, labSwitch }, labId) !== 'multicast') return [];
     const { multicast, port } = multicastGroup(labId, identifiers.sha256);
@@ -161,6 +172,7 @@ const checkPrivateNetwork: Check = {
 const checkSockets: Check = {
   name: 'socket paths',
   needs: 'socket paths within the length limit of the kernel',
+  inPlan: true,
   run: (ports): Promise<readonly Failure[]> => {
     const longest = longestSocketPath(ports);
     const bytes = Buffer.byteLength(longest);
@@ -179,6 +191,7 @@ export function longestSocketPath({ layout, identifiers }: Pick<EnginePorts, 'la
 const checkFirmware: Check = {
   name: 'firmware',
   needs: 'the BIOS or UEFI firmware that each node boots with',
+  inPlan: false,
   run: async (ports, needs) => {
     const required = await requiredFirmware(ports, needs);
     const features = await ports.hypervisor.features(needs.arch);
@@ -217,6 +230,7 @@ async function requiredFirmware(ports: EnginePorts, needs: PreflightRequest): Pr
 const checkTools: Check = {
   name: 'programs',
   needs: 'ssh and ssh-keygen',
+  inPlan: false,
   run: (ports) => {
     const tools = ports.guest.requireTools();
     return Promise.resolve(tools.ok ? [] : tools.failures);
@@ -227,6 +241,7 @@ const checkTools: Check = {
 const checkUserData: Check = {
   name: 'user data',
   needs: 'the user-data file of every new node',
+  inPlan: true,
   run: (_ports, needs) => {
     const unseeded = needs.starts.filter(({ seed }) => seed.state !== 'complete');
     const missing = [...needs.creates, ...unseeded.map(({ spec }) => spec)].filter(
@@ -237,48 +252,30 @@ const checkUserData: Check = {
   },
 };
 
-/**
- * Requires a usable transport and no overlaps. Sources are checked only for VMs that will be stopped first. For other
- * nodes, an unusable source fails just that node when it starts.
- */
+/** A share must not overlap the lab directory, the cache or another writable share. */
 const checkShares: Check = {
   name: 'shares',
   needs: 'the source directory of every share',
+  inPlan: true,
   run: async (ports, needs) => {
-    if (specsToLaunch(needs).every(({ shares }) => shares.length === 0)) return [];
-    const features = await ports.hypervisor.features(needs.arch);
-    const { failures, warnings } = await checkShareTransport(ports, {
-      ...needs,
-      features: features.ok ? features.value : null,
-      starts: [...needs.starts, ...needs.restarts],
-    });
-    for (const each of warnings) ports.events.emit({ kind: 'warning', node: null, warning: each });
-    const stopped = [...needs.restarts, ...needs.replaces].map(({ spec }) => spec);
+    const sharing = specsToLaunch(needs).filter(({ shares }) => shares.length > 0);
+    if (sharing.length === 0) return [];
+    const overlaps = shareOverlaps(needs.sharesByNode, [ports.layout.home, ports.layout.cache]);
+    const sources = sharing
+      .filter(({ name }) => needs.withRequiredShares.includes(name))
+      .flatMap(({ name, shares }) => shares.map((share) => identifyShareSource(ports, name, share)));
     return [
-      ...failures,
-      ...checkShareOverlaps(ports, needs.sharesByNode),
-      ...(await checkShareSources(ports, stopped)),
+      ...(await checkShareTransport(ports, needs)),
+      ...overlaps.map((found) => failure('share_overlap', found)),
+      ...(await Promise.all(sources)).flatMap((each) => (each.ok ? [] : each.failures)),
     ];
   },
 };
 
-/** Rejects shares that overlap the lab directory, the cache or another writable share. */
-export function checkShareOverlaps(
-  { layout }: Pick<EnginePorts, 'layout'>,
-  sharing: readonly NodeShares[],
-): readonly Failure[] {
-  return shareOverlaps(sharing, [layout.home, layout.cache]).map((found) => failure('share_overlap', found));
-}
-
-/** Returns a failure for each source directory that cannot be shared. */
-export async function checkShareSources(ports: SourcePorts, specs: readonly NodeSpec[]): Promise<readonly Failure[]> {
-  const results = specs.flatMap(({ name, shares }) => shares.map((share) => identifyShareSource(ports, name, share)));
-  return (await Promise.all(results)).flatMap((each) => (each.ok ? [] : each.failures));
-}
-
 const checkHostBridge: Check = {
   name: 'bridge',
   needs: 'a tap device for every bridged node',
+  inPlan: true,
   run: async ({ hostNetwork }, { runtime, creates, starts, restarts }) => {
     const addresses = [
       ...(runtime.network === 'bridge' ? creates : []),
@@ -290,7 +287,8 @@ const checkHostBridge: Check = {
   },
 };
 
-const checks: readonly Check[] = [
+export const checks: readonly Check[] = [
+  checkImageChoice,
   checkSpace,
   checkMemory,
   checkNameServer,
@@ -301,6 +299,7 @@ const checks: readonly Check[] = [
   checkFirmware,
   checkFiles,
   checkDisks,
+  checkRetainedFiles,
   checkRetainedDisks,
   checkTools,
   checkUserData,

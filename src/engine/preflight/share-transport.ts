@@ -1,27 +1,13 @@
-// Checks that the host and the guests have a share transport in common. Both `plan` and preflight use this check.
+// Checks that the host and the guests have a share transport in common.
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { failure, type Failure } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import { canTakeHostIds, expectedUid, hasWritableShare, needsHostIds } from '../../core/spec/share-access.ts';
 import type { ShareServer } from '../../core/spec/shares.ts';
-import type { Envelope, NodeSpec } from '../../core/spec/spec.ts';
-import type { NodeRecord } from '../../core/state/model.ts';
+import type { NodeSpec } from '../../core/spec/spec.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import { selectShareTransport } from '../inspect/shares.ts';
-import type { EnginePorts } from '../runtime/ports.ts';
-
-export interface TransportPorts {
-  readonly hypervisor: Pick<EnginePorts['hypervisor'], 'shareServer'>;
-  readonly images: Pick<EnginePorts['images'], 'resolve'>;
-}
-
-interface TransportRequest {
-  readonly arch: 'amd64' | 'arm64';
-  readonly features: { readonly nineP: boolean } | null;
-  readonly login: Pick<Envelope, 'user' | 'uid'>;
-  readonly creates: readonly NodeSpec[];
-  readonly starts: readonly NodeRecord[];
-}
+import type { PlanCheckPorts, PreflightRequest } from './findings.ts';
 
 interface TransportFindings {
   readonly failures: readonly Failure[];
@@ -30,14 +16,14 @@ interface TransportFindings {
 
 /** Rejects nodes whose shares could not be mounted, or not be written to by the login user. */
 export async function checkShareTransport(
-  ports: TransportPorts,
-  request: TransportRequest,
-): Promise<TransportFindings> {
+  ports: PlanCheckPorts,
+  request: PreflightRequest,
+): Promise<readonly Failure[]> {
   const nodes = [
     ...request.creates.map((spec) => ({ spec, record: null })),
-    ...request.starts.map((record) => ({ spec: record.spec, record })),
+    ...[...request.starts, ...request.restarts].map((record) => ({ spec: record.spec, record })),
   ].filter(({ spec }) => spec.shares.length > 0);
-  if (nodes.length === 0) return { failures: [], warnings: [] };
+  const features = await ports.hypervisor.features(request.arch);
   const server = await ports.hypervisor.shareServer();
   const unmapped = server.ok && needsHostIds(server.value) ? server.value : null;
   const ids = unmapped === null ? { failures: [], warnings: [] } : checkHostIds(unmapped, request);
@@ -45,8 +31,8 @@ export async function checkShareTransport(
   let { warnings }: TransportFindings = ids;
   for (const node of nodes) {
     const { spec, record } = node;
-    const transport = selectShareTransport(server, request.features, node);
-    if (!transport.ok) return { failures: transport.failures, warnings: [] };
+    const transport = selectShareTransport(server, features.ok ? features.value : null, node);
+    if (!transport.ok) return transport.failures;
     if (transport.value.kind === 'virtiofs') continue;
     const { virtiofsFailures: causes } = transport.value;
     if (await lacks9p(ports, spec, request)) {
@@ -58,11 +44,12 @@ export async function checkShareTransport(
       warnings = [warning('share_needs_host_uid', { causes })];
     }
   }
-  return { failures, warnings };
+  for (const each of warnings) ports.events.emit({ kind: 'warning', node: null, warning: each });
+  return failures;
 }
 
 /** Support in imported images is unknown until guest setup. */
-async function lacks9p({ images }: TransportPorts, spec: NodeSpec, { arch }: TransportRequest): Promise<boolean> {
+async function lacks9p({ images }: PlanCheckPorts, spec: NodeSpec, { arch }: PreflightRequest): Promise<boolean> {
   const image = await images.resolve(spec.image, arch);
   const supported = image.ok
     ? image.value.shareTransports
@@ -71,7 +58,7 @@ async function lacks9p({ images }: TransportPorts, spec: NodeSpec, { arch }: Tra
 }
 
 /** One edit fixes all nodes, so only the first is reported. */
-function checkHostIds({ executable, user }: ShareServer, { login, creates }: TransportRequest): TransportFindings {
+function checkHostIds({ executable, user }: ShareServer, { login, creates }: PreflightRequest): TransportFindings {
   const writers = creates.filter(hasWritableShare);
   const uids = { uid: expectedUid(login, user), hostUid: user.uid };
   if (writers.length === 0 || uids.uid === uids.hostUid) return { failures: [], warnings: [] };

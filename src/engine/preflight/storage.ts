@@ -29,6 +29,7 @@ const newNodeBytes = 4 * 2 ** 20;
 export const checkSpace: Check = {
   name: 'disk space',
   needs: 'space for new files, plus 1GiB',
+  inPlan: true,
   run: async (ports, needs): Promise<readonly Failure[]> => {
     const growth = needs.resizes.map(growthBytes).filter((bytes) => bytes > 0);
     const nodeCount = needs.creates.length + growth.length;
@@ -60,6 +61,7 @@ function sum(values: readonly number[]): number {
 export const checkFiles: Check = {
   name: 'node files',
   needs: 'intact files and disks for every existing node',
+  inPlan: true,
   run: async (ports, needs) => {
     // A node that restarts for a resize is in two lists.
     const records = new Set([...needs.starts, ...needs.restarts, ...needs.resizes]);
@@ -86,6 +88,7 @@ export async function checkNodeFiles(ports: FilePorts, record: NodeRecord): Prom
 export const checkDisks: Check = {
   name: 'disks',
   needs: 'usable disks for every node that will restart',
+  inPlan: false,
   run: async (ports, { restarts }) =>
     (await Promise.all(restarts.map((record) => checkNodeDisks(ports, record)))).flat(),
 };
@@ -99,44 +102,56 @@ async function checkNodeDisks(ports: EnginePorts, record: NodeRecord): Promise<r
   return inspected.ok ? [] : inspected.failures.filter(isDiskFailure);
 }
 
+export const checkRetainedFiles: Check = {
+  name: 'retained files',
+  needs: 'the complete file of every retained disk',
+  inPlan: true,
+  run: async (ports, needs) =>
+    (await Promise.all(needs.disksToReattach.map((retained) => checkRetainedFile(ports, needs, retained)))).flat(),
+};
+
 /** A retained disk is attached unchanged, so it must be intact and match the manifest. */
 export const checkRetainedDisks: Check = {
   name: 'retained disks',
   needs: 'retained disks that are intact and match the manifest',
+  inPlan: false,
   run: async (ports, needs) =>
     (await Promise.all(needs.disksToReattach.map((retained) => checkRetainedDisk(ports, needs, retained)))).flat(),
 };
 
 async function checkRetainedDisk(
   ports: EnginePorts,
-  { replaces }: PreflightRequest,
+  needs: PreflightRequest,
   retained: DiskToReattach,
 ): Promise<readonly Failure[]> {
   const { disk, deletable } = retained;
   const { node, path } = disk;
-  const owner = replaces.find(({ current }) => current.disks.some(({ diskUuid }) => diskUuid === disk.diskUuid));
-  const lost = await checkRetainedFile(ports, retained, owner?.current ?? null);
-  if (lost.length > 0) return lost;
+  // `checkRetainedFiles` reports a lost file.
+  if ((await checkRetainedFile(ports, needs, retained)).length > 0) return [];
   const info = await inspectDataDisk(ports, disk);
   // The host check reports a missing tool.
   if (!info.ok) return info.failures.filter(({ reason }) => reason !== 'tool_missing');
-  const resource = owner?.current.disks.find(({ diskUuid }) => diskUuid === disk.diskUuid);
+  const resource = currentOwner(needs, disk)?.disks.find(({ diskUuid }) => diskUuid === disk.diskUuid);
   // The disk may have grown since the node was created, so use its last recorded size.
   const recordedBytes = resource === undefined ? disk.virtualSizeBytes : resource.outputs.virtualSizeBytes;
   const problem = await findIncompatibility(ports, retained, info.value, recordedBytes);
   return problem === null ? [] : [failure('retained_incompatible', { node, path, ...problem, deletable })];
 }
 
-/** Reports a retained disk whose file is missing or truncated. `owner` is the instance that last used the disk. */
-export async function checkRetainedFile(
+function currentOwner({ replaces }: PreflightRequest, { diskUuid }: RetainedDisk): NodeRecord | null {
+  return replaces.find(({ current }) => current.disks.some((disk) => disk.diskUuid === diskUuid))?.current ?? null;
+}
+
+async function checkRetainedFile(
   ports: FilePorts,
+  needs: PreflightRequest,
   retained: DiskToReattach,
-  owner: NodeRecord | null,
 ): Promise<readonly Failure[]> {
   const file = ports.layout.absolute(retained.disk.file);
   const missing = await ports.nodeFiles.missing([file]);
   if (!missing.ok) return missing.failures;
   if (missing.value.length > 0) return [lostDiskFailure(retained, file, 'missing')];
+  const owner = currentOwner(needs, retained.disk);
   return (await isDiskTruncated(ports, file, owner)) ? [lostDiskFailure(retained, file, 'cut_off')] : [];
 }
 

@@ -23,7 +23,8 @@ import { snapshotTag } from '../../../core/state/saved-vm.ts';
 import { revertNode } from '../../../core/state/snapshots.ts';
 import { withSuspension } from '../../../core/state/suspension.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
-import { type HostAssessment, type HostNeed, assessHost } from '../../assess/host.ts';
+import { type HostAssessment, assessHost } from '../../assess/host.ts';
+import type { HostNeed } from '../../assess/workload.ts';
 import { findShareLoadProblem } from '../../inspect/saved-shares.ts';
 import { checkNodeFiles } from '../../preflight/storage.ts';
 import type { StateSession, Transition } from '../../runtime/state-session.ts';
@@ -141,6 +142,10 @@ async function prepare(ports: EnginePorts, { state, grants }: ReviewedRestore): 
     (record): HostNeed => ({
       name: record.name,
       need: 'restart',
+      grant: { kind: 'restart', node: record.name },
+      desired: null,
+      others: { replacement: null, superseded: [] },
+      changesForwards: false,
       record,
       launched: evidence.value.get(record.uuid)?.kind === 'running' ? 'own' : 'none',
       forwards: state.lab?.applied[record.name]?.ports ?? [],

@@ -63,6 +63,6 @@ test('plan reports shares that block up before anything is created', async () =>
   cli.manifests.set('paddock.yml', oneNode.replace('nodename: meta', `nodename: meta\n      ${shares}`));
   cli.host.files.set('/home/u/.paddock/keys', 'folder 1');
   const { blocked } = (await cli.run('plan')).answer;
-  expect(blocked).toMatchObject([{ reason: 'share_source' }, { reason: 'share_overlap' }]);
+  expect(blocked).toMatchObject([{ reason: 'share_overlap' }, { reason: 'share_source' }]);
   expect(await cli.run('up')).toMatchObject({ exit: 4, answer: { reason: 'share_overlap' } });
 });

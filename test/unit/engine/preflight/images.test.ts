@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
 import { converge, computePlan } from '../../../../src/engine/commands/nodes/apply.ts';
-import { checkPlanImages } from '../../../../src/engine/preflight/images.ts';
+import { addPreflightBlockers } from '../../../../src/engine/assess/plan-blockers.ts';
+import { findMissingImages } from '../../../../src/engine/preflight/images.ts';
 import { baseImagePath } from '../../../../src/engine/steps/base-images.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
 import { bringUp, lab, oneNode, reasonsOf, twoNodes, upRequest, valueOf } from '../lab.ts';
@@ -111,7 +112,9 @@ test.each([
 ])('the plan reports %s as %s', async (image, status, nearest, blocked) => {
   const { ports } = lab();
   const planned = valueOf(computePlan(ports, { ...upRequest(withImage(image)), state: null }));
-  const { plan, missingImages } = await checkPlanImages(ports, planned, null);
+  const plan = await addPreflightBlockers(ports, { plan: planned, state: null });
+  const specs = plan.nodes.map(({ desired }) => desired.spec);
+  const missingImages = await findMissingImages(ports, specs, 'native');
   expect(missingImages).toEqual([{ image, nodes: ['meta', 'node-1'], status, nearest }]);
   expect(plan.blocked.map(({ reason }) => reason)).toEqual(blocked);
 });
@@ -123,6 +126,6 @@ test.each([
   const fixture = await watchedLab(twoNodes);
   const state = valueOf(await fixture.ports.store.read());
   const planned = valueOf(computePlan(fixture.ports, { ...upRequest(withImage(image)), state }));
-  const { plan } = await checkPlanImages(fixture.ports, planned, state);
+  const plan = await addPreflightBlockers(fixture.ports, { plan: planned, state });
   expect(plan.blocked.flatMap(({ next }) => next.map((argv) => argv.join(' ')))).toEqual(suggested);
 });
