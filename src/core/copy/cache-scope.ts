@@ -25,7 +25,7 @@ export interface CacheScope {
   readonly booted: readonly BootedNode[];
 }
 
-interface Rebuild {
+export interface Rebuild {
   readonly desired: ResolvedLab | null;
   readonly wait: 'ready' | 'running';
   /** The nodes that get a new instance, each with the persistent disks that the command deletes. */
@@ -80,11 +80,6 @@ export function stepsAfterBoot({ steps }: Provisioning, nodes: readonly NodeName
   return steps.filter(
     ({ manual, digests }) => manual !== true && nodes.some((node) => (digests.get(node) ?? noSettings) !== noSettings),
   );
-}
-
-/** The boot checkpoint is a hit only for nodes that have no step to run. */
-export function bootCheckpointResult(provisioning: Provisioning, nodes: readonly NodeName[]): 'hit' | 'prefix' {
-  return stepsAfterBoot(provisioning, nodes).length === 0 ? 'hit' : 'prefix';
 }
 
 function keyOfNodes({ inputs }: TemplateKey, nodes: readonly string[]): TemplateKey {

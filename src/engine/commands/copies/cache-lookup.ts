@@ -1,20 +1,29 @@
-// Finds the template for the new nodes of a command, and links its files into the lab.
+// Decides which template the new nodes of a command or a plan start from, and links its files into the lab.
 import type { NodeName } from '../../../core/base/primitives.ts';
-import { bootCheckpointResult, type CacheScope, chooseBootCheckpoint } from '../../../core/copy/cache-scope.ts';
+import {
+  type CacheScope,
+  chooseBootCheckpoint,
+  findCacheScope,
+  type Rebuild,
+  stepsAfterBoot,
+} from '../../../core/copy/cache-scope.ts';
 import { baseImageName, type FrozenLab, frozenFiles } from '../../../core/copy/model.ts';
 import type { WantedKey } from '../../../core/copy/template-key.ts';
 import {
   chooseTemplate,
   explainRemainingSteps,
+  type Miss,
   type Template,
   type UsableTemplate,
 } from '../../../core/copy/templates.ts';
 import { type Failure, ok, type Result } from '../../../core/errors/result.ts';
-import type { Provisioning } from '../../../core/provision/model.ts';
 import type { CacheReport } from '../../../core/report/reports.ts';
+import type { LabState } from '../../../core/state/model.ts';
+import { findShareObstacle } from '../../inspect/saved-shares.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { frozenPath } from '../../steps/base-images.ts';
-import { type CachedUpRequest, computeKey, type KeyedLab } from './cache-key.ts';
+import type { StepChoice } from '../guests/provision.ts';
+import { type CachedUpRequest, computeKey, type KeyedLab, type StepFiles } from './cache-key.ts';
 import { describeFailures } from './template-saver.ts';
 
 export interface CacheLookup extends Pick<CacheReport, 'result' | 'reason' | 'message'> {
@@ -29,32 +38,74 @@ export interface TemplateStart {
   readonly frozen: FrozenLab;
 }
 
-interface Found {
-  readonly lookup: CacheLookup;
-  /** The key under which the build is saved, or null if it is not. */
-  readonly key: WantedKey | null;
+export interface Candidates {
+  readonly scope: CacheScope;
+  readonly templates: readonly Template[];
+  readonly files: StepFiles;
 }
 
-export async function lookUpTemplate(
+/** `miss` says why no template fits, or why the template of a whole lab lacks some steps. */
+export type CacheDecision = { readonly key: WantedKey } & (
+  | { readonly result: 'miss'; readonly template: null; readonly miss: Miss }
+  | { readonly result: 'hit' | 'prefix'; readonly template: UsableTemplate; readonly miss: Miss | null }
+);
+
+/** Returns the nodes and templates to compare, or the reason to skip the cache. */
+export async function findCandidates(
   ports: EnginePorts,
-  request: CachedUpRequest,
-  { lab, scope }: { readonly lab: KeyedLab; readonly scope: CacheScope },
-): Promise<Result<Found>> {
+  state: LabState | null,
+  request: Rebuild & Pick<CachedUpRequest, 'readSteps'>,
+): Promise<Result<Candidates | Miss>> {
+  const scope = findCacheScope(state, request);
+  if ('reason' in scope) return ok(scope);
+  const obstacle = await findShareObstacle(ports, scope.copied);
+  if (obstacle !== null) return ok(obstacle);
   const templates = await ports.templates.list();
-  if (!templates.ok) {
-    const message = describeFailures(templates.failures);
-    return ok({ lookup: { result: 'skipped', reason: 'cache_unusable', message, start: null }, key: null });
-  }
+  if (!templates.ok) return ok({ reason: 'cache_unusable', message: describeFailures(templates.failures) });
   const files = await request.readSteps();
-  if (!files.ok) return files;
+  return files.ok ? ok({ scope, templates: templates.value, files: files.value }) : files;
+}
+
+export async function decideCache(
+  ports: EnginePorts,
+  request: StepChoice,
+  lab: KeyedLab,
+  { scope: { isWholeLab, nodes }, templates, files }: Candidates,
+): Promise<Result<CacheDecision>> {
   // The boot checkpoint needs no secrets, and those of other nodes may be unavailable.
-  const provisioning = { ...files.value.provisioning, ...(!scope.isWholeLab && { steps: [] }) };
-  const key = await computeKey(ports, request, lab, { ...files.value, provisioning });
-  if (!key.ok) return key;
-  const lookup = scope.isWholeLab
-    ? chooseForLab(templates.value, key.value, scope)
-    : chooseForNodes(templates.value, key.value, scope, files.value.provisioning);
-  return ok({ lookup: await linkFiles(ports, lookup), key: scope.isWholeLab ? key.value : null });
+  const provisioning = { ...files.provisioning, ...(!isWholeLab && { steps: [] }) };
+  const computed = await computeKey(ports, request, lab, { ...files, provisioning });
+  if (!computed.ok) return computed;
+  const key = computed.value;
+  const chosen = isWholeLab ? chooseTemplate(templates, key) : chooseBootCheckpoint(templates, key, nodes);
+  if ('reason' in chosen) return ok({ key, result: 'miss', template: null, miss: chosen });
+  const miss = isWholeLab ? explainRemainingSteps(templates, key, chosen) : null;
+  const hasEveryStep = isWholeLab ? miss === null : stepsAfterBoot(files.provisioning, nodes).length === 0;
+  return ok({ key, result: hasEveryStep ? 'hit' : 'prefix', template: chosen, miss });
+}
+
+/** With its own links, the lab survives the deletion of the template. It gets its base images as any new node does. */
+export async function linkTemplate(
+  ports: EnginePorts,
+  { key, result, template, miss }: CacheDecision,
+  { nodes, isWholeLab }: CacheScope,
+): Promise<CacheLookup> {
+  if (result === 'miss') return { result, ...miss, start: null };
+  const { id, directory, record } = template;
+  const copied = record.frozen.nodes.filter(({ applied }) => nodes.includes(applied.spec.name));
+  const frozen = { ...record.frozen, nodes: copied };
+  await ports.templates.markUsed(directory);
+  const images = copied.map(({ image }) => baseImageName(image.digest));
+  for (const name of frozenFiles(frozen).filter((each) => !images.includes(each))) {
+    const linked = await ports.frozen.link(`${directory}/${name}`, frozenPath(ports, name));
+    if (!linked.ok) return unusableTemplate(template, linked.failures);
+  }
+  const steps =
+    miss === null ? '' : `, which has ${record.key.steps.length} of ${key.steps.length} steps; ${miss.message}`;
+  const message = isWholeLab
+    ? `starting from template ${id}${steps}`
+    : `starting ${nodes.join(', ')} from the boot checkpoint ${id}`;
+  return { result, reason: null, message, start: { template, nodes, frozen } };
 }
 
 export function unusableTemplate({ id }: Template, failures: readonly Failure[]): CacheLookup {
@@ -68,45 +119,4 @@ function describeTemplateFault(fault: Failure): string {
   if (fault.reason === 'keys_not_replaced')
     return [`the SSH keys of ${fault.node} could not be replaced`, ...fault.warnings].join(': ');
   return describeFailures([fault]);
-}
-
-function chooseForLab(templates: readonly Template[], key: WantedKey, { nodes }: CacheScope): CacheLookup {
-  const chosen = chooseTemplate(templates, key);
-  if ('reason' in chosen) return { result: 'miss', ...chosen, start: null };
-  const rest = explainRemainingSteps(templates, key, chosen);
-  const steps =
-    rest === null ? '' : `, which has ${chosen.record.key.steps.length} of ${key.steps.length} steps; ${rest.message}`;
-  const message = `starting from template ${chosen.id}${steps}`;
-  return { result: rest === null ? 'hit' : 'prefix', reason: null, message, start: startFrom(chosen, nodes) };
-}
-
-function chooseForNodes(
-  templates: readonly Template[],
-  key: WantedKey,
-  { nodes }: CacheScope,
-  provisioning: Provisioning,
-): CacheLookup {
-  const chosen = chooseBootCheckpoint(templates, key, nodes);
-  if ('reason' in chosen) return { result: 'miss', ...chosen, start: null };
-  const message = `starting ${nodes.join(', ')} from the boot checkpoint ${chosen.id}`;
-  return { result: bootCheckpointResult(provisioning, nodes), reason: null, message, start: startFrom(chosen, nodes) };
-}
-
-function startFrom(template: UsableTemplate, nodes: readonly NodeName[]): TemplateStart {
-  const { frozen } = template.record;
-  const copied = frozen.nodes.filter(({ applied }) => nodes.includes(applied.spec.name));
-  return { template, nodes, frozen: { ...frozen, nodes: copied } };
-}
-
-/** With its own links, the lab survives the deletion of the template. It gets its base images as any new node does. */
-async function linkFiles(ports: EnginePorts, lookup: CacheLookup): Promise<CacheLookup> {
-  if (lookup.start === null) return lookup;
-  const { template, frozen } = lookup.start;
-  await ports.templates.markUsed(template.directory);
-  const images = frozen.nodes.map(({ image }) => baseImageName(image.digest));
-  for (const name of frozenFiles(frozen).filter((each) => !images.includes(each))) {
-    const linked = await ports.frozen.link(`${template.directory}/${name}`, frozenPath(ports, name));
-    if (!linked.ok) return unusableTemplate(template, linked.failures);
-  }
-  return lookup;
 }

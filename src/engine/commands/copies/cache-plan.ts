@@ -1,30 +1,18 @@
 // `plan --cache`: predicts which template `up` or `recreate` would use. It neither writes nor runs QEMU.
 import type { NodeName } from '../../../core/base/primitives.ts';
-import {
-  bootCheckpointResult,
-  type CacheScope,
-  chooseBootCheckpoint,
-  findCacheScope,
-  stepsAfterBoot,
-} from '../../../core/copy/cache-scope.ts';
-import {
-  chooseTemplate,
-  explainRemainingSteps,
-  findCacheObstacle,
-  type Miss,
-  type Template,
-} from '../../../core/copy/templates.ts';
-import { all, ok, type Result } from '../../../core/errors/result.ts';
+import { stepsAfterBoot } from '../../../core/copy/cache-scope.ts';
+import { findCacheObstacle, type Miss, type Template } from '../../../core/copy/templates.ts';
+import { ok, type Result } from '../../../core/errors/result.ts';
 import type { StoredImage } from '../../../core/image/records.ts';
 import type { ResolvedLab } from '../../../core/manifest/model.ts';
 import { disksToKeep } from '../../../core/plan/disks.ts';
 import type { Plan } from '../../../core/plan/model.ts';
 import type { CachePlan, RebuildPlan } from '../../../core/report/reports.ts';
 import type { LabState } from '../../../core/state/model.ts';
-import { findShareObstacle } from '../../inspect/saved-shares.ts';
 import { findLabImage } from '../../preflight/lab-images.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
-import { computeKey, type KeyedLab, probedInputs, type StepFiles, withProbedInputs } from './cache-key.ts';
+import { type KeyedLab, probedInputs, type StepFiles, withProbedInputs } from './cache-key.ts';
+import { type CacheDecision, type Candidates, decideCache, findCandidates } from './cache-lookup.ts';
 import { describeFailures } from './template-saver.ts';
 
 interface CachePlanRequest {
@@ -36,70 +24,46 @@ interface CachePlanRequest {
 
 export async function planCache(ports: EnginePorts, request: CachePlanRequest): Promise<Result<CachePlan>> {
   const { plan, state, desired } = request;
-  const obstacle =
-    findCacheObstacle(state, { desired, scope: plan.scope, wait: 'ready' }) ??
-    (await findShareObstacle(ports, desired?.nodes ?? []));
-  return obstacle === null ? predictBest(ports, request, predictLab) : ok(skipped(obstacle));
+  const obstacle = findCacheObstacle(state, { desired, scope: plan.scope, wait: 'ready' });
+  return obstacle === null ? predictBest(ports, request) : ok(skipped(obstacle));
 }
 
 /** What `recreate --cache` would do with the nodes of the plan. A problem with the cache is part of the answer. */
 export async function planRebuild(ports: EnginePorts, request: CachePlanRequest): Promise<RebuildPlan> {
-  const { plan, state, desired } = request;
-  const specs = plan.nodes.flatMap((node) => node.desired?.spec ?? []);
-  const scope = findCacheScope(state, {
-    desired,
-    wait: 'ready',
-    newNodes: new Map(specs.map(({ name }) => [name, []])),
-  });
-  const predicted = 'reason' in scope ? ok(skipped(scope)) : await predictScope(ports, request, scope);
+  const predicted = await predictBest(ports, request);
   const cache = predicted.ok
     ? predicted.value
     : skipped({ reason: 'check_failed', message: describeFailures(predicted.failures) });
-  const copied = 'reason' in scope || cache.template === null ? [] : scope.nodes;
-  const nodes = specs.map((spec) => ({
-    name: spec.name,
-    cached: copied.includes(spec.name),
-    keptDisks: disksToKeep(state, spec, []).map(({ path }) => path),
-  }));
+  const specs = request.plan.nodes.flatMap((node) => node.desired?.spec ?? []);
+  const nodes = specs.map((spec) => {
+    const keptDisks = disksToKeep(request.state, spec, []).map(({ path }) => path);
+    return { name: spec.name, cached: cache.template !== null && keptDisks.length === 0, keptDisks };
+  });
   return { ...cache, nodes };
-}
-
-async function predictScope(
-  ports: EnginePorts,
-  request: CachePlanRequest,
-  scope: CacheScope,
-): Promise<Result<CachePlan>> {
-  const obstacle = await findShareObstacle(ports, scope.copied);
-  if (obstacle !== null) return ok(skipped(obstacle));
-  return predictBest(ports, request, scope.isWholeLab ? predictLab : predictNodes(scope));
 }
 
 function skipped(miss: Miss): CachePlan {
   return { result: 'skipped', template: null, ...miss, steps: [], unchecked: [] };
 }
 
-async function predictBest(
-  ports: EnginePorts,
-  request: CachePlanRequest,
-  predict: Predictor,
-): Promise<Result<CachePlan>> {
-  const { plan } = request;
-  const templates = await ports.templates.list();
-  if (!templates.ok) return ok(skipped({ reason: 'cache_unusable', message: describeFailures(templates.failures) }));
-  const files = await request.readSteps();
-  if (!files.ok) return files;
+async function predictBest(ports: EnginePorts, request: CachePlanRequest): Promise<Result<CachePlan>> {
+  const { plan, state } = request;
+  const newNodes = new Map(plan.nodes.map(({ name }) => [name, []]));
+  const found = await findCandidates(ports, state, { ...request, wait: 'ready', newNodes });
+  if (!found.ok) return found;
+  const candidates = found.value;
+  if ('reason' in candidates) return ok(skipped(candidates));
   const { images, missing } = await findImages(ports, request);
-  const predictions = all(
-    await Promise.all(
-      assumedProbes(templates.value).map((values) =>
-        predict(ports, templates.value, { plan, images, host: withProbedInputs(ports, values) }, files.value),
-      ),
-    ),
-  );
-  if (!predictions.ok) return predictions;
+  const predictions: Prediction[] = [];
+  for (const values of assumedProbes(candidates.templates)) {
+    const lab = { plan, images, host: withProbedInputs(ports, values) };
+    const decision = await decideCache(ports, { command: 'up', wait: 'ready' }, lab, candidates);
+    if (!decision.ok) return decision;
+    predictions.push(describeDecision(decision.value, candidates, [...newNodes.keys()]));
+  }
   const rank = ({ result, steps }: Prediction): number =>
     result === 'miss' ? -1 : steps.filter(({ cached }) => cached).length;
-  const best = predictions.value.reduce((first, next) => (rank(next) > rank(first) ? next : first));
+  const best = predictions.reduce((first, next) => (rank(next) > rank(first) ? next : first));
   const hasUnknownImage = plan.nodes.some(({ name, desired }) => desired !== null && !images.has(name));
   const message =
     best.reason === 'image_changed' && hasUnknownImage
@@ -137,50 +101,20 @@ async function findImages(
 
 type Prediction = Omit<CachePlan, 'unchecked'>;
 
-type Predictor = typeof predictLab;
-
-/** A part of a lab starts from the boot checkpoint, and runs all of its steps. */
-function predictNodes({ nodes, hasAllNodes }: CacheScope): Predictor {
-  return async (ports, templates, lab, files) => {
-    const provisioning = { ...files.provisioning, steps: [] };
-    const key = await computeKey(ports, upChoice, lab, { ...files, provisioning });
-    if (!key.ok) return key;
-    const steps = stepsAfterBoot(
-      files.provisioning,
-      lab.plan.nodes.map(({ name }) => name),
-    ).map(({ name }) => ({ name, cached: false, willRun: true }));
-    const chosen = chooseBootCheckpoint(templates, key.value, nodes);
-    if ('reason' in chosen) return ok({ result: 'miss', template: null, ...chosen, steps });
-    const result = bootCheckpointResult(files.provisioning, nodes);
-    const message = `${hasAllNodes ? 'a lab with a network fault' : 'a part of a lab'} can use only the boot checkpoint`;
-    return ok({ result, template: chosen.id, reason: null, message, steps });
-  };
-}
-
-const upChoice = { command: 'up', wait: 'ready' } as const;
-
-async function predictLab(
-  ports: EnginePorts,
-  templates: readonly Template[],
-  lab: KeyedLab,
-  files: StepFiles,
-): Promise<Result<Prediction>> {
-  const key = await computeKey(ports, upChoice, lab, files);
-  if (!key.ok) return key;
-  const chosen = chooseTemplate(templates, key.value);
-  const done = 'reason' in chosen ? 0 : chosen.record.key.steps.length;
-  const repeats = (name: string): boolean =>
-    files.provisioning.steps.some((step) => step.name === name && step.rerun === 'always');
-  const steps = key.value.steps.map(({ name }, index) => ({
+function describeDecision(
+  { key, result, template, miss }: CacheDecision,
+  { scope, files: { provisioning } }: Candidates,
+  nodes: readonly NodeName[],
+): Prediction {
+  const done = template?.record.key.steps.length ?? 0;
+  const repeated = provisioning.steps.filter(({ rerun }) => rerun === 'always').map(({ name }) => name);
+  const wanted = scope.isWholeLab ? key.steps : stepsAfterBoot(provisioning, nodes);
+  const steps = wanted.map(({ name }, index) => ({
     name,
     cached: index < done,
-    willRun: index >= done || repeats(name),
+    willRun: index >= done || repeated.includes(name),
   }));
-  if ('reason' in chosen) return ok({ result: 'miss', template: null, ...chosen, steps });
-  const rest = explainRemainingSteps(templates, key.value, chosen);
-  const outcome =
-    rest === null
-      ? ({ result: 'hit', reason: null, message: 'the template has every step' } as const)
-      : ({ result: 'prefix', ...rest } as const);
-  return ok({ ...outcome, template: chosen.id, steps });
+  const subject = scope.hasAllNodes ? 'a lab with a network fault' : 'a part of a lab';
+  const message = scope.isWholeLab ? 'the template has every step' : `${subject} can use only the boot checkpoint`;
+  return { result, template: template?.id ?? null, ...(miss ?? { reason: null, message }), steps };
 }

@@ -1,18 +1,17 @@
 // `up` and `recreate` with the cache: creates the new nodes from a template, and saves templates while it builds the rest.
 import type { NodeName } from '../../../core/base/primitives.ts';
-import { describeBooted, findCacheScope, mayComeFromTemplate } from '../../../core/copy/cache-scope.ts';
+import { describeBooted, mayComeFromTemplate } from '../../../core/copy/cache-scope.ts';
 import type { FrozenLab } from '../../../core/copy/model.ts';
 import { findCacheObstacle, type Miss } from '../../../core/copy/templates.ts';
 import { type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { givenUpDisks } from '../../../core/plan/actions.ts';
 import type { CacheReport, OperationReport } from '../../../core/report/reports.ts';
 import { needsNewInstance } from '../../assess/needs.ts';
-import { findShareObstacle } from '../../inspect/saved-shares.ts';
 import { finishCloudInit } from '../../provision/cloud-init.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { converge, type Prefetch, type PreparedPlan } from '../nodes/apply.ts';
 import { type CachedUpRequest, hostInputs } from './cache-key.ts';
-import { type CacheLookup, lookUpTemplate, unusableTemplate } from './cache-lookup.ts';
+import { type CacheLookup, decideCache, findCandidates, linkTemplate, unusableTemplate } from './cache-lookup.ts';
 import { type Saving, TemplateSaver } from './template-saver.ts';
 import { bootInsteadOfCopies } from './unusable-copy.ts';
 
@@ -81,16 +80,17 @@ class CachedBuild {
       return ok(null);
     }
     const newNodes = new Map(needs.filter(needsNewInstance).map(({ name, grant }) => [name, givenUpDisks(grant)]));
-    const scope = findCacheScope(state, { ...request, newNodes });
-    if ('reason' in scope) return this.#skip(scope);
-    const obstacle = await findShareObstacle(this.#ports, scope.copied);
-    if (obstacle !== null) return this.#skip(obstacle);
+    const candidates = await findCandidates(this.#ports, state, { ...request, newNodes });
+    if (!candidates.ok) return candidates;
+    if ('reason' in candidates.value) return this.#skip(candidates.value);
+    const { scope } = candidates.value;
     if (findings === null) throw new Error('a node is created only after preflight');
     const lab = { plan, images: findings.images, host: hostInputs(this.#ports, findings.host) };
-    const found = await lookUpTemplate(this.#ports, request, { lab, scope });
-    if (!found.ok) return found;
-    const { lookup, key } = found.value;
-    if (key !== null)
+    const decision = await decideCache(this.#ports, request, lab, candidates.value);
+    if (!decision.ok) return decision;
+    const lookup = await linkTemplate(this.#ports, decision.value, scope);
+    const { key } = decision.value;
+    if (scope.isWholeLab)
       this.#saver = new TemplateSaver(this.#ports, { request, lab, key, budgetBytes: this.#budgetBytes });
     [this.#prepared, this.#booted] = [prepared, scope.booted];
     this.#announce(lookup);
