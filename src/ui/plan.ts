@@ -5,14 +5,12 @@ import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { orderSuggestions, describeFieldChange } from '../core/errors/hints.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
-import { blockerFailures } from '../core/plan/blockers.ts';
+import { type Change, hasChange } from '../core/plan/changes.ts';
 import { destructionLines, type LastWritten } from '../core/plan/describe.ts';
 import type { Destruction, AffectedDisk } from '../core/plan/destroy.ts';
-import { internetChange } from '../core/plan/diff.ts';
-import { actionBlockers } from '../core/plan/next.ts';
 import { hasOpenSteps } from '../core/provision/status.ts';
 import { describeNic } from '../core/spec/nics.ts';
-import type { Change, Plan, PlanAction, PlanNode, PlanSource } from '../core/plan/model.ts';
+import type { Plan, PlanAction, PlanNode, PlanSource } from '../core/plan/model.ts';
 import type { AcceleratorReport } from '../core/spec/vm.ts';
 import type { CachePlan, RebuildPlan } from '../core/report/reports.ts';
 import type { DestructionDocument, MissingImage, PlanDocument, ValidateDocument } from '../core/report/schemas.ts';
@@ -74,7 +72,7 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
 /** Stands directly above the commands, so that nobody copies one without seeing it. */
 function openingNote({ nodes }: Plan): readonly string[] {
   const names = nodes
-    .filter((node) => internetChange(node) === 'opens')
+    .filter((node) => hasChange(node, 'internet_opened'))
     .map(({ name }) => name)
     .join(', ');
   if (names === '') return [];
@@ -112,7 +110,7 @@ function headerLines({ source, scope, envelope, runtime, control }: Plan, { prob
 
 /** A node that the plan has yet to close is still open. */
 function isClosed(node: PlanNode): boolean {
-  return node.desired?.spec.internet === false && internetChange(node) === null;
+  return node.desired?.spec.internet === false && !hasChange(node, 'internet_closed');
 }
 
 function sourceName(source: PlanSource): string {
@@ -198,7 +196,7 @@ function effectLines(node: PlanNode): readonly string[] {
 /** Lists the NICs and forwards of a new node and the shares of any node. Changes already appear in the diff. */
 function accessLines({ action, desired, changes }: PlanNode): readonly string[] {
   if (desired === null) return [];
-  const shares = changes.some(({ path }) => path.startsWith('vm_shares')) ? [] : desired.spec.shares;
+  const shares = hasChange({ changes }, 'share') ? [] : desired.spec.shares;
   return [
     ...(action === 'create' ? [...nicLines(desired.spec), ...forwardLines(desired.ports)] : []),
     ...shares.map(describeShare),
@@ -252,8 +250,8 @@ function describeDataDisk({ path, sizeBytes, fs, persistent }: DiskSpec): string
 
 function blockerLines(node: PlanNode): readonly string[] {
   const command = node.action === 'create' ? 'up' : node.action;
-  return actionBlockers(node).flatMap((blocker) =>
-    blocker.kind === 'protected'
+  return node.blockers.flatMap((blocker) =>
+    blocker.reason === 'node_protected'
       ? [`${blocker.command} is blocked: vm_protect is set`]
       : [`${command} is blocked: the retained disk for ${blocker.path} ${blocker.problem}`, blocker.remedy],
   );
@@ -268,8 +266,7 @@ function planNotes(
   notes.push(...outOfSupportLines(nodes.flatMap(({ desired }) => desired?.spec ?? [])));
   if (note !== null) notes.push(`note: ${note}; for details, run ${formatCommand(['recover', '--dry-run'], options)}`);
   // A plan reads only the state, so "nothing to do" could hide a VM that has crashed.
-  const assumesRunningVms = nodes.some(({ committed, effects }) => committed !== null && !effects.starts);
-  if (assumesRunningVms && nodes.every(({ action }) => action === 'none')) {
+  if (nodes.length > 0 && nodes.every(({ action }) => action === 'none')) {
     notes.push(`note: plan reads only the saved state; to check the VMs, run ${formatCommand(['status'], options)}`);
   }
   return notes;
@@ -333,7 +330,8 @@ export function planJson(
 }
 
 function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nodes'][number] {
-  const { name, address, outcome, action, changes, effects, desired, settled, leaves, next } = node;
+  const { name, address, action, actionEffects, desired, leaves, next } = node;
+  const { outcome, changes, effects, obstacles } = node.released;
   return {
     name,
     address,
@@ -341,7 +339,8 @@ function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nod
     action,
     changes,
     effects,
-    obstacles: blockerFailures([node]).map((failure) => {
+    actionEffects,
+    obstacles: obstacles.map((failure) => {
       const { reason, message } = describeFailure(failure);
       return { reason, message };
     }),
@@ -349,7 +348,7 @@ function nodeJson(node: PlanNode, options: InvocationOptions): PlanDocument['nod
     ...(desired !== null && desired.spec.shares.length > 0 && { shares: desired.spec.shares }),
     ...(isClosed(node) && { internet: false as const }),
     specHash: desired?.specHash ?? null,
-    settled,
+    settled: action === 'none',
     leaves,
     next: next === null ? null : formatSuggestion(next, options),
   };

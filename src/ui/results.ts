@@ -105,7 +105,10 @@ export function withLabDetails(
   if (outcome.kind === 'failed') {
     if (otherProject === undefined) return outcome;
     const { owner, remedy } = otherProject;
-    const failures = outcome.failures.map((each) => (each.reason === 'nodes_removed' ? { ...each, owner } : each));
+    // The nodes of another project are missing from this manifest for a good reason, so no destroy is suggested.
+    const failures = outcome.failures.map((each) =>
+      each.reason === 'nodes_removed' ? { ...each, owner, next: [] } : each,
+    );
     return { ...outcome, failures, ...(outcome.report === null && { firstSuggestion: remedy }) };
   }
   if (command !== 'status' && command !== 'plan') return outcome;

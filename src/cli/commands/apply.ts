@@ -68,7 +68,7 @@ export const planCommand: Command = {
     );
     if (!planned.ok) return planned;
     const outcome = planOutcome(planned.value, invocation);
-    const isUpToDate = planned.value.plan.nodes.every((node) => node.settled);
+    const isUpToDate = planned.value.plan.nodes.every(({ action }) => action === 'none');
     return flag(invocation, 'exitCode') && !isUpToDate ? { ...outcome, exit: changesPendingExit } : outcome;
   },
 };

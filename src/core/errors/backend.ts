@@ -1,6 +1,6 @@
 // Errors from QEMU and qemu-img: the fields and the message of each reason code.
 import { stallCause, describeStall, describeHalt, type Halt, type KvmProblem, kvmRemedies } from '../spec/vm.ts';
-import type { UnfinishedChange } from '../plan/model.ts';
+import type { UnfinishedChange } from '../plan/conflicts.ts';
 import type { RegistrationStatus } from '../state/model.ts';
 import type { FailedCommand } from '../state/step-status.ts';
 import type { FailureTexts } from './classes.ts';

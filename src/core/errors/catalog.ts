@@ -20,6 +20,7 @@ import { hostTexts } from './host.ts';
 import { imageTexts } from './image.ts';
 import { labTexts } from './lab.ts';
 import { manifestTexts } from './manifest.ts';
+import { nodeSelectionTexts } from './node-selection.ts';
 import { planTexts } from './plan.ts';
 import { provisionTexts } from './provision.ts';
 import { remoteTexts } from './remote.ts';
@@ -32,6 +33,7 @@ import { vagrantTexts } from './vagrant.ts';
 export const failureTexts = {
   ...manifestTexts,
   ...planTexts,
+  ...nodeSelectionTexts,
   ...stateTexts,
   ...hostTexts,
   ...qemuTexts,

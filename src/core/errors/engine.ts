@@ -1,7 +1,7 @@
 // Errors found when a plan is checked against the actual VMs, disk files and host resources.
 import type { NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
-import type { UnfinishedChange, Deletable } from '../plan/model.ts';
+import type { UnfinishedChange, Deletable } from '../plan/conflicts.ts';
 import type { RegistrationStatus } from '../state/model.ts';
 import type { FailureTexts, CommandFormatter } from './classes.ts';
 import { exportCommand, retainedExportCommand } from './disk.ts';

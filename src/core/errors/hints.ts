@@ -1,5 +1,6 @@
 // Ordering of suggested commands, and message fragments that several errors share.
-import type { UnfinishedChange, Change } from '../plan/model.ts';
+import type { Change } from '../plan/changes.ts';
+import type { UnfinishedChange } from '../plan/conflicts.ts';
 import type { RegistrationStatus } from '../state/model.ts';
 import type { NextCommand } from './classes.ts';
 

@@ -1,79 +1,50 @@
-// Errors for an invalid node selection, and for plans that the command is not authorized to apply.
+// Errors for plans that a command may not apply. The planner chooses the suggested commands.
 import type { NodeName } from '../base/primitives.ts';
+import { type Change, changesFor, hasChange } from '../plan/changes.ts';
 import { commandArguments } from '../plan/command.ts';
-import type { Change, HeldName, TakenAddress } from '../plan/model.ts';
+import type { PlanNode } from '../plan/model.ts';
+import type { HeldName, TakenAddress } from '../plan/conflicts.ts';
 import type { FailureTexts, NextCommand } from './classes.ts';
-import { describeFieldChange, didYouMean } from './hints.ts';
+import { describeFieldChange } from './hints.ts';
 
-interface AffectedNodes {
+interface RefusedNodes {
   readonly nodes: readonly NodeName[];
-  /** The nodes for which the suggested command is also blocked. */
-  readonly blocked: readonly NodeName[];
+  readonly next: readonly NextCommand[];
+  /** The `start` command that runs the stopped nodes without applying the manifest. */
+  readonly start?: NextCommand;
 }
 
-interface JointRecreate {
-  readonly nodes: readonly NodeName[];
+type RefusalCause = Pick<PlanNode, 'name' | 'action' | 'changes'> & { readonly isBlocked: boolean };
+
+interface RefusedChanges extends RefusedNodes {
+  readonly causes: readonly RefusalCause[];
+  /** The closed nodes to which the manifest gives internet access, and the reload that would open them. */
+  readonly opening?: { readonly nodes: readonly NodeName[]; readonly command: NextCommand };
+}
+
+interface RefusedDrift extends RefusedNodes {
+  /** The changed lab-wide settings (the envelope). */
+  readonly paths: readonly string[];
   /** The nodes that must be recreated together. Empty means all nodes. */
   readonly outdatedNodes: readonly NodeName[];
   /** The nodes among them that cannot be recreated. */
   readonly blockedNodes: readonly NodeName[];
 }
 
-interface StartOffer {
-  /** The `start` command that runs the stopped nodes without applying the manifest. */
-  readonly start?: NextCommand;
-}
-
-interface Suspended {
-  /** The nodes that refuse a reload or resize until they are resumed. */
-  readonly suspended?: readonly NodeName[];
-}
-
-export interface Reloads {
-  /** The nodes whose changes `reload` applies, with any new sizes. */
-  readonly reloadable?: readonly NodeName[];
-  /** Those for which the reload is blocked, or must follow another command. */
-  readonly waiting?: readonly NodeName[];
-  /** Those that are closed, and to which the manifest gives internet access. */
-  readonly opened?: readonly NodeName[];
-  /** None of them needs `--shares`. */
-  readonly keepsShares?: boolean;
-}
-
 export interface PlanFailures {
-  reload_required: StartOffer &
-    Suspended &
-    Reloads & { readonly nodes: readonly NodeName[]; readonly variables: readonly string[] };
-  resize_required: StartOffer & Suspended & Reloads & { readonly nodes: readonly NodeName[] };
-  recreate_required: StartOffer &
-    Suspended &
-    Reloads &
-    AffectedNodes & {
-      /** The changed manifest variables of each node. */
-      readonly changedFields: { readonly [node: string]: readonly string[] };
-      /** For each node, the manifest settings that would keep its disks from shrinking. */
-      readonly shrunkDisks: { readonly [node: string]: readonly string[] };
-    };
+  reload_required: RefusedChanges;
+  resize_required: RefusedChanges;
+  recreate_required: RefusedChanges;
   /** `owner` is the lab's project directory, if the manifest belongs to another project. */
-  nodes_removed: StartOffer & AffectedNodes & { readonly owner?: string; readonly renames?: readonly TakenAddress[] };
-  /** The lab-wide settings (the envelope) changed. `paths` names the changed settings. */
-  envelope_changed: StartOffer & JointRecreate & { readonly paths: readonly string[] };
-  whole_recreate_required: JointRecreate;
-  not_created: AffectedNodes;
+  nodes_removed: RefusedChanges & { readonly owner?: string; readonly renames: readonly TakenAddress[] };
+  envelope_changed: RefusedDrift;
+  whole_recreate_required: RefusedDrift;
+  not_created: RefusedNodes;
   address_taken: TakenAddress;
   name_held: HeldName;
   creation_unfinished: { readonly nodes: readonly NodeName[] };
   destruction_unfinished: { readonly nodes: readonly NodeName[] };
   node_protected: { readonly nodes: readonly NodeName[]; readonly command: string };
-  whole_only: { readonly command: string; readonly option: string | null };
-  node_name_empty: { readonly known: readonly string[] };
-  node_pattern: { readonly name: string };
-  node_repeated: { readonly name: string };
-  node_skipped: { readonly name: string };
-  unknown_node: { readonly name: string; readonly nearest: string | null };
-  group_ambiguous: { readonly group: string; readonly members: readonly NodeName[]; readonly command: string };
-  /** `members` are the group's nodes in the manifest. */
-  group_not_applied: { readonly group: string; readonly members: readonly NodeName[] };
   plan_changed: {
     readonly expected: string;
     readonly actual: string;
@@ -96,9 +67,8 @@ export const planTexts = {
   reload_required: {
     class: 'conflict',
     left: 'nothing',
-    message: (f, run) =>
-      `${f.nodes.join(', ')}: ${f.variables.join(', ')} changed. This needs a restart, which keeps all disks${openingAdvice(f, run)}`,
-    next: (f) => [...resumeFirst(f), ...suggestReload({ reloadable: f.nodes, ...f })],
+    message: describeChanges,
+    next: (f) => f.next,
     explanation:
       'The NICs, their names or vm_internet changed. A reload restarts the node with the change and keeps all data.',
     commands: ['reload <node>'],
@@ -106,21 +76,16 @@ export const planTexts = {
   resize_required: {
     class: 'conflict',
     left: 'nothing',
-    message: (f, run) =>
-      `${f.nodes.join(', ')}: the CPU count, memory or disk size changed. This needs a ${f.reloadable?.length === f.nodes.length ? 'reload, which also applies the network changes' : 'resize'}${openingAdvice(f, run)}`,
-    next: (f) => [
-      ...resumeFirst(f),
-      ...suggestUnlessBlocked('resize', { nodes: f.nodes, blocked: f.reloadable ?? [] }),
-      ...suggestReload(f),
-    ],
+    message: describeChanges,
+    next: (f) => f.next,
     explanation: 'The CPU count, memory or disk size changed. A resize applies the change and keeps all data.',
     commands: ['resize <node>'],
   },
   recreate_required: {
     class: 'conflict',
     left: 'nothing',
-    message: (f, run) => `${describeRequiredRecreate(f)}${openingAdvice(f, run)}`,
-    next: suggestReloadOrRecreate,
+    message: describeChanges,
+    next: (f) => f.next,
     explanation:
       'A change needs more than up, and paddock plan names the command. reload applies added disks and changed shares and keeps all data, while recreate erases the root disk and non-persistent data disks.',
     commands: ['plan', 'reload <node>', 'recreate <node>'],
@@ -129,9 +94,7 @@ export const planTexts = {
     class: 'conflict',
     left: 'nothing',
     message: describeRemovedNodes,
-    // The nodes of another project are missing from this manifest for a good reason.
-    next: (f) =>
-      suggestUnlessBlocked('destroy', { nodes: f.owner === undefined ? withoutRenamed(f) : [], blocked: f.blocked }),
+    next: (f) => f.next,
     explanation:
       'An existing node is missing, renamed or skipped in the manifest. Restore its entry and name, or destroy it, which deletes all but its persistent disks.',
     commands: ['destroy <node>'],
@@ -141,7 +104,7 @@ export const planTexts = {
     left: 'nothing',
     message: (f) =>
       `lab-wide settings changed (${f.paths.join(', ')}). They cannot be applied to ${f.nodes.join(', ')} until ${describeJointRecreate(f)}${jointRecreateWarning}${describeBlockedRecreate(f.blockedNodes)}`,
-    next: suggestJointRecreate,
+    next: (f) => f.next,
     explanation:
       'A lab-wide setting, such as the subnet, changed. Revert it, or recreate the nodes, which erases root disks and non-persistent data disks.',
     commands: ['plan', 'recreate'],
@@ -151,7 +114,7 @@ export const planTexts = {
     left: 'nothing',
     message: (f) =>
       `${f.nodes.join(', ')}: lab-wide settings changed, so ${f.outdatedNodes.length === 0 ? 'all nodes' : f.outdatedNodes.join(', ')} must be recreated together${jointRecreateWarning}${describeBlockedRecreate(f.blockedNodes)}`,
-    next: suggestJointRecreate,
+    next: (f) => f.next,
     explanation:
       'A lab-wide change cannot be applied to only some nodes. Revert it, or recreate them together, which erases root disks and non-persistent data disks.',
     commands: ['plan', 'recreate'],
@@ -160,7 +123,7 @@ export const planTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) => `${f.nodes.join(', ')}: not created yet`,
-    next: (f) => suggestUnlessBlocked('up', f),
+    next: (f) => f.next,
     explanation: 'The node is in the manifest but has not been created.',
     commands: ['up <node>'],
   },
@@ -208,64 +171,6 @@ export const planTexts = {
     explanation:
       'The command would delete data of a protected node. To allow it, set vm_protect: false and run up, or run unprotect.',
   },
-  whole_only: {
-    class: 'usage',
-    left: 'nothing',
-    message: (f) =>
-      `${f.command}${f.option === null ? '' : ` ${f.option}`} applies to the whole lab and takes no node names`,
-    explanation: 'The command or option applies to the whole lab and takes no node names.',
-  },
-  node_name_empty: {
-    class: 'usage',
-    left: 'nothing',
-    message: (f) =>
-      `a node name is empty. Specify a name such as ${f.known[0] ?? 'node-1'}, or omit the argument to select all nodes`,
-    explanation: 'A node argument is empty. Check for an unset shell variable.',
-  },
-  node_pattern: {
-    class: 'usage',
-    left: 'nothing',
-    message: (f) => `${JSON.stringify(f.name)} is a pattern. Specify full node names, for example node-1 node-2`,
-    explanation: 'A node argument is a pattern. Use full node names.',
-  },
-  node_repeated: {
-    class: 'usage',
-    left: 'nothing',
-    message: (f) => `node ${f.name} is listed twice. List each node once`,
-    explanation: 'A node is listed twice on the command line. List it once.',
-  },
-  node_skipped: {
-    class: 'usage',
-    left: 'nothing',
-    message: (f) => `node ${f.name}: vm_skip is true, so Paddock does not manage it`,
-    explanation: 'The selected host is skipped, so Paddock does not manage it. Set vm_skip: false to make it a node.',
-  },
-  unknown_node: {
-    class: 'usage',
-    left: 'nothing',
-    message: (f) => `unknown node ${JSON.stringify(f.name)}${didYouMean(f.nearest)}`,
-    explanation:
-      'No node or group has the given name. Check its spelling and the selected lab, or run up to record a new group.',
-    commands: ['status', 'groups'],
-  },
-  group_ambiguous: {
-    class: 'usage',
-    left: 'nothing',
-    message: (f) =>
-      `${f.command} takes one node, but group ${f.group} has ${f.members.length}. Specify one of ${f.members.join(', ')}`,
-    explanation: 'The command acts on one node, and the group has several. Specify one of its nodes.',
-    commands: ['groups'],
-  },
-  group_not_applied: {
-    class: 'usage',
-    left: 'nothing',
-    message: (f) =>
-      `group ${f.group} is in the manifest, but the lab has not recorded it. ${f.members.length === 0 ? 'Run' : `Name its nodes (${f.members.join(', ')}), or run`} up to record the groups`,
-    next: () => [['up']],
-    explanation:
-      'The group was added after the last up, or an older Paddock created the lab. Name the nodes, or run up to record the groups.',
-    commands: ['up', 'groups'],
-  },
   plan_changed: {
     class: 'conflict',
     left: 'nothing',
@@ -287,22 +192,19 @@ export const planTexts = {
 function describeRemovedNodes(f: PlanFailures['nodes_removed']): string {
   const absent = (nodes: readonly NodeName[]): string =>
     `${nodes.join(', ')}: in the lab, but missing or skipped in the manifest`;
-  const blocked = f.blocked.length === 0 ? '' : `. Destroy is blocked for ${f.blocked.join(', ')}`;
   if (f.owner !== undefined) return `${absent(f.nodes)}. The lab belongs to ${f.owner}. Use --lab for a separate lab`;
-  const renamed = (f.renames ?? []).map(
+  const renamed = f.renames.map(
     ({ node, holder, address }) =>
       `${holder}: the host ${address} is now named ${node} in the manifest. To keep the node, set nodename: ${holder} for that host`,
   );
-  const removed = withoutRenamed(f);
+  const removed = f.nodes.filter((name) => !f.renames.some(({ holder }) => holder === name));
+  const kept = f.causes.filter(({ name, isBlocked }) => isBlocked && removed.includes(name)).map(({ name }) => name);
+  const blocked = kept.length === 0 ? '' : `. Destroy is blocked for ${kept.join(', ')}`;
   const advice =
     removed.length === 0
       ? 'Otherwise use --lab for a separate lab'
       : `${absent(removed)}. Restore the manifest entry, use --lab for a separate lab`;
   return `${[...renamed, advice].join('. ')}, or destroy the node${blocked}`;
-}
-
-function withoutRenamed({ nodes, renames = [] }: PlanFailures['nodes_removed']): readonly NodeName[] {
-  return nodes.filter((name) => !renames.some(({ holder }) => holder === name));
 }
 
 function describeAddressHolder({ node, holder, freedBy, isRename, next }: PlanFailures['address_taken']): string {
@@ -316,71 +218,35 @@ function describeAddressHolder({ node, holder, freedBy, isRename, next }: PlanFa
   return `belongs to ${holder} until that node is ${release}${next === null ? ', which is also blocked' : ''}`;
 }
 
-function describeRequiredRecreate(f: PlanFailures['recreate_required']): string {
-  const { reloadable = [] } = f;
-  const sentence = (names: readonly NodeName[], text: string): readonly string[] =>
-    names.length === 0
-      ? []
-      : [`${names.map((name) => formatChangedNode(name, f.changedFields[name])).join(', ')}: ${text}`];
-  const blocked = f.blocked.filter((name) => !reloadable.includes(name));
-  const advice = blocked.length === 0 ? shrinkAdvice(f) : describeBlockedRecreate(blocked);
-  return [
-    ...sentence(
-      reloadable,
-      f.keepsShares === true
-        ? 'a data disk was added. Attach it with reload, which restarts the VM and keeps its disks'
-        : 'the shares changed. Apply them with reload --shares, which restarts the VM and keeps its disks',
-    ),
-    ...sentence(
-      f.nodes.filter((name) => !reloadable.includes(name)),
-      `the change needs a recreate, which erases the root disk and non-persistent data disks${advice}`,
-    ),
-  ].join('. ');
+/** Has one sentence for each action, with the changes that need it. */
+function describeChanges({ causes, opening }: RefusedChanges, run: (command: NextCommand) => string): string {
+  const sentences: string[] = [];
+  for (const action of ['resize', 'reload', 'recreate'] as const) {
+    const nodes = causes.filter((node) => node.action === action);
+    const labels = nodes.map((node) => {
+      const paths = changesFor(node, action).map(({ path }) => path);
+      return `${node.name} (${paths.join(', ')})`;
+    });
+    if (nodes.length > 0) sentences.push(`${labels.join(', ')}: the change needs ${describeAction(action, nodes)}`);
+  }
+  if (opening !== undefined) {
+    sentences.push(`To keep ${opening.nodes.join(', ')} closed, set vm_internet: false`);
+    sentences.push(`To allow internet access, run ${run(opening.command)}`);
+  }
+  return sentences.join('. ');
 }
 
-/** Users run every suggestion in order, so a node that can be reloaded is left out of the recreate. */
-function suggestReloadOrRecreate(f: PlanFailures['recreate_required']): readonly NextCommand[] {
-  const { nodes, blocked, reloadable = [] } = f;
-  const recreate = suggestUnlessBlocked('recreate', { nodes, blocked: [...blocked, ...reloadable] });
-  return [...resumeFirst(f), ...suggestReload(f), ...recreate];
-}
-
-/** Opening a node is the user's decision, so it is never the suggested command. */
-function suggestReload({ reloadable = [], waiting = [], opened = [], keepsShares }: Reloads): readonly NextCommand[] {
-  const scope = reloadable.filter((name) => !waiting.includes(name) && !opened.includes(name));
-  return scope.length === 0 ? [] : [commandArguments({ verb: 'reload', scope, shares: keepsShares === false })];
-}
-
-function openingAdvice({ opened = [], keepsShares }: Reloads, run: (command: NextCommand) => string): string {
-  if (opened.length === 0) return '';
-  const reload = run(commandArguments({ verb: 'reload', scope: opened, shares: keepsShares === false }));
-  return `. To keep ${opened.join(', ')} closed, set vm_internet: false. To allow internet access, run ${reload}`;
-}
-
-function resumeFirst({ suspended }: Suspended): readonly NextCommand[] {
-  return suspended === undefined ? [] : [['resume', ...suspended]];
-}
-
-function formatChangedNode(name: string, paths: readonly string[] = []): string {
-  return paths.length === 0 ? name : `${name} (${paths.join(', ')})`;
-}
-
-/** Suggests the command for the nodes on which it is not blocked. */
-function suggestUnlessBlocked(command: string, { nodes, blocked }: AffectedNodes): readonly NextCommand[] {
-  const unblocked = nodes.filter((name) => !blocked.includes(name));
-  return unblocked.length === 0 ? [] : [[command, ...unblocked]];
+function describeAction(action: 'resize' | 'reload' | 'recreate', nodes: readonly RefusalCause[]): string {
+  if (action === 'resize') return 'a resize, which keeps all data';
+  const reload = nodes.some((node) => hasChange(node, 'share')) ? 'reload --shares' : 'a reload';
+  if (action === 'reload') return `${reload}, which restarts the VM and keeps its disks`;
+  const blocked = nodes.filter(({ isBlocked }) => isBlocked).map(({ name }) => name);
+  const advice = blocked.length === 0 ? shrinkAdvice(nodes) : describeBlockedRecreate(blocked);
+  return `a recreate, which erases the root disk and non-persistent data disks${advice}`;
 }
 
 function describeBlockedRecreate(blockedNodes: readonly string[]): string {
   return blockedNodes.length === 0 ? '' : `. Recreate is blocked for ${blockedNodes.join(', ')}`;
-}
-
-/** If the recreate is blocked, suggests `plan`, which shows the reason for each node. */
-function suggestJointRecreate({
-  outdatedNodes,
-  blockedNodes,
-}: PlanFailures['whole_recreate_required']): readonly NextCommand[] {
-  return blockedNodes.length === 0 ? [['recreate', ...outdatedNodes]] : [['plan']];
 }
 
 function describeJointRecreate({ outdatedNodes }: PlanFailures['envelope_changed']): string {
@@ -398,9 +264,11 @@ function unprotectAdvice({ command }: PlanFailures['node_protected']): string {
 }
 
 /** A smaller disk size is usually a mistake, so show the settings that keep the disk. */
-function shrinkAdvice({ nodes, shrunkDisks }: PlanFailures['recreate_required']): string {
-  const settings = nodes.flatMap((name) => {
-    const sizes = shrunkDisks[name] ?? [];
+function shrinkAdvice(nodes: readonly RefusalCause[]): string {
+  const settings = nodes.flatMap(({ name, changes }) => {
+    const sizes = changes.flatMap(({ kind, path, from }) =>
+      kind === 'disk_shrunk' ? `${path} = ${String(from)}` : [],
+    );
     return sizes.length === 0 ? [] : [`${sizes.join(' and ')} for ${name}`];
   });
   return settings.length === 0 ? '' : `. Disks cannot shrink. To keep them, set ${settings.join(', ')}`;

@@ -11,6 +11,7 @@ import type { HostFailures } from './host.ts';
 import type { ImageFailures } from './image.ts';
 import type { LabFailures } from './lab.ts';
 import type { ManifestFailures } from './manifest.ts';
+import type { NodeSelectionFailures } from './node-selection.ts';
 import type { PlanFailures } from './plan.ts';
 import type { ProvisionFailures } from './provision.ts';
 import type { RemoteFailures } from './remote.ts';
@@ -55,6 +56,7 @@ export function all<T>(results: readonly Result<T>[]): Result<readonly T[]> {
 export interface FailureFields
   extends ManifestFailures,
     PlanFailures,
+    NodeSelectionFailures,
     StateFailures,
     HostFailures,
     QemuFailures,

@@ -4,7 +4,8 @@ import { compareText } from '../base/text.ts';
 import type { NodeRecord, LabState } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
-import type { DesiredNode, TakenAddress } from './model.ts';
+import type { TakenAddress } from './conflicts.ts';
+import type { DesiredNode } from './model.ts';
 
 export type HeldAddress = Omit<TakenAddress, 'next'>;
 

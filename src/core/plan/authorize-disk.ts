@@ -72,7 +72,7 @@ function diskRefusal(
   target: { readonly record: NodeRecord; readonly named: NamedDisk | null; readonly path: string },
 ): Failure {
   const { record, named, path } = target;
-  if (reason === 'not_created') return failure(reason, { nodes: [record.name], blocked: [] });
+  if (reason === 'not_created') return failure(reason, { nodes: [record.name], next: [['up', record.name]] });
   if (reason !== 'disk_retained') return failure(reason, { nodes: [record.name] });
   return named?.resource.state === 'retained'
     ? failure(reason, { node: record.name, path })

@@ -102,7 +102,9 @@ function phaseFailures(decisions: readonly StateDecision[]): readonly Failure[] 
     const refused = decisions.filter(({ authority }) => 'refuse' in authority && authority.refuse === reason);
     const nodes = refused.map(({ record }) => record.name);
     if (nodes.length === 0) return [];
-    return [reason === 'not_created' ? failure(reason, { nodes, blocked: [] }) : failure(reason, { nodes })];
+    return [
+      reason === 'not_created' ? failure(reason, { nodes, next: [['up', ...nodes]] }) : failure(reason, { nodes }),
+    ];
   });
 }
 

@@ -1,76 +1,46 @@
 // Finds what prevents a command on a node: protection, incompatible retained disks and interrupted changes.
-import { type NodeName, unreachable, type Uuid } from '../base/primitives.ts';
+import type { NodeName, Uuid } from '../base/primitives.ts';
 import { failure, type Failure } from '../errors/result.ts';
 import type { SharedPolicy } from '../spec/spec.ts';
 import type { NodeRecord, RegistrationStatus, LabState } from '../state/model.ts';
 import { hasSucceeded } from '../state/operations.ts';
 import type { DiskRef } from './actions.ts';
+import { changedDisks, hasChange } from './changes.ts';
+import type { Blocker, UnfinishedChange } from './conflicts.ts';
 import { compareEnvelope } from './diff.ts';
 import { disksToKeep, findDiskMismatches } from './disks.ts';
-import type { UnfinishedChange, DesiredNode, Blocker, PlanNode } from './model.ts';
+import type { DesiredNode, NodeDiff, PlanAction, PlanNode } from './model.ts';
 import { creationBegan } from './step-kinds.ts';
 import { sharedAddress } from './address-conflicts.ts';
 
-type Planned = Pick<PlanNode, 'name' | 'outcome' | 'committed' | 'desired'>;
-
-/** Returns the blockers of a node that are visible in the state, without probing the host. */
-export function findBlockers(node: Planned, state: LabState | null): readonly Blocker[] {
-  const { name, outcome, committed, desired } = node;
+export function findBlockers(action: PlanAction, node: NodeDiff, state: LabState | null): readonly Blocker[] {
+  const { name, committed, desired } = node;
   if (state === null || committed?.phase === 'destroying' || committed?.phase === 'creating') return [];
-  const wasProtected = state.lab?.applied[name]?.protect === true;
-  const hasProtection = desired === null ? wasProtected : isProtected({ desired, wasProtected });
-  switch (outcome) {
-    case 'missing':
-      return hasProtection ? [{ kind: 'protected', command: 'destroy' }] : [];
-    case 'recreate':
-    case 'envelope-drift':
-      return [
-        ...(hasProtection ? [{ kind: 'protected', command: 'recreate' } as const] : []),
-        ...retainedDiskBlockers(desired, state),
-      ];
-    case 'create':
-      return retainedDiskBlockers(desired, state);
-    case 'resize':
-    case 'unchanged':
-      return [];
-    default:
-      return unreachable(outcome);
-  }
-}
-
-function retainedDiskBlockers(desired: DesiredNode | null, state: LabState): readonly Blocker[] {
-  if (desired === null) return [];
-  return findDiskMismatches(desired.spec, state).map((mismatch) => ({ kind: 'kept_disk', ...mismatch }) as const);
+  const protection = [failure('node_protected', { nodes: [name], command: action })];
+  if (desired === null) return state.lab?.applied[name]?.protect === true ? protection : [];
+  if (action !== 'create' && action !== 'reload' && action !== 'recreate') return [];
+  const disks = findDiskMismatches(desired.spec, state)
+    .filter(({ path }) => action !== 'reload' || changedDisks(node, 'disk_added').some((disk) => disk.path === path))
+    .map((mismatch) => failure('retained_incompatible', { node: name, ...mismatch }));
+  return action === 'recreate' && isProtected(node) ? [...protection, ...disks] : disks;
 }
 
 /** Applied protection lasts until the manifest says `vm_protect: false`, so that deleting a line cannot cost a disk. */
-export function isProtected(node: {
-  readonly desired: Pick<DesiredNode, 'protect' | 'removesProtection'>;
-  readonly wasProtected: boolean;
-}): boolean {
-  return node.desired.protect || (node.wasProtected && !node.desired.removesProtection);
+export function isProtected(node: NodeDiff): boolean {
+  const { desired } = node;
+  return desired !== null && (desired.protect || (hasChange(node, 'protection_removed') && !desired.removesProtection));
 }
 
-type BlockedNode = Pick<PlanNode, 'name' | 'obstacles'>;
-
-/** Converts blockers to the failures that the blocked commands would report. */
-export function blockerFailures(nodes: readonly BlockedNode[]): readonly Failure[] {
-  const protectionFailures = (['recreate', 'destroy'] as const).flatMap((command): readonly Failure[] => {
-    const names = nodes.filter((node) => isProtectedFrom(node, command)).map(({ name }) => name);
-    return names.length === 0 ? [] : [failure('node_protected', { nodes: names, command })];
+/** Lists the blockers of the nodes, with one failure for all nodes that are protected from the same command. */
+export function blockerFailures(planned: readonly Pick<PlanNode, 'blockers'>[]): readonly Failure[] {
+  const all = planned.flatMap(({ blockers }) => blockers);
+  const protections = ['recreate', 'destroy'].flatMap((command) => {
+    const nodes = all.flatMap((each) =>
+      each.reason === 'node_protected' && each.command === command ? each.nodes : [],
+    );
+    return nodes.length === 0 ? [] : [failure('node_protected', { nodes, command })];
   });
-  const diskFailures = nodes.flatMap(({ name: node, obstacles }) =>
-    obstacles.flatMap((each): readonly Failure[] => {
-      if (each.kind !== 'kept_disk') return [];
-      const { path, problem, remedy, deletable } = each;
-      return [failure('retained_incompatible', { node, path, problem, remedy, deletable })];
-    }),
-  );
-  return [...protectionFailures, ...diskFailures];
-}
-
-function isProtectedFrom({ obstacles }: BlockedNode, command: 'recreate' | 'destroy'): boolean {
-  return obstacles.some((each) => each.kind === 'protected' && each.command === command);
+  return [...protections, ...all.filter(({ reason }) => reason !== 'node_protected')];
 }
 
 /** Builds the failure for a command that needs a running VM. */

@@ -13,7 +13,7 @@ import {
   supersededDispositions,
   replacementDispositions,
 } from './disks.ts';
-import { internetChange } from './diff.ts';
+import { hasChange } from './changes.ts';
 import type { LabPlan, PlanNode } from './model.ts';
 
 /** Describes a recreate with one line per disk, using the sizes in the state. */
@@ -54,7 +54,7 @@ export function replacementLines(
       `node ${name} (${title})`,
       ...leftovers,
       ...diskLines(disks),
-      ...(internetChange(planned) === 'opens' ? ['  opens   internet access, which the node does not have now'] : []),
+      ...(hasChange(planned, 'internet_opened') ? ['  opens   internet access, which the node does not have now'] : []),
       ...repeatedStepLines(planned, disks),
       ...dependentSnapshots(state, [name]).map((snapshot) => unusableSnapshotLine(snapshot, name)),
     ];

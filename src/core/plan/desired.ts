@@ -173,7 +173,7 @@ export function appliedDiffers(state: LabState, plan: Plan): boolean {
   if (stringify(lab.groups) !== stringify(withPlannedGroups(lab, state, plan).groups)) return true;
   return plan.nodes.some((node) => {
     const applied = lab.applied[node.name];
-    if (node.desired === null || node.outcome !== 'unchanged') return false;
+    if (node.desired === null || node.action === 'create') return false;
     return (
       applied === undefined || stringify(applied) !== stringify(inheritHostPorts(state, appliedNode(node.desired)))
     );

@@ -1,4 +1,4 @@
-// Compares desired nodes with the state and classifies the differences.
+// Compares desired nodes with the state and lists the changes.
 import type { NodeName } from '../base/primitives.ts';
 import { pendingGuestUpdates } from '../guest/pending.ts';
 import { writeDisk } from '../manifest/device-readers.ts';
@@ -7,7 +7,6 @@ import {
   type SpecVariable,
   specVariables,
   variableNames,
-  variables,
   writeValue,
 } from '../manifest/variables.ts';
 import { describeNic, type NicSpec } from '../spec/nics.ts';
@@ -26,82 +25,8 @@ import { formatSize } from '../spec/units.ts';
 import type { NodeRecord, LabState } from '../state/model.ts';
 import { formatForwards } from '../state/queries.ts';
 import { requestedSpec, isResizeOpen, observedSpec } from '../state/resize.ts';
-import type { Change, CommittedNode, DesiredNode, ClassifiedChange, Outcome, PlanNode } from './model.ts';
-
-interface Difference {
-  /** Null when nothing exists. */
-  readonly committed: CommittedNode | null;
-  readonly isWanted: boolean;
-  readonly drifts: boolean;
-  readonly changes: readonly ClassifiedChange[];
-}
-
-/** Returns the most disruptive outcome that applies to a node. */
-export function classify({ committed, isWanted, drifts, changes }: Difference): Outcome {
-  if (committed === null) return 'create';
-  if (!isWanted) return 'missing';
-  if (drifts) return 'envelope-drift';
-  // Some of its files are already deleted.
-  if (committed.phase === 'destroying') return 'recreate';
-  if (changes.some((change) => change.needs === 'recreate')) return 'recreate';
-  if (changes.some((change) => change.needs === 'resize')) return 'resize';
-  if (committed.phase !== 'creating') return 'unchanged';
-  // An unfinished creation continues with the NICs that it began with.
-  return changesNics({ changes }) ? 'recreate' : 'create';
-}
-
-/** True if the node's NICs, their names or its internet access differ from the manifest. Only a restart applies that. */
-export function changesNics({ changes }: Pick<PlanNode, 'changes'>): boolean {
-  return changes.some(({ needs }) => needs === 'restart');
-}
-
-/** Tells whether the plan gives internet access to an existing node, or takes it away. */
-export function internetChange({ changes }: Pick<PlanNode, 'changes'>): 'opens' | 'closes' | null {
-  const change = changes.find(({ path }) => path === 'vm_internet');
-  if (change === undefined) return null;
-  return change.to === false ? 'closes' : 'opens';
-}
-
-type ComparedPlanNode = Pick<PlanNode, 'outcome' | 'committed' | 'changes' | 'desired'>;
-
-/**
- * True if `reload` applies all changes of a node whose outcome is `resize` or `recreate`. Added disks and changed shares
- * keep the outcome `recreate`, on which programs rely.
- */
-export function isReloadable(node: ComparedPlanNode): boolean {
-  const { outcome, committed, changes } = node;
-  if (committed?.phase !== 'committed') return false;
-  if (outcome === 'resize') return changesNics(node);
-  if (outcome !== 'recreate' || hidesMount(node)) return false;
-  return changes.every((change) => change.needs !== 'recreate' || isShareChange(change) || isAddedDisk(change));
-}
-
-export function changesShares({ changes }: Pick<PlanNode, 'changes'>): boolean {
-  return changes.some(isShareChange);
-}
-
-/** The mount paths and names of the data disks that the node lacks. */
-export function addedDiskPaths({ changes }: Pick<PlanNode, 'changes'>): readonly string[] {
-  return changes.filter(isAddedDisk).map(({ path }) => path.slice('vm_disks['.length, -1));
-}
-
-function isShareChange({ path }: Change): boolean {
-  return path.startsWith('vm_shares[');
-}
-
-function isAddedDisk({ path, from }: Change): boolean {
-  return path.startsWith('vm_disks[') && from === null;
-}
-
-/** A guest mounts its existing disks and shares at boot, so a disk that setup then mounts above them would hide them. */
-function hidesMount(node: ComparedPlanNode): boolean {
-  const { disks = [], shares = [] } = node.desired?.spec ?? {};
-  const added = addedDiskPaths(node);
-  const mounted = [...disks.map(({ path }) => path), ...shares.map(({ guest }) => guest)].filter(
-    (mount) => !added.includes(mount) && node.changes.every(({ path }) => path !== `vm_shares[${mount}]`),
-  );
-  return mounted.some((mount) => added.some((path) => mount.startsWith(`${path}/`)));
-}
+import type { Change, NodeChange, ValueKind } from './changes.ts';
+import type { DesiredNode, CommittedNode } from './model.ts';
 
 export interface ExistingNode extends CommittedNode {
   readonly record: NodeRecord;
@@ -135,14 +60,16 @@ export function existingNodes(state: LabState | null): ReadonlyMap<string, Exist
  * Lists the changed fields. During an unfinished resize, the observed, applied and requested sizes must all match the
  * desired size. The first mismatch is reported.
  */
-export function compareExisting({ compared, record }: ExistingNode, desired: DesiredNode): readonly ClassifiedChange[] {
+export function compareExisting({ compared, record }: ExistingNode, desired: DesiredNode): readonly NodeChange[] {
   const applied = compareNode(compared, desired);
   if (!isResizeOpen(record)) return applied;
   const against = (sizes: NodeSpec) =>
     compareNode({ ...compared, spec: withSizes(compared.spec, sizesOf(sizes)) }, desired);
   // A size that was only requested can be abandoned without a recreate.
-  const requested = against(requestedSpec(record)).map((change) => ({ ...change, needs: 'resize' as const }));
-  const byPath = new Map<string, ClassifiedChange>();
+  const requested = against(requestedSpec(record)).map(
+    (change): NodeChange => (change.kind === 'disk_shrunk' ? { ...change, kind: 'disk_resized' } : change),
+  );
+  const byPath = new Map<string, NodeChange>();
   for (const change of [...against(observedSpec(record)), ...applied, ...requested]) {
     if (!byPath.has(change.path)) byPath.set(change.path, change);
   }
@@ -156,61 +83,60 @@ interface ComparedNode {
   readonly ports: readonly PortForward[];
 }
 
-const changeOrder: readonly string[] = ['address', ...variableNames, 'control'];
+/** The kind of a change to a variable, by the class that its descriptor declares. */
+const variableKinds = { record: 'setting', resize: 'vm_resized', restart: 'nic', recreate: 'fixed_property' } as const;
 
 /** Lists the changed fields in the order of the variable table. */
-function compareNode(from: ComparedNode, to: ComparedNode): readonly ClassifiedChange[] {
+function compareNode(from: ComparedNode, to: ComparedNode): readonly NodeChange[] {
   const [a, b] = [from.spec, to.spec];
+  const value = (kind: ValueKind, name: string, before: unknown, after: unknown) =>
+    [name, compareValue(kind, name, before, after)] as const;
   // Nodes are matched by name, so the name cannot differ.
-  const derived: Record<Exclude<DerivedField | keyof ComparedNode, 'name' | 'spec'>, readonly ClassifiedChange[]> = {
-    address: compareValue('recreate', 'address', a.address, b.address),
-    image: compareValue(variables.vm_image.change, 'vm_image', a.image, b.image),
-    userDataSha256: compareValue(variables.vm_user_data.change, 'vm_user_data', formatDigest(a), formatDigest(b)),
-    nics: compareNics(a.nics ?? [], b.nics ?? []),
-    domain: compareValue(variables.vm_domain.change, 'vm_domain', a.domain ?? null, b.domain ?? null),
-    ports: compareValue(variables.vm_ports.change, 'vm_ports', formatForwards(from.ports), formatForwards(to.ports)),
-    protect: compareValue(variables.vm_protect.change, 'vm_protect', from.protect, to.protect),
-    control: compareValue(variables.admin_ip.change, 'control', a.control, b.control),
+  const derived: Record<Exclude<DerivedField | keyof ComparedNode, 'name' | 'spec'>, ReturnType<typeof value>> = {
+    address: value('fixed_property', 'address', a.address, b.address),
+    image: value('fixed_property', 'vm_image', a.image, b.image),
+    userDataSha256: value('fixed_property', 'vm_user_data', formatDigest(a), formatDigest(b)),
+    nics: ['vm_nics', compareNics(a.nics ?? [], b.nics ?? [])],
+    domain: value('setting', 'vm_domain', a.domain ?? null, b.domain ?? null),
+    ports: value('setting', 'vm_ports', formatForwards(from.ports), formatForwards(to.ports)),
+    protect: value(to.protect ? 'setting' : 'protection_removed', 'vm_protect', from.protect, to.protect),
+    control: value('setting', 'control', a.control, b.control),
   };
-  const direct = specVariables.flatMap((variable) => compareVariable(variable, a, b));
-  const rank = ({ path }: Change): number => changeOrder.indexOf(path.replace(/\[.*/s, ''));
-  return [...direct, ...Object.values(derived).flat()].sort((left, right) => rank(left) - rank(right));
+  const byName = new Map(Object.values(derived));
+  for (const variable of specVariables) byName.set(variable.name, compareVariable(variable, a, b));
+  return ['address', ...variableNames, 'control'].flatMap((name) => byName.get(name) ?? []);
 }
 
-function compareVariable(variable: SpecVariable, a: NodeSpec, b: NodeSpec): readonly ClassifiedChange[] {
+function compareVariable(variable: SpecVariable, a: NodeSpec, b: NodeSpec): readonly NodeChange[] {
   const { name, field, change } = variable;
-  if (field === 'disks') return compareDisks(a.disks, b.disks);
+  if (field === 'disks') return compareDisks(a, b);
   if (field === 'shares') return compareShares(a.shares, b.shares);
-  const needs = change === 'grow' ? growthNeeds(a[field], b[field]) : change;
-  return compareValue(needs, name, writeValue(variable, a[field]), writeValue(variable, b[field]));
+  const [from, to] = [writeValue(variable, a[field]), writeValue(variable, b[field])];
+  if (field === 'internet') return compareValue(to === false ? 'internet_closed' : 'internet_opened', name, from, to);
+  return compareValue(change === 'grow' ? sizeKind(a[field], b[field]) : variableKinds[change], name, from, to);
 }
 
-function compareValue(
-  needs: ClassifiedChange['needs'],
-  path: string,
-  from: unknown,
-  to: unknown,
-): readonly ClassifiedChange[] {
-  return from === to || canonicalJson(from) === canonicalJson(to) ? [] : [{ path, from, to, needs }];
+function compareValue(kind: ValueKind, path: string, from: unknown, to: unknown): readonly NodeChange[] {
+  return from === to || canonicalJson(from) === canonicalJson(to) ? [] : [{ kind, path, from, to }];
 }
 
-function growthNeeds(fromBytes: number, toBytes: number): ClassifiedChange['needs'] {
-  return toBytes > fromBytes ? 'resize' : 'recreate';
+function sizeKind(fromBytes: number, toBytes: number): ValueKind {
+  return toBytes > fromBytes ? 'disk_resized' : 'disk_shrunk';
 }
 
-function compareShares(from: readonly ShareSpec[], to: readonly ShareSpec[]): readonly ClassifiedChange[] {
+function compareShares(from: readonly ShareSpec[], to: readonly ShareSpec[]): readonly NodeChange[] {
   const guests = [...new Set([...from, ...to].map((share) => share.guest))].sort();
-  return guests.flatMap((guest): readonly ClassifiedChange[] => {
+  return guests.flatMap((guest): readonly NodeChange[] => {
     const a = from.find((share) => share.guest === guest);
     const b = to.find((share) => share.guest === guest);
-    return compareValue(variables.vm_shares.change, `vm_shares[${guest}]`, a ?? null, b ?? null);
+    return compareValue('share', `vm_shares[${guest}]`, a ?? null, b ?? null);
   });
 }
 
-function compareNics(from: readonly NicSpec[], to: readonly NicSpec[]): readonly ClassifiedChange[] {
+function compareNics(from: readonly NicSpec[], to: readonly NicSpec[]): readonly NodeChange[] {
   const describe = (nic: NicSpec | undefined): string | null => (nic === undefined ? null : describeNic(nic));
   return (from.length > to.length ? from : to).flatMap((_, index) =>
-    compareValue(variables.vm_nics.change, `vm_nics[${index}]`, describe(from[index]), describe(to[index])),
+    compareValue('nic', `vm_nics[${index}]`, describe(from[index]), describe(to[index])),
   );
 }
 
@@ -218,15 +144,18 @@ function formatDigest({ userDataSha256 }: NodeSpec): string | null {
   return userDataSha256 === null ? null : `sha256:${userDataSha256}`;
 }
 
-/** Matches disks by id. Only growth, mount options and enabling `persistent` avoid the outcome `recreate`. */
-function compareDisks(from: readonly DiskSpec[], to: readonly DiskSpec[]): readonly ClassifiedChange[] {
+/** Matches disks by id. */
+function compareDisks(current: NodeSpec, desired: NodeSpec): readonly NodeChange[] {
+  const [from, to] = [current.disks, desired.disks];
   const ids = [...new Set([...from, ...to].map((disk) => disk.id))].sort();
-  const changes = ids.flatMap((id) => {
+  const changes = ids.flatMap((id): readonly NodeChange[] => {
     const a = from.find((disk) => disk.id === id);
     const b = to.find((disk) => disk.id === id);
-    if (a !== undefined && b !== undefined) return compareDisk(a, b);
-    const [before, after] = [a, b].map((disk) => (disk === undefined ? null : writeDisk(disk)));
-    return compareValue('recreate', `vm_disks[${(a ?? b)?.path ?? id}]`, before, after);
+    if (b === undefined)
+      return a ? [{ kind: 'disk_removed', disk: a, path: `vm_disks[${a.path}]`, from: writeDisk(a), to: null }] : [];
+    if (a !== undefined) return compareDisk(a, b);
+    const kind = hidesMount(b, current, desired) ? 'disk_added_above_mount' : 'disk_added';
+    return [{ kind, disk: b, path: `vm_disks[${b.path}]`, from: null, to: writeDisk(b) }];
   });
   // The order of raw disks decides their device names.
   const [before, shared] = [sharedRawDiskOrder(from, to), sharedRawDiskOrder(to, from)];
@@ -234,19 +163,28 @@ function compareDisks(from: readonly DiskSpec[], to: readonly DiskSpec[]): reado
   const wanted = sharedRawDiskOrder(to, to);
   const isInserted = shared.some((name, index) => wanted[index] !== name);
   const after = isInserted ? wanted : shared;
-  return [...changes, ...compareValue('recreate', 'vm_disks[raw].order', before.join(', '), after.join(', '))];
+  return [...changes, ...compareValue('fixed_property', 'vm_disks[raw].order', before.join(', '), after.join(', '))];
 }
 
-function compareDisk(a: DiskSpec, b: DiskSpec): readonly ClassifiedChange[] {
+/** A guest mounts its existing disks and shares at boot, so a disk that setup then mounts above them would hide them. */
+function hidesMount(added: DiskSpec, current: NodeSpec, desired: NodeSpec): boolean {
+  const disks = desired.disks.filter(({ id }) => current.disks.some((disk) => disk.id === id));
+  const shares = desired.shares.filter((share) => current.shares.map(canonicalJson).includes(canonicalJson(share)));
+  const mounts = [...disks.map(({ path }) => path), ...shares.map(({ guest }) => guest)];
+  return mounts.some((mount) => mount.startsWith(`${added.path}/`));
+}
+
+function compareDisk(a: DiskSpec, b: DiskSpec): readonly NodeChange[] {
   const path = `vm_disks[${a.path}]`;
   const [fromSize, toSize] = [formatSize(a.sizeBytes), formatSize(b.sizeBytes)];
-  const changes: Record<Exclude<keyof DiskSpec, 'id'>, readonly ClassifiedChange[]> = {
-    path: compareValue('recreate', `${path}.path`, a.path, b.path),
-    sizeBytes: compareValue(growthNeeds(a.sizeBytes, b.sizeBytes), `${path}.size`, fromSize, toSize),
-    fs: compareValue('recreate', `${path}.fs`, a.fs, b.fs),
-    // Removing persistence puts data at risk, so `up` must not apply it.
-    persistent: compareValue(b.persistent ? 'record' : 'recreate', `${path}.persistent`, a.persistent, b.persistent),
-    options: compareValue('record', `${path}.options`, a.options ?? [], b.options ?? []),
+  // Removing persistence puts data at risk, so `up` must not apply it.
+  const persistenceKind = b.persistent ? 'disk_setting' : 'fixed_property';
+  const changes: Record<Exclude<keyof DiskSpec, 'id'>, readonly NodeChange[]> = {
+    path: compareValue('fixed_property', `${path}.path`, a.path, b.path),
+    sizeBytes: compareValue(sizeKind(a.sizeBytes, b.sizeBytes), `${path}.size`, fromSize, toSize),
+    fs: compareValue('fixed_property', `${path}.fs`, a.fs, b.fs),
+    persistent: compareValue(persistenceKind, `${path}.persistent`, a.persistent, b.persistent),
+    options: compareValue('disk_setting', `${path}.options`, a.options ?? [], b.options ?? []),
   };
   return Object.values(changes).flat();
 }
@@ -285,56 +223,4 @@ export function compareEnvelope(from: SharedPolicy, to: SharedPolicy): readonly 
     { path: 'vm_network', from: from.runtime.network, to: to.runtime.network },
   ];
   return pairs.filter((pair) => pair.from !== pair.to);
-}
-
-/** Smaller guests do not boot with the memory hot-plug device, so they start without it. */
-const hotplugMemoryFloorBytes = 512 * 2 ** 20;
-
-export interface HotplugLimits {
-  /** Memory at power-on. A live resize cannot go below it. */
-  readonly bootMemoryBytes: number;
-  /** The most CPUs that both QEMU and the guest kernel accept; null if neither limit was recorded. */
-  readonly maxCpus: number | null;
-  /** Headroom above boot memory: 0 if QEMU or the guest lacks hot-plug, null if not recorded. */
-  readonly hotplugMemoryBytes: number | null;
-}
-
-type ResizeMode = 'live' | 'restart';
-
-/** Decides whether a running VM needs a restart to resize. Disks always grow live. */
-export function chooseResizeMode(
-  from: Pick<NodeSpec, 'cpus' | 'memoryBytes'>,
-  to: Pick<NodeSpec, 'cpus' | 'memoryBytes'>,
-  limits: HotplugLimits,
-): ResizeMode {
-  const cpus = cpuResizeMode(from.cpus, to.cpus, limits);
-  const memory = memoryResizeMode(from.memoryBytes, to.memoryBytes, limits);
-  return cpus === 'live' && memory === 'live' ? 'live' : 'restart';
-}
-
-function cpuResizeMode(from: number, to: number, limits: HotplugLimits): ResizeMode {
-  // Unplugging a CPU and then adding one or resetting crashes QEMU 7.2 under TCG, and is untested elsewhere.
-  if (to < from) return 'restart';
-  return limits.maxCpus === null || to <= limits.maxCpus ? 'live' : 'restart';
-}
-
-function memoryResizeMode(from: number, to: number, limits: HotplugLimits): ResizeMode {
-  if (to === from) return 'live';
-  const plugged = to - limits.bootMemoryBytes;
-  if (limits.bootMemoryBytes < hotplugMemoryFloorBytes || plugged < 0) return 'restart';
-  return limits.hotplugMemoryBytes === null || plugged <= limits.hotplugMemoryBytes ? 'live' : 'restart';
-}
-
-/** Reads the limits recorded at the last start. */
-export function hotplugLimits(record: NodeRecord): HotplugLimits {
-  const outputs = record.vm.outputs;
-  const guest = record.guestSetup.outputs;
-  // Under TCG, recent kernels ignore QEMU's spare CPU slots.
-  const cpuLimits = [outputs.maxCpus ?? null, guest.possibleCpus ?? null].filter((limit) => limit !== null);
-  return {
-    bootMemoryBytes: outputs.bootMemoryBytes ?? record.spec.memoryBytes,
-    // The guest's limit can date from an earlier boot with fewer CPUs.
-    maxCpus: cpuLimits.length === 0 ? null : Math.max(record.spec.cpus, Math.min(...cpuLimits)),
-    hotplugMemoryBytes: guest.hasMemoryDriver === false ? 0 : (outputs.hotplugMemoryBytes ?? null),
-  };
 }

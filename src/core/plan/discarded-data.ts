@@ -4,6 +4,7 @@ import { persistentDisks, reattachableDisks } from '../state/disks.ts';
 import type { NodeRecord, Operation, LabState } from '../state/model.ts';
 import { existingInstances } from '../state/queries.ts';
 import { givenUpDisks, type Grant } from './actions.ts';
+import { changeRules } from './changes.ts';
 import type { Plan } from './model.ts';
 
 export function discardedByGrants(state: LabState | null, grants: readonly Grant[]): readonly Uuid[] {
@@ -39,10 +40,7 @@ export function affectedByPlan({
     if (grant.kind === 'create')
       affected.push(...reattachableDisks(state, desired.spec).map(({ diskUuid }) => diskUuid));
     const record = state.nodes[name];
-    const affectsDisks = changes.some(
-      ({ path, to }) => /^vm_disks?\b/u.test(path) || (path === 'vm_protect' && to === false),
-    );
-    if (record !== undefined && affectsDisks) affected.push(record.uuid);
+    if (record !== undefined && changes.some(({ kind }) => changeRules[kind].affectsData)) affected.push(record.uuid);
   }
   return affected;
 }

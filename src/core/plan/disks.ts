@@ -12,7 +12,7 @@ import {
 import type { NodeRecord, RetainedDisk, LabState } from '../state/model.ts';
 import { type Resource, allDisks } from '../state/resources.ts';
 import type { DiskRef } from './actions.ts';
-import type { Deletable, RetainedDiskProblem, DiskMismatch } from './model.ts';
+import type { Deletable, RetainedDiskProblem, DiskMismatch } from './conflicts.ts';
 import { teardownActions } from './step-sequences.ts';
 
 export interface DiskDisposition {

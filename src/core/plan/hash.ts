@@ -15,7 +15,7 @@ export function planHash(plan: LabPlan, sha256: Sha256): string {
   return lanedHash({ shared: { format: 3, envelope, runtime, drift, control }, named }, sha256);
 }
 
-function hashedNodeFields({ outcome, changes, effects, committed, desired, steps }: PlanNode): unknown {
+function hashedNodeFields({ released: { outcome, changes, effects }, committed, desired, steps }: PlanNode): unknown {
   const wanted =
     desired === null ? null : { specHash: desired.specHash, protect: desired.protect, ports: desired.ports };
   // `needs` is omitted, because the outcome and effects already cover it.

@@ -2,9 +2,10 @@
 // commands that transfer them.
 import type { NodeName } from '../base/primitives.ts';
 import { namesOf } from '../spec/spec.ts';
-import { namedNodes } from './command.ts';
+import { namedNodes, type PlanCommand } from './command.ts';
+import type { HeldName } from './conflicts.ts';
 import type { ExistingNode } from './diff.ts';
-import type { DesiredNode, HeldName, PlanCommand } from './model.ts';
+import type { DesiredNode } from './model.ts';
 
 /** A desired name or alias that another node still holds. */
 export interface ClaimedName {

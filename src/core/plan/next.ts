@@ -1,41 +1,16 @@
-// Names the action of each node, and the commands that perform it.
+// Chooses the commands that perform the action of each node.
 import { type NodeName, unreachable } from '../base/primitives.ts';
-import { commandArguments, namedNodes } from './command.ts';
-import { addedDiskPaths, changesNics, changesShares, isReloadable } from './diff.ts';
-import type { Blocker, HeldName, PlanAction, PlanCommand, PlanNode, TakenAddress } from './model.ts';
+import { hasChange } from './changes.ts';
+import { commandArguments, namedNodes, type PlanCommand } from './command.ts';
+import type { PlanNode } from './model.ts';
+import type { HeldName, TakenAddress } from './conflicts.ts';
 
 /** A node whose commands have not been chosen yet. */
 export type UnadvisedNode = Omit<PlanNode, 'next' | 'afterResume'>;
 
-export function chooseAction(
-  node: Pick<PlanNode, 'outcome' | 'committed' | 'changes' | 'effects' | 'settled' | 'desired'>,
-): PlanAction {
-  const { outcome, committed, changes, effects, settled } = node;
-  // A partly deleted instance cannot be used, and a partly created one continues only with its original spec.
-  if (committed?.phase === 'destroying' || (committed?.phase === 'creating' && outcome !== 'create')) return 'destroy';
-  switch (outcome) {
-    case 'create':
-      return 'create';
-    case 'unchanged':
-      if (settled) return 'none';
-      if (changesNics(node)) return 'reload';
-      return effects.starts && changes.length === 0 ? 'start' : 'update';
-    case 'resize':
-    case 'recreate':
-      return isReloadable(node) ? 'reload' : outcome;
-    case 'envelope-drift':
-      return 'recreate';
-    case 'missing':
-      return 'destroy';
-    default:
-      return unreachable(outcome);
-  }
-}
-
-/** The obstacles are those of a recreate. A reload deletes nothing, so only a disk that it adds can block it. */
-export function actionBlockers(node: UnadvisedNode): readonly Blocker[] {
-  if (node.action !== 'reload') return node.obstacles;
-  return node.obstacles.filter((each) => each.kind === 'kept_disk' && addedDiskPaths(node).includes(each.path));
+/** Opening a closed node is the user's decision, so such a reload is never the advice for a refusal or a conflict. */
+export function reloadOpens(node: UnadvisedNode): boolean {
+  return node.action === 'reload' && hasChange(node, 'internet_opened');
 }
 
 export interface NextContext {
@@ -49,8 +24,8 @@ export interface NextContext {
 
 /** Returns the command that performs the node's action, or that first frees its address. Ignores name conflicts. */
 export function nextCommand(node: UnadvisedNode, context: NextContext): PlanCommand | null {
-  const { name, action, outcome, effects } = node;
-  if (actionBlockers(node).length > 0) return null;
+  const { name, action, actionEffects: effects } = node;
+  if (node.blockers.length > 0) return null;
   const scope = [name];
   const taken = context.takenAddresses.find((each) => each.node === name);
   const onceAddressIsFree = (command: PlanCommand | null) => (taken === undefined ? command : taken.next);
@@ -63,13 +38,13 @@ export function nextCommand(node: UnadvisedNode, context: NextContext): PlanComm
     case 'update':
       return onceAddressIsFree({ verb: 'up', scope: context.movesControlRole ? 'lab' : scope });
     case 'reload':
-      return onceAddressIsFree({ verb: 'reload', scope, shares: changesShares(node) });
+      return onceAddressIsFree({ verb: 'reload', scope, shares: hasChange(node, 'share') });
     case 'resize':
       // Resizing a stopped VM does not start it, so it needs no address.
       if (!effects.starts && !effects.restarts) return { verb: 'resize', scope };
       return onceAddressIsFree({ verb: 'resize', scope });
     case 'recreate':
-      return outcome === 'envelope-drift' ? context.driftCommand : onceAddressIsFree({ verb: 'recreate', scope });
+      return node.isOutdated ? context.driftCommand : onceAddressIsFree({ verb: 'recreate', scope });
     case 'destroy': {
       const isRenamed = context.takenAddresses.some((each) => each.holder === name && each.isRename);
       return isRenamed ? null : { verb: 'destroy', scope };

@@ -1,4 +1,4 @@
-// Builds the plan: the outcome, action and effects of each node.
+// Builds the plan: the action of each node, and the conflicts between nodes.
 import type { NodeName, Sha256 } from '../base/primitives.ts';
 import { describeFailure } from '../errors/catalog.ts';
 import { suggestionRank } from '../errors/hints.ts';
@@ -6,15 +6,16 @@ import { fail, failure, type Failure, ok, type Result } from '../errors/result.t
 import type { ResolvedLab } from '../manifest/model.ts';
 import type { Provisioning } from '../provision/model.ts';
 import { describeStep, planNodeSteps, hasOpenSteps } from '../provision/status.ts';
-import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { compareAddresses } from '../spec/units.ts';
-import { type AppliedNode, isPersistentDisk, type NodeRecord, type LabState } from '../state/model.ts';
-import { recordedPower } from '../state/power.ts';
-import { isResizeOpen, isStartDue, observedSpec } from '../state/resize.ts';
+import type { LabState } from '../state/model.ts';
+import { isResizeOpen } from '../state/resize.ts';
 import { authorize } from './authorize.ts';
 import { type HeldAddress, heldAddresses, takenAddresses, withHolders } from './address-conflicts.ts';
 import { findBlockers, blockerFailures } from './blockers.ts';
-import { adviseNode, chooseAction, nextCommand, type NextContext, type UnadvisedNode } from './next.ts';
+import { changesFor, requiredAction } from './changes.ts';
+import type { PlanCommand } from './command.ts';
+import type { HeldName } from './conflicts.ts';
+import { adviseNode, nextCommand, type NextContext, reloadOpens, type UnadvisedNode } from './next.ts';
 import { claimedNames, resolveNameConflicts } from './name-conflicts.ts';
 import {
   effectiveControlNode,
@@ -24,42 +25,11 @@ import {
   selectNodes,
   peerUpdateTiming,
 } from './desired.ts';
-import {
-  addedDiskPaths,
-  changesNics,
-  classify,
-  compareExisting,
-  type Drift,
-  type ExistingNode,
-  existingNodes,
-  findDrift,
-  hotplugLimits,
-  chooseResizeMode,
-  internetChange,
-  isReloadable,
-} from './diff.ts';
-import {
-  addedDiskDispositions,
-  creationDispositions,
-  type DiskDisposition,
-  supersededDispositions,
-  replacementDispositions,
-} from './disks.ts';
+import { compareExisting, type Drift, type ExistingNode, existingNodes, findDrift } from './diff.ts';
+import { type EffectContext, predictEffects } from './effects.ts';
 import { planHash } from './hash.ts';
-import type {
-  Blocked,
-  CommittedNode,
-  DesiredNode,
-  Effects,
-  HeldName,
-  Outcome,
-  PendingWork,
-  Plan,
-  PlanAction,
-  LabPlan,
-  PlanCommand,
-  PlanSource,
-} from './model.ts';
+import type { LabPlan, NodeDiff, PendingWork, Plan, PlanAction, PlanSource, PredictedRefusal } from './model.ts';
+import { releasedView } from './released.ts';
 
 export interface PlanRequest {
   /** Null without a manifest, in which case the applied specs are used. */
@@ -112,12 +82,10 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
   const { desired, existing, scope } = compared;
   const { changes, outdatedNodes } = findDrift(existing.values(), desired);
   const keyRecipient = findKeyRecipient(compared, state);
-  const all = classifyNodes(compared, { state, outdatedNodes, keyRecipient }).map((node) =>
-    withAction(withSteps(node, request), state),
-  );
+  const all = diffNodes(compared, outdatedNodes).map((node) => planNode(node, { ...request, existing, keyRecipient }));
   const inScope = all.filter(({ name }) => scope === null || scope.includes(name));
   const drifts = changes.length > 0;
-  const blocked = all.filter(({ obstacles }) => obstacles.length > 0).map(({ name }) => name);
+  const blocked = all.filter(({ blockers }) => blockers.length > 0).map(({ name }) => name);
   const addressConflicts = heldAddresses(desired.nodes, state?.nodes ?? {});
   const driftGroup = findDriftGroup(compared, { outdatedNodes, blocked, addressConflicts });
   const taken = takenAddresses(addressConflicts, { drifts, blocked, outdatedNodes: driftGroup.outdatedNodes });
@@ -149,21 +117,60 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
   };
 }
 
-/** A node that needs a new instance has run no step. */
-function withSteps(node: ClassifiedNode, { provisioning, state }: PlanRequest): ClassifiedNode {
-  if (provisioning === undefined) return node;
-  const keepsInstance = node.outcome === 'unchanged' || node.outcome === 'resize' || isReloadable(node);
-  const steps = planNodeSteps(provisioning, node.name, keepsInstance ? state?.nodes[node.name] : null);
-  if (steps.length === 0) return node;
-  return hasOpenSteps(steps)
-    ? { ...node, steps, settled: false, pending: [...node.pending, 'steps'] }
-    : { ...node, steps };
+function diffNodes({ desired, existing, missing }: Comparison, outdated: ReadonlySet<NodeName>): readonly NodeDiff[] {
+  const wanted = desired.nodes.map((node) => ({ name: node.spec.name, address: node.spec.address, desired: node }));
+  const removed = missing.map(({ record: { name, address } }) => ({ name, address, desired: null }));
+  return [...wanted, ...removed].map((node): NodeDiff => {
+    const instance = existing.get(node.name);
+    if (instance === undefined) return { ...node, committed: null, changes: [], isOutdated: false, isResizing: false };
+    const { uuid, phase, record } = instance;
+    return {
+      ...node,
+      committed: { uuid, phase, ...(record.suspended && { suspended: true }) },
+      changes: node.desired === null ? [] : compareExisting(instance, node.desired),
+      isOutdated: node.desired !== null && outdated.has(node.name),
+      isResizing: isResizeOpen(record),
+    };
+  });
 }
 
-function withAction(node: ClassifiedNode, state: LabState | null): UnadvisedNode {
-  const action = chooseAction(node);
-  const actionEffects = action === 'reload' && state !== null ? reloadEffects(node, state) : node.effects;
-  return { ...node, action, actionEffects, obstacles: findBlockers(node, state) };
+function planNode(node: NodeDiff, context: EffectContext & Pick<PlanRequest, 'provisioning'>): UnadvisedNode {
+  const { state, provisioning } = context;
+  let action = chooseAction(node);
+  const actionEffects = predictEffects(action, node, context);
+  // A new instance has run no step.
+  const keepsInstance = action === 'update' || action === 'resize' || action === 'reload';
+  const record = keepsInstance ? state?.nodes[node.name] : null;
+  const steps = provisioning === undefined ? [] : planNodeSteps(provisioning, node.name, record);
+  const pending = findPendingWork(node, context);
+  if (hasOpenSteps(steps)) pending.push('steps');
+  if (action === 'update' && node.changes.length === 0) {
+    if (actionEffects.starts) action = 'start';
+    else if (pending.length === 0 && actionEffects.removes.length === 0) action = 'none';
+  }
+  const leaves = action === 'resize' ? changesFor(node, 'update').map(({ path }) => path) : [];
+  const planned = { ...node, action, actionEffects, blockers: findBlockers(action, node, state), pending, leaves };
+  return { ...planned, ...(steps.length > 0 && { steps }), released: releasedView(planned, context) };
+}
+
+/** `update` also stands for `start` and `none`, which depend on the node's effects and pending work. */
+function chooseAction(node: NodeDiff): PlanAction {
+  const { committed, desired, isOutdated } = node;
+  if (committed === null) return 'create';
+  // A partly deleted instance cannot be used.
+  if (desired === null || committed.phase === 'destroying') return 'destroy';
+  const action = isOutdated ? 'recreate' : requiredAction(node);
+  if (committed.phase === 'committed') return action;
+  // A partly created instance continues only with the devices that it began with.
+  return action === 'update' ? 'create' : 'destroy';
+}
+
+function findPendingWork({ name, desired, changes }: NodeDiff, { state, existing }: EffectContext): PendingWork[] {
+  const instance = existing.get(name);
+  const pending: PendingWork[] = [];
+  if (changes.length === 0 && state?.lab?.applied[name]?.specHash !== desired?.specHash) pending.push('record');
+  if (instance?.record.guestSetup.state !== 'complete' || instance.hasPendingUpdates) pending.push('guest_setup');
+  return pending;
 }
 
 /** Finds the nodes that must be recreated together to resolve drift. */
@@ -191,36 +198,14 @@ function heldNames(
 ): readonly HeldName[] {
   const claims = claimedNames(desired.nodes, existing);
   if (claims.length === 0) return [];
-  // A reload that opens a closed node is the user's decision, so it is not suggested for the sake of another node.
-  const opensNode = (node: UnadvisedNode): boolean => node.action === 'reload' && internetChange(node) === 'opens';
-  const commands = new Map(all.map((node) => [node.name, opensNode(node) ? null : nextCommand(node, context)]));
-  const creations = new Set(all.filter(({ outcome }) => outcome === 'create').map(({ name }) => name));
+  const commands = new Map(all.map((node) => [node.name, reloadOpens(node) ? null : nextCommand(node, context)]));
+  const creations = new Set(all.filter(({ action }) => action === 'create').map(({ name }) => name));
   return resolveNameConflicts({
     claims,
     commands,
     creations,
     desiredNodes: desired.nodes.map(({ spec }) => spec.name),
   });
-}
-
-function classifyNodes(
-  { desired, existing, missing }: Comparison,
-  {
-    state,
-    outdatedNodes,
-    keyRecipient,
-  }: Pick<PlanRequest, 'state'> & Pick<Drift, 'outdatedNodes'> & Pick<NodeContext, 'keyRecipient'>,
-): readonly ClassifiedNode[] {
-  const wanted = desired.nodes.map((node) =>
-    planDesired(node, {
-      existing: existing.get(node.spec.name),
-      applied: state?.lab?.applied[node.spec.name],
-      state,
-      drifts: outdatedNodes.has(node.spec.name),
-      keyRecipient,
-    }),
-  );
-  return [...wanted, ...missing.map(planMissing)];
 }
 
 /** A newly assigned control node is excluded, because it receives host keys during its own setup. */
@@ -233,16 +218,16 @@ function findKeyRecipient({ desired, scope }: Comparison, state: LabState | null
 }
 
 /** Converts a failure to a predicted refusal. */
-export function blockedBy(each: Failure): Blocked {
+export function blockedBy(each: Failure): PredictedRefusal {
   const { reason, message, next } = describeFailure(each);
   // Do not suggest `plan` in its own output.
   return { reason, nodes: nodesOf(each), message, next: next.filter(([verb]) => verb !== 'plan') };
 }
 
-function predictRefusals(plan: LabPlan): readonly Blocked[] {
+function predictRefusals(plan: LabPlan): readonly PredictedRefusal[] {
   const authorized = authorize({ command: 'up', plan });
   // `up` reports creation blockers in preflight, so `authorize` does not include them.
-  const creations = plan.nodes.filter(({ outcome }) => outcome === 'create');
+  const creations = plan.nodes.filter(({ action }) => action === 'create');
   const failures = [...(authorized.ok ? [] : authorized.failures), ...blockerFailures(creations)];
   return failures.map(blockedBy).sort((a, b) => suggestionRank(a.next[0] ?? []) - suggestionRank(b.next[0] ?? []));
 }
@@ -250,179 +235,6 @@ function predictRefusals(plan: LabPlan): readonly Blocked[] {
 function nodesOf(each: Failure): readonly string[] {
   if ('nodes' in each) return each.nodes;
   return 'node' in each ? [each.node] : [];
-}
-
-interface NodeContext {
-  readonly existing: ExistingNode | undefined;
-  readonly applied: AppliedNode | undefined;
-  readonly state: LabState | null;
-  readonly drifts: boolean;
-  readonly keyRecipient: NodeName | null;
-}
-
-type ClassifiedNode = Omit<UnadvisedNode, 'action' | 'actionEffects' | 'obstacles'>;
-
-function planDesired(desired: DesiredNode, context: NodeContext): ClassifiedNode {
-  const { existing, applied, state, drifts, keyRecipient } = context;
-  const { name, address } = desired.spec;
-  const changes = existing === undefined ? [] : compareExisting(existing, desired);
-  const committed = existing === undefined ? null : committedNode(existing);
-  const outcome = classify({ committed, isWanted: true, drifts, changes });
-  const effects =
-    outcome === 'create' || existing === undefined
-      ? creationEffects(desired.spec, { state, keyRecipient })
-      : effectsOn(outcome, { existing, to: desired.spec, state, keyRecipient, needsRestart: changesNics({ changes }) });
-  const pending: PendingWork[] = [];
-  if (changes.length === 0 && applied?.specHash !== desired.specHash) pending.push('record');
-  if (existing === undefined || !guestIsSetUp(existing)) pending.push('guest_setup');
-  const isDone = !effects.starts && effects.removes.length === 0;
-  const settled = outcome === 'unchanged' && changes.length === 0 && pending.length === 0 && isDone;
-  const leaves =
-    outcome === 'resize' && !changesNics({ changes })
-      ? changes.flatMap(({ needs, path }) => (needs === 'record' ? [path] : []))
-      : [];
-  const resizing = existing !== undefined && isResizeOpen(existing.record) && { isResizing: true as const };
-  return { name, address, outcome, changes, effects, pending, leaves, settled, committed, desired, ...resizing };
-}
-
-/** Plans a node that was removed from the manifest. */
-function planMissing(existing: ExistingNode): ClassifiedNode {
-  const { name, address } = existing.record;
-  const effects = effectsOn('missing', { existing, to: null, state: null, keyRecipient: null });
-  const committed = committedNode(existing);
-  return {
-    name,
-    address,
-    outcome: 'missing',
-    changes: [],
-    effects,
-    pending: [],
-    leaves: [],
-    settled: false,
-    committed,
-    desired: null,
-  };
-}
-
-function committedNode({ uuid, phase, record }: ExistingNode): CommittedNode {
-  return record.suspended === undefined ? { uuid, phase } : { uuid, phase, suspended: true };
-}
-
-function guestIsSetUp({ record, hasPendingUpdates }: ExistingNode): boolean {
-  return !hasPendingUpdates && record.guestSetup.state === 'complete';
-}
-
-const rootDisk = 'root disk';
-const noDisks = { replaces: [], removes: [], keeps: [], setsAside: [], attaches: [], makes: [] };
-const noEffects: Effects = { starts: false, restarts: false, ...noDisks, introducedTo: null };
-
-/** The control node, if it is running and can receive new host keys. */
-type KeyRecipient = NodeName | null;
-
-interface EffectContext {
-  readonly state: LabState | null;
-  readonly keyRecipient: KeyRecipient;
-}
-
-function creationEffects(spec: NodeSpec, { state, keyRecipient }: EffectContext): Effects {
-  const disks = diskEffects(creationDispositions(spec, state));
-  return { ...noEffects, starts: true, ...disks, introducedTo: hostKeyRecipientFor(spec, keyRecipient) };
-}
-
-interface NodeChange extends EffectContext {
-  readonly existing: ExistingNode;
-  /** Null if the node was removed from the manifest. */
-  readonly to: NodeSpec | null;
-  readonly needsRestart?: boolean;
-}
-
-/** Returns the effects of the resolving command on an existing node. */
-function effectsOn(outcome: Exclude<Outcome, 'create'>, change: NodeChange): Effects {
-  const { existing, to, state, keyRecipient, needsRestart = false } = change;
-  const { record } = existing;
-  const running = recordedPower(record) !== 'stopped';
-  if (outcome === 'unchanged')
-    return { ...noEffects, starts: !running, restarts: running && needsRestart, removes: replacedDisks(record, state) };
-  if (to === null || state === null || existing.phase !== 'committed') {
-    return destructionEffects(record, existing.compared.spec);
-  }
-  if (outcome === 'resize')
-    return { ...resizeEffects(existing, to), ...(needsRestart && { starts: !running, restarts: running }) };
-  const disks = diskEffects(replacementDispositions(record, to, state));
-  return {
-    ...noEffects,
-    ...disks,
-    starts: !running,
-    restarts: running,
-    introducedTo: hostKeyRecipientFor(to, keyRecipient),
-  };
-}
-
-/** Lists the superseded disks that finishing an interrupted recreate would delete. */
-function replacedDisks(record: NodeRecord, state: LabState | null): readonly string[] {
-  const superseded = state?.replacements[record.name]?.superseded ?? [];
-  return diskEffects(superseded.flatMap((instance) => supersededDispositions(instance, [record]))).removes.map(
-    (disk) => `replaced ${disk}`,
-  );
-}
-
-function hostKeyRecipientFor({ name }: NodeSpec, keyRecipient: KeyRecipient): KeyRecipient {
-  return name === keyRecipient ? null : keyRecipient;
-}
-
-function resizeEffects(existing: ExistingNode, to: NodeSpec): Effects {
-  const { record, compared } = existing;
-  const running = recordedPower(record) !== 'stopped';
-  const from = isResizeOpen(record) ? observedSpec(record) : compared.spec;
-  const restarts = running && chooseResizeMode(from, to, hotplugLimits(record)) === 'restart';
-  const starts = !running && isStartDue(record);
-  return { ...noEffects, starts, restarts, keeps: [rootDisk, ...compared.spec.disks.map(diskLabel)] };
-}
-
-function reloadEffects({ name, changes, desired }: ClassifiedNode, state: LabState): Effects {
-  const record = state.nodes[name];
-  if (record === undefined || desired === null)
-    throw new Error(`a reload was planned for ${name}, which has no instance`);
-  const running = recordedPower(record) !== 'stopped';
-  const added = addedDiskPaths({ changes });
-  const kept = desired.spec.disks.filter(({ path }) => !added.includes(path));
-  return {
-    ...noEffects,
-    ...diskEffects(addedDiskDispositions(record, desired.spec, state)),
-    starts: !running,
-    restarts: running,
-    keeps: [rootDisk, ...kept.map(diskLabel)],
-  };
-}
-
-function diskEffects(disks: readonly DiskDisposition[]): Omit<Effects, 'starts' | 'restarts' | 'introducedTo'> {
-  const labels = (end: DiskDisposition['end']): readonly string[] =>
-    disks.flatMap((disk) => (disk.end === end ? [disk.path === null ? rootDisk : diskLabel(disk)] : []));
-  // Several retained disks can share a mount path, so the file is shown and hashed too.
-  const attached = disks.flatMap((disk) =>
-    disk.end === 'attached' ? [`${diskLabel(disk)} (${disk.file ?? ''})`] : [],
-  );
-  return {
-    replaces: labels('replaced'),
-    removes: labels('deleted'),
-    keeps: labels('kept'),
-    setsAside: labels('set_aside'),
-    attaches: attached,
-    makes: labels('made'),
-  };
-}
-
-function destructionEffects(record: NodeRecord, spec: NodeSpec): Effects {
-  const kept = spec.disks.filter((disk) => disk.persistent || isPersistentDisk(record, disk.id));
-  return {
-    ...noEffects,
-    removes: [rootDisk, ...spec.disks.filter((disk) => !kept.includes(disk)).map(diskLabel)],
-    keeps: kept.map(diskLabel),
-  };
-}
-
-function diskLabel({ path }: Pick<DiskSpec, 'path'> | DiskDisposition): string {
-  return `disk ${path ?? ''}`;
 }
 
 function driftCommand({

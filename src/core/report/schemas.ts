@@ -254,7 +254,9 @@ const effects = z.strictObject({
 const node = z.strictObject({
   name: z.string(),
   address: z.string(),
-  outcome: z.enum(['create', 'unchanged', 'resize', 'recreate', 'missing', 'envelope-drift']),
+  outcome: z
+    .enum(['create', 'unchanged', 'resize', 'recreate', 'missing', 'envelope-drift'])
+    .describe('Kept for existing scripts. Read action instead, which can be gentler'),
   action: z
     .enum(['create', 'start', 'update', 'reload', 'resize', 'recreate', 'destroy', 'none'])
     .describe('What makes the node match the manifest; up performs only create, start and update'),
@@ -262,12 +264,11 @@ const node = z.strictObject({
     change.extend({
       needs: z
         .enum(['recreate', 'resize', 'restart', 'record'])
-        .describe('The command that applies the change; restart means reload, and record means up'),
+        .describe('The class of the change that decides the outcome; restart means reload, and record means up'),
     }),
   ),
-  effects: effects.describe(
-    'The effects that go with the outcome; if that is recreate and the action is reload, they are those of recreate',
-  ),
+  effects: effects.describe('The effects that go with the outcome, for existing scripts. Read actionEffects instead'),
+  actionEffects: effects.describe('What the action will do. A script should read this, and not effects'),
   obstacles: z
     .array(z.strictObject({ reason: z.string(), message: z.string() }))
     .describe('Reasons why the command that goes with the outcome would be refused'),

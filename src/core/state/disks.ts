@@ -2,7 +2,7 @@
 import type { Instant } from '../base/primitives.ts';
 import { failure, type FailureOf } from '../errors/result.ts';
 import type { ActionOf, DiskRef } from '../plan/actions.ts';
-import type { RetainedDiskProblem } from '../plan/model.ts';
+import type { RetainedDiskProblem } from '../plan/conflicts.ts';
 import { diskPath, isRawDisk } from '../spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { formatSize } from '../spec/units.ts';

@@ -5,7 +5,7 @@ import { type LabView, plannedLab } from '../../core/guest/setup.ts';
 import { isReseedDue } from '../../core/guest/wake.ts';
 import { type Authorized, givenUpDisks, type Grant } from '../../core/plan/actions.ts';
 import { suspensionFailures, chooseRecreateMode } from '../../core/plan/blockers.ts';
-import { chooseResizeMode, hotplugLimits } from '../../core/plan/diff.ts';
+import { chooseResizeMode, hotplugLimits } from '../../core/plan/resize-mode.ts';
 import type { Plan, DesiredNode } from '../../core/plan/model.ts';
 import {
   type OtherInstances,

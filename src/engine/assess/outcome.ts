@@ -25,7 +25,7 @@ export function assessedReport(
     const planned = plannedNodes.get(node.name);
     const run = outcome?.runs.get(node.name) ?? null;
     const report = nodeReport(record, {
-      outcome: planned?.outcome ?? null,
+      outcome: planned?.released.outcome ?? null,
       action: intendedAction(node),
       before: node.record,
       state,
@@ -33,7 +33,7 @@ export function assessedReport(
     });
     const warnings = [...report.warnings, ...processWarnings(node, record, run), ...skipWarnings(node, report)];
     if (plan === null && node.need === 'nothing') warnings.push(...monitorWarnings(node.evidence));
-    const variables = planned?.leaves ?? [];
+    const variables = node.grant.kind === 'resize' ? (planned?.leaves ?? []) : [];
     if (variables.length > 0) warnings.push(warning('variables_not_applied', { node: node.name, variables }));
     // A guest that needed setup is ready only if the command waited for that step.
     const ready = report.ready && (node.need !== 'set_up' || run?.done.includes('set_up_guest') === true);

@@ -1,7 +1,7 @@
 // Runs preflight for the commands that a plan suggests. The state takes the place of the observed VMs.
 import type { NextCommand } from '../../core/errors/classes.ts';
 import { authorize } from '../../core/plan/authorize.ts';
-import type { Blocked, Plan, PlanAction, PlannedCommand, PlanNode } from '../../core/plan/model.ts';
+import type { PredictedRefusal, Plan, PlanAction, PlannedCommand, PlanNode } from '../../core/plan/model.ts';
 import { blockedBy } from '../../core/plan/planner.ts';
 import type { PlanCheckPorts } from '../preflight/findings.ts';
 import { preflightPlan } from '../preflight/preflight.ts';
@@ -23,7 +23,7 @@ const workOfAction: Record<PlanAction, { readonly command: PlannedCommand; reado
 
 /** Adds the failures of preflight to the plan's blockers, and removes the suggestions that they would refuse. */
 export async function addPreflightBlockers(ports: PlanCheckPorts, lab: PlannedLab): Promise<Plan> {
-  const check = async (needs: readonly HostNeed[], events = ports.events): Promise<readonly Blocked[]> => {
+  const check = async (needs: readonly HostNeed[], events = ports.events): Promise<readonly PredictedRefusal[]> => {
     const request = preflightRequest(ports, { ...lab, needs });
     return request === null ? [] : (await preflightPlan({ ...ports, events }, request)).map(blockedBy);
   };

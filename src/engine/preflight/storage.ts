@@ -3,7 +3,7 @@ import { failure, type Failure } from '../../core/errors/result.ts';
 import type { ImageInfo } from '../../core/image/facts.ts';
 import type { DiskRef } from '../../core/plan/actions.ts';
 import { matchRetainedDisks, whenDeletable } from '../../core/plan/disks.ts';
-import type { RetainedDiskProblem } from '../../core/plan/model.ts';
+import type { RetainedDiskProblem } from '../../core/plan/conflicts.ts';
 import { describeShrinkage } from '../../core/spec/disks.ts';
 import type { DiskSpec, NodeSpec } from '../../core/spec/spec.ts';
 import {

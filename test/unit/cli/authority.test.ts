@@ -1,7 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { NodeName } from '../../../src/core/base/primitives.ts';
 import { markDestroying } from '../../../src/core/state/nodes.ts';
-import { type Authority, authorityTable } from '../../../src/core/plan/authorize.ts';
 import { type JsonOutput, copyOf, type ModelCliResult, modelCli, type ModelCli } from './model-cli.ts';
 
 const manifest = `all:
@@ -83,18 +82,6 @@ async function runAdvice(cli: ModelCli, lines: readonly string[]): Promise<void>
 }
 
 describe('authority table refusals change nothing and suggest a working fix', () => {
-  test('covers every cell', () => {
-    const table = cells.map(({ line, outcome }) => `${line} / ${outcome}`);
-    expect(new Set(table).size).toBe(table.length);
-    // Each refusal is tested for the whole lab and for named nodes. Recreate already has a row for each.
-    const refusals = Object.entries(authorityTable).flatMap(([action, outcomes]) =>
-      Object.values<Authority>(outcomes).flatMap((each) =>
-        'refuse' in each ? (action.startsWith('recreate') ? [action] : [action, action]) : [],
-      ),
-    );
-    expect(table).toHaveLength(refusals.length);
-  });
-
   test.each(cells)('$line when it is $outcome: $reason', async (row) => {
     const cli = await copyOf(whole);
     const [from, to] = edits[row.outcome] ?? ['', ''];

@@ -12,6 +12,7 @@ import { hostTexts } from '../../../src/core/errors/host.ts';
 import { imageTexts } from '../../../src/core/errors/image.ts';
 import { labTexts } from '../../../src/core/errors/lab.ts';
 import { manifestTexts } from '../../../src/core/errors/manifest.ts';
+import { nodeSelectionTexts } from '../../../src/core/errors/node-selection.ts';
 import { planTexts } from '../../../src/core/errors/plan.ts';
 import { qemuTexts } from '../../../src/core/errors/backend.ts';
 import { cloneTexts } from '../../../src/core/errors/clone.ts';
@@ -36,6 +37,7 @@ const stages = [
   vagrantTexts,
   manifestTexts,
   planTexts,
+  nodeSelectionTexts,
   qemuTexts,
   resizeTexts,
   savedVmTexts,

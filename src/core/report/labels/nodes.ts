@@ -1,7 +1,8 @@
 // The labels that describe a node: in a plan, in `status` and in the result of a command.
 import type { Event, StepPhase } from '../../events.ts';
 import type { BootStage } from '../../guest/boot-console.ts';
-import type { ClassifiedChange, PlanAction, PlanSource } from '../../plan/model.ts';
+import type { ChangeRule } from '../../plan/changes.ts';
+import type { PlanAction, PlanSource } from '../../plan/model.ts';
 import type { StepDescription, StepStatus } from '../../provision/model.ts';
 import type { GuestStage } from '../../state/model.ts';
 import type { LabStatus, NodeReport, NodeStatus } from '../reports.ts';
@@ -24,7 +25,7 @@ const planActions: LabelSet<PlanAction> = {
   },
 };
 
-const changeNeeds: LabelSet<ClassifiedChange['needs']> = {
+const changeNeeds: LabelSet<ChangeRule['needs']> = {
   title: 'change class',
   shownIn: 'the JSON key needs of each change in a plan',
   labels: {

@@ -58,7 +58,7 @@ function findMachine(state: LabState, node: string): Result<MachineRecord> {
   if (record === undefined) throw new Error(`selected node ${node} has no record`);
   const { name, phase, machine, guest, origin } = record;
   if (machine === null || phase === 'creating' || phase === 'destroyed')
-    return fail(failure('not_created', { nodes: [name], blocked: [] }));
+    return fail(failure('not_created', { nodes: [name], next: [['up', name]] }));
   // Only the marker that setup writes tells a new node that its disk holds another node's keys.
   if (guest === null && origin === undefined) return fail(failure('guest_never_set_up', { node: name }));
   return ok(machine);

@@ -144,7 +144,7 @@ function findDisk(
     );
   if (path === rootDiskPath) {
     if (absentStates.includes(record.rootDisk.state))
-      return fail(failure('not_created', { nodes: [record.name], blocked: [] }));
+      return fail(failure('not_created', { nodes: [record.name], next: [['up', record.name]] }));
     return ok({ record, spec: { path }, diskUuid: null, restoring: null });
   }
   const attached = wantsRetained ? null : attachedDisk(record, path);

@@ -90,10 +90,12 @@ export async function provisionSteps(
   if (!selection.ok) return selection;
   const busy = [...new Set(findDue(state.value, selection.value).map(({ node }) => node))];
   const absent = busy.filter((name) => !existingNodeNames(state.value).includes(name));
-  if (absent.length > 0) return fail(failure('not_created', { nodes: absent, blocked: [] }));
+  if (absent.length > 0) return fail(failure('not_created', { nodes: absent, next: [['up', ...absent]] }));
   if (busy.length > 0 && !request.markDone) {
     const open = busy.filter((name) => awaitsClosing(state.value, request.provisioning, name));
-    if (open.length > 0) return fail(failure('reload_required', { nodes: open, variables: ['vm_internet'] }));
+    const changes = [{ kind: 'internet_closed', path: 'vm_internet', from: true, to: false }] as const;
+    const causes = open.map((name) => ({ name, action: 'reload', changes, isBlocked: false }) as const);
+    if (open.length > 0) return fail(failure('reload_required', { nodes: open, causes, next: [['reload', ...open]] }));
     const { findGuests } = await import('./access.ts');
     const guests = await findGuests(ports, { scope: busy, command, signal: request.signal });
     if (!guests.ok) return guests;

@@ -8,7 +8,8 @@ import { authorize } from '../../../core/plan/authorize.ts';
 import { authorizeDeletion } from '../../../core/plan/authorize-persistent.ts';
 import { replacementLines } from '../../../core/plan/describe.ts';
 import { appliedDiffers, effectiveControlNode, commitApplied } from '../../../core/plan/desired.ts';
-import { internetChange } from '../../../core/plan/diff.ts';
+import { hasChange } from '../../../core/plan/changes.ts';
+import { mustResume } from '../../../core/plan/refusals.ts';
 import { affectedByPlan } from '../../../core/plan/discarded-data.ts';
 import type { CurrentPlan } from '../../../core/plan/hash.ts';
 import type { Plan, PlannedCommand } from '../../../core/plan/model.ts';
@@ -203,11 +204,10 @@ function suggestStart(
   state: LabState | null,
 ): readonly Failure[] {
   const records = nodes.flatMap(({ name, committed }) => (committed === null ? [] : (state?.nodes[name] ?? [])));
-  // `start` would boot these with internet access.
-  const closing = nodes.filter((node) => internetChange(node) === 'closes').map(({ name }) => name);
-  // A failure already suggests `resume` for these.
-  const resumed = failures.flatMap((each) => ('suspended' in each ? each.suspended : []));
-  const excluded = [...closing, ...resumed];
+  // `start` would boot a closing node with internet access, and a failure already suggests `resume` where it is needed.
+  const excluded = nodes
+    .filter((node) => hasChange(node, 'internet_closed') || mustResume(node))
+    .map(({ name }) => name);
   const stopped = records.filter(
     (record) => record.phase === 'committed' && recordedPower(record) === 'stopped' && !excluded.includes(record.name),
   );
@@ -221,7 +221,7 @@ function suggestStart(
 function planFingerprint({ planHash, nodes, drift, scope }: Plan): CurrentPlan {
   return {
     hash: planHash,
-    nodes: nodes.map(({ name, outcome, changes }) => ({ node: name, now: outcome, changes })),
+    nodes: nodes.map(({ name, action, changes }) => ({ node: name, now: action, changes })),
     shared: drift,
     next: ['plan', ...(scope ?? [])],
   };
@@ -262,7 +262,7 @@ async function execute(
   if (!template.ok) return markNothingChanged(template);
   const before = session.state;
   for (const node of prepared.plan.nodes) {
-    if (request.command !== 'resize' && internetChange(node) === 'opens')
+    if (request.command !== 'resize' && hasChange(node, 'internet_opened'))
       ports.events.emit({ kind: 'warning', node: node.name, warning: warning('node_opened', {}) });
   }
   const { source, planHash } = prepared.plan;

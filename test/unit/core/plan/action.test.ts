@@ -59,7 +59,7 @@ test.each<[Condition, Edit[], string, string, string[]]>([
   ['destroying', [], 'recreate', 'destroy', ['destroy meta']],
 ])('a %s node with the edits %j has the outcome %s and the action %s', (condition, names, outcome, action, next) => {
   const plan = planOf(labWith(...names), inCondition(converged(labWith()), 'meta', condition));
-  expect(plan.nodes[0]).toMatchObject({ outcome, action });
+  expect(plan.nodes[0]).toMatchObject({ released: { outcome }, action });
   expect(nextLines(plan)).toEqual(next);
   expect(plan.nodes[0].next?.[0]).toBe(next[0]?.split(' ')[0]);
 });
@@ -67,7 +67,7 @@ test.each<[Condition, Edit[], string, string, string[]]>([
 test('a reload has its own effects, and protection does not block it', () => {
   const lab = (...names: Edit[]) => buildLab([buildNode('meta', 10, { protect: true, spec: specOf(names) })]);
   expect(planOf(lab('disk'), converged(lab())).nodes[0]).toMatchObject({
-    effects: { replaces: ['root disk', 'disk /data'] },
+    released: { effects: { replaces: ['root disk', 'disk /data'] } },
     actionEffects: { restarts: true, replaces: [], keeps: ['root disk', 'disk /data'], makes: ['disk /pg'] },
     next: ['reload', 'meta'],
   });
@@ -135,11 +135,10 @@ test('the action, the next command and the grant agree', () => {
   fc.assert(
     fc.property(arbitraryEdit, ({ lab, state }) => {
       const plan = planOf(lab, state);
-      for (const { name, action, next, afterResume, obstacles, settled } of plan.nodes) {
-        expect(action === 'none').toBe(settled);
+      for (const { name, action, next, afterResume, blockers } of plan.nodes) {
         const [verb, ...args] = afterResume ?? next ?? [];
         const [ownVerb, ownGrant] = performedBy[action];
-        const isFree = obstacles.length === 0 && plan.heldNames.length === 0;
+        const isFree = blockers.length === 0 && plan.heldNames.length === 0;
         if (isFree) expect(verb).toBe(ownVerb);
         if (verb === undefined || verb === 'destroy') continue;
 

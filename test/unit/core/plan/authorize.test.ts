@@ -123,7 +123,7 @@ describe('refusals', () => {
       buildNode('node-2', 12),
     ]);
     const refused = authorize({ command: 'up', plan: planOf(edited, state) });
-    expect(refused).toEqual({ ok: false, failures: [{ reason: 'resize_required', nodes: ['meta', 'node-1'] }] });
+    expect(refused).toMatchObject({ ok: false, failures: [{ reason: 'resize_required', nodes: ['meta', 'node-1'] }] });
   });
 
   test('lists changes that need a recreate and omits those that up applies', () => {
@@ -133,9 +133,8 @@ describe('refusals', () => {
       buildNode('node-2', 12),
     ]);
     const refused = authorize({ command: 'up', plan: planOf(edited, state) });
-    expect(refused).toMatchObject({
-      failures: [{ reason: 'recreate_required', nodes: ['meta'], changedFields: { meta: ['vm_image'] } }],
-    });
+    expect(refused).toMatchObject({ failures: [{ reason: 'recreate_required', nodes: ['meta'] }] });
+    expect(describeFailure(refused.failures[0]).message).toContain('meta (vm_image):');
   });
 
   test('a disk shrink reports the size that would keep the disk', () => {
@@ -150,7 +149,7 @@ describe('refusals', () => {
 
   test('envelope drift lists the changed fields', () => {
     const refused = authorize({ command: 'up', plan: planWith('envelope-drift', null) });
-    expect(refused).toEqual({
+    expect(refused).toMatchObject({
       ok: false,
       failures: [
         {
@@ -204,14 +203,14 @@ describe('incomplete instances', () => {
     const half: LabState = withRecord(state, 'node-1', { phase: 'destroying' });
     for (const desired of [lab, changed, buildLab([meta])]) {
       const refused = authorize({ command, plan: planOf(desired, half, { scope: ['node-1'] }) });
-      expect(refused).toEqual({ ok: false, failures: [{ reason: 'destruction_unfinished', nodes: ['node-1'] }] });
+      expect(refused).toMatchObject({ ok: false, failures: [{ reason: 'destruction_unfinished', nodes: ['node-1'] }] });
     }
   });
 
   test.each(commands)('%s does not resume a creation whose spec has changed', (command) => {
     const half = withRecord(state, 'node-1', { phase: 'creating' });
     const refused = authorize({ command, plan: planOf(changed, half, { scope: ['node-1'] }) });
-    expect(refused).toEqual({ ok: false, failures: [{ reason: 'creation_unfinished', nodes: ['node-1'] }] });
+    expect(refused).toMatchObject({ ok: false, failures: [{ reason: 'creation_unfinished', nodes: ['node-1'] }] });
   });
 });
 
@@ -242,7 +241,7 @@ describe('addresses', () => {
     const told = authorize({ command: 'up', plan: only });
     expect(told).toMatchObject({
       failures: [
-        { reason: 'recreate_required', blocked: ['meta'] },
+        { reason: 'recreate_required', causes: [{ name: 'meta', isBlocked: true }] },
         { reason: 'address_taken', node: 'meta', next: null },
       ],
     });

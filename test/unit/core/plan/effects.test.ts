@@ -31,7 +31,7 @@ function kept({ id, path, fs, sizeBytes }: DiskSpec): LabState['retained'][numbe
 }
 
 function effectsOf(spec: Partial<NodeSpec>, state: LabState | null) {
-  return planOf(buildLab([buildNode('node-1', 11, { spec: { ...both, ...spec } })]), state).nodes[0]?.effects;
+  return planOf(buildLab([buildNode('node-1', 11, { spec: { ...both, ...spec } })]), state).nodes[0]?.released.effects;
 }
 
 describe('effects', () => {
@@ -39,8 +39,8 @@ describe('effects', () => {
     expect(effectsOf({}, running)).toEqual(none);
     expect(effectsOf({}, stopped)).toEqual({ ...none, starts: true });
     expect(planOf(before, stopped).nodes[0]).toMatchObject({
-      outcome: 'unchanged',
-      settled: false,
+      released: { outcome: 'unchanged' },
+      action: 'start',
       next: ['up', 'node-1'],
     });
   });
@@ -63,7 +63,7 @@ describe('effects', () => {
     const held = { ...state.lab, controlKey: uuidOf('key') } as LabState['lab'];
     const ready = withRecord({ ...state, lab: held }, 'node-1', { guest });
     const heard = (state: LabState, more = image) =>
-      planOf(more, state).nodes.map(({ effects }) => effects.introducedTo);
+      planOf(more, state).nodes.map(({ actionEffects }) => actionEffects.introducedTo);
     expect(heard(ready)).toEqual([null, 'node-1']);
     expect(heard(ready, lab)).toEqual([null, null]);
     expect(heard(withVm(ready, { power: 'stopped' }))).toEqual([null, null]);
@@ -121,7 +121,7 @@ describe('effects', () => {
 
   test('destroy: lists deleted and retained resources', () => {
     const gone = { ...none, removes: ['root disk', 'disk /data'], keeps: ['disk /pg'] };
-    expect(planOf(buildLab([]), running).nodes[0]?.effects).toEqual(gone);
+    expect(planOf(buildLab([]), running).nodes[0]?.released.effects).toEqual(gone);
     expect(effectsOf({}, withRecord(running, 'node-1', { phase: 'destroying' }))).toEqual(gone);
     const changed = withRecord(running, 'node-1', { phase: 'creating', vm: buildResource('vm', 'error') });
     expect(effectsOf({ cpus: 8 }, changed)).toEqual(gone);
@@ -154,6 +154,6 @@ describe('disk changes', () => {
     ],
   ])('%j is %s', (disks, outcome, change) => {
     const plan = planOf(buildLab([buildNode('node-1', 11, { spec: { disks } })]), running);
-    expect(plan.nodes[0]).toMatchObject({ outcome, changes: [change] });
+    expect(plan.nodes[0].released).toMatchObject({ outcome, changes: [change] });
   });
 });

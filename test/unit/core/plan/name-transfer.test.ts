@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { type ClaimedName, resolveNameConflicts } from '../../../../src/core/plan/name-conflicts.ts';
 import { commandArguments } from '../../../../src/core/plan/command.ts';
-import type { PlanCommand } from '../../../../src/core/plan/model.ts';
+import type { PlanCommand } from '../../../../src/core/plan/command.ts';
 import type { NodeName } from '../../../../src/core/base/primitives.ts';
 
 const wanted = ['a', 'b', 'c', 'd'] as readonly string[] as readonly NodeName[];

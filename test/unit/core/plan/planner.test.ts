@@ -8,21 +8,21 @@ const state = converged(lab);
 const gib = 2 ** 30;
 
 function outcomes(plan: ReturnType<typeof planOf>): Record<string, string> {
-  return Object.fromEntries(plan.nodes.map((node) => [node.name, node.outcome]));
+  return Object.fromEntries(plan.nodes.map((node) => [node.name, node.released.outcome]));
 }
 
 describe('the outcome of one edit against a running lab', () => {
   test('an unedited manifest has no changes or blockers', () => {
     const plan = planOf(lab, state);
     expect(outcomes(plan)).toEqual({ meta: 'unchanged', 'node-1': 'unchanged' });
-    expect(plan.nodes.every((node) => node.settled && node.next === null)).toBe(true);
+    expect(plan.nodes.every((node) => node.action === 'none' && node.next === null)).toBe(true);
     expect(plan.blocked).toEqual([]);
   });
 
   test('a third host is created and nothing else is touched', () => {
     const plan = planOf(buildLab([meta, node1, buildNode('node-2', 12)]), state);
     expect(outcomes(plan)).toEqual({ meta: 'unchanged', 'node-1': 'unchanged', 'node-2': 'create' });
-    expect(plan.nodes[2]).toMatchObject({ next: ['up', 'node-2'], effects: { starts: true }, committed: null });
+    expect(plan.nodes[2]).toMatchObject({ next: ['up', 'node-2'], actionEffects: { starts: true }, committed: null });
   });
 
   test('a host above the first changes no hash and moves no role', () => {
@@ -32,7 +32,7 @@ describe('the outcome of one edit against a running lab', () => {
     expect(after.nodes.slice(1).map((node) => node.desired?.specHash)).toEqual(
       before.nodes.map((node) => node.desired?.specHash),
     );
-    expect(after.nodes.slice(1).every((node) => node.settled)).toBe(true);
+    expect(after.nodes.slice(1).every((node) => node.action === 'none')).toBe(true);
   });
 
   test.each([
@@ -54,8 +54,8 @@ describe('the outcome of one edit against a running lab', () => {
   ])('$spec is $outcome and has a matching command', ({ spec, outcome, change }) => {
     const plan = planOf(buildLab([meta, buildNode('node-1', 11, { spec })]), state);
     const command = outcome === 'unchanged' ? 'up' : outcome;
-    expect(plan.nodes[1]).toMatchObject({ outcome, changes: [change], next: [command, 'node-1'], settled: false });
-    expect(plan.nodes[0]).toMatchObject({ outcome: 'unchanged', settled: true });
+    expect(plan.nodes[1]).toMatchObject({ released: { outcome, changes: [change] }, next: [command, 'node-1'] });
+    expect(plan.nodes[0]).toMatchObject({ released: { outcome: 'unchanged' }, action: 'none' });
   });
 
   test('a host removed or skipped is missing', () => {
@@ -67,7 +67,7 @@ describe('the outcome of one edit against a running lab', () => {
     for (const plan of [removed, skipped]) {
       expect(plan.nodes[1]).toMatchObject({
         name: 'node-1',
-        outcome: 'missing',
+        released: { outcome: 'missing' },
         desired: null,
         next: ['destroy', 'node-1'],
       });
@@ -98,14 +98,14 @@ describe('the outcome of one edit against a running lab', () => {
     const plan = planOf(buildLab([inherits, own], { envelope: { ...lab.envelope, image: 'local-debian' } }), state);
     expect(outcomes(plan)).toEqual({ meta: 'recreate', 'node-1': 'unchanged' });
     expect(plan.drift).toEqual([]);
-    expect(plan.nodes[1]).toMatchObject({ changes: [], settled: false, next: ['up', 'node-1'] });
+    expect(plan.nodes[1]).toMatchObject({ changes: [], action: 'update', next: ['up', 'node-1'] });
   });
 
   test('a moved control role recreates nothing', () => {
     const plan = planOf(buildLab([meta, node1], { adminAddress: '10.10.10.11' }), state);
     expect(plan.control).toBe('node-1');
     expect(outcomes(plan)).toEqual({ meta: 'unchanged', 'node-1': 'unchanged' });
-    expect(plan.nodes.map((node) => node.changes)).toEqual([
+    expect(plan.nodes.map((node) => node.released.changes)).toEqual([
       [{ path: 'control', from: true, to: false, needs: 'record' }],
       [{ path: 'control', from: false, to: true, needs: 'record' }],
     ]);
@@ -115,20 +115,20 @@ describe('the outcome of one edit against a running lab', () => {
 describe('incomplete instances', () => {
   test('a destroyed instance counts as absent', () => {
     const plan = planOf(lab, withRecord(state, 'node-1', { phase: 'destroyed' }));
-    expect(plan.nodes[1]).toMatchObject({ outcome: 'create', committed: null });
+    expect(plan.nodes[1]).toMatchObject({ released: { outcome: 'create' }, committed: null });
   });
 
   test('an interrupted creation resumes if its spec is unchanged', () => {
     const begun = withRecord(state, 'node-1', { phase: 'creating' });
-    expect(planOf(lab, begun).nodes[1]).toMatchObject({ outcome: 'create', next: ['up', 'node-1'] });
+    expect(planOf(lab, begun).nodes[1]).toMatchObject({ released: { outcome: 'create' }, next: ['up', 'node-1'] });
     const edited = planOf(buildLab([meta, buildNode('node-1', 11, { spec: { cpus: 4 } })]), begun);
-    expect(edited.nodes[1]).toMatchObject({ outcome: 'resize', next: ['destroy', 'node-1'] });
+    expect(edited.nodes[1]).toMatchObject({ released: { outcome: 'resize' }, next: ['destroy', 'node-1'] });
     expect(edited.blocked).toMatchObject([{ reason: 'creation_unfinished', next: [['destroy', 'node-1']] }]);
   });
 
   test('an interrupted destruction can only be finished', () => {
     const plan = planOf(lab, withRecord(state, 'node-1', { phase: 'destroying' }));
-    expect(plan.nodes[1]).toMatchObject({ outcome: 'recreate', next: ['destroy', 'node-1'] });
+    expect(plan.nodes[1]).toMatchObject({ released: { outcome: 'recreate' }, next: ['destroy', 'node-1'] });
     expect(plan.blocked).toMatchObject([{ reason: 'destruction_unfinished', next: [['destroy', 'node-1']] }]);
   });
 });

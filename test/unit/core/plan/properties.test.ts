@@ -84,7 +84,7 @@ describe('planning and authorization', () => {
       fc.property(arbitraryLab, (lab) => {
         const plan = planOf(null, converged(lab));
         expect(plan.source).toEqual({ kind: 'applied' });
-        expect(plan.nodes.every((node) => node.settled)).toBe(true);
+        expect(plan.nodes.every((node) => node.action === 'none')).toBe(true);
         expect(plan.planHash).toBe(planOf(lab, converged(lab)).planHash);
       }),
     );
@@ -95,10 +95,10 @@ describe('planning and authorization', () => {
       fc.property(labAndDocument, ({ after, state }) => {
         const plan = planOf(after, state);
         for (const node of plan.nodes) {
-          if (node.desired === null) expect(node.outcome).toBe('missing');
-          else if (node.committed === null) expect(node.outcome).toBe('create');
-          else if (plan.drift.length > 0) expect(node.outcome).toBe('envelope-drift');
-          else if (node.committed.phase === 'committed') expect(mildOutcomes.has(node.outcome)).toBe(true);
+          if (node.desired === null) expect(node.released.outcome).toBe('missing');
+          else if (node.committed === null) expect(node.released.outcome).toBe('create');
+          else if (plan.drift.length > 0) expect(node.released.outcome).toBe('envelope-drift');
+          else if (node.committed.phase === 'committed') expect(mildOutcomes.has(node.released.outcome)).toBe(true);
         }
       }),
       { numRuns },
@@ -162,8 +162,8 @@ describe('running the suggested commands on a fault-free host', () => {
       fc.property(fittingLabAndDocument, ({ after, state }) => {
         const host = new ModelHost(state);
         const plan = follow(host, after);
-        expect(plan.nodes.map(({ name, outcome, settled }) => ({ name, outcome, settled }))).toEqual(
-          after.nodes.map(({ spec }) => ({ name: spec.name, outcome: 'unchanged', settled: true })),
+        expect(plan.nodes.map(({ name, released, action }) => ({ name, outcome: released.outcome, action }))).toEqual(
+          after.nodes.map(({ spec }) => ({ name: spec.name, outcome: 'unchanged', action: 'none' })),
         );
         const before = { state: host.state, actions: host.done.length };
         host.run(['up'], after);
@@ -179,7 +179,7 @@ describe('running the suggested commands on a fault-free host', () => {
         const half = halfWay(withoutAliases(state), { from, to, followers });
         const nodes = after.nodes.map((node) => ({ ...node, spec: { ...node.spec, aliases: [] } }));
         const plan = follow(new ModelHost(half), { ...after, nodes });
-        expect(plan.nodes.every(({ settled }) => settled)).toBe(true);
+        expect(plan.nodes.every(({ action }) => action === 'none')).toBe(true);
       }),
       { numRuns: 2 * numRuns },
     );
@@ -195,7 +195,7 @@ describe('running the suggested commands on a fault-free host', () => {
           if (!(error instanceof Interrupted)) throw error;
         }
         host.resume();
-        expect(follow(host, after).nodes.every(({ settled }) => settled)).toBe(true);
+        expect(follow(host, after).nodes.every(({ action }) => action === 'none')).toBe(true);
       }),
       { numRuns },
     );

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { hotplugLimits, type HotplugLimits, chooseResizeMode } from '../../../../src/core/plan/diff.ts';
+import { hotplugLimits, type HotplugLimits, chooseResizeMode } from '../../../../src/core/plan/resize-mode.ts';
 import { buildResource, recordOf, buildNode } from './model-lab.ts';
 
 const gib = 2 ** 30;
