@@ -5,6 +5,12 @@ import { commandFailureJson, failureLines } from '../../../src/ui/errors.ts';
 
 const carried = { file: 'lab.yml', home: null };
 const node3 = 'node-3' as NodeName;
+const refusal = (action) => ({
+  nodes: [node3],
+  causes: [{ name: node3, action, changes: [], isBlocked: false }],
+  renames: [],
+  next: [[action, node3]],
+});
 const command = {
   name: 'qemu-system-x86_64',
   argv: ['-S'],
@@ -16,7 +22,7 @@ const command = {
 
 describe('JSON error output', () => {
   it('has the keys that scripts rely on, at the top and for each failure', () => {
-    const document = commandFailureJson([failure('nodes_removed', { nodes: [node3], blocked: [] })], carried);
+    const document = commandFailureJson([failure('nodes_removed', refusal('destroy'))], carried);
     const shape = {
       error: 'conflict',
       reason: 'nodes_removed',
@@ -32,7 +38,7 @@ describe('JSON error output', () => {
 
   it('puts the most severe failure first and merges all nodes and advice', () => {
     const document = commandFailureJson(
-      [failure('resize_required', { nodes: [node3] }), failure('qemu_exited', { node: 'meta', command })],
+      [failure('resize_required', refusal('resize')), failure('qemu_exited', { node: 'meta', command })],
       carried,
     );
     expect(document.reason).toBe('qemu_exited');
@@ -60,7 +66,7 @@ describe('JSON error output', () => {
 
 describe('text error output', () => {
   it('shows every error and the end of the program output, then the deduplicated advice', () => {
-    const twice = failure('nodes_removed', { nodes: [node3], blocked: [] });
+    const twice = failure('nodes_removed', refusal('destroy'));
     const { failures, next } = commandFailureJson(
       [failure('qemu_exited', { node: 'meta', command }), twice, twice],
       carried,

@@ -35,7 +35,7 @@ test('steps run in order, once, and a second up writes nothing', async () => {
   await apply(it.ports, manifest);
   expect(it.host.steps.runs).toEqual(allRuns);
   expect(it.store.history).toHaveLength(versions);
-  expect(planOf(it, manifest).nodes.map(({ settled }) => settled)).toEqual([true, true]);
+  expect(planOf(it, manifest).nodes.map(({ action }) => action)).toEqual(['none', 'none']);
 });
 
 test('a step runs without the lock, after its attempt has been committed', async () => {
@@ -156,10 +156,10 @@ describe('an edit', () => {
   test('changes the plan hash, but no spec hash or outcome', async () => {
     const it = await provisioned();
     const plans = ['four', 'five'].map((command) => planOf(it, withSteps([...steps, `name: d, run: ${command}`])));
-    const nodes = (plan) => plan.nodes.map(({ outcome, desired }) => [outcome, desired.specHash]);
+    const nodes = (plan) => plan.nodes.map(({ released, desired }) => [released.outcome, desired.specHash]);
     expect(plans[0].planHash).not.toBe(plans[1].planHash);
     expect(nodes(plans[0])).toEqual(nodes(planOf(it, withSteps([]))));
-    expect(plans[0].nodes[0]).toMatchObject({ settled: false, next: ['up', 'meta'] });
+    expect(plans[0].nodes[0]).toMatchObject({ action: 'update', next: ['up', 'meta'] });
   });
 });
 

@@ -55,7 +55,7 @@ describe('a manual step', () => {
     expect(statuses(valueOf(await apply(it.ports, text)))).toEqual({ b: 'done done' });
     await provision(it.ports, text);
     expect(it.host.steps.runs.splice(0)).toEqual(['meta b', 'db-1 b']);
-    expect(planOf(it, text).nodes.map(({ settled }) => settled)).toEqual([true, true]);
+    expect(planOf(it, text).nodes.map(({ action }) => action)).toEqual(['none', 'none']);
     expect(reasonsOf(await provision(it.ports, text, { step: 'm' }))).toEqual(['secret_missing']);
     it.host.steps.secrets.set('TOKEN', 'hunter2');
     expect(statuses(valueOf(await provision(it.ports, text, { step: 'm' }))).m).toBe('done done');
@@ -79,7 +79,7 @@ describe('a manual step', () => {
     await apply(it.ports, text);
     it.host.steps.ends.set('meta m', [end]);
     expect(valueOf(await provision(it.ports, text, { step: 'm' })).status).toBe('error');
-    expect(planOf(it, text).nodes.map(({ settled }) => settled)).toEqual([true, true]);
+    expect(planOf(it, text).nodes.map(({ action }) => action)).toEqual(['none', 'none']);
     it.host.steps.runs.length = 0;
     expect(valueOf(await apply(it.ports, withSteps([...steps, 'name: c, run: z']))).status).toBe('complete');
     expect(it.host.steps.runs).toEqual(['meta c', 'db-1 c']);

@@ -46,7 +46,7 @@ describe('plan scenarios', () => {
     expect(names.length).toBeGreaterThan(6);
   });
 
-  test.each(names)('%s', (name) => {
+  test.each(names)('%s', async (name) => {
     const folder = new URL(`${name}/`, here);
     const manifest = new URL('paddock.yml', folder);
     const digest = existsSync(manifest) ? sha256(readFileSync(manifest, 'utf8')) : '';
@@ -56,7 +56,7 @@ describe('plan scenarios', () => {
     const document = planJson(plan, view);
     expect(planDocumentSchema.parse(document)).toEqual(document);
     const told = { text: `${onTerminal(planText(plan, { ...view, color: false }))}\n`, document: JSON.stringify(document, null, 2) };
-    expect(told.text).toBe(readFileSync(new URL('plan.txt', folder), 'utf8'));
-    expect(`${told.document}\n`).toBe(readFileSync(new URL('plan.json', folder), 'utf8'));
+    await expect(told.text).toMatchFileSnapshot(`${name}/plan.txt`);
+    await expect(`${told.document}\n`).toMatchFileSnapshot(`${name}/plan.json`);
   });
 });
