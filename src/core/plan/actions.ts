@@ -143,8 +143,6 @@ export type Grant =
   /** Requires an explicit node, disk and snapshot. A manifest never implies it. */
   | { readonly kind: 'restore_disk' | 'delete_snapshot'; readonly node: NodeName };
 
-export type GrantKind = Grant['kind'];
-
 export interface DiskRef {
   readonly disk: string;
   readonly diskUuid: Uuid;
