@@ -5,6 +5,7 @@ import type { PredictedRefusal, Plan, PlanAction, PlannedCommand, PlanNode } fro
 import { blockedBy } from '../../core/plan/planner.ts';
 import type { PlanCheckPorts } from '../preflight/findings.ts';
 import { preflightPlan } from '../preflight/preflight.ts';
+import { addedDiskRefusals } from './added-disks.ts';
 import { grantedNodes, type Need } from './needs.ts';
 import { type HostNeed, preflightRequest, type Workload } from './workload.ts';
 
@@ -24,8 +25,10 @@ const workOfAction: Record<PlanAction, { readonly command: PlannedCommand; reado
 /** Adds the failures of preflight to the plan's blockers, and removes the suggestions that they would refuse. */
 export async function addPreflightBlockers(ports: PlanCheckPorts, lab: PlannedLab): Promise<Plan> {
   const check = async (needs: readonly HostNeed[], events = ports.events): Promise<readonly PredictedRefusal[]> => {
+    const refusals = needs.flatMap((node) => addedDiskRefusals(lab.state, node));
     const request = preflightRequest(ports, { ...lab, needs });
-    return request === null ? [] : (await preflightPlan({ ...ports, events }, request)).map(blockedBy);
+    const failures = request === null ? [] : await preflightPlan({ ...ports, events }, request);
+    return [...refusals, ...failures].map(blockedBy);
   };
   const needs = lab.plan.nodes.flatMap((node) => predictNeeds(lab, node));
   const found = await check(needs);

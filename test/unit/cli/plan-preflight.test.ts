@@ -66,3 +66,12 @@ it.each([1, 2 ** 30 + 5 * 2 ** 20])(
     expect(plan.nodes.map(({ next }) => next)).toEqual([null, null]);
   },
 );
+
+it('suggests no change of disks while a recreate is unfinished', async () => {
+  const cli = await editedLab(['up'], { db: addedDisk });
+  expect(await cli.killedAt('recreate --yes db', 'before hypervisor.createDisk')).not.toBeNull();
+  const { answer: plan } = await cli.run('plan db');
+  expect(plan.blocked.at(-1)).toMatchObject({ reason: 'change_unfinished', nodes: ['db'] });
+  expect(plan.nodes).toMatchObject([{ action: 'reload', next: null }]);
+  expect((await cli.run('reload db')).answer.reason).toBe('change_unfinished');
+});
