@@ -204,6 +204,7 @@ export interface ExecResult {
   readonly truncated: boolean;
 }
 
+/** `plan()` always returns `blocked`, `next`, `changes` and `actionEffects`. A value that you build may omit them. */
 export interface Plan {
   readonly planHash: string;
   readonly nodes: readonly {
@@ -215,7 +216,16 @@ export interface Plan {
     /** True if the node needs no change. */
     readonly settled: boolean;
     readonly obstacles: readonly { readonly reason: string; readonly message: string }[];
+    /** The changed fields in manifest notation. An absent value is null. */
+    readonly changes?: readonly { readonly path: string; readonly from: unknown; readonly to: unknown }[];
+    readonly actionEffects?: PlanEffects;
+    /** The command that performs the action, or must precede it. Null if the node is settled or blocked. */
+    readonly next?: string | null;
   }[];
+  /** The reasons why `up` would be refused. */
+  readonly blocked?: readonly (Failure & { readonly next: readonly string[] })[];
+  /** The commands that apply the plan, in the order to run them. */
+  readonly next?: readonly string[];
   /** Present with the option `cache`, or if `vm_cache` applies. */
   readonly cache?: CachePlan | undefined;
   /** Present for a lab that exists: with `cache`, or with `vm_cache` after an edit that needs a rebuild. */
@@ -223,6 +233,11 @@ export interface Plan {
   /** Absent if the manifest has no steps. */
   readonly steps?: readonly Step[] | undefined;
 }
+
+/** What an action does to the VM, and to disks such as `root disk` and `disk /data`. See `plan.schema.json`. */
+export type PlanEffects = {
+  readonly [Effect in 'replaces' | 'removes' | 'keeps' | 'setsAside' | 'attaches' | 'makes']: readonly string[];
+} & { readonly starts: boolean; readonly restarts: boolean; readonly introducedTo: string | null };
 
 export interface Step {
   readonly name: string;

@@ -2,10 +2,10 @@
 import { unreachable } from '../core/base/primitives.ts';
 import { displaySize } from '../core/base/text.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
-import type { NextCommand } from '../core/errors/classes.ts';
-import { orderSuggestions, describeFieldChange } from '../core/errors/hints.ts';
+import { describeFieldChange } from '../core/errors/hints.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
 import { type Change, hasChange } from '../core/plan/changes.ts';
+import { planCommands } from '../core/plan/command-order.ts';
 import { destructionLines, type LastWritten } from '../core/plan/describe.ts';
 import type { Destruction, AffectedDisk } from '../core/plan/destroy.ts';
 import { hasOpenSteps } from '../core/provision/status.ts';
@@ -61,7 +61,7 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
       plan.blocked.map(({ reason, message }) => `  ${reason}: ${message}`),
     ),
     planNotes(plan, view),
-    [...openingNote(plan), ...nextLines(plan, view)],
+    [...openingNote(plan), ...nextCommands(plan, view).map((command) => `next: ${command}`)],
     [colorize(`Plan: ${summarize(plan.nodes, stepCount)}`, 'bold', color)],
   ]
     .filter((lines) => lines.length > 0)
@@ -79,9 +79,9 @@ function openingNote({ nodes }: Plan): readonly string[] {
   return [`warning: this plan gives ${names} internet access. To keep ${names} closed, set vm_internet: false`];
 }
 
-function nextLines(plan: Plan, view: PlanView): readonly string[] {
-  const commands = suggestedCommands(plan).map((command) => [...command, ...cacheFlags(command[0], view)]);
-  return formatSuggestions(commands, view.commandOptions).map((command) => `next: ${command}`);
+function nextCommands(plan: Plan, view: PlanView): readonly string[] {
+  const commands = planCommands(plan).map((command) => [...command, ...cacheFlags(command[0], view)]);
+  return formatSuggestions(commands, view.commandOptions);
 }
 
 function cacheLines({ scope }: Plan, { cache, rebuild }: PlanView): readonly string[] {
@@ -153,6 +153,7 @@ function pendingLines({ action, pending, steps = [] }: PlanNode): readonly strin
   const openSteps = steps.filter((step) => hasOpenSteps([step])).map(({ name }) => name);
   const texts = {
     record: 'the state has yet to record a lab-wide default, such as vm_image',
+    start: 'the VM is stopped',
     guest_setup: 'guest setup is pending',
     steps: `steps are pending: ${openSteps.join(', ')}`,
   };
@@ -170,12 +171,15 @@ function effectLines(node: PlanNode): readonly string[] {
   const { replaces, removes, keeps, attaches, makes, setsAside, introducedTo } = node.actionEffects;
   const clause = (verb: string, items: readonly string[]): string | null =>
     items.length === 0 ? null : `${verb} ${items.join(', ')}`;
+  // A destroy keeps only persistent disks.
+  const persistent = node.desired?.spec.disks.flatMap((disk) => (disk.persistent ? `disk ${disk.path}` : [])) ?? keeps;
+  const mark = (disk: string): string => (persistent.includes(disk) ? `persistent ${disk}` : disk);
   const diskEffects = [
     clause('erases', replaces),
     clause('deletes', removes),
-    clause('keeps', keeps),
+    clause('keeps', keeps.map(mark)),
     clause('reattaches', attaches),
-    node.action === 'create' ? null : clause('creates empty', makes),
+    node.action === 'create' ? null : clause('creates empty', makes.map(mark)),
   ].filter((effect) => effect !== null);
   const detached = setsAside.map((disk) =>
     attaches.some((other) => other.startsWith(`${disk} (`))
@@ -272,29 +276,6 @@ function planNotes(
   return notes;
 }
 
-/** Lists each command once, in the order to run them. Nodes that need the same command share one invocation. */
-function suggestedCommands({ nodes, blocked, scope }: Plan): readonly NextCommand[] {
-  const commands = blocked.flatMap(({ next }) => next);
-  const targets = new Map<string, readonly string[]>();
-  const addTarget = (verb: string, name: string) => targets.set(verb, [...(targets.get(verb) ?? []), name]);
-  const add = (name: string, command: NextCommand): void => {
-    const [verb = '', ...args] = command;
-    // A blocker suggests one resume and one reload for all of its nodes.
-    const isShared = verb === 'reload' || verb === 'resume';
-    if (isShared && commands.some(([other, ...names]) => other === verb && names.includes(name))) return;
-    if (args.join(' ') === name) addTarget(verb, name);
-    else commands.push(command);
-  };
-  for (const { name, next, afterResume, leaves } of nodes) {
-    if (next !== null) add(name, next);
-    if (next !== null && afterResume !== undefined) add(name, afterResume);
-    if (leaves.length > 0) addTarget('up', name);
-  }
-  // If nothing blocks a plan for the whole lab, `up` needs no node names.
-  if (scope === null && blocked.length === 0 && targets.has('up')) targets.set('up', []);
-  return orderSuggestions([...commands, ...[...targets].map(([verb, names]) => [verb, ...names])]);
-}
-
 function summarize(nodes: readonly PlanNode[], stepCount: number): string {
   if (stepCount === 0 && nodes.every(({ action }) => action === 'none')) return 'nothing to do';
   const counts: string[] = [];
@@ -307,10 +288,8 @@ function summarize(nodes: readonly PlanNode[], stepCount: number): string {
 }
 
 /** `accelerator.asked` is the value of `vm_accel`. A node's `leaves` lists the changes that need a later `up`. */
-export function planJson(
-  plan: Plan,
-  { probed, commandOptions: options, note, missingImages = [], cache, rebuild, warnings = [] }: PlanView,
-): PlanDocument {
+export function planJson(plan: Plan, view: PlanView): PlanDocument {
+  const { probed, commandOptions: options, note, missingImages = [], cache, rebuild, warnings = [] } = view;
   return {
     planHash: plan.planHash,
     source: plan.source,
@@ -325,6 +304,7 @@ export function planJson(
     ...(missingImages.length === 0 ? {} : { missingImages }),
     ...(warnings.length > 0 && warningsJson(warnings, options)),
     blocked: plan.blocked.map((block) => ({ ...block, next: formatSuggestions(block.next, options) })),
+    next: nextCommands(plan, view),
     note,
   };
 }

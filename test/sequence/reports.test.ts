@@ -53,11 +53,12 @@ test('every dry run marks the persistent disks, and no others', async () => {
   for (const line of ['reload', 'stop', 'snapshot save with']) await world.paddock(null, line);
   for (const { file } of (await world.paddock(null, 'disk list')).disks)
     execFileSync('qemu-img', ['snapshot', '-c', 's', resolve(world.labDirectory('default'), file)]);
-  for (const line of ['recreate', 'recreate --delete-persistent']) await expectMarks(line);
+  for (const line of ['recreate', 'recreate --delete-persistent', 'destroy', 'destroy --delete-persistent', 'purge'])
+    await expectMarks(line);
   for (const name of ['with', 'without']) await expectMarks(`snapshot restore ${name}`);
   for (const line of ['restore db PATH s', 'delete-snapshot db PATH s', `import db PATH ${rig.baseImage}`])
     await expectMarks(...onBothDisks(`disk ${line}`));
   await world.paddock(null, 'snapshot restore without --yes');
   await expectMarks(...onBothDisks('disk delete db PATH'));
-  await expectMarks('recreate --delete-persistent');
+  for (const line of ['recreate --delete-persistent', 'purge']) await expectMarks(line);
 });

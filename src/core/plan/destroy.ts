@@ -1,6 +1,6 @@
 // Works out which disks and files a destructive command deletes.
 import type { NodeName, Uuid } from '../base/primitives.ts';
-import { type NodeRecord, type RetainedDisk, type LabState } from '../state/model.ts';
+import { isPersistentDisk, type NodeRecord, type RetainedDisk, type LabState } from '../state/model.ts';
 import { labDirectories, labPaths } from '../state/paths.ts';
 import { findInstance, nonCurrentInstances } from '../state/queries.ts';
 import { type Resource, allDisks } from '../state/resources.ts';
@@ -33,6 +33,7 @@ export interface AffectedDisk {
   readonly node: NodeName;
   /** Mount path in the guest; null for the root disk. */
   readonly path: string | null;
+  readonly persistent?: true;
   readonly sizeBytes: number;
   /** Relative to the lab directory. */
   readonly file: string;
@@ -93,6 +94,7 @@ function dataDisk(
   return {
     node: record.name,
     path: spec?.path ?? disk,
+    ...(isPersistentDisk(record, disk) && { persistent: true }),
     sizeBytes: recordedSizeBytes(record.disks.find((each) => each.diskUuid === diskUuid)) ?? spec?.sizeBytes ?? 0,
     file: labPaths.dataDisk(diskUuid),
     end,
@@ -106,7 +108,8 @@ function recordedSizeBytes(resource: Resource | undefined): number | null {
 }
 
 function affectedRetainedDisk(disk: RetainedDisk, end: AffectedDisk['end']): AffectedDisk {
-  return { node: disk.node, path: disk.path, sizeBytes: disk.virtualSizeBytes, file: disk.file, end };
+  const { node, path, virtualSizeBytes: sizeBytes, file, detachedFrom } = disk;
+  return { node, path, ...(detachedFrom === undefined && { persistent: true }), sizeBytes, file, end };
 }
 
 /** The paths that an action deletes or discards data from, relative to the lab directory. */

@@ -5,7 +5,7 @@ import type { NextCommand } from '../errors/classes.ts';
 import type { PlanFailures } from '../errors/plan.ts';
 import { failure, type FailureOf } from '../errors/result.ts';
 import { canonicalJson } from '../spec/spec.ts';
-import type { Destruction } from './destroy.ts';
+import type { AffectedDisk, Destruction } from './destroy.ts';
 import type { CommittedNode, LabPlan, PlanNode } from './model.ts';
 
 /** Hashes the effects and their target instances. The manifest text, node order and suggested commands are excluded. */
@@ -37,8 +37,9 @@ function hashedInstance({ phase, ...rest }: CommittedNode): unknown {
 
 /** Excludes unaffected nodes, and modification times because a running guest writes constantly. */
 export function destructionHash({ nodes, retained, home }: Destruction, sha256: Sha256): string {
-  const named = new Map(nodes.map((node) => [node.name, node]));
-  return lanedHash({ shared: { format: 1, retained, home }, named }, sha256);
+  const releasedFields = ({ persistent: _, ...disk }: AffectedDisk): unknown => disk;
+  const named = new Map(nodes.map((node) => [node.name, { ...node, disks: node.disks.map(releasedFields) }]));
+  return lanedHash({ shared: { format: 1, retained: retained.map(releasedFields), home }, named }, sha256);
 }
 
 type ChangedNode = PlanFailures['plan_changed']['changed'][number];

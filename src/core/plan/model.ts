@@ -46,7 +46,7 @@ export interface CommittedNode {
 }
 
 /** `record`: the state has an outdated spec hash, as after a change of the default image. */
-export type PendingWork = 'record' | 'guest_setup' | 'steps';
+export type PendingWork = 'record' | 'start' | 'guest_setup' | 'steps';
 
 /** How a node differs from the manifest. */
 export interface NodeDiff {

@@ -148,6 +148,8 @@ function planNode(node: NodeDiff, context: EffectContext & Pick<PlanRequest, 'pr
     if (actionEffects.starts) action = 'start';
     else if (pending.length === 0 && actionEffects.removes.length === 0) action = 'none';
   }
+  const keepsPower = action === 'resize' && !actionEffects.starts && node.committed?.suspended !== true;
+  if (keepsPower && predictEffects('start', node, context).starts) pending.push('start');
   const leaves = action === 'resize' ? changesFor(node, 'update').map(({ path }) => path) : [];
   const planned = { ...node, action, actionEffects, blockers: findBlockers(action, node, state), pending, leaves };
   return { ...planned, ...(steps.length > 0 && { steps }), released: releasedView(planned, context) };

@@ -202,6 +202,7 @@ const disk = z.strictObject({
   path: z.string().nullable().describe('Mount path in the guest, or the name of a raw disk; null for the root disk'),
   sizeBytes: z.int(),
   file: z.string().describe('Relative to the lab directory'),
+  persistent: z.literal(true).optional().describe('Present for a persistent disk'),
   end: z.enum(['deleted', 'kept']),
   lastWritten: z.string().nullable().describe('Modification time in UTC; null if the disk file is missing'),
 });
@@ -359,6 +360,7 @@ export const planDocumentSchema = z.strictObject({
     .array(z.strictObject({ reason: z.string(), message: z.string(), next: z.array(z.string()) }))
     .optional(),
   blocked: z.array(blocked).describe('Reasons why up would be refused'),
+  next: z.array(z.string()).describe('The commands that apply the plan, in the order to run them'),
   notices: noticesSchema,
   note: z.string().nullable().describe('Describes a running or interrupted operation'),
 });

@@ -55,8 +55,8 @@ test.each<[Condition, Edit[], string, string, string[]]>([
   ['suspended', ['share'], 'recreate', 'reload', ['resume meta', 'reload --shares meta']],
   ['suspended', ['share', 'image'], 'recreate', 'recreate', ['recreate meta']],
   ['creating', [], 'create', 'create', ['up']],
-  ['creating', ['nic', 'cpus'], 'resize', 'destroy', ['destroy meta']],
-  ['destroying', [], 'recreate', 'destroy', ['destroy meta']],
+  ['creating', ['nic', 'cpus'], 'resize', 'destroy', ['destroy meta', 'up']],
+  ['destroying', [], 'recreate', 'destroy', ['destroy meta', 'up']],
 ])('a %s node with the edits %j has the outcome %s and the action %s', (condition, names, outcome, action, next) => {
   const plan = planOf(labWith(...names), inCondition(converged(labWith()), 'meta', condition));
   expect(plan.nodes[0]).toMatchObject({ released: { outcome }, action });

@@ -44,7 +44,7 @@ test('lists deleted and retained resources with disk sizes and modification time
     'node node-1 (10.10.10.11)',
     `  deletes root disk, 64GiB, ${written}`,
     `  deletes disk /data, 128GiB, ${written}`,
-    `  keeps   disk /pg, 128GiB, ${written}`,
+    `  keeps   persistent disk /pg, 128GiB, ${written}`,
     'elsewhere in the lab',
     '  keeps   keys, history and the image cache',
   ]);
@@ -60,7 +60,7 @@ test('lists unselected nodes and previously retained disks as kept', () => {
   expect(lines('destroy', { ...peers, retained: [retained] }, { scope: ['node-1'] }).slice(-4)).toEqual([
     'elsewhere in the lab',
     '  keeps   nodes meta, node-2',
-    `  keeps   retained disk /pg of old, 1GiB, ${written}`,
+    `  keeps   retained persistent disk /pg of old, 1GiB, ${written}`,
     '  keeps   keys, history and the image cache',
   ]);
 });
@@ -70,9 +70,9 @@ test('purge also lists persistent disks, retained disks and keys', () => {
     'node node-1 (10.10.10.11)',
     `  deletes root disk, 64GiB, ${written}`,
     `  deletes disk /data, 128GiB, ${written}`,
-    `  deletes disk /pg, 128GiB, ${written}`,
+    `  deletes persistent disk /pg, 128GiB, ${written}`,
     'lab directory',
-    `  deletes retained disk /pg of old, 1GiB, ${written}`,
+    `  deletes retained persistent disk /pg of old, 1GiB, ${written}`,
     '  deletes keys, history and state',
     '  keeps   the image cache',
   ]);
@@ -81,8 +81,8 @@ test('purge also lists persistent disks, retained disks and keys', () => {
 test('lists persistent disks to delete, including those of destroyed nodes', () => {
   const told = lines('destroy', { ...state, retained: [retained] }, { deletePersistent: true });
   expect(told.filter((line) => line.includes('/pg'))).toEqual([
-    `  deletes disk /pg, 128GiB, ${written}`,
-    `  deletes retained disk /pg of old, 1GiB, ${written}`,
+    `  deletes persistent disk /pg, 128GiB, ${written}`,
+    `  deletes retained persistent disk /pg of old, 1GiB, ${written}`,
   ]);
 });
 
@@ -92,7 +92,7 @@ test('omits deleted resources and shows no time for a missing file', () => {
   expect(destructionLines(destruction('destroy', half), {})).toEqual([
     'node node-1 (10.10.10.11)',
     '  deletes disk /data, 128GiB, not there',
-    '  keeps   disk /pg, 128GiB, not there',
+    '  keeps   persistent disk /pg, 128GiB, not there',
     'elsewhere in the lab',
     '  keeps   keys, history and the image cache',
   ]);
