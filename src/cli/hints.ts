@@ -123,6 +123,8 @@ const synonyms: { readonly [word: string]: readonly string[] } = {
   autocomplete: ['completion'],
   'disk add': ['help reload'],
   'disk create': ['help reload'],
+  'disk attach': ['help reload'],
+  'disk detach': ['help reload'],
   'snapshot push': ['snapshot save'],
   'snapshot pop': ['snapshot restore'],
 };

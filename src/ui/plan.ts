@@ -184,7 +184,7 @@ function effectLines(node: PlanNode): readonly string[] {
   const detached = setsAside.map((disk) =>
     attaches.some((other) => other.startsWith(`${disk} (`))
       ? `detaches and retains ${disk}, which does not match the manifest; the reattached disk takes its path`
-      : `detaches and retains ${disk}; to reattach it, restore its path in the manifest and recreate the node`,
+      : `detaches and retains ${disk}; to reattach it, list it in vm_disks again and reload the node`,
   );
   return [
     describeVmEffect(node),

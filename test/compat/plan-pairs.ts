@@ -28,6 +28,7 @@ const diskLists = [
   [dataDisk, raw('two')],
   [dataDisk, raw('one'), raw('two')],
   [dataDisk, raw('two'), raw('one')],
+  [dataDisk, raw('three'), raw('one')],
 ];
 
 const field = (name, values) => fc.constantFrom(...values).map((value) => ({ [name]: value }));

@@ -54,6 +54,11 @@ function published({ name, desired }, { outcome, changes, effects, obstacles }) 
 
 const advice = ({ action, actionEffects, next, afterResume }) => ({ action, actionEffects, next, afterResume });
 
+/** The intended difference: `reload` detaches a disk, and reattaches it even above a mount. 0.5 needed `recreate`. */
+function isNewReload({ action, actionEffects: { setsAside, attaches } }, old) {
+  return action === 'reload' && old.action === 'recreate' && setsAside.length + attaches.length > 0;
+}
+
 test('outcomes, hashes and permissions are those of 0.5', {
   ...needs('the Git history of 0.5', hasHistory),
   timeout: 600_000,
@@ -68,10 +73,13 @@ test('outcomes, hashes and permissions are those of 0.5', {
     const nodes = plan.nodes.map((node) => published(node, node.released));
     expect(nodes, label).toEqual(old.nodes.map((node) => published(node, node)));
     expect(plan.planHash, label).toBe(old.planHash);
-    expect(plan.nodes.map(advice), label).toEqual(old.nodes.map(advice));
+    const hasNewReload = plan.nodes.some((node, position) => isNewReload(node, old.nodes[position]));
+    if (!hasNewReload) expect(plan.nodes.map(advice), label).toEqual(old.nodes.map(advice));
     for (const command of commands) {
       const now = permission(authorize({ ...command, plan }));
-      expect(now, label).toEqual(permission(released.authorize({ ...command, plan: old })));
+      if (hasNewReload && command.command === 'reload')
+        for (const { kind } of now.grants ?? []) expect(kind, label).toBe('restart');
+      else expect(now, label).toEqual(permission(released.authorize({ ...command, plan: old })));
       for (const { kind } of now.grants ?? []) seen.add(`${command.command} grants ${kind}`);
     }
     for (const { kind } of plan.nodes.flatMap(({ changes }) => changes)) seen.add(kind);

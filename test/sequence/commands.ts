@@ -117,7 +117,7 @@ export const commandKinds: Record<string, CommandKind> = {
   addDisks: {
     feature: 'sizes',
     weight: 4,
-    choices: () => ({ lab, node, disk: [null, ...added], growsAll: flag }),
+    choices: () => ({ lab, node, disk: [null, '/data', ...added], growsAll: flag }),
     apply(command, { model, lab, refuse }) {
       const extended = lab.nodes[command.node];
       const paths = command.disk === null ? added : [command.disk];
@@ -126,6 +126,21 @@ export const commandKinds: Record<string, CommandKind> = {
       for (const path of paths) extended.disks[path] = takeDisk(lab, command.node, path);
       if (command.growsAll) for (const each of Object.values(extended.disks)) each.sizeMiB += 1;
       extended.power = 'running';
+      provision(model, lab, command.node);
+      return (world) => bringUp(world, command.lab, `reload ${command.node}`, model);
+    },
+  },
+  removeDisk: {
+    feature: 'sizes',
+    weight: 3,
+    choices: () => ({ lab, node, disk: ['/data', ...added] }),
+    apply(command, { model, lab, refuse }) {
+      const reduced = lab.nodes[command.node];
+      if (reduced?.disks[command.disk] === undefined) return null;
+      if (reduced.power === 'suspended') refuse('node_suspended');
+      lab.retained[command.node] = { ...lab.retained[command.node], [command.disk]: reduced.disks[command.disk] };
+      Reflect.deleteProperty(reduced.disks, command.disk);
+      reduced.power = 'running';
       provision(model, lab, command.node);
       return (world) => bringUp(world, command.lab, `reload ${command.node}`, model);
     },

@@ -147,6 +147,13 @@ describe('with a lab', () => {
     await check('two', `${command} a --lab default`);
   });
 
+  test("reload detaches another project's disk only by name", async () => {
+    await projects.write('one/paddock.yml', manifest('one', { vm_disks: [persistentDisk] }));
+    await check('one', 'reload');
+    await expectRefusal('two', 'reload a');
+    expect(await check('two', 'reload a --lab default')).toMatchObject({ retained: [{ path: '/data' }] });
+  });
+
   test.each(['two', 'two/src', 'one/tree/src'])('the suggestion in %s creates a separate lab', async (directory) => {
     await projects.write('one/tree/paddock.yml', manifest('one'));
     const before = projects.data();

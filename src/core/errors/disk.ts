@@ -124,7 +124,7 @@ export const diskTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: disk ${f.path} is still attached, and disk delete applies only to retained disks. ${f.persistent ? `Destroy ${f.node} first, then delete the disk` : 'This disk is deleted when the node is destroyed'}`,
+      `node ${f.node}: disk ${f.path} is still attached, and disk delete applies only to retained disks. To detach it, remove it from vm_disks and reload ${f.node}${f.persistent ? '' : '. Otherwise it is deleted when the node is destroyed'}`,
     next: () => [['disk', 'list']],
     explanation: 'The disk belongs to an existing node. Only retained disks can be deleted separately.',
     commands: ['disk list'],

@@ -87,7 +87,7 @@ export const planTexts = {
     message: describeChanges,
     next: (f) => f.next,
     explanation:
-      'A change needs more than up, and paddock plan names the command. reload applies added disks and changed shares and keeps all data, while recreate erases the root disk and non-persistent data disks.',
+      'A change needs more than up, and paddock plan names the command. reload applies added or removed disks and changed shares and keeps all data, while recreate erases the root disk and non-persistent data disks.',
     commands: ['plan', 'reload <node>', 'recreate <node>'],
   },
   nodes_removed: {
@@ -239,9 +239,12 @@ function describeChanges({ causes, opening }: RefusedChanges, run: (command: Nex
 function describeAction(action: 'resize' | 'reload' | 'recreate', nodes: readonly RefusalCause[]): string {
   if (action === 'resize') return 'a resize, which keeps all data';
   const reload = nodes.some((node) => hasChange(node, 'share')) ? 'reload --shares' : 'a reload';
-  if (action === 'reload') return `${reload}, which restarts the VM and keeps its disks`;
+  const disks = nodes.some((node) => hasChange(node, 'disk_removed'))
+    ? 'detaches the removed disks, keeping their data'
+    : 'keeps its disks';
+  if (action === 'reload') return `${reload}, which restarts the VM and ${disks}`;
   const blocked = nodes.filter(({ isBlocked }) => isBlocked).map(({ name }) => name);
-  const advice = blocked.length === 0 ? shrinkAdvice(nodes) : describeBlockedRecreate(blocked);
+  const advice = blocked.length === 0 ? shrinkAdvice(nodes) + rawDiskAdvice(nodes) : describeBlockedRecreate(blocked);
   return `a recreate, which erases the root disk and non-persistent data disks${advice}`;
 }
 
@@ -261,6 +264,11 @@ function unprotectAdvice({ command }: PlanFailures['node_protected']): string {
   return command === 'recreate'
     ? 'Set vm_protect: false explicitly in the manifest'
     : 'Set vm_protect: false in the manifest and run up in this lab, or run unprotect in this lab';
+}
+
+function rawDiskAdvice(nodes: readonly RefusalCause[]): string {
+  if (!nodes.some((node) => hasChange(node, 'raw_disk_moved'))) return '';
+  return '. A reload cannot change the device name of a raw disk. To keep the data, leave each remaining raw disk at its position among the raw disks';
 }
 
 /** A smaller disk size is usually a mistake, so show the settings that keep the disk. */

@@ -218,7 +218,7 @@ export const variables = {
     defaultHelp: 'one 128 GiB disk at /data',
     change: 'grow',
     changeHelp:
-      'reload NODE adds a disk, resize NODE grows one and up applies options and persistent: true; other changes need recreate NODE',
+      'reload NODE adds or detaches a disk, resize NODE grows one and up applies options and persistent: true; other changes need recreate NODE',
     field: 'disks',
   }),
   vm_shares: variable(shares, {

@@ -134,6 +134,6 @@ function grantFor(node: DecidedNode, restart: boolean): Grant | null {
   if (kind !== 'restart') return { kind, node: name };
   const shares = hasChange(node, 'share') && { shares: desired.spec.shares };
   const nics = hasChange(node, ...networkKinds) && { nicLayout: nicLayoutOf(desired.spec) };
-  const disks = hasChange(node, 'disk_added') && { disks: desired.spec.disks };
+  const disks = hasChange(node, 'disk_added', 'disk_removed') && { disks: desired.spec.disks };
   return { kind, node: name, ...shares, ...nics, ...disks, ...(changesSizes(node) && { resizes: true }) };
 }

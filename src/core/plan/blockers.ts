@@ -5,7 +5,7 @@ import type { SharedPolicy } from '../spec/spec.ts';
 import type { NodeRecord, RegistrationStatus, LabState } from '../state/model.ts';
 import { hasSucceeded } from '../state/operations.ts';
 import type { DiskRef } from './actions.ts';
-import { changedDisks, hasChange } from './changes.ts';
+import { hasChange } from './changes.ts';
 import type { Blocker, UnfinishedChange } from './conflicts.ts';
 import { compareEnvelope } from './diff.ts';
 import { disksToKeep, findDiskMismatches } from './disks.ts';
@@ -19,9 +19,8 @@ export function findBlockers(action: PlanAction, node: NodeDiff, state: LabState
   const protection = [failure('node_protected', { nodes: [name], command: action })];
   if (desired === null) return state.lab?.applied[name]?.protect === true ? protection : [];
   if (action !== 'create' && action !== 'reload' && action !== 'recreate') return [];
-  const disks = findDiskMismatches(desired.spec, state)
-    .filter(({ path }) => action !== 'reload' || changedDisks(node, 'disk_added').some((disk) => disk.path === path))
-    .map((mismatch) => failure('retained_incompatible', { node: name, ...mismatch }));
+  const mismatches = findDiskMismatches(desired.spec, state, action === 'reload' ? state.nodes[name] : undefined);
+  const disks = mismatches.map((mismatch) => failure('retained_incompatible', { node: name, ...mismatch }));
   return action === 'recreate' && isProtected(node) ? [...protection, ...disks] : disks;
 }
 

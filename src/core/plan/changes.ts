@@ -32,7 +32,11 @@ export const changeRules = {
   share: { action: 'reload', needs: 'recreate', affectsData: false },
   disk_added: { action: 'reload', needs: 'recreate', affectsData: true },
   disk_added_above_mount: { action: 'recreate', needs: 'recreate', affectsData: true },
-  disk_removed: { action: 'recreate', needs: 'recreate', affectsData: true },
+  disk_removed: { action: 'reload', needs: 'recreate', affectsData: true },
+  /** A new raw disk takes the place of a removed disk, so the others keep their device names. */
+  raw_disk_replaced: { action: 'reload', needs: 'recreate', affectsData: true },
+  /** A removal, an insertion or another order would change the device name of a raw disk that stays. */
+  raw_disk_moved: { action: 'recreate', needs: 'recreate', affectsData: true },
   disk_shrunk: { action: 'recreate', needs: 'recreate', affectsData: true },
   /** A property that an instance keeps from its creation, such as its image or the file system of a disk. */
   fixed_property: { action: 'recreate', needs: 'recreate', affectsData: true },

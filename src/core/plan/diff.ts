@@ -10,7 +10,7 @@ import {
   writeValue,
 } from '../manifest/variables.ts';
 import { describeNic, type NicSpec } from '../spec/nics.ts';
-import { sharedRawDiskOrder } from '../spec/disks.ts';
+import { isRawDisk, sharedRawDiskOrder } from '../spec/disks.ts';
 import {
   canonicalJson,
   type DiskSpec,
@@ -22,6 +22,7 @@ import {
   withSizes,
 } from '../spec/spec.ts';
 import { formatSize } from '../spec/units.ts';
+import { retainedDisksOf } from '../state/disks.ts';
 import type { NodeRecord, LabState } from '../state/model.ts';
 import { formatForwards } from '../state/queries.ts';
 import { requestedSpec, isResizeOpen, observedSpec } from '../state/resize.ts';
@@ -31,6 +32,7 @@ import type { DesiredNode, CommittedNode } from './model.ts';
 export interface ExistingNode extends CommittedNode {
   readonly record: NodeRecord;
   readonly compared: ComparedNode;
+  readonly retainedPaths: readonly string[];
   /** The guest has updates that only `up` applies. */
   readonly hasPendingUpdates: boolean;
 }
@@ -50,8 +52,16 @@ export function existingNodes(state: LabState | null): ReadonlyMap<string, Exist
       protect: applied?.protect ?? false,
       ports: finished ? applied.ports : [],
     };
+    const retainedPaths = state === null ? [] : retainedDisksOf(state, record.name).map(({ path }) => path);
     const hasPendingUpdates = state !== null && pendingGuestUpdates(record, state).length > 0;
-    existing.set(record.name, { uuid: record.uuid, phase: record.phase, record, compared, hasPendingUpdates });
+    existing.set(record.name, {
+      uuid: record.uuid,
+      phase: record.phase,
+      record,
+      compared,
+      retainedPaths,
+      hasPendingUpdates,
+    });
   }
   return existing;
 }
@@ -60,11 +70,14 @@ export function existingNodes(state: LabState | null): ReadonlyMap<string, Exist
  * Lists the changed fields. During an unfinished resize, the observed, applied and requested sizes must all match the
  * desired size. The first mismatch is reported.
  */
-export function compareExisting({ compared, record }: ExistingNode, desired: DesiredNode): readonly NodeChange[] {
-  const applied = compareNode(compared, desired);
+export function compareExisting(
+  { compared, record, retainedPaths }: ExistingNode,
+  desired: DesiredNode,
+): readonly NodeChange[] {
+  const applied = compareNode(compared, desired, retainedPaths);
   if (!isResizeOpen(record)) return applied;
   const against = (sizes: NodeSpec) =>
-    compareNode({ ...compared, spec: withSizes(compared.spec, sizesOf(sizes)) }, desired);
+    compareNode({ ...compared, spec: withSizes(compared.spec, sizesOf(sizes)) }, desired, retainedPaths);
   // A size that was only requested can be abandoned without a recreate.
   const requested = against(requestedSpec(record)).map(
     (change): NodeChange => (change.kind === 'disk_shrunk' ? { ...change, kind: 'disk_resized' } : change),
@@ -87,7 +100,7 @@ interface ComparedNode {
 const variableKinds = { record: 'setting', resize: 'vm_resized', restart: 'nic', recreate: 'fixed_property' } as const;
 
 /** Lists the changed fields in the order of the variable table. */
-function compareNode(from: ComparedNode, to: ComparedNode): readonly NodeChange[] {
+function compareNode(from: ComparedNode, to: ComparedNode, retainedPaths: readonly string[]): readonly NodeChange[] {
   const [a, b] = [from.spec, to.spec];
   const value = (kind: ValueKind, name: string, before: unknown, after: unknown) =>
     [name, compareValue(kind, name, before, after)] as const;
@@ -103,13 +116,18 @@ function compareNode(from: ComparedNode, to: ComparedNode): readonly NodeChange[
     control: value('setting', 'control', a.control, b.control),
   };
   const byName = new Map(Object.values(derived));
-  for (const variable of specVariables) byName.set(variable.name, compareVariable(variable, a, b));
+  for (const variable of specVariables) byName.set(variable.name, compareVariable(variable, a, b, retainedPaths));
   return ['address', ...variableNames, 'control'].flatMap((name) => byName.get(name) ?? []);
 }
 
-function compareVariable(variable: SpecVariable, a: NodeSpec, b: NodeSpec): readonly NodeChange[] {
+function compareVariable(
+  variable: SpecVariable,
+  a: NodeSpec,
+  b: NodeSpec,
+  retainedPaths: readonly string[],
+): readonly NodeChange[] {
   const { name, field, change } = variable;
-  if (field === 'disks') return compareDisks(a, b);
+  if (field === 'disks') return compareDisks(a, b, retainedPaths);
   if (field === 'shares') return compareShares(a.shares, b.shares);
   const [from, to] = [writeValue(variable, a[field]), writeValue(variable, b[field])];
   if (field === 'internet') return compareValue(to === false ? 'internet_closed' : 'internet_opened', name, from, to);
@@ -145,25 +163,31 @@ function formatDigest({ userDataSha256 }: NodeSpec): string | null {
 }
 
 /** Matches disks by id. */
-function compareDisks(current: NodeSpec, desired: NodeSpec): readonly NodeChange[] {
+function compareDisks(current: NodeSpec, desired: NodeSpec, retainedPaths: readonly string[]): readonly NodeChange[] {
   const [from, to] = [current.disks, desired.disks];
   const ids = [...new Set([...from, ...to].map((disk) => disk.id))].sort();
+  // The order of raw disks decides their device names.
+  const [attached, wanted] = [sharedRawDiskOrder(from, from), sharedRawDiskOrder(to, to)];
+  const movesRawDisk = attached.some((name, index) => wanted.includes(name) && wanted[index] !== name);
   const changes = ids.flatMap((id): readonly NodeChange[] => {
     const a = from.find((disk) => disk.id === id);
     const b = to.find((disk) => disk.id === id);
-    if (b === undefined)
-      return a ? [{ kind: 'disk_removed', disk: a, path: `vm_disks[${a.path}]`, from: writeDisk(a), to: null }] : [];
+    if (b === undefined) {
+      if (a === undefined) return [];
+      const kind = isRawDisk(a) && movesRawDisk ? 'raw_disk_moved' : 'disk_removed';
+      return [{ kind, disk: a, path: `vm_disks[${a.path}]`, from: writeDisk(a), to: null }];
+    }
     if (a !== undefined) return compareDisk(a, b);
-    const kind = hidesMount(b, current, desired) ? 'disk_added_above_mount' : 'disk_added';
+    // A detached disk can always return. Setup then repeats the mounts below it.
+    const kind =
+      !retainedPaths.includes(b.path) && hidesMount(b, current, desired) ? 'disk_added_above_mount' : 'disk_added';
     return [{ kind, disk: b, path: `vm_disks[${b.path}]`, from: null, to: writeDisk(b) }];
   });
-  // The order of raw disks decides their device names.
   const [before, shared] = [sharedRawDiskOrder(from, to), sharedRawDiskOrder(to, from)];
-  // A disk that is inserted before an existing raw disk would rename it.
-  const wanted = sharedRawDiskOrder(to, to);
   const isInserted = shared.some((name, index) => wanted[index] !== name);
   const after = isInserted ? wanted : shared;
-  return [...changes, ...compareValue('fixed_property', 'vm_disks[raw].order', before.join(', '), after.join(', '))];
+  const orderKind = movesRawDisk ? 'raw_disk_moved' : 'raw_disk_replaced';
+  return [...changes, ...compareValue(orderKind, 'vm_disks[raw].order', before.join(', '), after.join(', '))];
 }
 
 /** A guest mounts its existing disks and shares at boot, so a disk that setup then mounts above them would hide them. */

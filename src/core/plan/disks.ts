@@ -171,9 +171,12 @@ function sizeOf(resource: Resource, specBytes: number): number {
   return typeof size === 'number' ? size : specBytes;
 }
 
-/** Lists the retained disks that are incompatible with the spec. */
-export function findDiskMismatches(spec: Pick<NodeSpec, 'name' | 'disks'>, state: LabState): readonly DiskMismatch[] {
-  return matchRetainedDisks(spec.disks, reattachableDisks(state, spec)).flatMap(({ disk, problem }) =>
+/** Lists the retained disks that are incompatible with the spec, for a new instance or for the `reloaded` instance. */
+export function findDiskMismatches(spec: NodeDisks, state: LabState, reloaded?: NodeRecord): readonly DiskMismatch[] {
+  const matches = reloaded
+    ? matchRetainedDisks(addedDisks(reloaded, spec.disks), attachableDisks(state, reloaded, spec.disks))
+    : matchRetainedDisks(spec.disks, reattachableDisks(state, spec));
+  return matches.flatMap(({ disk, problem }) =>
     problem === null ? [] : [{ path: disk.path, ...problem, deletable: whenDeletable(state, disk) }],
   );
 }

@@ -45,7 +45,8 @@ export function predictEffects(action: PlanAction, node: NodeDiff, context: Effe
   if (action !== 'reload') return { ...noEffects, starts: !isRunning, removes: replacedDisks(record, state) };
   const kept = spec.disks.filter((disk) => !changedDisks(node, 'disk_added').includes(disk));
   const added = diskEffects(addedDiskDispositions(record, spec, state));
-  return { ...boots, ...added, keeps: [rootDisk, ...kept.map(diskLabel)] };
+  const setsAside = changedDisks(node, 'disk_removed').map(diskLabel);
+  return { ...boots, ...added, setsAside, keeps: [rootDisk, ...kept.map(diskLabel)] };
 }
 
 /** Lists the superseded disks that finishing an interrupted recreate would delete. */

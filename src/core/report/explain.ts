@@ -59,7 +59,7 @@ const outcomes: Readonly<Record<Outcome, OutcomeHelp>> = {
     next: [['resize', '<node>']],
   },
   recreate: {
-    says: 'A setting such as the image, address or user data has changed, so the node needs a new VM. A recreate erases the root disk and non-persistent data disks. For an added disk or changed shares, the action is reload, which keeps all disks.',
+    says: 'A setting such as the image, address or user data has changed, so the node needs a new VM. A recreate erases the root disk and non-persistent data disks. For an added or removed disk or changed shares, the action is reload, which keeps all disks.',
     next: [['recreate', '<node>']],
   },
   missing: {

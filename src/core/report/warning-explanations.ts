@@ -39,7 +39,7 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
   variables_not_applied:
     'The manifest changes variables that this command does not apply. To apply them, run paddock up NODE.',
   disks_detached:
-    'The restored snapshot is older than these data disks, so they were detached and retained with their data. To reattach them, run paddock reload NODE.',
+    'The manifest or the restored snapshot lacks these data disks, so they were detached and retained with their data. To reattach them, list them in vm_disks and run paddock reload NODE.',
   project_tools_unknown:
     'The manifest cannot be read, so setup does not know which optional tools it needs. Fix the manifest, and run paddock setup again.',
   kvm_denied:

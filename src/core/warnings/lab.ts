@@ -42,7 +42,7 @@ export const labWarningTexts = {
   variables_not_applied: (f: OnNode & { variables: readonly string[] }, run: CommandFormatter) =>
     `${f.variables.join(', ')}: not changed. To apply the manifest, run ${run(['up', f.node])}`,
   disks_detached: (f: OnNode & { paths: readonly string[] }, run: CommandFormatter) =>
-    `${f.paths.join(', ')}: detached and retained, because the snapshot is older. To reattach, run ${run(['reload', f.node])}`,
+    `${f.paths.join(', ')}: detached and retained. To reattach a disk, list it in vm_disks and run ${run(['reload', f.node])}`,
 
   project_tools_unknown: (f: Caused) => `skipping the tools that the manifest may need: ${describeCauses(f)}`,
   kvm_denied: (f: { problem: 'denied' | 'no_group'; detail: string }) => describeEmulation(f.problem, f.detail),

@@ -2,7 +2,7 @@
 import { ok, type Result } from '../../core/errors/result.ts';
 import { withDevicesDue } from '../../core/guest/pending.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
-import { commitDisks, withDisks } from '../../core/state/disk-layout.ts';
+import { commitDisks, disksLeftOut, withDisks } from '../../core/state/disk-layout.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { commitDevices, updateInstance, withNics, withShares } from '../../core/state/nodes.ts';
 import type { Running } from '../../core/state/permits.ts';
@@ -23,11 +23,14 @@ const setNics: Effect<'set_nics'> = (context, permit) =>
 
 /** Attaches and detaches the data disks of a stopped VM. Later steps create the files of new disks. */
 const setDisks: Effect<'set_disks'> = async (context, permit) => {
-  const { clock, identifiers } = context.ports;
+  const { clock, events, identifiers } = context.ports;
   const changed = withDisks(getNodeRecord(context), permit, context.session.state.retained);
   const written = await rewriteNodeFile(context, permit, changed);
   if (!written.ok) return written;
-  const change = { name: permit.node, layout: permit, at: clock.now() };
+  const { node } = permit;
+  const paths = disksLeftOut(getNodeRecord(context), permit).map(({ path }) => path);
+  if (paths.length > 0) events.emit({ kind: 'warning', node, warning: warning('disks_detached', { node, paths }) });
+  const change = { name: node, layout: permit, at: clock.now() };
   return ok({
     change: (state) => updateInstance(permit, withDevicesDue)(commitDisks(state, change, identifiers.sha256)),
   });

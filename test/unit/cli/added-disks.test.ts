@@ -38,7 +38,6 @@ test('an added disk keeps its released outcome and refusals, which name reload',
 
 test.each([
   ['a raw disk before another', [wal, osd, data]],
-  ['a removed disk', [osd, wal]],
   ['a disk above a mount point', [osd, data, '{ path: /srv }']],
 ])('%s needs recreate', async (_name, disks) => {
   const cli = await editedLab(manifest(disks));

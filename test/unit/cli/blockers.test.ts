@@ -98,7 +98,7 @@ describe('a retained disk that does not match the manifest', () => {
   test('a different path creates a new disk and retains the old disk', async () => {
     const cli = await labOf(withPeer);
     edit(cli, kept, smaller.replace('/data', '/other'));
-    expect((await plan(cli)).nodes[0]).toMatchObject({ next: 'paddock recreate node-1', obstacles: [] });
+    expect((await plan(cli)).nodes[0]).toMatchObject({ next: 'paddock reload node-1', obstacles: [] });
     await works(cli, 'recreate node-1 --yes');
     expect(retained(cli)).toEqual(['/data']);
   });

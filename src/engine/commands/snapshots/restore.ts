@@ -20,7 +20,7 @@ import { withShares, updateNode } from '../../../core/state/nodes.ts';
 import { labPaths } from '../../../core/state/paths.ts';
 import { mapResources, withOutputs } from '../../../core/state/resources.ts';
 import { snapshotTag } from '../../../core/state/saved-vm.ts';
-import { revertNode } from '../../../core/state/snapshots.ts';
+import { asSaved, revertNode } from '../../../core/state/snapshots.ts';
 import { withSuspension } from '../../../core/state/suspension.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { type HostAssessment, assessHost } from '../../assess/host.ts';
@@ -71,7 +71,8 @@ function restoreMutation(
       const authorized = authorizeRestore(state, name, scope, request.diskOnly === true ? 'disks' : 'memory');
       return authorized.ok ? ok({ ...authorized.value, state }) : authorized;
     },
-    discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
+    discards: ({ state, grants }) =>
+      grants.flatMap(({ record, saved }) => [record, asSaved(state, record, saved)].flatMap(allDataOf)),
     prepare: (reviewed) => prepare(ports, reviewed),
     prompt: snapshotPrompt(ports, command, request, (reviewed) => restoreLines(reviewed.state, reviewed)),
     execute: (prepared, session) => execute(ports, session, request, prepared),
@@ -120,10 +121,7 @@ async function prepareDetachment(
   signal: AbortSignal,
 ): Promise<void> {
   const { name: node } = grant.record;
-  const paths = detachedDisks(grant).map(({ path }) => path);
-  if (paths.length === 0) return;
-  ports.events.emit({ kind: 'warning', node, warning: warning('disks_detached', { node, paths }) });
-  if (vm?.kind !== 'running') return;
+  if (detachedDisks(grant).length === 0 || vm?.kind !== 'running') return;
   if (vm.paused) ports.events.emit({ kind: 'warning', node, warning: warning('sync_failed', { timedOut: false }) });
   else await flushGuest(ports, grant.record, signal);
 }

@@ -69,8 +69,8 @@ test('a retry after a kill at any point deletes the same disk and keeps the olde
 });
 
 test.each([
-  ['persistent: true', 'Destroy meta first, then delete the disk'],
-  ['persistent: false', 'This disk is deleted when the node is destroyed'],
+  ['persistent: true', 'remove it from vm_disks and reload meta'],
+  ['persistent: false', 'it is deleted when the node is destroyed'],
 ])('refuses to delete an attached disk, %s', async (persistent, words) => {
   const cli = modelCli();
   cli.manifests.set('paddock.yml', twoNodes.replace('persistent: true', persistent));
