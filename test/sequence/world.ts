@@ -52,7 +52,7 @@ export class World {
     this.log.push(`paddock ${argv.join(' ')}`);
     const { exit, stdout } = await this.run([...argv, '--json']);
     const result = JSON.parse(stdout);
-    if (exit !== 0) throw new CommandFailed(line.split(' ')[0], result);
+    if (exit !== 0) throw new CommandFailed(line.replace(/^--lab \S+ /u, '').split(' ')[0], result);
     return result;
   }
 
