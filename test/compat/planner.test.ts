@@ -74,7 +74,10 @@ test('outcomes, hashes and permissions are those of 0.5', {
     expect(nodes, label).toEqual(old.nodes.map((node) => published(node, node)));
     expect(plan.planHash, label).toBe(old.planHash);
     const hasNewReload = plan.nodes.some((node, position) => isNewReload(node, old.nodes[position]));
-    if (!hasNewReload) expect(plan.nodes.map(advice), label).toEqual(old.nodes.map(advice));
+    // A node outside the scope may have to release a name first, with its own command.
+    const [before, after] = [released.makePlan, makePlan].map((make) => make({ ...request, scope: null }).value.nodes);
+    if (!after.some((node, position) => isNewReload(node, before[position])))
+      expect(plan.nodes.map(advice), label).toEqual(old.nodes.map(advice));
     for (const command of commands) {
       const now = permission(authorize({ ...command, plan }));
       if (hasNewReload && command.command === 'reload')
