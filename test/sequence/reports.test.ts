@@ -55,6 +55,8 @@ test('every dry run marks the persistent disks, and no others', async () => {
     execFileSync('qemu-img', ['snapshot', '-c', 's', resolve(world.labDirectory('default'), file)]);
   for (const line of ['recreate', 'recreate --delete-persistent', 'destroy', 'destroy --delete-persistent', 'purge'])
     await expectMarks(line);
+  const { disks } = (await world.paddock(null, 'purge --dry-run')).nodes[0];
+  expect(disks.filter(({ persistent }) => persistent)).toMatchObject([{ path: '/pg', end: 'deleted' }]);
   for (const name of ['with', 'without']) await expectMarks(`snapshot restore ${name}`);
   for (const line of ['restore db PATH s', 'delete-snapshot db PATH s', `import db PATH ${rig.baseImage}`])
     await expectMarks(...onBothDisks(`disk ${line}`));

@@ -22,6 +22,7 @@ export interface ChangeRule {
 
 export const changeRules = {
   setting: { action: 'update', needs: 'record', affectsData: false },
+  control_role: { action: 'update', needs: 'record', affectsData: false },
   protection_removed: { action: 'update', needs: 'record', affectsData: true },
   disk_setting: { action: 'update', needs: 'record', affectsData: true },
   vm_resized: { action: 'resize', needs: 'resize', affectsData: false },

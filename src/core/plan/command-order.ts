@@ -38,10 +38,12 @@ export function planCommands(plan: Plan): readonly NextCommand[] {
   if (scope === null && remaining.size === 0 && unresolved.length === 0) {
     if (commands.at(-1)?.[0] === 'up') return [...commands.slice(0, -1), ['up']];
     // A new control node leaves guest setup pending on the nodes that earlier commands have finished.
-    const movesControl = nodes.some(({ changes }) => changes.some(({ path }) => path === 'control'));
+    const movesControl = nodes.some((node) => hasChange(node, 'control_role'));
     return movesControl && commands.length > 1 ? [...commands, ['up']] : commands;
   }
-  const waiting = nodes.flatMap(({ name, next }) => (remaining.has(name) && next !== null ? [next] : []));
+  const waiting = nodes.flatMap(({ name, next, afterResume }) =>
+    remaining.has(name) && next !== null ? [next, afterResume ?? next] : [],
+  );
   const advice = orderSuggestions([...unresolved.flatMap(({ next }) => next), ...waiting]);
   return [...commands, ...advice.filter(([, ...names]) => !isServed(names))];
 }

@@ -113,7 +113,7 @@ function compareNode(from: ComparedNode, to: ComparedNode, retainedPaths: readon
     domain: value('setting', 'vm_domain', a.domain ?? null, b.domain ?? null),
     ports: value('setting', 'vm_ports', formatForwards(from.ports), formatForwards(to.ports)),
     protect: value(to.protect ? 'setting' : 'protection_removed', 'vm_protect', from.protect, to.protect),
-    control: value('setting', 'control', a.control, b.control),
+    control: value('control_role', 'control', a.control, b.control),
   };
   const byName = new Map(Object.values(derived));
   for (const variable of specVariables) byName.set(variable.name, compareVariable(variable, a, b, retainedPaths));
