@@ -6,6 +6,7 @@ import type { Notice } from '../core/manifest/diagnostics.ts';
 import { expandGroups } from '../core/manifest/groups.ts';
 import type { LoadedManifest, ManifestLocation } from '../core/manifest/loaded.ts';
 import { closedNodeWarnings } from '../core/network/internet.ts';
+import { unusedDiskWarnings } from '../core/plan/effects.ts';
 import type { Plan } from '../core/plan/model.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { isOutdatedState } from '../core/recovery/adopt.ts';
@@ -43,7 +44,6 @@ export interface CheckedPlan {
   /** Describes a running or interrupted operation that may make the plan stale. */
   readonly note: string | null;
   readonly notices: readonly Notice[];
-  /** The ways out of the nodes that are closed after the plan. */
   readonly warnings: readonly Warning[];
   readonly cache?: CachePlan;
   readonly rebuild?: RebuildPlan;
@@ -91,7 +91,10 @@ export async function planLab(
   }
 
   const checked = await checkHost(ports, plan.value, labState, manifest.value);
-  const warnings = closedNodeWarnings(labState, { selected: plan.value.nodes, plan: plan.value });
+  const warnings = [
+    ...closedNodeWarnings(labState, { selected: plan.value.nodes, plan: plan.value }),
+    ...unusedDiskWarnings(labState, plan.value.nodes),
+  ];
   const result = { ...checked, note: operationNote(labState, ports.processes), warnings };
   if (cache?.option === false && desired?.cache === true) return ok({ ...result, avoidsCache: true });
   const choice = { option: cache?.option, desired, state: labState };

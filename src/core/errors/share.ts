@@ -122,7 +122,7 @@ export const shareTexts = {
     class: 'resource',
     left: 'known',
     message: (f) =>
-      `node ${f.node}: share ${f.source} ${f.problem}, so the node cannot start. Fix the directory, or apply another path in vm_shares with reload --shares`,
+      `node ${f.node}: share ${f.source} ${f.problem}, so the node cannot start. Fix the directory, or set another path in vm_shares, which an existing node takes with reload --shares`,
     explanation: 'The host directory of a share is missing or unusable. Restore it before starting the node.',
     details: [
       'The host directory must exist and have no symbolic link in its path. A missing directory stops only the nodes that share it.',

@@ -4,6 +4,7 @@ import type { DiskSpec, NodeSpec } from '../spec/spec.ts';
 import { isPersistentDisk, type LabState, type NodeRecord } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
 import { isResizeOpen, isStartDue, observedSpec } from '../state/resize.ts';
+import { type Warning, warning } from '../warnings/catalog.ts';
 import { changedDisks } from './changes.ts';
 import type { ExistingNode } from './diff.ts';
 import {
@@ -13,7 +14,7 @@ import {
   supersededDispositions,
   replacementDispositions,
 } from './disks.ts';
-import type { Effects, NodeDiff, PlanAction } from './model.ts';
+import type { Effects, NodeDiff, PlanAction, PlanNode } from './model.ts';
 import { chooseResizeMode, hotplugLimits } from './resize-mode.ts';
 
 export interface EffectContext {
@@ -47,6 +48,14 @@ export function predictEffects(action: PlanAction, node: NodeDiff, context: Effe
   const added = diskEffects(addedDiskDispositions(record, spec, state));
   const setsAside = changedDisks(node, 'disk_removed').map(diskLabel);
   return { ...boots, ...added, setsAside, keeps: [rootDisk, ...kept.map(diskLabel)] };
+}
+
+/** Warns where a node gets an empty disk although it has a detached disk with that path. */
+export function unusedDiskWarnings(state: LabState | null, nodes: readonly PlanNode[]): readonly Warning[] {
+  return nodes.flatMap(({ name: node, actionEffects: { makes } }) => {
+    const unused = state?.retained.filter((disk) => disk.node === node && makes.includes(diskLabel(disk))) ?? [];
+    return [...new Set(unused.map(({ path }) => path))].map((path) => warning('disk_not_reattached', { node, path }));
+  });
 }
 
 /** Lists the superseded disks that finishing an interrupted recreate would delete. */

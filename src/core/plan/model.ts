@@ -118,7 +118,7 @@ export interface ReleasedView {
   readonly obstacles: readonly Blocker[];
 }
 
-/** A reason why `up` would be refused. */
+/** A reason why `up`, or another command that the plan needs, would be refused. */
 export interface PredictedRefusal {
   readonly reason: string;
   readonly nodes: readonly string[];

@@ -355,11 +355,14 @@ export const planDocumentSchema = z.strictObject({
     .optional()
     .describe('What recreate would take from the cache in a lab that exists'),
   missingImages: missingImagesSchema,
-  warnings: z.array(z.string()).optional().describe('The ways out of closed nodes; absent when there are none'),
+  warnings: z
+    .array(z.string())
+    .optional()
+    .describe('The ways out of closed nodes, and detached disks that stay unused; absent when there are none'),
   warningDetails: z
     .array(z.strictObject({ reason: z.string(), message: z.string(), next: z.array(z.string()) }))
     .optional(),
-  blocked: z.array(blocked).describe('Reasons why up would be refused'),
+  blocked: z.array(blocked).describe('Reasons why up or another needed command would be refused'),
   next: z.array(z.string()).describe('The commands that apply the plan, in the order to run them'),
   notices: noticesSchema,
   note: z.string().nullable().describe('Describes a running or interrupted operation'),

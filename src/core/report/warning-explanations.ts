@@ -38,6 +38,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'A recreate has replaced the node, but the files of the old instance remain. To delete them, run paddock up NODE.',
   variables_not_applied:
     'The manifest changes variables that this command does not apply. To apply them, run paddock up NODE.',
+  disk_not_reattached:
+    'A detached disk outlives a recreate or destroy, but the new node reattaches it only with persistent: true. If the node already has the empty disk, copy the data with disk export --retained and disk import.',
   disks_detached:
     'The manifest or the restored snapshot lacks these data disks, so they were detached and retained with their data. To reattach them, list them in vm_disks and run paddock reload NODE.',
   project_tools_unknown:

@@ -141,7 +141,7 @@ export function retainedDiskProblem(
   if (existing.path !== wanted.path) {
     // This also keeps the raw disk `osd0` and the mounted disk `/osd0` apart.
     const setting = isRawDisk(existing) ? `name: ${existing.path} and fs: none` : `path: ${existing.path}`;
-    return mismatch(`belongs to ${existing.path}, which has the same disk ID`, setting);
+    return mismatch(`has the same disk ID as ${wanted.path}`, setting);
   }
   if (wanted.sizeBytes < existing.virtualSizeBytes) {
     const size = formatSize(existing.virtualSizeBytes);

@@ -41,6 +41,8 @@ export const labWarningTexts = {
     `recreate is incomplete: the superseded instance still exists, and ${run(['up', f.node])} deletes it`,
   variables_not_applied: (f: OnNode & { variables: readonly string[] }, run: CommandFormatter) =>
     `${f.variables.join(', ')}: not changed. To apply the manifest, run ${run(['up', f.node])}`,
+  disk_not_reattached: (f: OnNode & { path: string }) =>
+    `${f.node} gets an empty disk ${f.path}, and its detached disk stays retained. After a recreate or destroy, a disk is reattached only if it is listed with persistent: true`,
   disks_detached: (f: OnNode & { paths: readonly string[] }, run: CommandFormatter) =>
     `${f.paths.join(', ')}: detached and retained. To reattach a disk, list it in vm_disks and run ${run(['reload', f.node])}`,
 

@@ -136,7 +136,7 @@ const diskStates: LabelSet<DiskListReport['disks'][number]['state'] | DiskEnd | 
   labels: {
     attached: 'The disk belongs to a node.',
     retained:
-      'The disk has outlived its node or was detached, and keeps its data. Declare it again in vm_disks to reattach it, or delete it with paddock disk delete.',
+      'The disk has outlived its node or was detached, and keeps its data. To reattach it, list it in vm_disks, with persistent: true if its node was replaced; or delete it with paddock disk delete.',
     kept: 'In disk list --json, the disk is retained. In a dry run, the command would keep the disk or the lab directory.',
     missing: "The disk's file does not exist. Restore the file, or follow the advice of paddock status.",
     deleted: 'The command would delete the disk and its data. To keep a copy, first run paddock disk export.',

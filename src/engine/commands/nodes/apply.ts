@@ -9,6 +9,7 @@ import { authorizeDeletion } from '../../../core/plan/authorize-persistent.ts';
 import { replacementLines } from '../../../core/plan/describe.ts';
 import { appliedDiffers, effectiveControlNode, commitApplied } from '../../../core/plan/desired.ts';
 import { hasChange } from '../../../core/plan/changes.ts';
+import { unusedDiskWarnings } from '../../../core/plan/effects.ts';
 import { mustResume } from '../../../core/plan/refusals.ts';
 import { affectedByPlan } from '../../../core/plan/discarded-data.ts';
 import type { CurrentPlan } from '../../../core/plan/hash.ts';
@@ -265,6 +266,8 @@ async function execute(
     if (request.command !== 'resize' && hasChange(node, 'internet_opened'))
       ports.events.emit({ kind: 'warning', node: node.name, warning: warning('node_opened', {}) });
   }
+  for (const unused of request.deletePersistent ? [] : unusedDiskWarnings(before, prepared.plan.nodes))
+    ports.events.emit({ kind: 'warning', node: null, warning: unused });
   const { source, planHash } = prepared.plan;
   const result = await executeAssessment(ports, session, prepared, {
     ...request,

@@ -117,6 +117,18 @@ test.each([[['recreate --yes']], [['destroy --yes', 'up']]])(
   },
 );
 
+test('plan and reload warn that a recreated node gets an empty disk instead of the detached one', async () => {
+  const cli = await runningLab(manifest([data]));
+  await reloadWith(cli, []);
+  await succeed(cli, 'recreate --yes');
+  edit(cli, [data.replace(' }', ', persistent: true }')]);
+  expect(await succeed(cli, 'plan')).not.toHaveProperty('warnings');
+  edit(cli, [data]);
+  expect((await succeed(cli, 'plan')).warningDetails).toMatchObject([{ reason: 'disk_not_reattached' }]);
+  await succeed(cli, 'reload');
+  expect(cli.ports.seen.filter(({ warning }) => warning?.reason === 'disk_not_reattached')).toHaveLength(1);
+});
+
 test('the cleanup of a replaced instance keeps a disk that was detached from its successor', async () => {
   const cli = await runningLab(manifest([kept.replace('true', 'false')]));
   const [{ file }] = attached(cli);
