@@ -235,9 +235,17 @@ export interface Plan {
 }
 
 /** What an action does to the VM, and to disks such as `root disk` and `disk /data`. See `plan.schema.json`. */
-export type PlanEffects = {
-  readonly [Effect in 'replaces' | 'removes' | 'keeps' | 'setsAside' | 'attaches' | 'makes']: readonly string[];
-} & { readonly starts: boolean; readonly restarts: boolean; readonly introducedTo: string | null };
+export interface PlanEffects {
+  readonly starts: boolean;
+  readonly restarts: boolean;
+  readonly replaces: readonly string[];
+  readonly removes: readonly string[];
+  readonly keeps: readonly string[];
+  readonly setsAside: readonly string[];
+  readonly attaches: readonly string[];
+  readonly makes: readonly string[];
+  readonly introducedTo: string | null;
+}
 
 export interface Step {
   readonly name: string;
