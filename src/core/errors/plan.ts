@@ -139,7 +139,7 @@ export const planTexts = {
     class: 'conflict',
     left: 'nothing',
     message: (f) =>
-      `node ${f.node}: the name ${f.name} belongs to ${f.holder} until that node is ${f.freedBy === 'destroy' ? 'destroyed' : 'updated to release it'}. Choose another name in the manifest, or ${f.freedBy === 'destroy' ? `destroy ${f.holder} first` : `remove it from ${f.holder} and run up for that node first`}`,
+      `node ${f.node}: the name ${f.name} belongs to ${f.holder} until that node is ${f.freedBy === 'destroy' ? 'destroyed' : 'updated to release it'}. Choose another name in the manifest, or ${f.freedBy === 'destroy' ? `destroy ${f.holder} first` : `leave it out until the changes of ${f.holder} are applied`}`,
     next: (f) => f.next.map(commandArguments),
     explanation:
       'Another node still has the name or alias. Choose a different one, or update or destroy that node first.',

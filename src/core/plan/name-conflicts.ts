@@ -119,10 +119,13 @@ function renamingVerb(name: NodeName, conflicts: Conflicts): RenamingVerb {
   return verb === 'recreate' || verb === 'reload' ? verb : 'up';
 }
 
-/** One command for all of these nodes. Null if it would be refused for a node that has yet to be created. */
+/** One command for all of these nodes. Null if it cannot create one of them, or would erase one that needs no recreate. */
 function jointCommand(verb: RenamingVerb, names: readonly NodeName[], conflicts: Conflicts): PlanCommand | null {
   const scope = inManifestOrder(names, conflicts);
   if (verb !== 'up' && scope.some((name) => conflicts.creations.has(name))) return null;
+  const keepsDisks = (name: NodeName) =>
+    isUpdatedByOwnCommand(name, conflicts) && renamingVerb(name, conflicts) !== 'recreate';
+  if (verb === 'recreate' && scope.some(keepsDisks)) return null;
   return { verb, scope, shares: verb === 'reload' && scope.some((name) => commandOf(name, conflicts)?.shares) };
 }
 

@@ -61,7 +61,7 @@ const cases: readonly Case[] = [
     hosts: ['meta', 'node-1 db', node2],
     line: 'up node-1',
     message:
-      'node node-1: the name db belongs to meta until that node is updated to release it. Choose another name in the manifest, or remove it from meta and run up for that node first',
+      'node node-1: the name db belongs to meta until that node is updated to release it. Choose another name in the manifest, or leave it out until the changes of meta are applied',
     next: ['paddock up meta node-1'],
     names: { meta: [], 'node-1': ['db'], 'node-2': [] },
   },
@@ -70,7 +70,7 @@ const cases: readonly Case[] = [
     hosts: ['meta', 'node-1 web', node2, 'db'],
     line: 'up db',
     message:
-      'node db: the name db belongs to meta until that node is updated to release it. Choose another name in the manifest, or remove it from meta and run up for that node first',
+      'node db: the name db belongs to meta until that node is updated to release it. Choose another name in the manifest, or leave it out until the changes of meta are applied',
     next: ['paddock up meta db'],
     names: { meta: [], 'node-1': ['web'], 'node-2': [], db: [] },
   },
@@ -79,7 +79,7 @@ const cases: readonly Case[] = [
     hosts: ['meta web', 'node-1 db', node2],
     line: 'recreate meta --yes',
     message:
-      'node meta: the name web belongs to node-1 until that node is updated to release it. Choose another name in the manifest, or remove it from node-1 and run up for that node first',
+      'node meta: the name web belongs to node-1 until that node is updated to release it. Choose another name in the manifest, or leave it out until the changes of node-1 are applied',
     next: ['paddock up meta node-1'],
     names: { meta: ['web'], 'node-1': ['db'], 'node-2': [] },
   },

@@ -44,10 +44,10 @@ const cases: readonly Case[] = [
     next: ['recreate a b'],
   },
   {
-    title: 'a cycle that needs two different commands',
+    title: 'a cycle never erases a node that needs no recreate',
     claims: ['a < b', 'b < a'],
     commands: { a: ['recreate', 'a'] },
-    next: ['recreate a b'],
+    next: [],
   },
   {
     title: 'an owner in an address cycle with the node',

@@ -136,8 +136,8 @@ function halfWay(
   return { ...state, nodes: Object.fromEntries(nodes) as LabState['nodes'] };
 }
 
-function withoutAliases(state: LabState): LabState {
-  return JSON.parse(JSON.stringify(state).replaceAll(/"aliases":\[[^\]]*\]/gu, '"aliases":[]')) as LabState;
+function withoutAliases(labOrState) {
+  return JSON.parse(JSON.stringify(labOrState).replaceAll(/"aliases":\[[^\]]*\]/gu, '"aliases":[]'));
 }
 
 /**
@@ -150,8 +150,10 @@ function follow(host: ModelHost, desired: ResolvedLab): Plan {
     const advised = plan.nodes.flatMap(({ next }) => (next === null ? [] : [next]));
     advised.push(...plan.renames.map(({ holder }) => ['destroy', holder]));
     const next = advised.find(([command]) => command === 'destroy') ?? advised[0];
-    if (next === undefined) return plan;
-    host.run(next, desired);
+    if (next !== undefined) host.run(next, desired);
+    else if (plan.heldNames.length === 0) return plan;
+    // As `name_held` advises, leave the names out until the other changes are applied.
+    else follow(host, withoutAliases(desired));
   }
   throw new Error('the suggested commands do not converge');
 }
