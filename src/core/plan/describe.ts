@@ -24,7 +24,10 @@ export function replacementLines(
 ): readonly string[] {
   const { grants, written, lost } = context;
   const diskLines = (disks: readonly DiskDisposition[]) =>
-    sortByDisposition(disks).map((disk) => formatDisposition(disk, written) + retentionHint(disk, disks));
+    sortByDisposition(disks).map((disk) => {
+      const isRetained = disk.end === 'deleted' && state?.retained.some(({ file }) => file === disk.file) === true;
+      return formatDisposition(disk, written) + (isRetained ? ', a retained disk' : retentionHint(disk, disks));
+    });
   return grants.flatMap((grant) => {
     const planned = plan.nodes.find(({ name }) => name === grant.node);
     if (planned === undefined || planned.desired === null) return [];
@@ -49,11 +52,15 @@ export function replacementLines(
       ];
     }
     const disks = replacementDispositions(current, desired.spec, state, givenUp);
+    const untouched = state.retained.filter(
+      ({ node, file }) => node === name && disks.every((disk) => disk.file !== file),
+    );
     const title = address === current.address ? address : `${current.address}, then ${address}`;
     return [
       `node ${name} (${title})`,
       ...leftovers,
       ...diskLines(disks),
+      ...untouched.map(({ path }) => `  keeps   retained disk ${path}, without attaching it`),
       ...(hasChange(planned, 'internet_opened') ? ['  opens   internet access, which the node does not have now'] : []),
       ...repeatedStepLines(planned, disks),
       ...dependentSnapshots(state, [name]).map((snapshot) => unusableSnapshotLine(snapshot, name)),

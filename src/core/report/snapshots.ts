@@ -78,9 +78,13 @@ function restoredNodeLines(grant: RestoreGrant): readonly string[] {
     const persistent = isPersistentDisk(record, disk) || spec.disks.some((each) => each.id === disk && each.persistent);
     return diskTitle({ path, persistent });
   };
+  const reattached = Object.entries(grant.diskLayout?.diskUuids ?? {}).filter(([, uuid]) =>
+    record.disks.every(({ diskUuid }) => diskUuid !== uuid),
+  );
   const withoutMemory = `  discards memory, and ${saved.wasRunning ? 'boots the node' : 'leaves the node stopped'}`;
   return [
     `node ${record.name} (${record.address}) loses all later changes`,
+    ...reattached.map(([disk]) => `  attaches ${label(disk)} again`),
     ...saved.disks.map(({ disk, sizeBytes }) => `  rewinds  ${label(disk)}, ${displaySize(sizeBytes)}`),
     ...detachedDisks(grant).map(({ id, path }) => `  detaches ${label(id, path)}, and retains its data`),
     saved.memory === null ? withoutMemory : '  rewinds  memory',

@@ -129,6 +129,19 @@ test('plan and reload warn that a recreated node gets an empty disk instead of t
   expect(cli.ports.seen.filter(({ warning }) => warning?.reason === 'disk_not_reattached')).toHaveLength(1);
 });
 
+test.each([
+  ['recreate', /keeps +retained disk \/data/u],
+  ['recreate --delete-persistent', /deletes disk \/data, [^"]*a retained disk/u],
+  ['snapshot restore old', /attaches disk \/data again/u],
+])('the dry run of %s says what happens to a detached disk', async (command, line) => {
+  const cli = await runningLab(manifest([data]));
+  await succeed(cli, 'snapshot save old');
+  const preview = async () => JSON.stringify(await succeed(cli, `${command} --dry-run`));
+  expect(await preview()).not.toMatch(line);
+  await reloadWith(cli, []);
+  expect(await preview()).toMatch(line);
+});
+
 test('the cleanup of a replaced instance keeps a disk that was detached from its successor', async () => {
   const cli = await runningLab(manifest([kept.replace('true', 'false')]));
   const [{ file }] = attached(cli);
