@@ -68,7 +68,7 @@ run_stages() {
   local user="$1" stage digest state stage_lines=''
   while read -r stage digest; do
     case $stage in
-      hostname | names | address | time | control | disks | shares | user_data) ;;
+      hostname | system | names | address | time | control | disks | shares | user_data) ;;
       *) continue ;;
     esac
     # The subshell keeps a failed stage from stopping the others.

@@ -50,11 +50,18 @@ export interface GuestSeed {
   readonly managementMac: string;
   readonly privateNetwork: { readonly mac: string; readonly address: string };
   /** The guest script `nics` and its input, which is empty without added NICs or a named interface. */
-  readonly nics?: { readonly script: string; readonly lines: readonly string[] };
+  readonly nics?: ScriptWithInput;
+  /** The guest script `system` and its input. */
+  readonly system?: ScriptWithInput;
   /** The contents of the `vm_user_data` file, if any. */
   readonly userData: Uint8Array | null;
   /** Set for a copy: the login keys of earlier labs. */
   readonly revokedKeys?: readonly string[];
+}
+
+interface ScriptWithInput {
+  readonly script: string;
+  readonly lines: readonly string[];
 }
 
 const cloudConfigHeader = '#cloud-config';
@@ -174,7 +181,8 @@ disown_at_boot ${uuid} ${login.user} '${login.uid ?? ''}'
 share_taken_uid ${login.user} '${login.uid ?? ''}'
 ${ownLoginKeyScript(seed)}
 )
-${oldReleasesHook(seed)}${firstBootNicsScript(seed)}
+${oldReleasesHook(seed)}${firstBootScript(seed, 'configure_nics', seed.nics)}
+${firstBootScript(seed, 'install_system_files', seed.system)}
 # Unlike a rename, an alternative name can be added to an interface that is up.
 for interface in /sys/class/net/*; do
   [ -e "$interface/device" ] || continue
@@ -211,15 +219,15 @@ add_archive_fallback
 }
 
 /**
- * Configures the NICs before user data runs, or removes the configuration that the root disk has from another node. Guest
- * setup makes all later changes, which the seed does not describe.
+ * Configures the guest before user data runs, and replaces the configuration that the root disk has from another node.
+ * Guest setup makes all later changes, which the seed does not describe.
  */
-function firstBootNicsScript({ uuid, nics }: GuestSeed): string {
-  if (nics === undefined) return '';
+function firstBootScript({ uuid }: GuestSeed, entryPoint: string, part: ScriptWithInput | undefined): string {
+  if (part === undefined) return '';
   return `
 grep -qsxF 'uuid ${uuid}' /var/lib/paddock/ready || (
-${nics.script}
-configure_nics '${nics.lines.map((line) => `${line}\n`).join('')}'
+${part.script}
+${entryPoint} '${part.lines.map((line) => `${line}\n`).join('')}'
 )
 `;
 }

@@ -198,6 +198,9 @@ export function splitSessionOutput(stdout: string): SessionOutput | null {
   return index === -1 ? null : { checkOutput: stdout.slice(0, index + 1), output: stdout.slice(index + mark.length) };
 }
 
+/** set-up-system.sh and the files of its parts. */
+const systemScripts = ['set-up-system'] as const;
+
 /**
  * The scripts that Paddock runs as root in a guest. They need a POSIX shell with `local`. Each is the concatenation of
  * these files from `qemu/guest`. All files but the last only define functions.
@@ -216,6 +219,7 @@ export const guestScripts = {
     'clock',
     'entropy',
     'set-up-gateway',
+    ...systemScripts,
     'set-up-names',
     'boot-nics',
     'set-up-nics',
@@ -238,6 +242,7 @@ export const guestScripts = {
   disown: ['set-up-report', 'set-up-accounts', 'set-up-control', 'set-up-disown'],
   'old-releases': ['set-up-report', 'old-releases'],
   nics: ['set-up-report', 'boot-nics', 'set-up-nics'],
+  system: ['set-up-report', ...systemScripts],
   'reset-disk': ['set-up-report', 'set-up-look', 'set-up-mount', 'set-up-check', 'set-up-disks', 'reset-disk'],
 } as const satisfies { readonly [script: string]: readonly string[] };
 

@@ -26,6 +26,7 @@ import { filesChecksumCommand, filesListCommand } from './commands.ts';
 import { nicFilesRevision, nicLines } from './nics.ts';
 import { peerKeyTag } from './pending.ts';
 import { isClockOff, type ObservedGuest } from './results.ts';
+import { systemLines } from './system-files.ts';
 
 /** The desired configuration inside one guest. */
 export interface DesiredSetup {
@@ -66,6 +67,7 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
   const nics = nicLines(record, { labId: context.state.lab?.id, sha256 });
   const lines: { readonly [S in GuestStage]: readonly string[] } = {
     hostname: [`hostname ${record.name}`],
+    system: systemLines(record),
     names: labMembers(context).map(hostLine),
     address: [`address ${record.address}`, ...nics],
     time: [],

@@ -45,7 +45,17 @@ export const stateSchemaVersion = 5;
 export const maxEvents = 500;
 
 /** Guest setup stages, in order. `names` updates /etc/hosts. A stage that fails does not stop the others. */
-export const guestStages = ['hostname', 'names', 'address', 'time', 'control', 'disks', 'shares', 'user_data'] as const;
+export const guestStages = [
+  'hostname',
+  'system',
+  'names',
+  'address',
+  'time',
+  'control',
+  'disks',
+  'shares',
+  'user_data',
+] as const;
 
 export type GuestStage = (typeof guestStages)[number];
 

@@ -3,6 +3,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { cloudInitFiles, type GuestSeed, seedLabel } from '../../core/guest/cloud-init.ts';
 import { buildFat12Volume } from '../../core/guest/fat12.ts';
 import { nicLines } from '../../core/guest/nics.ts';
+import { systemLines } from '../../core/guest/system-files.ts';
 import { canTakeHostIds, mayTakeHostIds, needsHostIds } from '../../core/spec/share-access.ts';
 import { loginUid } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -105,6 +106,7 @@ async function buildSeed(context: NodeContext): Promise<Result<GuestSeed>> {
     userData: userData.value,
     privateNetwork: { mac: macOf(context, record, 'private'), address: record.address },
     nics: { script: await guest.readScript('nics'), lines },
+    system: { script: await guest.readScript('system'), lines: systemLines(record) },
     ...(origin && { revokedKeys: origin.revokedKeys }),
   });
 }
