@@ -155,6 +155,7 @@ const setupStages: LabelSet<GuestStage> = {
   shownIn: 'the start of a warning or a repair from guest setup, which paddock up repeats',
   labels: {
     hostname: "This stage sets the guest's host name.",
+    system: 'This stage installs the services of Paddock, such as the root shell.',
     names: "This stage writes the names of the lab's nodes to the guest's /etc/hosts.",
     address: "This stage configures the node's addresses on the lab's networks.",
     time: "This stage corrects the guest's clock.",
