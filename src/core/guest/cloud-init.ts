@@ -163,7 +163,7 @@ function networkConfig(seed: GuestSeed): string {
 
 /**
  * A script that cloud-init runs on every boot, before it creates users and before sshd starts. It is delivered as
- * vendor data, so it is never merged with `vm_user_data`.
+ * vendor data, so it is never merged with `vm_user_data`. If cloud-init does not run it, boot-seed.sh does.
  */
 function bootHook(seed: GuestSeed): string {
   const { uuid, disownScript, login, managementMac, privateNetwork } = seed;
@@ -180,7 +180,8 @@ ${disownScript}
 disown_at_boot ${uuid} ${login.user} '${login.uid ?? ''}'
 share_taken_uid ${login.user} '${login.uid ?? ''}'
 ${ownLoginKeyScript(seed)}
-)
+${ownHostKeyScript(seed)})
+[ "$1" != keys-only ] || exit 0
 ${oldReleasesHook(seed)}${firstBootScript(seed, 'configure_nics', seed.nics)}
 ${firstBootScript(seed, 'install_system_files', seed.system)}
 # Unlike a rename, an alternative name can be added to an interface that is up.
@@ -201,7 +202,7 @@ config=/etc/ssh/sshd_config.d/60-paddock.conf
 if [ -d "\${config%/*}" ] && [ ! -e "$config" ] && sshd -G -o PerSourcePenalties=no >/dev/null 2>&1; then
   echo 'PerSourcePenalties no' >"$config"
 fi
-${disableUpgradesScript(seed)}${ownHostKeyScript(seed)}exit 0
+${disableUpgradesScript(seed)}exit 0
 `;
 }
 
@@ -277,7 +278,7 @@ function ownHostKeyScript({ hostKey }: GuestSeed): string {
   return `
 umask 077
 key=/etc/ssh/ssh_host_ed25519_key
-if ! grep -qsF '${hostKey.publicKey}' $key.pub; then
+if [ ! -s $key ] || ! grep -qsF '${hostKey.publicKey}' $key.pub; then
   printf '%s' '${hostKey.privateKey}' >$key && sync $key && echo '${hostKey.publicKey}' >$key.pub
 fi
 `;

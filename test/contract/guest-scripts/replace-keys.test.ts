@@ -56,8 +56,8 @@ function atBoot() {
     disownScript: `${source(guestScripts.disown)}\ndisown_at_boot() { :; }`,
   });
   const hook = Buffer.from(files.find(({ name }) => name === 'vendor-data').bytes).toString();
-  const loginPart = hook.slice(hook.indexOf('\n(\n'), hook.indexOf('\n)\n', hook.indexOf('\ndisown_at_boot id')) + 3);
-  return run(`set -e\n${loginPart}${hook.slice(hook.lastIndexOf('umask 077'), hook.lastIndexOf('exit 0'))}`);
+  const keysPart = hook.slice(hook.indexOf('\n(\n'), hook.indexOf('\n)\n', hook.indexOf('\ndisown_at_boot id')) + 3);
+  return run(`set -e\n${keysPart}`);
 }
 
 const ways = [
