@@ -20,11 +20,11 @@ export interface LabSwitch {
   inspect(config: SwitchConfig): Promise<SwitchStatus | null>;
   /**
    * Connects the VMs and the host, and applies their conditions. Starts a switch unless a recent enough one responds.
-   * Idempotent. The lab works without the host link, so a link that cannot start fails only if it is the `purpose`.
+   * Idempotent. The lab works without the host link and the gateway, so each fails only if it is the `purpose`.
    * The same holds for a carrier that cannot be set. `inspect` then reports its node as pending.
    */
   connect(lock: LockCheck, config: SwitchConfig, purpose?: ConnectPurpose): Promise<Result<void>>;
-  /** Terminates the switch and the host link, and deletes their files, if no VM needs them. */
+  /** Terminates the switch, the host link and the gateway, and deletes their files, if no VM needs them. */
   stopIfUnused(lock: LockCheck, config: SwitchConfig): Promise<Result<void>>;
   /**
    * Passes on frames until the signal aborts or the switch exits, beginning with an empty batch. Returns false at once if
@@ -33,7 +33,7 @@ export interface LabSwitch {
   capture(filter: CaptureFilter, signal: AbortSignal, onBatch: (batch: CaptureBatch) => void): Promise<boolean>;
 }
 
-export type ConnectPurpose = 'capture' | 'host link' | 'carrier' | StartPurpose | undefined;
+export type ConnectPurpose = 'capture' | 'host link' | 'gateway' | 'carrier' | StartPurpose | undefined;
 
 interface StartPurpose {
   /** The VM that the caller is starting. The carriers of other starting VMs are left to their own steps. */

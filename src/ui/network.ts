@@ -16,6 +16,12 @@ export function networkLines(network: NetworkReport, options: InvocationOptions)
       `warning: ${switchProblem(network.switch)}`,
       `  next: ${formatCommand(['start', ...network.switch.pending], options)}`,
     );
+  const gateway = network.switch?.gateway;
+  if (network.switch?.state === 'running' && gateway?.connected === false)
+    lines.push(
+      `warning: the gateway is ${gatewayState(gateway)}, so ${gateway.nodes.join(', ')} cannot reach the internet`,
+      `  next: ${formatCommand(['start', ...gateway.nodes], options)}`,
+    );
   const { host } = network;
   if (host?.link === 'missing' || host?.link === 'disconnected') {
     const cause = host.link === 'missing' ? 'is missing' : 'has no link to the switch';
@@ -53,6 +59,7 @@ export function networkStatusOutput(
   const lines = [
     `transport: ${status.transport}`,
     ...(status.transport === 'switch' || status.switch !== null ? [`switch:    ${switchState(status.switch)}`] : []),
+    ...(status.switch?.gateway === undefined ? [] : [`gateway:   ${gatewayState(status.switch.gateway)}`]),
     ...(status.host === undefined
       ? []
       : [`host:      ${status.host.address} on ${status.host.device}, ${status.host.link}`]),
@@ -77,6 +84,10 @@ export function networkStatusOutput(
 function switchState(observed: NetworkStatus['switch']): string {
   if (observed === null) return 'starts with the first node';
   return `${observed.state.replace('_', ' ')}${observed.pid === null ? '' : ` (pid ${observed.pid})`}`;
+}
+
+function gatewayState({ connected, pid }: NonNullable<SwitchStatus['gateway']>): string {
+  return pid === null ? 'not running' : `${connected ? 'running' : 'unresponsive'} (pid ${pid})`;
 }
 
 /** Names the nodes without internet access, and their remaining ways out. */

@@ -51,7 +51,10 @@ const callScript = `
 nic=$(ip -o -4 address | awk '/ 10[.]0[.]2[.]15/ { print $2 }')
 ip route del unreachable 10.0.2.3/32
 echo 0 >/proc/sys/net/ipv6/conf/$nic/disable_ipv6
-ip route add 192.0.2.9 via 10.0.2.2
+inventory=$(ip -o -4 address | awk '/ 10[.]10[.]10[.]/ { print $2; exit }')
+ip route add 192.0.2.9 via 10.0.2.4 dev $inventory onlink
+timeout 3 bash -c 'echo gateway >/dev/udp/192.0.2.9/9000; : </dev/tcp/192.0.2.9/8080'
+ip route replace 192.0.2.9 via 10.0.2.2
 ip -6 address add fec0::99/64 dev $nic
 ip -6 route add 2001:db8::9 via fec0::2 dev $nic
 while ip -6 address show dev $nic | grep -q tentative; do sleep 0.2; done
@@ -62,5 +65,6 @@ done
 bash -c 'printf "${dnsQuery('proxy')}" >/dev/udp/10.0.2.3/53'
 wait
 sleep 1
+ip route del 192.0.2.9
 echo called
 `;

@@ -76,6 +76,7 @@ const edits = {
   protection: onNode('vm_protect', true, false),
   interfaceName: onNode('vm_interface', undefined, 'eth1'),
   internet: onNode('vm_internet', undefined, false),
+  defaultRoute: onNode('vm_default_route', undefined, 'inventory'),
   timezone: onNode('vm_timezone', undefined, 'Europe/Berlin'),
   defaultImage: onLab('vm_image', 'local-base', 'local-other'),
   user: onLab('node_admin_username', undefined, 'operator1'),

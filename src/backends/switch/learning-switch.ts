@@ -1,5 +1,6 @@
 // Forwards Ethernet frames between the ports of each network, learning which port each MAC address is on.
 import type { Capture } from './capture.ts';
+import { isAnnouncement, isForGateway, refusalOf } from './gateway-frames.ts';
 import { Port, prefixBytes } from './port.ts';
 import type { PortConfig } from './protocol.ts';
 
@@ -16,6 +17,9 @@ export class LearningSwitch {
   ports: readonly Port[] = [];
   readonly captures = new Set<Capture>();
   readonly #segments = new Map<string | undefined, Segment>();
+  /** The ports that may use the gateway. No other port can receive its frames, or divert them with a forged address. */
+  readonly #gatewayClients = new Segment([]);
+  #gateway: Port | undefined;
   readonly #random: () => number;
 
   /** `random` returns numbers in [0, 1), which select the frames that a lossy link drops. */
@@ -39,6 +43,8 @@ export class LearningSwitch {
     });
     for (const port of previous.values()) port.close();
     for (const [network, segment] of this.#segments) segment.setPorts(this.#portsOn(network));
+    this.#gateway = this.ports.find(({ config }) => config.gateway === 'self');
+    this.#gatewayClients.setPorts(this.ports.filter(({ config }) => config.gateway === 'allowed'));
     this.reconnect();
   }
 
@@ -66,7 +72,14 @@ export class LearningSwitch {
     const { lossPercent, partition } = from.config;
     if (lossPercent > 0 && this.#random() * 100 < lossPercent) return 'drop';
     const header = offset + prefixBytes;
+    if (from === this.#gateway) return segment.find(0, frames.readUIntBE(header, macBytes)) ?? 'flood';
     const vlan = vlanOf(frames, offset);
+    if (from.config.gateway !== undefined && vlan === 0) {
+      const frame = frames.subarray(header, header + frames.readUInt32BE(offset));
+      if (isForGateway(frame)) return this.#routeToGateway(from, frame);
+      if (from.config.gateway === 'allowed' && this.#gateway !== undefined && isAnnouncement(frame))
+        this.#gateway.send(frames.subarray(offset, header + frame.length));
+    }
     segment.learn(vlan, frames.readUIntBE(header + macBytes, macBytes), from);
     const isGroupAddress = (frames.readUInt8(header) & 1) === 1;
     const to = isGroupAddress ? undefined : segment.find(vlan, frames.readUIntBE(header, macBytes));
@@ -75,11 +88,28 @@ export class LearningSwitch {
     return to === from ? 'drop' : to;
   }
 
+  #routeToGateway(from: Port, frame: Buffer): Route {
+    if (from.config.gateway === 'allowed') {
+      this.#gatewayClients.learn(0, frame.readUIntBE(macBytes, macBytes), from);
+      return this.#gateway ?? 'drop';
+    }
+    const refusal = refusalOf(frame);
+    if (refusal !== null) this.#send(from, refusal);
+    return 'drop';
+  }
+
+  /** The gateway serves every partition. */
   #deliver(from: Port, route: Port | 'flood', frames: Buffer): void {
     for (const port of route === 'flood' ? this.#segmentOf(from).ports : [route]) {
-      if (port === from || port.config.partition !== from.config.partition || !port.send(frames)) continue;
-      for (const capture of this.captures) capture.copy(port.config, 'received', frames);
+      const isReachable =
+        port.config.partition === from.config.partition || from === this.#gateway || port === this.#gateway;
+      if (port !== from && isReachable) this.#send(port, frames);
     }
+  }
+
+  #send(to: Port, frames: Buffer): void {
+    if (!to.send(frames)) return;
+    for (const capture of this.captures) capture.copy(to.config, 'received', frames);
   }
 
   #captureSent(from: Port, frames: Buffer): void {
@@ -90,7 +120,8 @@ export class LearningSwitch {
     this.#segmentOf(port).forget((owner) => owner === port);
   }
 
-  #segmentOf({ config: { network } }: Port): Segment {
+  #segmentOf({ config: { network, gateway } }: Port): Segment {
+    if (gateway === 'self') return this.#gatewayClients;
     let segment = this.#segments.get(network);
     if (segment === undefined) {
       segment = new Segment(this.#portsOn(network));
@@ -99,8 +130,9 @@ export class LearningSwitch {
     return segment;
   }
 
+  /** Omits the gateway, which would take every flooded frame for its own, and answer DHCP requests. */
   #portsOn(network: string | undefined): readonly Port[] {
-    return this.ports.filter(({ config }) => config.network === network);
+    return this.ports.filter(({ config }) => config.network === network && config.gateway !== 'self');
   }
 }
 

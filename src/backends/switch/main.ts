@@ -41,8 +41,8 @@ function serve(path: string): void {
   setInterval(() => {
     const hasVms = network.ports.some(({ state, config }) => state !== 'down' && config.hostMonitor === undefined);
     remainingTicks = hasVms ? maxIdleTicks : remainingTicks - 1;
-    // The link ends one tick before the switch, because the request takes a moment.
-    if (remainingTicks === 1) endHostLink(network);
+    // The uplinks end one tick before the switch, because the request takes a moment.
+    if (remainingTicks === 1) endUplinks(network);
     if (remainingTicks === 0) {
       server.close();
       process.exit(0);
@@ -57,8 +57,8 @@ function serve(path: string): void {
   }, tickMs);
 }
 
-/** If the VMs have ended without a command, nothing else would end the link. */
-function endHostLink({ ports }: LearningSwitch): void {
+/** If the VMs have ended without a command, nothing else would end the uplinks. */
+function endUplinks({ ports }: LearningSwitch): void {
   for (const { state, config } of ports) {
     if (state !== 'connected' || config.hostMonitor === undefined) continue;
     connect({ path: config.hostMonitor })

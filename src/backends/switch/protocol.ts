@@ -7,9 +7,10 @@ export const controlFlag = '--paddock-switch';
 
 /**
  * Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks, the
- * host's port and captures.
+ * host's port and captures. Level 3 adds the gateway.
  */
-export const featureLevel = 2;
+export const featureLevel = 3;
+export const captureLevel = 2;
 
 export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
   /** The Unix socket on which the VM listens. */
@@ -18,8 +19,10 @@ export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
   readonly network?: string;
   /** Only selects the port for a capture. A released command does not send it. */
   readonly node?: string;
-  /** Marks the host's port, which does not keep the switch alive. The switch ends the link through this monitor. */
+  /** Marks an uplink, which does not keep the switch alive. The switch ends the link through this monitor. */
   readonly hostMonitor?: string;
+  /** Marks the gateway's own port, and the NICs that route through it. Those of closed nodes are `refused`. */
+  readonly gateway?: 'self' | 'allowed' | 'refused';
   /** The NIC's actual carrier, absent if it is up. A switch of any level only stores this and reports it back. */
   readonly carrier?: 'down' | 'unknown';
 }
@@ -40,6 +43,7 @@ export interface Message {
 
 /** A switch ignores the fields of a higher level, and would join all networks. */
 export function requiredLevel(ports: readonly PortConfig[]): number {
+  if (ports.some(({ gateway }) => gateway !== undefined)) return 3;
   return ports.some(({ network, hostMonitor }) => network !== undefined || hostMonitor !== undefined) ? 2 : 1;
 }
 

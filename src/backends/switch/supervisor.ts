@@ -1,4 +1,4 @@
-// Starts, inspects and stops the switch and the host link of a lab. The contract is documented in ports/network.ts.
+// Starts, inspects and stops the switch and the uplinks of a lab. The contract is documented in ports/network.ts.
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -28,8 +28,19 @@ import { findSwitchNics, flushTransmitQueue, isMulticastInUse } from '../qemu/ne
 import { sendSignal, waitForProcessExit } from '../qemu/process/stop.ts';
 import { readBatches } from './capture.ts';
 import { changeCarriers, type Link, planCarriers } from './carriers.ts';
-import { findHostLinks, type HostLinkLaunch, hostLinkFiles, hostPort, launchHostLink } from './host-link.ts';
-import { controlFlag, featureLevel, type Message, parseMessage, type PortConfig, requiredLevel } from './protocol.ts';
+import { captureLevel, controlFlag, type Message, parseMessage, type PortConfig, requiredLevel } from './protocol.ts';
+import {
+  findUplinks,
+  gatewayNetdev,
+  isUplinkComplete,
+  launchUplink,
+  tapNetdev,
+  type Uplink,
+  uplinkFiles,
+  uplinkKinds,
+  type UplinkLaunch,
+  uplinkPort,
+} from './uplink.ts';
 
 const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 3_000;
@@ -73,12 +84,16 @@ export function createLabSwitch(host: SwitchHost): LabSwitch {
 
 function findLinks({ members }: SwitchConfig, { processes }: SwitchHost): readonly Link[] {
   return members.flatMap((member) =>
-    findSwitchNics(member.vm, processes).map(({ socket, netdev, network, emulator }) => ({
+    findSwitchNics(member.vm, processes).map(({ socket, netdev, network, emulator, gateway }) => ({
       ...member,
       netdev,
       network,
       emulator,
-      port: { socket, ...(network !== inventoryNetwork && { network }), ...member.conditionsOn(network) },
+      port: {
+        socket,
+        ...(network === inventoryNetwork ? gateway && { gateway } : { network }),
+        ...member.conditionsOn(network),
+      },
     })),
   );
 }
@@ -86,18 +101,25 @@ function findLinks({ members }: SwitchConfig, { processes }: SwitchHost): readon
 async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<SwitchStatus | null> {
   const links = findLinks(config, host);
   if (links.length === 0) return null;
-  const linksIn = async (reply: Message | null): Promise<Pick<SwitchStatus, 'pending' | 'hostConnected'>> => {
-    const pending = pendingNodes(links, reply);
-    if (config.hostSubnet === null) return { pending };
-    return { pending, hostConnected: hasHostPort(reply) && (await tapState(config.hostSubnet, host)) === 'connected' };
-  };
+  const linksIn = async (reply: Message | null, directory: string): Promise<Omit<SwitchStatus, 'state' | 'pid'>> => ({
+    pending: pendingNodes(links, reply),
+    ...(config.hostSubnet !== null && {
+      hostConnected:
+        hasUplink(reply, { kind: 'host', directory }) && (await tapState(config.hostSubnet, host)) === 'connected',
+    }),
+    ...(await inspectGateway(links, { reply, directory }, host)),
+  });
   for (const directory of runtimeDirectories(links, host)) {
     const [identity] = findSwitches(directory, host);
     if (identity === undefined) continue;
     const reply = await request(directory, {});
-    return { state: reply === null ? 'unresponsive' : 'running', pid: identity.pid, ...(await linksIn(reply)) };
+    return {
+      state: reply === null ? 'unresponsive' : 'running',
+      pid: identity.pid,
+      ...(await linksIn(reply, directory)),
+    };
   }
-  return { state: 'not_running', pid: null, ...(await linksIn(null)) };
+  return { state: 'not_running', pid: null, ...(await linksIn(null, host.directory)) };
 }
 
 function pendingNodes(links: readonly Link[], reply: Message | null): readonly string[] {
@@ -106,8 +128,24 @@ function pendingNodes(links: readonly Link[], reply: Message | null): readonly s
   return [...new Set(pending.map(({ vm }) => vm.name))];
 }
 
-function hasHostPort(reply: Message | null): boolean {
-  return reply?.ports?.some(({ hostMonitor }) => hostMonitor !== undefined) === true;
+async function inspectGateway(
+  links: readonly Link[],
+  { reply, directory }: { readonly reply: Message | null; readonly directory: string },
+  { processes }: SwitchHost,
+): Promise<Pick<SwitchStatus, 'gateway'>> {
+  const nodes = gatewayClients(links);
+  if (nodes.length === 0) return {};
+  const uplink = { kind: 'gateway', directory } as const;
+  const connected = hasUplink(reply, uplink) && (await isUplinkComplete(uplink, processes));
+  return { gateway: { connected, pid: findUplinks(uplink, processes)[0]?.pid ?? null, nodes } };
+}
+
+function gatewayClients(links: readonly Link[]): readonly string[] {
+  return [...new Set(links.filter(({ port }) => port.gateway === 'allowed').map(({ vm }) => vm.name))];
+}
+
+function hasUplink(reply: Message | null, uplink: Uplink): boolean {
+  return reply?.ports?.some(({ socket }) => socket === uplinkFiles(uplink).socket) === true;
 }
 
 async function tapState(subnet: string, { hostNetwork }: SwitchHost): Promise<TapState> {
@@ -127,16 +165,16 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
   const { directory } = host;
   const created = ensureSocketDirectory(controlSocket(directory));
   if (!created.ok) return created;
-  const { hostSubnet, purpose } = config;
-  const subnet = hostSubnet !== null && (await tapState(hostSubnet, host)) !== 'missing' ? hostSubnet : null;
+  const { purpose } = config;
+  const uplinks = await wantedUplinks(config, wanted, host);
   const current = await querySwitch(host);
   let links = planCarriers(wanted, current, purpose);
   const ports = (): readonly PortConfig[] => [
     ...links.map(({ port, vm }) => ({ ...port, node: vm.name })),
-    ...(subnet === null ? [] : [hostPort(directory)]),
+    ...uplinks.map(uplinkPort),
   ];
   const configure = (): Promise<Message | null> => request(directory, { ports: ports() });
-  const level = purpose === 'capture' ? featureLevel : requiredLevel(ports());
+  const level = Math.max(purpose === 'capture' ? captureLevel : 1, requiredLevel(ports()));
   if (current === null || (current.level ?? 1) < level || (await configure()) === null) {
     const stopped = await stopSwitches(runtimeDirectories(links, host), lock, host);
     if (!stopped.ok) return stopped;
@@ -147,36 +185,68 @@ async function connectLinks(config: ConnectRequest, lock: LockCheck, host: Switc
   }
   const carriers = await changeCarriers(links, purpose);
   ({ links } = carriers);
-  const linked = await applyHostLink({ subnet, emulator: first.emulator, reconnect: configure }, lock, host);
+  const apply = (kind: Uplink['kind']): Promise<Result<void>> => {
+    const uplink = uplinks.find((each) => each.kind === kind);
+    if (uplink === undefined) return stopUnusedUplink({ kind, directory }, lock, host);
+    return ensureUplink({ ...uplink, emulator: first.emulator, reconnect: configure }, lock, host);
+  };
+  const linked = { gateway: await apply('gateway'), host: await apply('host') };
   const isComplete = (reply: Message | null): boolean =>
-    pendingNodes(links, reply).length === 0 && (subnet === null || !linked.ok || hasHostPort(reply));
+    pendingNodes(links, reply).length === 0 && uplinks.every((each) => !linked[each.kind].ok || hasUplink(reply, each));
   // The switch keeps retrying a link that takes longer, and `inspect` reports it meanwhile.
   await poll(async () => isComplete(await configure()), linkTimeoutMs);
   if (purpose === 'carrier') return carriers.result;
-  return purpose === 'host link' ? linked : ok(undefined);
+  if (purpose === 'gateway') return linked.gateway;
+  return purpose === 'host link' ? linked.host : ok(undefined);
 }
 
-/** Leaves one working link for a subnet, and none for null. */
-async function applyHostLink(
-  { subnet, ...launch }: Pick<HostLinkLaunch, 'emulator' | 'reconnect'> & { readonly subnet: string | null },
+interface WantedUplink extends Uplink {
+  readonly netdev: string;
+  readonly isWorking: () => Promise<boolean>;
+}
+
+async function wantedUplinks(
+  { hostSubnet }: SwitchConfig,
+  links: readonly Link[],
+  host: SwitchHost,
+): Promise<readonly WantedUplink[]> {
+  const { directory, processes } = host;
+  const uplinks: WantedUplink[] = [];
+  if (hostSubnet !== null && (await tapState(hostSubnet, host)) !== 'missing') {
+    // A link cannot use a device that was deleted and created again.
+    const isWorking = async (): Promise<boolean> => (await tapState(hostSubnet, host)) === 'connected';
+    uplinks.push({ kind: 'host', directory, netdev: tapNetdev(hostDevice(hostSubnet).device), isWorking });
+  }
+  if (gatewayClients(links).length > 0) {
+    const gateway = { kind: 'gateway', directory } as const;
+    uplinks.push({ ...gateway, netdev: gatewayNetdev, isWorking: () => isUplinkComplete(gateway, processes) });
+  }
+  return uplinks;
+}
+
+async function ensureUplink(
+  uplink: WantedUplink & UplinkLaunch,
   lock: LockCheck,
   host: SwitchHost,
 ): Promise<Result<void>> {
-  const { directory, processes } = host;
-  const files = hostLinkFiles(directory);
-  // Most labs never have a link, and need not search the process table for one.
-  if (subnet === null && !existsSync(files.log)) return ok(undefined);
-  const running = findHostLinks(directory, processes);
-  // A link cannot use a device that was deleted and created again.
-  const isWorking = subnet !== null && running.length > 0 && (await tapState(subnet, host)) === 'connected';
-  if (isWorking && existsSync(files.socket)) return ok(undefined);
-  const stopped = await terminate({ processes: running, files: Object.values(files) }, lock, host);
-  if (!stopped.ok || subnet === null) return stopped;
-  return launchHostLink({ ...launch, directory, device: hostDevice(subnet).device });
+  const isRunning = existsSync(uplinkFiles(uplink).socket) && findUplinks(uplink, host.processes).length > 0;
+  if (isRunning && (await uplink.isWorking())) return ok(undefined);
+  const stopped = await stopUplink(uplink, lock, host);
+  return stopped.ok ? launchUplink(uplink) : stopped;
+}
+
+/** A lab that never had the uplink need not search the process table for it. */
+async function stopUnusedUplink(uplink: Uplink, lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
+  return existsSync(uplinkFiles(uplink).log) ? stopUplink(uplink, lock, host) : ok(undefined);
+}
+
+function stopUplink(uplink: Uplink, lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
+  const files = Object.values(uplinkFiles(uplink));
+  return terminate({ processes: findUplinks(uplink, host.processes), files }, lock, host);
 }
 
 async function capture({ filter, signal, onBatch }: CaptureRequest, { directory }: SwitchHost): Promise<boolean> {
-  if (((await request(directory, {}))?.level ?? 1) < featureLevel) return false;
+  if (((await request(directory, {}))?.level ?? 1) < captureLevel) return false;
   const socket = connect({ path: controlSocket(directory) }).on('error', () => undefined);
   socket.write(
     encodeMessage({ capture: { ...filter, network: filter.network === inventoryNetwork ? '' : filter.network } }),
@@ -219,16 +289,16 @@ async function launchSwitch(configure: () => Promise<Message | null>, host: Swit
   }
 }
 
-/** A host link ends with its switch, so that the next switch finds it without waiting frames. */
+/** An uplink ends with its switch, so that the next switch finds it without waiting frames. */
 function stopSwitches(directories: readonly string[], lock: LockCheck, host: SwitchHost): Promise<Result<void>> {
   const processes = directories.flatMap((each) => [
     ...findSwitches(each, host),
-    ...findHostLinks(each, host.processes),
+    ...uplinkKinds.flatMap((kind) => findUplinks({ kind, directory: each }, host.processes)),
   ]);
   const files = directories.flatMap((each) => [
     controlSocket(each),
     logFile(each),
-    ...Object.values(hostLinkFiles(each)),
+    ...uplinkKinds.flatMap((kind) => Object.values(uplinkFiles({ kind, directory: each }))),
   ]);
   return terminate({ processes, files }, lock, host);
 }

@@ -14,13 +14,14 @@ export const maxTextBytes = 4 * 2 ** 20;
 /**
  * Increase the version with every change that an earlier release would refuse or misread, and keep reading the earlier
  * versions. Version 2 has other digests for `copy` steps, which Paddock 0.3 would take for edits. Version 3 lets a
- * node have its own `macSeed`, or be closed. Version 4 adds mount options.
+ * node have its own `macSeed`, or be closed. Version 4 adds mount options and the default route.
  */
 export const archiveFormat = { format: 'paddock-lab', version: 4 } as const;
 
 /** The oldest version that can describe the lab. */
 export function archiveVersionFor({ nodes }: FrozenLab): number {
   if (nodes.some(({ applied }) => applied.spec.disks.some(({ options }) => options !== undefined))) return 4;
+  if (nodes.some(({ applied }) => applied.spec.defaultRoute !== undefined)) return 4;
   return nodes.some(({ macSeed, applied }) => macSeed !== undefined || applied.spec.internet === false) ? 3 : 2;
 }
 

@@ -70,7 +70,7 @@ export const planTexts = {
     message: describeChanges,
     next: (f) => f.next,
     explanation:
-      'The NICs, their names or vm_internet changed. A reload restarts the node with the change and keeps all data.',
+      'The NICs, their names, vm_default_route or vm_internet changed. A reload restarts the node with the change and keeps all data.',
     commands: ['reload <node>'],
   },
   resize_required: {

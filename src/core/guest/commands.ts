@@ -199,7 +199,7 @@ export function splitSessionOutput(stdout: string): SessionOutput | null {
 }
 
 /** set-up-system.sh and the files of its parts. */
-const systemScripts = ['set-up-system'] as const;
+const systemScripts = ['set-up-system', 'boot-route', 'system-route'] as const;
 
 /**
  * The scripts that Paddock runs as root in a guest. They need a POSIX shell with `local`. Each is the concatenation of
@@ -218,7 +218,6 @@ export const guestScripts = {
     'set-up-report',
     'clock',
     'entropy',
-    'set-up-gateway',
     ...systemScripts,
     'set-up-names',
     'boot-nics',

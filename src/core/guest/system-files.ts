@@ -7,5 +7,9 @@ const revision = 1;
 
 /** `KEYWORD VALUE` lines for the boot hook and the `system` stage. They must not contain secrets or single quotes. */
 export function systemLines(record: NodeRecord): readonly string[] {
-  return [`revision ${revision}`, `internet ${hasInternet(record.spec) ? 'yes' : 'no'}`];
+  return [
+    `revision ${revision}`,
+    `internet ${hasInternet(record.spec) ? 'yes' : 'no'}`,
+    `default-route ${record.spec.defaultRoute ?? 'management'}`,
+  ];
 }

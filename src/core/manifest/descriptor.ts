@@ -62,7 +62,7 @@ type InPlaceChange<F> = F extends keyof NodeSizes
   ? 'resize' | 'grow'
   : F extends 'aliases'
     ? 'record'
-    : F extends 'interface' | 'internet'
+    : F extends 'interface' | 'internet' | 'defaultRoute'
       ? 'restart'
       : never;
 

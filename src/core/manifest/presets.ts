@@ -43,6 +43,7 @@ function machineVars({ image, cpus, memoryBytes, rootDiskBytes }: PresetSettings
     commented(`vm_mem: ${formatSize(memoryBytes)}`, 'a plain number is MiB'),
     commented(`vm_disk: ${rootDiskBytes / GiB}`, 'root disk; a plain number is GiB'),
     commented('vm_disks: []', 'data disks, for example [{ path: /data, size: 10, persistent: true }]'),
+    commented('vm_default_route: inventory', "software that looks up the node's address finds the one below"),
   ].join('\n    ');
 }
 

@@ -415,6 +415,14 @@ export const variables = {
     field: 'internet',
     omitDefault: true,
   }),
+  vm_default_route: variable(choice(['management', 'inventory']), {
+    help: "The NIC that has the default route, by which Ansible and cluster software choose a node's address.",
+    example: 'inventory',
+    default: 'management',
+    change: 'restart',
+    field: 'defaultRoute',
+    omitDefault: true,
+  }),
 };
 
 type Variables = typeof variables;

@@ -76,6 +76,8 @@ export interface SwitchStatus {
   readonly pending: readonly string[];
   /** Present after `network connect`. */
   readonly hostConnected?: boolean;
+  /** Present while open nodes with `vm_default_route: inventory` run. */
+  readonly gateway?: { readonly connected: boolean; readonly pid: number | null; readonly nodes: readonly string[] };
 }
 
 export interface NodeStatus {

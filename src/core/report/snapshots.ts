@@ -97,6 +97,8 @@ function nicLines({ record: { spec }, saved }: RestoreGrant): readonly string[] 
   const lines: string[] = [];
   const devices = ({ nics = [], interface: name = '' }: NicLayout): string => canonicalJson({ nics, name });
   if (devices(spec) !== devices(saved)) lines.push('  rewinds  vm_nics and vm_interface');
+  if (spec.defaultRoute !== saved.defaultRoute)
+    lines.push(`  rewinds  vm_default_route to ${saved.defaultRoute ?? 'management'}`);
   if (hasInternet(spec) && !hasInternet(saved)) lines.push('  rewinds  vm_internet to false');
   if (!hasInternet(spec) && hasInternet(saved)) lines.push('  keeps    vm_internet: false');
   return lines;

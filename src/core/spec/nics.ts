@@ -28,15 +28,18 @@ export const nicLayoutShape = {
   interface: text.exactOptional(),
   /** False if the management NIC reaches neither the host nor the outside. Otherwise absent. */
   internet: flag.exactOptional(),
+  /** The NIC that has the default route. Absent for `management`. */
+  defaultRoute: z.enum(['management', 'inventory']).exactOptional(),
 };
 
 export type NicLayout = Infer<z.ZodObject<typeof nicLayoutShape>>;
 
-export function nicLayoutOf({ nics, interface: name, internet }: NicLayout): NicLayout {
+export function nicLayoutOf({ nics, interface: name, internet, defaultRoute }: NicLayout): NicLayout {
   return {
     ...(nics && { nics }),
     ...(name !== undefined && { interface: name }),
     ...(internet === false && { internet }),
+    ...(defaultRoute === 'inventory' && { defaultRoute }),
   };
 }
 
@@ -51,7 +54,7 @@ export function restoredNicLayout(current: NicLayout, saved: NicLayout): NicLayo
 
 /** Replaces the whole layout, so a field that `layout` lacks is removed. */
 export function withNicLayout<Spec extends NicLayout>(spec: Spec, layout: NicLayout): Spec {
-  const { nics: _nics, interface: _name, internet: _internet, ...rest } = spec;
+  const { nics: _nics, interface: _name, internet: _internet, defaultRoute: _defaultRoute, ...rest } = spec;
   return { ...rest, ...nicLayoutOf(layout) } as Spec;
 }
 

@@ -4,6 +4,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { download, expectGateway, printRoute, throughManagement } from '../../lab/default-route.ts';
 import { copyMiniImages, prepareMiniImage } from '../../lab/mini-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
 import { openOutside, withOutsideResolver } from '../../lab/outside.ts';
@@ -35,8 +36,10 @@ async function expectClosed(of = lab) {
   expect((await of.json('status box')).nodes[0].internet).toBe(false);
 }
 
-async function expectNoRoute(of = lab) {
-  expect(await box(of)('ip route show default; ip -6 route | grep default; true')).not.toContain('default');
+async function expectOnlyIpv4Route() {
+  expect(await box(lab)(printRoute)).toMatch(throughManagement);
+  expect(await box(lab)(`${download()} 2>&1 || :`)).toContain('Connection refused');
+  expect(await box(lab)('ip -6 route')).not.toContain('default');
 }
 
 withRealQemu(() => {
@@ -64,7 +67,7 @@ withRealQemu(() => {
 
   test('reload closes it and keeps its disk', async () => {
     await lab.check('reload');
-    await expectNoRoute();
+    await expectOnlyIpv4Route();
     await expectClosed();
     expect(await lab.guest('box', 'cat mark')).toBe('ran\n');
   });
@@ -83,7 +86,7 @@ withRealQemu(() => {
 
   test('a restore of an open snapshot keeps it closed, with or without memory', async () => {
     await lab.check('snapshot restore open --yes');
-    await expectNoRoute();
+    await expectOnlyIpv4Route();
     await expectClosed();
     await lab.check('snapshot restore open --disk-only --yes');
     await expectClosed();
@@ -116,13 +119,16 @@ withRealQemu(() => {
     for (const name of readdirSync(state)) rmSync(join(state, name), { recursive: true });
     await lab.check('recover --adopt --yes');
     await lab.check('restart');
+    await expectOnlyIpv4Route();
     await expectClosed();
   });
 
-  test('it reaches a peer, about which status warns', async () => {
-    edit({ internet: false, peer: '10.10.10.11: { nodename: peer }' });
+  test('it reaches a peer, about which status warns, but not the gateway of that peer', async () => {
+    edit({ internet: false, peer: '10.10.10.11: { nodename: peer, vm_default_route: inventory }' });
     await lab.check('up');
     expect(await lab.guest('box', 'ssh peer hostname')).toBe('peer\n');
+    await expectGateway((script) => lab.guest('peer', script), '10.10.10.11');
+    await expectClosed();
     const { warningDetails } = await lab.json('status');
     expect(warningDetails.map(({ reason }) => reason)).toEqual(['way_out_peer', 'udp_replies_dropped']);
     await lab.check('destroy peer --yes');

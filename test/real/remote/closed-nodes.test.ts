@@ -1,5 +1,6 @@
 /** @module-tag root */
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { expectGateway } from '../../lab/default-route.ts';
 import { openOutside } from '../../lab/outside.ts';
 import { remoteCli } from '../../lab/remote-cli.ts';
 import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
@@ -7,7 +8,7 @@ import { openRemoteHosts, type RemoteHosts } from '../../lab/remote-hosts.ts';
 const manifest = (internet) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB, vm_disks: [], vm_internet: ${internet} }
   hosts:
-    10.10.10.10: { nodename: box }
+    10.10.10.10: { nodename: box, vm_default_route: inventory }
 `;
 
 let hosts: RemoteHosts;
@@ -26,9 +27,10 @@ afterAll(async () => {
   await hosts.close();
 });
 
-test("a closed node of a remote lab reaches none of the server's networks", async () => {
+test("a node of a remote lab uses the gateway, and reaches none of the server's networks once it is closed", async () => {
   hosts.write('paddock.yml', manifest(true));
   await check('up --remote server', slow);
+  await expectGateway(box);
   await outside.expectOpen(box);
   await check('snapshot save open', slow);
 

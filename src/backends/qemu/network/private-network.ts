@@ -1,11 +1,13 @@
 // The lab NICs of running VMs: the transport that they use, their carrier, and their recovery from a dead switch.
 import { ok, type Result } from '../../../core/errors/result.ts';
+import { gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
 import type { MulticastGroup } from '../../../core/spec/devices.ts';
 import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
 import { privateNetdev } from '../process/args.ts';
 import { inspectRecordedProcess } from '../process/observe.ts';
+import { isClosedVm } from '../process/process-table.ts';
 import { withMonitor } from '../monitor/monitor.ts';
 import { withVm } from '../monitor/qmp.ts';
 import { readStatus } from '../monitor/replies.ts';
@@ -21,6 +23,8 @@ interface SwitchNic {
   readonly socket: string;
   /** The QEMU program that runs the VM. */
   readonly emulator: string;
+  /** Absent unless the VM's default route leads to the gateway. */
+  readonly gateway?: 'allowed' | 'refused';
 }
 
 /** The NICs of a VM that use the switch. Empty unless the VM runs and belongs to this lab. */
@@ -29,11 +33,13 @@ export function findSwitchNics(target: VmTarget, processes: Processes): readonly
   const vm = recorded.kind === 'here' && recorded.seen === 'ours' ? processes.inspect(recorded.pid) : null;
   if (vm?.kind !== 'present') return [];
   const matches = vm.argv.join(' ').matchAll(switchNicPattern);
+  const usesGateway = vm.argv.some((arg) => arg.includes(`asset=${routeTag}${gatewayAddress}:`));
   return Array.from(matches, ([, netdev = '', network = inventoryNetwork, quoted = '']) => ({
     netdev,
     network,
     socket: String(JSON.parse(quoted)),
     emulator: vm.argv[0] ?? '',
+    ...(usesGateway && { gateway: isClosedVm(vm.argv) ? 'refused' : 'allowed' }),
   }));
 }
 

@@ -1,7 +1,9 @@
 // Builds the QEMU command line of a VM. Pure: the same configuration always gives the same arguments.
 import type { Uuid } from '../../../core/base/primitives.ts';
 import { rootSerial, seedSerial } from '../../../core/spec/devices.ts';
+import { gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
 import { hasInternet } from '../../../core/spec/nics.ts';
+import { managementAddress } from '../../../core/spec/spec.ts';
 import { relaySockets, type VmSockets } from '../../../core/spec/vm.ts';
 import type {
   HotplugLimits,
@@ -261,7 +263,16 @@ function networkArgv(config: VmConfig, searchDomains: readonly string[]): readon
     ...jsonOption('-netdev', { type: 'user', id: 'management', hostfwd, ...access }),
     ...nicArgv('management', management.mac),
     ...labNicArgv(nics[0]),
+    ...routeArgv(config),
   ];
+}
+
+/** Tells the guest about a default route that DHCP does not provide. A restricted user network names no router. */
+function routeArgv(config: VmConfig): readonly string[] {
+  const tag = (gateway: string, address: string) => ['-smbios', `type=3,asset=${routeTag}${gateway}:${address}`];
+  if (config.defaultRoute === 'inventory' && config.nics[0].transport === 'switch')
+    return tag(gatewayAddress, config.address);
+  return hasInternet(config) ? [] : tag('10.0.2.2', managementAddress);
 }
 
 /** Running VMs on a switch or in a multicast group are recognized by this JSON text, so the keys must keep their order. */

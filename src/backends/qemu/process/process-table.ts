@@ -13,13 +13,13 @@ export function listVms(processes: Processes): readonly ListedVm[] {
     const uuid = option('-uuid') as Uuid;
     if (!isVmProcess({ executable: identity.executable, argv }, uuid)) return [];
     const name = option('-name') as NodeName;
-    const hasInternet = !argv.some(isRestrictedNetwork);
+    const hasInternet = !isClosedVm(argv);
     return [{ name, uuid, identity, disks: diskFiles(argv), accelerator: acceleratorOf(argv), hasInternet }];
   });
 }
 
-function isRestrictedNetwork(arg: string): boolean {
-  return arg.startsWith('{"type":"user",') && arg.includes('"restrict":true');
+export function isClosedVm(argv: readonly string[]): boolean {
+  return argv.some((arg) => arg.startsWith('{"type":"user",') && arg.includes('"restrict":true'));
 }
 
 interface ProcessCommand {

@@ -126,8 +126,10 @@ export async function withSwitchRepair(
   if (after.value.lacksHost)
     ports.events.emit({ kind: 'warning', node: null, warning: warning('host_not_connected', {}) });
   const broken = new Set([...before.value.broken, ...after.value.broken]);
+  const hadNoGateway = new Set([...before.value.hadNoGateway, ...after.value.hadNoGateway]);
   const nodes = report.nodes.map((node): NodeReport => {
-    if (!broken.has(node.name)) return node;
+    if (!broken.has(node.name))
+      return hadNoGateway.has(node.name) ? { ...node, repairs: [...node.repairs, 'reconnected to the gateway'] } : node;
     return after.value.remaining.includes(node.name)
       ? { ...node, warnings: [...node.warnings, warning('switch_not_connected', { node: node.name })] }
       : { ...node, repairs: [...node.repairs, 'reconnected to the network switch'] };
@@ -139,6 +141,7 @@ export async function withSwitchRepair(
 interface Repair {
   readonly broken: readonly string[];
   readonly remaining: readonly string[];
+  readonly hadNoGateway: readonly string[];
   /** The host should be connected, and still is not. */
   readonly lacksHost: boolean;
 }
@@ -146,11 +149,13 @@ interface Repair {
 async function repairSwitch(ports: EnginePorts, request: LockRequest): Promise<Result<Repair>> {
   const before = await inspectSwitch(ports);
   const broken = before?.pending ?? [];
-  if (broken.length === 0 && before?.hostConnected !== false) return ok({ broken, remaining: [], lacksHost: false });
-  const connected = await withLock(ports, request, (session) => connectSwitch(ports, session));
+  const hadNoGateway = before?.gateway?.connected === false ? before.gateway.nodes : [];
+  if (broken.length + hadNoGateway.length === 0 && before?.hostConnected !== false)
+    return ok({ broken, hadNoGateway, remaining: [], lacksHost: false });
+  const connected = await withLock(ports, request, (session) => connectSwitch(ports, session, 'gateway'));
   if (!connected.ok) return connected;
   const after = await inspectSwitch(ports);
-  return ok({ broken, remaining: after?.pending ?? [], lacksHost: after?.hostConnected === false });
+  return ok({ broken, hadNoGateway, remaining: after?.pending ?? [], lacksHost: after?.hostConnected === false });
 }
 
 async function inspectSwitch(ports: EnginePorts): Promise<SwitchStatus | null> {
@@ -161,6 +166,10 @@ async function inspectSwitch(ports: EnginePorts): Promise<SwitchStatus | null> {
   return ports.labSwitch.inspect({ ...config, members: config.members.filter(({ isStarting }) => !isStarting) });
 }
 
-function connectSwitch(ports: EnginePorts, session: StateSession, purpose?: 'carrier'): Promise<Result<void>> {
+function connectSwitch(
+  ports: EnginePorts,
+  session: StateSession,
+  purpose?: 'carrier' | 'gateway',
+): Promise<Result<void>> {
   return ports.labSwitch.connect(session, switchConfig(ports, session.state), purpose);
 }

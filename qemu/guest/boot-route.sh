@@ -1,0 +1,87 @@
+# shellcheck shell=dash
+# Adds the default route that DHCP does not provide: that of `vm_default_route: inventory`, or that of a closed node.
+# system-route.sh copies every function whose name starts with `route_` into a script that runs at each boot, so these
+# functions may call only each other.
+
+# route_main add|wait|keep
+route_main() {
+  route_find || return 0
+  "route_$1" "${REPLY%:*}" "${REPLY#*:}"
+}
+
+# Sets $REPLY to `GATEWAY:ADDRESS`, or fails if the node needs no route. The VM carries this setting, so a change holds
+# from the start of the next boot, and a disk that boots outside Paddock gets no route.
+route_find() {
+  read -r REPLY 2>/dev/null </sys/class/dmi/id/chassis_asset_tag || REPLY=''
+  case $REPLY in
+    paddock-route:*) REPLY=${REPLY#*:} ;;
+    *) [ -e /run/paddock-closed ] && REPLY=10.0.2.2:10.0.2.15 ;;
+  esac
+}
+
+# route_device ADDRESS: sets $REPLY to the interface that has the address, which may be a bridge or a bond.
+route_device() {
+  REPLY=$(ip -4 -o addr show to "$1/32")
+  REPLY=${REPLY#*: }
+  REPLY=${REPLY%% *}
+  [ -n "$REPLY" ]
+}
+
+# route_add GATEWAY ADDRESS: fails if the address is missing. A route that the user adds without a metric wins.
+route_add() {
+  local gateway="$1" address="$2" device
+  route_device "$address" || return 1
+  device=$REPLY
+  if [ "$gateway" = 10.0.2.2 ]; then
+    # Any other default route, such as one through a peer, is more useful to a closed node.
+    ip route add default via "$gateway" dev "$device" metric 30000
+  else
+    ip route add "$gateway" dev "$device" src "$address"
+    ip route add default via "$gateway" dev "$device" src "$address" metric 50
+    route_demote_management
+  fi
+  return 0
+} 2>/dev/null
+
+route_demote_management() {
+  local routes
+  routes=$(ip -4 route show exact 0.0.0.0/0 via 10.0.2.2)
+  [ -n "$routes" ] || return 0
+  # dhclient and udhcpc give their route the best metric. Routes are listed and deleted in the order of their metrics.
+  case ${routes%%?default*} in
+    *metric*) ;;
+    *) ip route del default via 10.0.2.2 && ip route add default via 10.0.2.2 metric 100 ;;
+  esac
+  # Outside traffic of the management address stays on its NIC. UDP forwards and the queries of systemd-resolved would
+  # otherwise fail a strict reverse path filter.
+  ip route add default via 10.0.2.2 table 215
+  case $(ip rule) in *'from 10.0.2.15 lookup main'*'from 10.0.2.15 lookup 215'*) return 0 ;; esac
+  ip rule add pref 32764 from 10.0.2.15 lookup main suppress_prefixlength 0
+  case $(ip rule) in *suppress_prefixlength*) ip rule add pref 32765 from 10.0.2.15 lookup 215 ;; esac
+}
+
+# route_wait GATEWAY ADDRESS: a NIC without a carrier gets no address, which must not fail the boot.
+route_wait() {
+  local tries=0
+  until route_add "$@" || [ "$tries" -ge 15 ]; do
+    tries=$((tries + 1))
+    sleep 1
+  done
+}
+
+# route_keep GATEWAY ADDRESS: network managers delete the route whenever they configure the NIC.
+route_keep() {
+  local gateway="$1" address="$2" event
+  ip -4 -o monitor address route rule | {
+    # The second attempt covers the time that the monitor needs to start.
+    route_add "$@" || { sleep 1 && route_add "$@"; }
+    while read -r event; do
+      case "$event " in
+        Deleted*" $gateway "* | Deleted*' 10.0.2.15 '* | Deleted*' table 215 '*) route_add "$@" ;;
+        Deleted* | *' table 215 '*) ;;
+        *" inet $address/"* | *"scope link src $address "* | 'default via 10.0.2.2 '*) route_add "$@" ;;
+      esac
+    done
+  }
+  return 1
+}

@@ -1,0 +1,66 @@
+# shellcheck shell=dash
+# Installs boot-route.sh, and corrects the network of a node that was closed after its memory was saved.
+
+ROUTE_SCRIPT=/etc/paddock/route.sh
+
+# install_route LINES: every systemd guest gets the units, so that they are in place when a reload changes the route.
+install_route() {
+  # The asset tag is outdated if the guest continues from the memory of an open node.
+  if find_setting "$1" internet && [ "$REPLY" = no ]; then : >/run/paddock-closed; fi
+  has_systemd || route_find || return 0
+  install_file "$ROUTE_SCRIPT" 644 "# Written by Paddock for vm_default_route and vm_internet.
+PATH=\$PATH:/usr/sbin:/sbin
+$(sed -n '/^route_[a-z_]*() {$/,/^}/p' "$0")
+route_main \"\$1\"
+" || return 1
+  if has_systemd; then install_route_units; else install_route_entry; fi || return 1
+  route_find || return 0
+  start_unit paddock-route.service
+  # If the network manager has not started yet, the service adds the route.
+  route_main add || start_unit paddock-route-wait.service
+}
+
+# The first unit cannot wait for the network manager, because cloud-init precedes some managers and follows others.
+install_route_units() {
+  install_unit paddock-route.service multi-user.target "[Unit]
+Description=Keep the default route of the lab
+DefaultDependencies=no
+Wants=network-pre.target
+Before=network-pre.target shutdown.target
+Conflicts=shutdown.target
+
+[Service]
+ExecStart=/bin/sh $ROUTE_SCRIPT keep
+Restart=on-failure
+RestartSec=5
+" && install_unit paddock-route-wait.service multi-user.target "[Unit]
+Description=Wait for the default route of the lab
+DefaultDependencies=no
+After=systemd-networkd.service NetworkManager.service networking.service network.service wicked.service
+Before=network.target network-online.target
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/sh $ROUTE_SCRIPT wait
+"
+}
+
+install_route_entry() {
+  read_without_block /etc/inittab 'paddock route' ''
+  write_file /etc/inittab 644 0:0 "$REPLY# paddock route begin$NL::wait:/bin/sh $ROUTE_SCRIPT wait$NL# paddock route end$NL"
+}
+
+# A guest whose memory was saved while the node was open still has QEMU's IPv6 router and name server. Neither answers
+# now, so connections would time out instead of failing at once. The next boot undoes these changes.
+forget_gateway() {
+  local device
+  route_device 10.0.2.15 || return 0
+  device=$REPLY
+  ip -4 route add unreachable 10.0.2.3/32
+  # systemd-networkd routes IPv6 through nexthop objects, which outlive IPv6 on the interface.
+  ip -6 nexthop flush dev "$device"
+  echo 1 >"/proc/sys/net/ipv6/conf/$device/disable_ipv6"
+  # systemd-resolved binds its queries to the interface, where the unreachable route does not apply.
+  case $(resolvectl dns "$device") in *10.0.2.3*) resolvectl dns "$device" '' ;; esac
+} >/dev/null 2>&1

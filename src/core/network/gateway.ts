@@ -1,0 +1,10 @@
+// The gateway of the inventory network, which nodes with `vm_default_route: inventory` use for outbound traffic.
+
+/**
+ * An unused address of the management subnet, so that the gateway takes none from the lab. Guests store it, and QEMU
+ * derives the gateway's MAC address from it.
+ */
+export const gatewayAddress = '10.0.2.4';
+
+/** Precedes `GATEWAY:ADDRESS` in the chassis asset tag, from which qemu/guest/boot-route.sh reads the default route. */
+export const routeTag = 'paddock-route:';
