@@ -53,8 +53,8 @@ start() {
   exec 3<>"$output" 9>>"$record"
   flock 9 || exit 1
   if [ ! -s "$record" ] && [ ! -e "$MEMORY_DIR/$id.followed" ]; then
-    # The start is durable before the step runs. Any user that the step becomes may reopen the pipe for writing.
-    if receive "$record.in" "$bytes" && mkfifo -m 622 "$record.pipe" &&
+    # The start is durable before the step runs.
+    if receive "$record.in" "$bytes" && open_pipe &&
       echo started >&9 && echo "$id" 1<>"$STEPS_DIR/$key" && sync -f "$record"; then
       run "$record" "$output" "$limit" "$launch"
     else
@@ -138,6 +138,17 @@ receive() {
   head -c $((bytes % 65536)) >>"$file" && [ "$(wc -c <"$file")" -eq "$bytes" ]
 }
 
+# Opens a pipe for writing as descriptor 4, and for reading as 5. It is anonymous, because SELinux keeps confined programs
+# from writing to a named pipe. Any user that the step becomes may reopen it for writing.
+open_pipe() {
+  local holder
+  holder=$(: | { read -r holder _ </proc/self/stat && echo "$holder" && exec sleep 600 >/dev/null 2>&1 3<&- 9>&-; } &)
+  # shellcheck disable=SC2094  # the two ends of one pipe
+  exec 4>"/proc/$holder/fd/0" 5<"/proc/$holder/fd/0"
+  kill "$holder"
+  chmod 622 "/proc/$$/fd/4"
+}
+
 # The step's writes are durable before its end is recorded.
 run() {
   local record="$1" output="$2" limit="$3" launch="$4" deadline status collector
@@ -145,9 +156,9 @@ run() {
   deadline=$((REPLY + limit * 100))
   watch_step "$record" "$deadline" &
   PRINTER=$!
-  collect "$record.pipe" "$output" &
+  collect "$output" &
   collector=$!
-  exec 4>"$record.pipe"
+  exec 5<&-
   # The launch text holds secrets, so it is not an argument. linux64 turns address space randomization on again.
   # shellcheck disable=SC2016  # for the inner shell
   PADDOCK_LAUNCH=$launch setsid ${FIXED_ADDRESSES:+linux64} sh -c \
@@ -166,14 +177,14 @@ run() {
   while kill "$collector" 2>/dev/null; do sleep 0.1; done
 }
 
-# collect PIPE OUTPUT: the step writes to a pipe, because `>/dev/stderr` would truncate a file. `cat` is restarted if it
+# collect OUTPUT: the step writes to a pipe, because `>/dev/stderr` would truncate a file. `cat` is restarted if it
 # fails, so that a full disk does not end the step with SIGPIPE.
 # A background job can hold the pipe open, so SIGTERM is sent repeatedly once the step has ended. A sleeping `cat` has
 # emptied the pipe. The job's further output is discarded.
 collect() {
   local signals=0 state
   trap 'signals=$((signals + 1))' TERM
-  exec >>"$2" 2>/dev/null 3<&- 9>&- 4<"$1"
+  exec >>"$1" 2>/dev/null 3<&- 9>&- 4<&5 5<&-
   cat <&4 &
   until wait $!; do
     read -r _ _ state _ <"/proc/$!/stat" || state=gone
@@ -191,7 +202,7 @@ collect() {
 # or fails with the connection.
 watch_step() {
   local record="$1" deadline="$2"
-  exec 9>&-
+  exec 4>&- 5<&- 9>&-
   pause
   enforce_limit "$record" "$deadline" &
   print_output $!

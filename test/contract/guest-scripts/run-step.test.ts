@@ -142,3 +142,7 @@ test('a copy over a file of the guest follows a link, and keeps the mode', () =>
   expect(shell('readlink f; stat -c %a real; cat real')).toBe('real\n540\nnew');
   expect(readdirSync(root)).toEqual(['disk', 'f', 'memory', 'real']);
 });
+
+test('a step writes to an anonymous pipe that any user may reopen', () => {
+  expect(start(step('readlink /proc/self/fd/1; stat -Lc %a /proc/self/fd/1')).stdout).toMatch(/^pipe:\[\d+\]\n622\n$/u);
+});
