@@ -372,7 +372,7 @@ replace_file() {
 ${2%"$NL"}
 END
   } >"$temporary"
-  sync "$temporary"
+  sync -f "$temporary"
   mv -f "$temporary" "$1"
   relabel "$1"
 }

@@ -30,7 +30,7 @@ edit_ssh_file() {
       [ "$(readlink $input)" != "$(readlink -f "$home")/.ssh/$name" ]; then
       warn_about_key_file "$file" 'is a link to a file of another account, so it still has an earlier key of the lab'
     elif printf '%s' "$REPLY" 2>/dev/null >$input; then
-      sync "$file"
+      sync -f "$file"
     else
       warn_about_key_file "$file" 'has an earlier key of the lab and cannot be written'
       return 1

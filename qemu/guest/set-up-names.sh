@@ -37,7 +37,7 @@ read -r name <$saved
 read -r current </etc/hostname
 read -r id </var/lib/cloud/data/instance-id
 if [ "$name" != "$current" ] && grep -qsxF "uuid $id" /var/lib/paddock/ready; then
-  echo "$name" >/etc/hostname && hostname -F /etc/hostname && sync /etc/hostname
+  echo "$name" >/etc/hostname && hostname -F /etc/hostname && sync -f /etc/hostname
 fi
 : >$saved
 ' || return 1

@@ -279,7 +279,7 @@ function ownHostKeyScript({ hostKey }: GuestSeed): string {
 umask 077
 key=/etc/ssh/ssh_host_ed25519_key
 if [ ! -s $key ] || ! grep -qsF '${hostKey.publicKey}' $key.pub; then
-  printf '%s' '${hostKey.privateKey}' >$key && sync $key && echo '${hostKey.publicKey}' >$key.pub
+  printf '%s' '${hostKey.privateKey}' >$key && sync -f $key && echo '${hostKey.publicKey}' >$key.pub
 fi
 `;
 }
