@@ -136,9 +136,10 @@ fetch_packages() {
   mv "$work"/download/*.deb "$cache/packages/"
 }
 
-# has_checksum FILE SHA256:HEX
+# has_checksum FILE ALGORITHM:HEX. apt prints the strongest checksum of the index.
 has_checksum() {
-  [ -f "$1" ] && [ "SHA256:$(sha256sum "$1" | cut -d ' ' -f 1)" = "$2" ]
+  case $2 in SHA512:*) sum=sha512sum ;; *) sum=sha256sum ;; esac
+  [ -f "$1" ] && [ "$("$sum" <"$1" | cut -d ' ' -f 1)" = "${2#*:}" ]
 }
 
 # Unpacks into $work/x/root (guest), $work/x/kernel and $work/x/boot; sets $kernel_version.
