@@ -47,15 +47,20 @@ export async function waitForCloudInit(
   return answers.ok ? ok(new Map(answers.value)) : answers;
 }
 
-/** Waits for all running nodes after a complete operation. If the wait fails, so does the report. */
+/** Waits for the selected running nodes after a complete operation. If the wait fails, so does the report. */
 export async function finishCloudInit(
   ports: EnginePorts,
   report: OperationReport,
   signal: AbortSignal,
+  isSelected: (record: NodeRecord) => boolean = () => true,
 ): Promise<OperationReport> {
   if (report.status !== 'complete') return report;
   const state = await ports.store.read();
-  const records = state.ok ? Object.values(state.value?.nodes ?? {}).filter(isRunning) : [];
+  const records = state.ok
+    ? Object.values(state.value?.nodes ?? {})
+        .filter(isRunning)
+        .filter(isSelected)
+    : [];
   const waited = state.ok ? await waitForCloudInit(ports, records, signal) : state;
   if (waited.ok) return report;
   const failures = waited.failures.map((each) => ({
@@ -64,6 +69,24 @@ export async function finishCloudInit(
     failure: each,
   }));
   return { ...report, status: signal.aborted ? 'cancelled' : 'error', failures };
+}
+
+/** Leaves out emulated guests, in which the last stages of cloud-init take minutes. */
+export async function finishFirstBoots(
+  ports: EnginePorts,
+  report: OperationReport,
+  signal: AbortSignal,
+): Promise<OperationReport> {
+  const created = report.nodes
+    .filter(({ action }) => action === 'created' || action === 'recreated')
+    .map(({ name }) => name);
+  if (created.length === 0) return report;
+  return finishCloudInit(
+    ports,
+    report,
+    signal,
+    ({ name, machine }) => created.includes(name) && machine?.accelerator !== 'tcg',
+  );
 }
 
 async function waitForNode(ports: EnginePorts, wait: Wait): Promise<Result<GuestInfo>> {

@@ -6,6 +6,7 @@ import type { ProvisionCommand } from '../../../core/guest/commands.ts';
 import { sshErrorStatus } from '../../../core/guest/ssh.ts';
 import type { ProvisionedNode, ProvisionReport } from '../../../core/report/reports.ts';
 import type { CaptureRequest, ConnectionFailure, GuestOutput, GuestTarget } from '../../../ports/guest.ts';
+import { waitForCloudInit } from '../../provision/cloud-init.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { findGuests } from './access.ts';
 
@@ -87,12 +88,21 @@ async function runOnNodes(
 }
 
 async function provisionNode(
-  { guest, clock }: EnginePorts,
+  ports: EnginePorts,
   { script, sudo, timeoutSeconds, signal }: ProvisionRequest,
   target: GuestTarget,
   onOutput: OutputHandler,
 ): Promise<NodeExit> {
+  const { guest, clock, store } = ports;
   const node = target.name;
+  // A guest that does not answer is not waited for. The login of the script reports it.
+  const checked = await guest.check(target, signal);
+  if (checked.ok && checked.value.isCloudInitRunning) {
+    const state = await store.read();
+    const records = state.ok ? [state.value?.nodes[node] ?? []].flat() : [];
+    const waited = await waitForCloudInit(ports, records, signal);
+    if (!waited.ok) return { exitStatus: null, timedOut: false, failure: waited.failures[0] ?? null };
+  }
   const startMs = clock.monotonicMs();
   const exit = await guest.provision(target, { script, sudo, timeoutSeconds, signal, onOutput });
   // A script can exit with the timeout status by itself, so the elapsed time is checked too.

@@ -50,6 +50,7 @@ import type { EnginePorts, PlannedRequest } from '../../runtime/ports.ts';
 import { warnAboutAffectedNodes } from '../../runtime/report.ts';
 import { withSwitchRepair } from '../network/faults.ts';
 import { checkPlannedSteps, provisionAfter } from '../guests/provision.ts';
+import { finishFirstBoots } from '../../provision/cloud-init.ts';
 
 interface ReviewedPlan extends Review {
   readonly plan: Plan;
@@ -75,7 +76,9 @@ export async function converge(
   const ports = { ...labPorts, images: withLabImages(labPorts, state.value) };
   const mutation = planMutation(ports, request, probes);
   const report = await withSwitchRepair(ports, mutation.lock, () => runMutation(ports, state.value, mutation));
-  return report.ok ? provisionAfter(ports, request, report.value) : report;
+  const provisioned = report.ok ? await provisionAfter(ports, request, report.value) : report;
+  if (!provisioned.ok || request.wait === 'running') return provisioned;
+  return ok(await finishFirstBoots(ports, provisioned.value, request.signal));
 }
 
 /** Implements `recreate --dry-run`. Fetches no image. */

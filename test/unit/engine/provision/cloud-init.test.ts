@@ -3,6 +3,7 @@ import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { cachedUp } from '../cached-lab.ts';
 import { lab, valueOf } from '../lab.ts';
 import { apply, provision, statuses, withSteps } from './steps-lab.ts';
+import { provision as runScript } from '../../../../src/engine/commands/guests/exec.ts';
 
 const step = 'name: a, run: one';
 const minuteMs = 60_000;
@@ -75,4 +76,30 @@ test.each([[[]], [[step]]])('an interrupt ends the wait of a lab with the steps 
   const report = valueOf(await cachedUp(it.ports, withSteps(steps), { signal: controller.signal }));
   expect(report).toMatchObject({ status: 'cancelled', cache: { saved: null } });
   expect(it.host.steps.runs).toEqual([]);
+});
+
+test.each([
+  ['kvm', 1],
+  ['tcg', 0],
+])('under %s, a first up without steps waits for %i guests', async (accelerator, count) => {
+  const it = forMinutes(5);
+  const probeAccelerator = async (request) =>
+    ok({ ...valueOf(await it.ports.hypervisor.probeAccelerator(request)), accelerator });
+  const ports = { ...it.ports, hypervisor: { ...it.ports.hypervisor, probeAccelerator } };
+  expect(valueOf(await apply(ports, withSteps([]))).status).toBe('complete');
+  expect(waits(it)).toHaveLength(count);
+});
+
+test('provision --script runs only after cloud-init', async () => {
+  const { ports } = forMinutes(90);
+  await apply(ports, withSteps([]));
+  const request = {
+    scope: ['db-1'],
+    script: Buffer.from('true'),
+    sudo: false,
+    timeoutSeconds: 9,
+    signal: new AbortController().signal,
+  };
+  expect(valueOf(await runScript(ports, request)).nodes).toMatchObject([{ failure: expired[0].failure }]);
+  expect(valueOf(await runScript(ports, request)).status).toBe('complete');
 });
