@@ -213,6 +213,19 @@ export function outOfSupportLines(specs: readonly Pick<NodeSpec, 'name' | 'image
     });
 }
 
+export function missingXfsLines(specs: readonly Pick<NodeSpec, 'name' | 'image' | 'disks'>[]): readonly string[] {
+  const nodes = specs
+    .filter(
+      ({ image, disks }) =>
+        findCatalogImage(image)?.family.publisher.lacksXfs === true && disks.some(({ fs }) => fs === 'xfs'),
+    )
+    .map(({ name }) => name);
+  if (nodes.length === 0) return [];
+  return [
+    `note: the image of ${describeUsers(nodes)} lacks mkfs.xfs. Use fs: ext4, or install xfsprogs and run up again`,
+  ];
+}
+
 /** The line that `plan` and `validate` print for an image that is not in the cache. */
 export function missingImageLine({ image, nodes, status, nearest }: MissingImage): string {
   const users = describeUsers(nodes);

@@ -19,7 +19,7 @@ import { formatForwards } from '../core/state/queries.ts';
 import type { Warning } from '../core/warnings/catalog.ts';
 import { type InvocationOptions, formatCommand, formatSuggestion, formatSuggestions } from './errors.ts';
 import { collapsePortRanges, colorize, describeShare, type Style } from './format.ts';
-import { missingImageLine, outOfSupportLines } from './images.ts';
+import { missingImageLine, missingXfsLines, outOfSupportLines } from './images.ts';
 import { closedNodeLines } from './network.ts';
 import { cachePlanLines, plannedSteps, rebuildPlanLines, stepPlanLines } from './steps.ts';
 import { warningMessages, warningsJson } from './warnings.ts';
@@ -268,6 +268,8 @@ function planNotes(
   // Unknown images already appear among the blockers.
   const notes = missingImages.filter(({ status }) => status !== 'unknown').map(missingImageLine);
   notes.push(...outOfSupportLines(nodes.flatMap(({ desired }) => desired?.spec ?? [])));
+  const formatting = nodes.filter(({ actionEffects: { makes, replaces } }) => makes.length + replaces.length > 0);
+  notes.push(...missingXfsLines(formatting.flatMap(({ desired }) => desired?.spec ?? [])));
   if (note !== null) notes.push(`note: ${note}; for details, run ${formatCommand(['recover', '--dry-run'], options)}`);
   // A plan reads only the state, so "nothing to do" could hide a VM that has crashed.
   if (nodes.length > 0 && nodes.every(({ action }) => action === 'none')) {

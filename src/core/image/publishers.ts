@@ -18,6 +18,8 @@ export interface ImageFamily {
 
 /** Rules for finding a distribution's images. Publishers delete old builds, so there are no digests here. */
 interface Publisher {
+  /** The images have no mkfs.xfs. */
+  readonly lacksXfs?: true;
   /** Names of the distribution that can precede a release number. */
   readonly names: readonly string[];
   /** The family that the bare name of the distribution selects. */
@@ -96,6 +98,7 @@ const debianFile = 'debian-{release}-generic-{arch}';
 const debian: Publisher = {
   names: ['debian', 'd'],
   defaultFamily: 'd13',
+  lacksXfs: true,
   archNames: debianArches,
   buildPattern: String.raw`\d{8}-\d+`,
   versioning: 'date',
