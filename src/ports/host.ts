@@ -239,6 +239,8 @@ export interface HostResources {
   cpus(): number;
   /** The CPU's model and flags and the kernel release, which decide the CPU features of an accelerated guest. */
   cpuIdentity(): string;
+  /** Whether this user may open a ping socket, through which QEMU sends the pings of guests. */
+  canPing(): boolean;
   /** The user who runs Paddock. */
   uid(): number;
   arch(): 'amd64' | 'arm64';

@@ -142,6 +142,7 @@ function modelResources(host: ModelHost): EnginePorts['resources'] {
     cpus: () => 4,
     uid: () => 501,
     arch: () => 'amd64',
+    canPing: () => true,
     freeLoopbackPort: (taken) => Promise.resolve(ok(Math.max(40_000, ...taken) + 1)),
     checkPort: (_address, port) =>
       Promise.resolve([...host.vms.values()].some(({ ports }) => ports.includes(port)) ? 'taken' : null),

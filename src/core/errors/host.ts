@@ -14,6 +14,7 @@ export type LabDirectoryProblem =
   | { readonly kind: 'not_writable'; readonly code: string };
 
 export interface HostFailures {
+  ping_denied: object;
   boot_check_failed: { readonly problem: string };
   disk_full: { readonly path: string; readonly mountPoint: string };
   read_only: { readonly path: string; readonly mountPoint: string };
@@ -202,6 +203,14 @@ export const hostTexts = {
     left: 'known',
     message: (f) => `the packages were installed, but these tools are still missing: ${f.tools.join(', ')}. Check PATH`,
     explanation: 'Some tools are still missing after their packages were installed. Check PATH.',
+  },
+  ping_denied: {
+    class: 'capability',
+    left: 'nothing',
+    message: () =>
+      'guests cannot ping outside addresses, although TCP and UDP work. To allow it, run sudo sysctl net.ipv4.ping_group_range="0 2147483647"',
+    explanation:
+      'None of your groups is in net.ipv4.ping_group_range, so QEMU cannot send the pings of guests. Pings between nodes still work.',
   },
 } satisfies FailureTexts<HostFailures>;
 

@@ -58,6 +58,7 @@ const hostChecks: readonly HostCheck[] = [
     run: checkShares,
   },
   { name: 'DNS', needs: 'a first IPv4 name server that answers', required: false, run: checkNameServer },
+  { name: 'ping', needs: 'ping sockets, for pings from guests to outside addresses', required: false, run: checkPing },
   { name: 'memory', needs: 'at least 256MiB per node', required: false, run: checkMemory },
   { name: 'disk space', needs: '1GiB free, plus space for guest data', required: true, run: checkDiskSpace },
   { name: 'sockets', needs: "socket paths within the kernel's length limit", required: true, run: checkSocketPaths },
@@ -115,6 +116,10 @@ async function checkShares({ hypervisor }: DoctorPorts): Promise<CheckResult> {
 async function checkNameServer({ hypervisor }: DoctorPorts): Promise<Result<string>> {
   const server = await hypervisor.checkNameServer();
   return server.ok ? ok(server.value === null ? 'no IPv4 name server' : `guests use ${server.value}`) : server;
+}
+
+function checkPing({ resources }: DoctorPorts): Result<string> {
+  return resources.canPing() ? ok('ping sockets are allowed') : fail(failure('ping_denied', {}));
 }
 
 function checkMemory({ resources }: DoctorPorts): Result<string> {

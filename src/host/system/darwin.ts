@@ -20,6 +20,7 @@ export const darwin: SystemAdapter = {
   createProcesses,
   availableMemoryBytes: () => parseVmStat(runTool('vm_stat', [])),
   cpuFeatureDigest: () => null,
+  canPing: () => true,
   isOnWindowsDrive: () => false,
   rawCommandLine: () => Buffer.alloc(0),
 };

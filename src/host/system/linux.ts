@@ -15,9 +15,16 @@ export const linux: SystemAdapter = {
   createProcesses,
   availableMemoryBytes,
   cpuFeatureDigest: () => digestCpuFeatures(readText('/proc/cpuinfo') ?? ''),
+  canPing,
   isOnWindowsDrive,
   rawCommandLine: () => readBytes('/proc/self/cmdline') ?? Buffer.alloc(0),
 };
+
+function canPing(): boolean {
+  const [first = 0, last = Infinity] =
+    readText('/proc/sys/net/ipv4/ping_group_range')?.match(/\d+/gu)?.map(Number) ?? [];
+  return (process.getgroups?.() ?? []).some((group) => group >= first && group <= last);
+}
 
 interface ProcessSources {
   readonly proc: string;

@@ -20,6 +20,7 @@ export function createHostResources(): HostResources {
     memory,
     cpus: availableParallelism,
     cpuIdentity,
+    canPing: () => system.canPing(),
     uid: () => process.getuid?.() ?? 0,
     arch: () => (process.arch === 'arm64' ? 'arm64' : 'amd64'),
     freeLoopbackPort,

@@ -11,6 +11,8 @@ export interface SystemAdapter {
   availableMemoryBytes(): number | null;
   /** A short digest of the CPU's feature flags. Null if unknown. */
   cpuFeatureDigest(): string | null;
+  /** False if the kernel denies ping sockets to this user. */
+  canPing(): boolean;
   /** Whether a real path is on a drive of Windows, as WSL mounts it. */
   isOnWindowsDrive(path: string): boolean;
   /** The undecoded, NUL-terminated arguments of this process. Empty if unknown. */

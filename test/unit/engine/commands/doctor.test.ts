@@ -143,3 +143,9 @@ test('images of another architecture are labeled', async () => {
   const report = await look([], ({ images }) => ({ images: { ...images, list: async () => ok({ images: cached }) } }));
   expect(report.findings.find(({ name }) => name === 'images')?.saw).toBe('u24, u24 (arm64)');
 });
+
+test('denied ping sockets are a limit, and the report names the setting', async () => {
+  const report = await look([], ({ resources }) => ({ resources: { ...resources, canPing: () => false } }));
+  expect(report.findings.filter(({ state }) => state !== 'ok')).toMatchObject([{ name: 'ping', state: 'limited' }]);
+  expect(doctorText(report, drawn)).toContain('sysctl net.ipv4.ping_group_range=');
+});
