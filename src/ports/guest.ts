@@ -160,6 +160,8 @@ export interface ProxyRequest {
   readonly port: number;
   readonly signal: AbortSignal;
   readonly onListening: () => Promise<void>;
+  /** The guest's SSH server has refused to forward a connection. */
+  readonly onProhibited: () => void;
 }
 
 export interface GuestProvisionRequest {

@@ -48,6 +48,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The host has KVM, but you may not open /dev/kvm, so the guests use slow software emulation. The message says how to get access.',
   guests_emulated:
     'No hardware accelerator is usable, so the guests use slow software emulation. For the cause, run paddock doctor.',
+  forwarding_prohibited:
+    "The node's SSH server forbids TCP forwarding, which paddock proxy needs. Allow it, choose another node, or use vm_ports.",
   guests_without_dns:
     "Guests use only the first IPv4 name server in the host's /etc/resolv.conf, which is absent or does not answer. List a working server first, or set vm_dns.",
   memory_overcommitted:

@@ -49,6 +49,8 @@ export const labWarningTexts = {
   project_tools_unknown: (f: Caused) => `skipping the tools that the manifest may need: ${describeCauses(f)}`,
   kvm_denied: (f: { problem: 'denied' | 'no_group'; detail: string }) => describeEmulation(f.problem, f.detail),
   guests_emulated: (f: { problem: KvmProblem | null; detail: string }) => describeEmulation(f.problem, f.detail),
+  forwarding_prohibited: (_: object) =>
+    'the SSH server refused to forward a connection. Set AllowTcpForwarding yes in its sshd_config, or run the proxy through another node',
   guests_without_dns: (f: { server: string | null }) =>
     `guests have no DNS unless they set vm_dns: they use only the first IPv4 name server in /etc/resolv.conf, and ${f.server === null ? 'there is none' : `${f.server} does not answer`}. List a working IPv4 server first`,
   memory_overcommitted: (f: { addedBytes: number; availableBytes: number }) =>

@@ -9,7 +9,7 @@ const maxStderrCharacters = 4096;
 export async function proxyThroughGuest(
   deps: GuestDependencies,
   target: GuestTarget,
-  { port, signal, onListening }: ProxyRequest,
+  { port, signal, onListening, onProhibited }: ProxyRequest,
 ): Promise<Result<void>> {
   // ssh listens before it starts the command. The command ends with its input, even if Paddock is killed.
   const request = sshRequest(deps, target, ['sh', '-c', 'echo ready; exec cat']);
@@ -18,11 +18,13 @@ export async function proxyThroughGuest(
   const session = { listened: false, stderr: '' };
   const ended = await deps.programs.relay({
     ...request,
-    arguments: [...forwarding, ...request.arguments],
+    // ssh logs a refused connection only at this level.
+    arguments: ['-o', 'LogLevel=INFO', ...forwarding, ...request.arguments],
     timeoutMs: sessionTimeoutMs,
     keepsStdinOpen: true,
     signal,
     onOutput: async ({ from, text }) => {
+      if (from === 'stderr' && text.includes('administratively prohibited')) onProhibited();
       if (from === 'stderr') session.stderr = (session.stderr + text).slice(-maxStderrCharacters);
       else if (!session.listened) {
         session.listened = true;

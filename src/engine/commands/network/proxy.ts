@@ -1,5 +1,6 @@
 // `proxy`: keeps a SOCKS proxy into the lab open while its nodes come and go. Takes no lock.
 import { fail, failure, type Failure, ok, type Reason, type Result } from '../../../core/errors/result.ts';
+import { warning } from '../../../core/warnings/catalog.ts';
 import type { GuestAccess, LabOverview } from '../guests/access.ts';
 
 interface LabProxyRequest {
@@ -81,6 +82,13 @@ async function serveThroughAnyNode(
           port,
           signal,
           onListening: () => request.onListening({ node: target.value.name, port }),
+          onProhibited: () => {
+            ports.events.emit({
+              kind: 'warning',
+              node: target.value.name,
+              warning: warning('forwarding_prohibited', {}),
+            });
+          },
         })
       : target;
     if (served.ok || signal.aborted) return served;

@@ -265,3 +265,17 @@ describe('pinHostKeys', () => {
     expect(await createTestGuest(fakeSsh().programs).pinHostKeys(entries)).toMatchObject({ ok: false });
   });
 });
+
+it.each([
+  ['administratively prohibited: open failed', 1],
+  ['connect failed: Connection refused', 0],
+])('the proxy reports "%s" as %i refusals by the server', async (cause, count) => {
+  const relay = async ({ arguments: args, onOutput }) => {
+    expect(args.find((each) => each.startsWith('LogLevel'))).toBe('LogLevel=INFO');
+    await onOutput({ from: 'stderr', text: `channel 2: open failed: ${cause}\r\n` });
+    return ok(0);
+  };
+  let refusals = 0;
+  await createTestGuest({ relay }).proxy(target(), { port: 1080, signal, onProhibited: () => (refusals += 1) });
+  expect(refusals).toBe(count);
+});
