@@ -182,7 +182,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
    */
   watchConsole(target: VmTarget, signal: AbortSignal, onLog: (log: string) => void): Promise<string>;
   /** Determines from its log and sockets why a VM exited. The VM must be proven gone. */
-  readExitCause(files: { readonly logFile: string; readonly sockets: VmSockets }): VmExit;
+  readExitCause(files: Pick<VmConfig, 'logFile' | 'serialLog' | 'sockets'>): VmExit;
 }
 
 /**

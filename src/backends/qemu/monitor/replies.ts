@@ -241,6 +241,8 @@ export function isTcp({ protocol }: PortForward): boolean {
 export interface ExitEvidence {
   /** The end of QEMU's log, or null if it is unreadable. */
   readonly log: string | null;
+  /** The end of the guest's console output, or null if it is unreadable. */
+  readonly serialLog: string | null;
   /** QEMU deletes its sockets on a clean exit. */
   readonly hasSockets: boolean;
 }
@@ -280,7 +282,7 @@ export function parseLoadError(log: string | null): string | null {
 }
 
 /** Determines why the most recently launched QEMU exited. It must be proven gone. */
-export function parseExitCause({ log, hasSockets }: ExitEvidence): VmExit {
+export function parseExitCause({ log, serialLog, hasSockets }: ExitEvidence): VmExit {
   const lastRun = lastRunLines(log);
   const signal = lastRun.findLast((line) => line.includes('terminating on signal'));
   if (signal !== undefined) return { kind: 'by_signal', output: signal };
@@ -288,5 +290,6 @@ export function parseExitCause({ log, hasSockets }: ExitEvidence): VmExit {
   const kind = shutdownCauses[/reason=(\d+)/u.exec(event ?? '')?.[1] ?? ''];
   if (kind !== undefined) return { kind, output: null };
   if (hasSockets) return { kind: 'killed', output: lastRun.at(-1) ?? null };
-  return { kind: 'unexplained', output: null };
+  // Some builds, such as that of EL9, log no trace events.
+  return { kind: /reboot: Power down\s*$/u.test(serialLog ?? '') ? 'by_guest' : 'unexplained', output: null };
 }

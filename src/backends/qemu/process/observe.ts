@@ -273,8 +273,12 @@ export async function queryDiskStall(client: QmpClient, timeoutMs: number): Prom
 }
 
 /** Determines from its log and leftover sockets why a VM exited. The VM must be proven gone. */
-export function readVmExit(files: { readonly logFile: string; readonly sockets: VmSockets }): VmExit {
+export function readVmExit(files: {
+  readonly logFile: string;
+  readonly serialLog: string;
+  readonly sockets: VmSockets;
+}): VmExit {
   const { monitor, probe } = files.sockets;
   const hasSockets = [monitor, probe].some((socket) => existsSync(socket));
-  return parseExitCause({ log: readLogTail(files.logFile), hasSockets });
+  return parseExitCause({ log: readLogTail(files.logFile), serialLog: readLogTail(files.serialLog), hasSockets });
 }

@@ -241,6 +241,7 @@ async function inspectRunningVm(ports: EnginePorts, record: NodeRecord): Promise
 function readExitCause({ hypervisor, layout }: EnginePorts, { folder, uuid }: NodeRecord): VmExit {
   return hypervisor.readExitCause({
     logFile: layout.absolute(labPaths.qemuLog(folder)),
+    serialLog: layout.absolute(labPaths.serialLog(folder)),
     sockets: layout.sockets(uuid),
   });
 }

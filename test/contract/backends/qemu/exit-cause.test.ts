@@ -66,3 +66,10 @@ test.each([
     'qemu: Unknown ramblock',
   );
 });
+
+test.each([
+  ['[ 9.1] reboot: Power down\r\n', 'by_guest'],
+  ['[ 9.1] reboot: Power down\r\nSeaBIOS\r\n', 'unexplained'],
+])('without a trace event, the console output %j means %s', (serialLog, kind) => {
+  expect(parseExitCause({ log: launchMarker, serialLog, hasSockets: false }).kind).toBe(kind);
+});
