@@ -50,6 +50,31 @@ export interface ObservedGuest {
   readonly hasRepeatedDiskId?: true;
   /** The primary name of each network device, by lower-case MAC address. */
   readonly interfaces?: { readonly [mac: string]: string };
+  /** The bridges, bonds and VLANs that have taken over a /24 subnet, by its first three octets. */
+  readonly virtualInterfaces?: { readonly [prefix: string]: string };
+}
+
+/** The kernel prints each subnet in little-endian hexadecimal, and uses its first route. */
+export function parseVirtualInterfaces(stdout: string): Pick<ObservedGuest, 'virtualInterfaces'> {
+  const names = new Map<string, string>();
+  for (const match of stdout.matchAll(/^paddock-subnet 00(\w\w)(\w\w)(\w\w) ([\w.-]{0,15})$/gmu)) {
+    const prefix = match
+      .slice(1, 4)
+      .reverse()
+      .map((octet) => Number.parseInt(octet, 16))
+      .join('.');
+    if (!names.has(prefix)) names.set(prefix, match[4] ?? '');
+  }
+  const entries = [...names].filter(([, name]) => name !== '');
+  return entries.length === 0 ? {} : { virtualInterfaces: Object.fromEntries(entries) };
+}
+
+/** The interface that has a node's inventory address. `mac` is that of its inventory NIC. */
+export function inventoryInterface(
+  guest: { readonly [Key in 'interfaces' | 'virtualInterfaces']?: ObservedGuest[Key] | undefined },
+  { address, mac }: { readonly address: string; readonly mac: string },
+): string | undefined {
+  return guest.virtualInterfaces?.[address.slice(0, address.lastIndexOf('.'))] ?? guest.interfaces?.[mac];
 }
 
 /** Accepts only plain names, because they become variables of scripts and playbooks. */

@@ -23,6 +23,7 @@ import type { Secrets } from './preflight.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { evidenceKey } from './evidence.ts';
+import { inventoryInterface } from '../../core/guest/results.ts';
 
 /** The longest wait for a login to a guest that has answered before. */
 export const loginRoundMs = 60_000;
@@ -47,6 +48,9 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
   if (!content.ok) return content;
   const { sudo = step.sudo, variables, ...rest } = content.value;
   const nodeSecrets = secrets.inherited.get(step.name)?.get(site.name);
+  const isScript = step.action.kind !== 'copy' && step.action.kind !== 'playbook';
+  const script = isScript && rest.payload !== 'settings' ? new TextDecoder().decode(rest.payload) : '';
+  const readsInterface = [rest.command, script].join().includes('PADDOCK_INTERFACE');
   const hasNoResult = records.every(
     (record) => findResult(provisioning, step, record.name, record.provisioning) === undefined,
   );
@@ -57,7 +61,7 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
     variables: {
       ...labVariables(provisioning, site.name),
       PADDOCK_STEP: step.name,
-      PADDOCK_INTERFACE: (await findPrivateInterface(context, site)) ?? '',
+      PADDOCK_INTERFACE: (await findPrivateInterface(context, site, readsInterface)) ?? '',
       ...variables,
       ...literalVariables(step.nodeEnv?.get(site.name) ?? {}),
       ...nodeSecrets,
@@ -221,20 +225,25 @@ function ansibleHosts(context: JobContext): Promise<readonly AnsibleHost[]> {
     const record = context.state.nodes[name];
     const target = record === undefined || record.phase === 'destroyed' ? null : guestTarget(record);
     if (record === undefined || target?.ok !== true) return { hostKey, address, connection: null };
-    const privateInterface = await findPrivateInterface(context, record);
+    const privateInterface = await findPrivateInterface(context, record, true);
     return { hostKey, address, connection: target.value, ...(privateInterface !== undefined && { privateInterface }) };
   });
   return Promise.all(hosts);
 }
 
-/** Asks a guest that an earlier version set up. */
-async function findPrivateInterface(context: JobContext, record: NodeRecord): Promise<string | undefined> {
-  const recorded = record.guestSetup.outputs.privateInterface;
-  if (typeof recorded === 'string') return recorded;
+/** An earlier step can have moved the address to a bridge or a bond. Asking the guest costs a login, so it is optional. */
+async function findPrivateInterface(
+  context: JobContext,
+  record: NodeRecord,
+  asksGuest: boolean,
+): Promise<string | undefined> {
+  const recorded = record.guestSetup.outputs.privateInterface ?? undefined;
+  if (recorded !== undefined && !asksGuest) return recorded;
   const target = guestTarget(record);
   const wait = { timeoutMs: loginRoundMs, signal: context.run.signal };
   const ready = target.ok ? await context.ports.guest.awaitReady(target.value, wait) : target;
-  return ready.ok ? ready.value.info.interfaces?.[macOf(context, record, 'private')] : undefined;
+  const nic = { address: record.address, mac: macOf(context, record, 'private') };
+  return (ready.ok ? inventoryInterface(ready.value.info, nic) : undefined) ?? recorded;
 }
 
 function macOf({ ports, state }: JobContext, record: NodeRecord, nic: Nic): string {

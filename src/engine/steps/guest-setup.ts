@@ -5,6 +5,7 @@ import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { pendingGuestUpdates } from '../../core/guest/pending.ts';
 import {
+  inventoryInterface,
   type DiskObservations,
   sanitizeGuestMessage,
   parseSetupResult,
@@ -113,7 +114,7 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
       ...reported,
       ...(possibleCpus === undefined ? {} : { possibleCpus }),
       ...(hasMemoryDriver === undefined ? {} : { hasMemoryDriver }),
-      ...interfaceOutputs(context, outcome.interfaces ?? ready.value.info.interfaces),
+      ...interfaceOutputs(context, ready.value.info, outcome.interfaces),
       ...setupOutputs(desired, outcome.stages),
       ...keptClockOutputs(record, ready.value.info),
       ...(isSeedDelivered && { reseedDue: null }),
@@ -128,9 +129,12 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
 
 function interfaceOutputs(
   context: NodeContext,
-  interfaces: GuestInfo['interfaces'],
+  info: GuestInfo,
+  interfaces: GuestInfo['interfaces'] = info.interfaces,
 ): { readonly privateInterface?: string } {
-  const privateInterface = interfaces?.[macOf(context, getNodeRecord(context), 'private')];
+  const record = getNodeRecord(context);
+  const nic = { address: record.address, mac: macOf(context, record, 'private') };
+  const privateInterface = inventoryInterface({ ...info, interfaces }, nic);
   return privateInterface === undefined ? {} : { privateInterface };
 }
 
