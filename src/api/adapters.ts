@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { qemuHypervisor } from '../backends/qemu/backend.ts';
 import { hasFirmware } from '../backends/qemu/host/capabilities.ts';
 import { qemuConsole } from '../backends/qemu/process/console.ts';
+import { qemuRootShell } from '../backends/qemu/process/root-shell.ts';
 import { ensureSocketDirectory } from '../backends/qemu/files.ts';
 import { createLabSwitch } from '../backends/switch/supervisor.ts';
 import { labDirectories } from '../core/state/paths.ts';
@@ -106,6 +107,7 @@ export function createAdapters(
     archives: createArchives({ programs, processes }),
     logs: createLogFiles(),
     scripts: createScriptFiles(stdin),
+    rootShell: qemuRootShell({ input: stdin, output: stdout }),
     console: qemuConsole({ input: stdin, output: stdout }),
   };
 }

@@ -4,6 +4,7 @@ import type { Result } from '../core/errors/result.ts';
 import type { CallName } from '../core/traits.ts';
 import type { OperationContext } from './context.ts';
 import * as access from './operations/access.ts';
+import { attachConsole } from './operations/console.ts';
 import * as apply from './operations/apply.ts';
 import * as archive from './operations/archive.ts';
 import * as changes from './operations/changes.ts';
@@ -80,7 +81,7 @@ const table = {
   exec: access.exec,
   'exec nodes': access.execOnNodes,
   session: access.runSession,
-  console: access.attachConsole,
+  console: attachConsole,
   cp: access.copy,
   provision,
   'provision --script': access.provision,

@@ -23,13 +23,6 @@ const silenceMs = 10_000;
 /** Keeps the check of a failed session short when the guest has just shut down. */
 const checkTimeoutMs = 3_000;
 
-const detachMessages = {
-  left: 'detached from the console; the node is still running',
-  input_ended: 'the input ended; the node is still running',
-  vm_ended: 'the node has stopped',
-  aborted: 'interrupted; the node is still running',
-} as const;
-
 interface GuestCommand {
   /** Null selects the control node. */
   readonly node: string | null;
@@ -163,27 +156,6 @@ export async function provision(
     const engine = await import('../../engine/commands/guests/exec.ts');
     const command = { scope: scope.value, script: script.value, timeoutSeconds, sudo, parallel };
     return engine.provision(ports, { ...command, ...outputOptions(context) });
-  });
-}
-
-/** Connects the caller's streams to a serial console until the user detaches. */
-export async function attachConsole(
-  { node }: { readonly node: string },
-  caller: OperationContext,
-): Promise<Result<{ readonly interrupted: boolean }>> {
-  const context = readingStateOnce(caller);
-  const selected = await selectNode({ name: node, command: 'console' }, context);
-  if (!selected.ok) return selected;
-  return withPorts(context, async (ports) => {
-    const { findVm } = await import('../../engine/commands/guests/access.ts');
-    const found = await findVm(ports, { node: selected.value, command: 'console' });
-    if (!found.ok) return found;
-    const { target } = found.value;
-    ports.events.emit({ kind: 'note', text: `console of ${target.name}; press Ctrl-] to detach` });
-    const end = await ports.console.attach(target, context.signal);
-    if (!end.ok) return end;
-    ports.events.emit({ kind: 'note', text: detachMessages[end.value] });
-    return ok({ interrupted: end.value === 'aborted' });
   });
 }
 

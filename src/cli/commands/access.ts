@@ -88,14 +88,17 @@ export const execCommand: Command = {
 export const consoleCommand: Command = {
   name: 'console',
   summary: 'Attach to the serial console of a node',
-  details: 'Press Ctrl-] to detach.',
+  details:
+    "Press Ctrl-] to detach. With --root, piped input runs as a Bash script, and the command returns the shell's exit status.",
   arguments: [nodeArgument],
-  options: [],
-  examples: ['paddock console meta'],
+  options: [{ flags: '--root', description: 'Open a root shell that needs no SSH, sudo or password' }],
+  examples: ['paddock console meta', 'paddock console meta --root'],
   async run(invocation) {
     if (invocation.global.format !== 'text') return interactiveOnly('console', invocation);
-    const result = await operations.console({ node: invocation.arguments[0] ?? '' }, invocation);
-    return result.ok ? { kind: 'passed_through', exit: result.value.interrupted ? 130 : 0 } : result;
+    const node = invocation.arguments[0] ?? '';
+    const request = flag(invocation, 'root') ? rootShellRequest(node, invocation) : { node };
+    const exit = await operations.console(request, invocation);
+    return exit.ok ? { kind: 'passed_through', exit: exit.value } : exit;
   },
 };
 
@@ -127,6 +130,13 @@ export const cpCommand: Command = {
     return copied.ok ? success({ json: { copied: copied.value }, text: '' }) : copied;
   },
 };
+
+function rootShellRequest(node: string, { environment, env }: Invocation): RequestOf<'console'> {
+  const { stdin, stdout } = environment.streams;
+  if (stdin.isTTY !== true) return { node, root: { kind: 'script' } };
+  const { rows = 24, columns = 80 } = stdout;
+  return { node, root: { kind: 'terminal', rows, columns, type: env['TERM'] ?? '' } };
+}
 
 function readForwarding(invocation: Invocation): Result<Forwarding> {
   const forwarding = {

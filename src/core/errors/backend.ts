@@ -12,6 +12,14 @@ import {
   registrationClause,
 } from './hints.ts';
 
+const rootShellProblems = {
+  no_device: 'an earlier version of Paddock started its VM. Restart the node to add the shell',
+  no_service:
+    'the guest does not run paddock-root-shell.service. It may still be booting. If an earlier version of Paddock created the node, run up to install the service. On a guest without systemd, such as local-mini, use the serial console',
+  no_answer: 'the guest does not answer. Try again, or look at the serial console',
+  paused: 'its VM is paused or halted',
+};
+
 export interface QemuFailures {
   /** QEMU is installed, but its BIOS firmware is not. */
   bios_missing: { readonly problem: string };
@@ -65,6 +73,8 @@ export interface QemuFailures {
   nothing_to_capture: object;
   unknown_network: { readonly name: string; readonly known: readonly string[] };
   console_busy: { readonly node: string };
+  root_shell_unavailable: { readonly node: string; readonly problem: keyof typeof rootShellProblems };
+  root_shell_lost: { readonly node: string };
   image_unreadable: { readonly file: string; readonly problem: string };
   disk_in_the_way: { readonly file: string; readonly problem: string };
   qemu_too_old: { readonly emulator: string; readonly lacks: string };
@@ -276,6 +286,24 @@ export const qemuTexts = {
     left: 'nothing',
     message: (f) => `node ${f.node}: another session is attached to the console. Detach that session first`,
     explanation: 'Another session is attached to the console. Detach it first.',
+  },
+  root_shell_unavailable: {
+    class: 'conflict',
+    left: 'nothing',
+    message: (f) => `node ${f.node}: cannot open a root shell, because ${rootShellProblems[f.problem]}`,
+    next: ({ node, problem }) => [
+      [{ no_device: 'restart', no_service: 'console', no_answer: 'console', paused: 'status' }[problem], node],
+    ],
+    explanation:
+      'console --root needs a running guest with systemd. A node from Paddock 0.5 or earlier needs up, and a restart if it was running.',
+  },
+  root_shell_lost: {
+    class: 'conflict',
+    left: 'unknown',
+    message: (f) =>
+      `node ${f.node}: the root shell ended without an exit status, so the script may not have finished. Check whether the node has stopped or rebooted`,
+    next: (f) => [['status', f.node]],
+    explanation: 'The guest stopped, rebooted or ended the root shell while console --root was running a script.',
   },
   image_unreadable: {
     class: 'integrity',

@@ -41,7 +41,7 @@ function advice({ kind, isFirstBoot, firmware }: StoppedBoot): string {
     case 'kernel_panic':
       return `Boot it again. If the panic recurs, ${isFirstBoot ? `raise vm_mem or ${otherImage}` : lastResort}`;
     case 'emergency_mode':
-      return `If the host was busy, boot the node again. Otherwise ${isFirstBoot ? otherImage : `repair it on the console, or ${lastResort}`}`;
+      return `If the host was busy, boot the node again. Otherwise ${isFirstBoot ? otherImage : `correct /etc/fstab with console --root and restart the node, or ${lastResort}`}`;
   }
 }
 
@@ -54,5 +54,10 @@ export function needsAnotherDisk({ kind, isFirstBoot }: StoppedBoot): boolean {
 export function stoppedBootCommands(node: string, boot: StoppedBoot): readonly NextCommand[] {
   const stop = ['stop', '--force', node];
   if (needsAnotherDisk(boot)) return boot.isFirstBoot ? [stop, ['recreate', node]] : [['snapshot', 'list']];
+  if (boot.kind === 'emergency_mode' && !boot.isFirstBoot)
+    return [
+      ['console', node, '--root'],
+      ['restart', node],
+    ];
   return boot.kind === 'kernel_panic' || boot.isFirstBoot ? [stop] : [['console', node], stop];
 }

@@ -199,7 +199,7 @@ export function splitSessionOutput(stdout: string): SessionOutput | null {
 }
 
 /** set-up-system.sh and the files of its parts. */
-const systemScripts = ['set-up-system', 'boot-route', 'system-route'] as const;
+const systemScripts = ['set-up-system', 'boot-root-shell', 'system-root-shell', 'boot-route', 'system-route'] as const;
 
 /**
  * The scripts that Paddock runs as root in a guest. They need a POSIX shell with `local`. Each is the concatenation of

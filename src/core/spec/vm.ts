@@ -22,6 +22,11 @@ export function nicSocket({ network }: VmSockets, index: number): string {
   return `${network}${index}`;
 }
 
+/** The socket of `console --root`. It is no longer than the VM's other socket paths. */
+export function rootShellSocket({ console }: VmSockets): string {
+  return `${console}.r`;
+}
+
 /** Prefers BIOS, which every amd64 host has. arm64 supports only UEFI. */
 export function chooseFirmware(arch: 'amd64' | 'arm64', boot: 'bios' | 'uefi' | 'both'): 'bios' | 'uefi' {
   if (arch === 'arm64') return 'uefi';

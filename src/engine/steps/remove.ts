@@ -2,7 +2,7 @@
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { nicsLimit } from '../../core/spec/nics.ts';
-import { nicSocket, relaySockets } from '../../core/spec/vm.ts';
+import { nicSocket, relaySockets, rootShellSocket } from '../../core/spec/vm.ts';
 import { retainDisk } from '../../core/state/disks.ts';
 import { applyRemoval } from '../../core/state/nodes.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -26,7 +26,8 @@ const removeRuntime: Effect<'remove_runtime'> = async (context, permit) => {
   const relay = relaySockets(vmSockets);
   // The node may have had more NICs before a reload.
   const nics = Array.from({ length: nicsLimit }, (_, index) => nicSocket(vmSockets, index));
-  const sockets = [monitor, probe, console, network, relay.control, relay.monitor, ...shares, ...nics];
+  const shell = rootShellSocket(vmSockets);
+  const sockets = [monitor, probe, console, shell, network, relay.control, relay.monitor, ...shares, ...nics];
   const removed = await nodeFiles.removeSockets(permit, { sockets, lock });
   return removed.ok ? done : removed;
 };

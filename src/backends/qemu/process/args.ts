@@ -4,7 +4,7 @@ import { rootSerial, seedSerial } from '../../../core/spec/devices.ts';
 import { gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
 import { hasInternet } from '../../../core/spec/nics.ts';
 import { managementAddress } from '../../../core/spec/spec.ts';
-import { relaySockets, type VmSockets } from '../../../core/spec/vm.ts';
+import { relaySockets, rootShellSocket, type VmSockets } from '../../../core/spec/vm.ts';
 import type {
   HotplugLimits,
   HotplugRequest,
@@ -28,6 +28,9 @@ export interface ProcessSpec {
   /** Receives the guest's console output. */
   readonly serialLog: string;
 }
+
+/** Running VMs are recognized by this character device, so its name must not change. */
+export const rootShellChardev = 'root-shell';
 
 const mib = 1024 * 1024;
 /** The headroom must be a multiple of virtio-mem's block size, which reaches this on hosts with 64 KiB pages. */
@@ -71,6 +74,7 @@ export function vmArgv(
     ...jsonOption('-object', { 'qom-type': 'rng-builtin', id: 'entropy' }),
     ...rngAndBalloonArgv(config),
     ...addedNicArgv(config),
+    ...rootShellArgv(config),
     ...displayArgv(config),
     ...memoryDeviceArgv(config),
     ...config.shares.flatMap((share, index) => shareArgv(share, `share${index}`, config)),
@@ -187,13 +191,28 @@ function needsSharedMemory({ shares }: VmConfig): boolean {
  * The balloon only reports free pages, and is never inflated. It shares the slot after the NICs with the RNG, so that
  * the addresses and the maximum number of the other devices do not depend on it.
  */
-function rngAndBalloonArgv({ features, nics }: VmConfig): readonly string[] {
+function rngAndBalloonArgv(config: VmConfig): readonly string[] {
   const rng = { driver: 'virtio-rng-pci', rng: 'entropy' };
-  if (!features.freePageReporting && nics.length === 1) return jsonOption('-device', rng);
+  if (!sharesRngSlot(config)) return jsonOption('-device', rng);
   const balloon = { driver: 'virtio-balloon-pci', id: 'balloon', addr: '3.1', 'free-page-reporting': true };
   return [
     ...jsonOption('-device', { ...rng, addr: '3.0', multifunction: true }),
-    ...(features.freePageReporting ? jsonOption('-device', balloon) : []),
+    ...(config.features.freePageReporting ? jsonOption('-device', balloon) : []),
+  ];
+}
+
+/** QEMU refuses saved memory if the RNG has become a multifunction device since. */
+function sharesRngSlot({ features, nics }: VmConfig): boolean {
+  return features.freePageReporting || nics.length > 1;
+}
+
+/** Takes an unused function of the RNG's slot, so no other device moves, and memory that was saved without it loads. */
+function rootShellArgv(config: VmConfig): readonly string[] {
+  if (!sharesRngSlot(config)) return [];
+  return [
+    ...['-chardev', serverChardev(rootShellChardev, rootShellSocket(config.sockets))],
+    ...jsonOption('-device', { driver: 'virtio-serial-pci', id: 'ports', addr: '3.3', max_ports: 2 }),
+    ...jsonOption('-device', { driver: 'virtserialport', chardev: rootShellChardev, name: 'paddock.root-shell' }),
   ];
 }
 

@@ -20,8 +20,9 @@ export interface ConsoleStreams {
 export function qemuConsole(streams: ConsoleStreams): Console {
   return {
     attach: async (target, signal) => {
-      const available = await checkNoClient(target);
-      if (!available.ok) return available;
+      const chardevs = await queryChardevs(target);
+      if (!chardevs.ok) return chardevs;
+      if (hasClient(chardevs.value, 'console')) return fail(failure('console_busy', { node: target.name }));
       const socket = await connectSocket(target.sockets.console, timeoutMs);
       if (socket.ok) return ok(await relay(streams, socket.value, signal));
       return fail(failure('vm_unreachable', { node: target.name, detail: socket.error.detail }));
@@ -29,17 +30,11 @@ export function qemuConsole(streams: ConsoleStreams): Console {
   };
 }
 
-/** QEMU silently queues a second client, so ask the monitor whether the console is in use. */
-function checkNoClient(target: VmTarget): Promise<Result<void>> {
+/** QEMU silently queues a second client, so only the monitor can tell whether a socket is in use. */
+export function queryChardevs(target: VmTarget): Promise<Result<unknown>> {
   return withVm(target, target.sockets.probe, {
     timeoutMs,
-    then: async (client): Promise<Result<void>> => {
-      const chardevs = await runQmpCommand(client, 'query-chardev', { node: target.name, timeoutMs });
-      if (!chardevs.ok) return chardevs;
-      return hasClient(chardevs.value, 'console')
-        ? fail(failure('console_busy', { node: target.name }))
-        : ok(undefined);
-    },
+    then: (client) => runQmpCommand(client, 'query-chardev', { node: target.name, timeoutMs }),
   });
 }
 
@@ -77,7 +72,11 @@ function waitForClose(socket: Socket): Promise<DetachReason> {
 }
 
 /** Forwards input up to the escape key or EOF. */
-function forwardInput(input: NodeJS.ReadableStream, socket: Socket, cleanup: AbortSignal): Promise<DetachReason> {
+export function forwardInput(
+  input: NodeJS.ReadableStream,
+  socket: Socket,
+  cleanup: AbortSignal,
+): Promise<DetachReason> {
   return new Promise((resolve) => {
     const onData = (chunk: Buffer | string): void => {
       const keys = Buffer.from(chunk);
@@ -110,7 +109,7 @@ function forwardOutput(socket: Socket, output: NodeJS.WritableStream, cleanup: A
   });
 }
 
-function waitForAbort(signal: AbortSignal, cleanup: AbortSignal): Promise<DetachReason> {
+export function waitForAbort(signal: AbortSignal, cleanup: AbortSignal): Promise<DetachReason> {
   return new Promise((resolve) => {
     const onAbort = (): void => {
       resolve('aborted');

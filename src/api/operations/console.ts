@@ -1,0 +1,62 @@
+// Connects the caller's streams to the serial console or the root shell of a node.
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { VmTarget } from '../../ports/backend.ts';
+import type { ShellMode } from '../../ports/root-shell.ts';
+import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
+import type { LabPorts } from '../environment.ts';
+import { selectNode } from './nodes.ts';
+
+const interruptedStatus = 130;
+const brokenPipeStatus = 141;
+
+const detachMessages = {
+  left: 'detached from the console; the node is still running',
+  input_ended: 'the input ended; the node is still running',
+  vm_ended: 'the node has stopped',
+  aborted: 'interrupted; the node is still running',
+};
+
+/** Returns the command's exit status once the session has ended. */
+export async function attachConsole(
+  { node, root }: { readonly node: string; readonly root?: ShellMode },
+  caller: OperationContext,
+): Promise<Result<number>> {
+  const context = readingStateOnce(caller);
+  const selected = await selectNode({ name: node, command: 'console' }, context);
+  if (!selected.ok) return selected;
+  return withPorts(context, async (ports) => {
+    const { findVm } = await import('../../engine/commands/guests/access.ts');
+    const found = await findVm(ports, { node: selected.value, command: 'console' });
+    if (!found.ok) return found;
+    const { target, evidence } = found.value;
+    if (root === undefined) return attachSerial(ports, target, context.signal);
+    if (evidence.kind === 'running' && (evidence.paused || evidence.halt !== undefined))
+      return fail(failure('root_shell_unavailable', { node: target.name, problem: 'paused' }));
+    return openRootShell(ports, target, root, context.signal);
+  });
+}
+
+async function attachSerial(ports: LabPorts, target: VmTarget, signal: AbortSignal): Promise<Result<number>> {
+  ports.events.emit({ kind: 'note', text: `console of ${target.name}; press Ctrl-] to detach` });
+  const end = await ports.console.attach(target, signal);
+  if (!end.ok) return end;
+  ports.events.emit({ kind: 'note', text: detachMessages[end.value] });
+  return ok(end.value === 'aborted' ? interruptedStatus : 0);
+}
+
+async function openRootShell(
+  { events, rootShell }: LabPorts,
+  target: VmTarget,
+  mode: ShellMode,
+  signal: AbortSignal,
+): Promise<Result<number>> {
+  if (mode.kind === 'terminal')
+    events.emit({ kind: 'note', text: `opening a root shell on ${target.name}; type exit or press Ctrl-] to leave` });
+  const end = await rootShell.open(target, mode, signal);
+  if (!end.ok) return end;
+  if (typeof end.value === 'number') return ok(end.value);
+  if (end.value === 'aborted') return ok(interruptedStatus);
+  if (mode.kind === 'script') return ok(brokenPipeStatus);
+  events.emit({ kind: 'note', text: 'the root shell has ended' });
+  return ok(0);
+}
