@@ -18,7 +18,8 @@ replace_keys() {
     replace_login_key "$user" "$login_key" "$revoked_keys"
 }
 
-# replace_host_key PRIVATE_BASE64 PUBLIC_KEY. A guest that has booted from its own seed has the key already.
+# replace_host_key PRIVATE_BASE64 PUBLIC_KEY. A guest that has booted from its own seed has that key already, but
+# still has the ECDSA key of its source.
 replace_host_key() {
   local file=/etc/ssh/ssh_host_ed25519_key private_key type='' key=''
   private_key=$(printf '%s\n' "$1" | base64 -d) || return 1
@@ -27,7 +28,11 @@ replace_host_key() {
     return
   fi
   [ ! -f "$file.pub" ] || read -r type key _ <"$file.pub"
-  [ "$type $key" != "$2" ] || return 0
+  if has_generated_ecdsa_key; then
+    renew_ecdsa_key || return 1
+  elif [ "$type $key" = "$2" ]; then
+    return 0
+  fi
   # The public key is last, because it shows that the work is done.
   write_file "$file" 600 0:0 "$private_key$NL" && reload_sshd && write_file "$file.pub" 644 0:0 "$2$NL"
 }

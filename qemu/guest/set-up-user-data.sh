@@ -6,6 +6,8 @@ stage_user_data() {
   local keyword tries=0 line
   read -r keyword _ || return 0
   [ "$keyword" = user-data ] || return 0
+  # The user has disabled, cleaned or removed cloud-init since it applied the file, so there is no result to wait for.
+  if [ -d "$SEED_HOST_NAME_RECORDS" ] && [ ! -e /run/cloud-init/status.json ]; then return 0; fi
   command -v cloud-init >/dev/null || {
     warn 'the image has no cloud-init, so vm_user_data was ignored'
     return 0

@@ -105,9 +105,12 @@ const printSystem = `${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${p
 /** Prefers the shell's own clock, because starting `date` takes tens of milliseconds in an emulated guest. */
 const printTime = 'case $EPOCHREALTIME in [1-9]*) echo "${EPOCHREALTIME%[.,]*}" ;; *) date +%s ;; esac';
 
+/** `cloud-init clean` deletes cloud-init's record. The second line of the marker has the same ID. */
+const readInstanceId = `{ read -r id <${instanceIdFile}; [ -n "$id" ] || { read -r _; read -r _ id; } <${markerFile}; } 2>/dev/null`;
+
 /** Writes its output at once, because the SSH server encrypts and sends each write separately. */
 function checkScript(print: string): string {
-  return `read -r id <${instanceIdFile} || [ -n "$id" ] || exit 1; report() { ${print}; ${printTime}; }; text=$(report) && printf '%s\\n' "$id" "$text"`;
+  return `${readInstanceId}; [ -n "$id" ] || exit 1; report() { ${print}; ${printTime}; }; text=$(report) && printf '%s\\n' "$id" "$text"`;
 }
 
 const guestCheckScript = checkScript(`${printSystem}; ${printSetup}`);
@@ -199,7 +202,15 @@ export function splitSessionOutput(stdout: string): SessionOutput | null {
 }
 
 /** set-up-system.sh and the files of its parts. */
-const systemScripts = ['set-up-system', 'boot-root-shell', 'system-root-shell', 'boot-route', 'system-route'] as const;
+const systemScripts = [
+  'set-up-system',
+  'boot-seed',
+  'system-identity',
+  'boot-root-shell',
+  'system-root-shell',
+  'boot-route',
+  'system-route',
+] as const;
 
 /**
  * The scripts that Paddock runs as root in a guest. They need a POSIX shell with `local`. Each is the concatenation of

@@ -66,6 +66,7 @@ function fatGeometry(fileBytes: readonly number[]): FatGeometry {
   throw new RangeError('the seed files are larger than 7 MiB');
 }
 
+/** qemu/guest/boot-seed.sh relies on `rootStart` and `dataStart`, also in guests that an earlier release has set up. */
 function layout(sectorsPerCluster: number): FatGeometry {
   const rootEntries = 512;
   const reservedSectors = 1;

@@ -43,7 +43,7 @@ const source = (parts: readonly string[]) =>
   parts.map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8')).join('\n');
 
 function inSetup(programs = '') {
-  const functions = source([...guestScripts.disown, 'set-up-keys']);
+  const functions = source([...guestScripts.disown, 'system-identity', 'set-up-keys']);
   const host = `host ${Buffer.from(hostKey.privateKey).toString('base64')} ${hostKey.publicKey}`;
   const input = [`login ${login}`, host, ...revokedKeys.map((key) => `revoked ${key}`), ''].join('\n');
   return run(`set -u\n${functions}\n${programs}\nreplace_keys dba`, input);
@@ -135,6 +135,17 @@ describe.skipIf(process.platform !== 'linux')("a copy's keys", () => {
       kill() { echo "kill $*" >> /run/calls; echo 4242 > /run/sshd.pid; }`;
     expect(inSetup(programs)).toBe(0);
     expect(read('run/calls')).toBe(`${expected}\n`);
+  });
+
+  test.each([
+    ['paddock', true],
+    ['root@meta', false],
+  ])('include an ECDSA host key with the comment %s: %s', (comment, isReplaced) => {
+    const file = 'etc/ssh/ssh_host_ecdsa_key';
+    execFileSync('ssh-keygen', ['-q', '-t', 'ecdsa', '-N', '', '-C', comment, '-f', join(root, file)]);
+    const before = read(file);
+    expect([atBoot(), inSetup()]).toEqual([0, 0]);
+    expect(read(file) !== before).toBe(isReplaced);
   });
 
   test('are not reported as replaced if authorized_keys is missing', () => {

@@ -56,11 +56,13 @@ withRealQemu(() => {
     expect(await copy.guest('web', configuration)).not.toMatch(/10\.10\.10|\/old|\/data|mtu 9000/u);
     // The root disk of a clone has the same instance ID and other keys, and must work after `disk import`.
     const hostKey = '/etc/ssh/ssh_host_ed25519_key';
+    const completeIdentity = await copy.guest('web', identity);
+    expect(completeIdentity).toContain(ownIdentity.split('\n').at(-1));
     await copy.guest(
       'web',
       `sudo rm ${hostKey}; sudo ssh-keygen -q -t ed25519 -N '' -f ${hostKey}; : >.ssh/authorized_keys`,
     );
     await copy.check('restart');
-    expect(await copy.guest('web', identity)).toBe(ownIdentity);
+    expect(await copy.guest('web', identity)).toBe(completeIdentity);
   });
 });

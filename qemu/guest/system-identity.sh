@@ -1,0 +1,66 @@
+# shellcheck shell=dash
+# The part of set-up-system.sh that installs boot-seed.sh with its units, and a second host key.
+
+IDENTITY_SCRIPT=/etc/paddock/identity.sh
+ECDSA_KEY=/etc/ssh/ssh_host_ecdsa_key
+
+install_identity() {
+  has_systemd || return 0
+  install_identity_units && save_host_name_records && create_ecdsa_key
+}
+
+install_identity_units() {
+  install_file "$IDENTITY_SCRIPT" 644 "# Written by Paddock. Applies the node's seed, also without cloud-init.
+PATH=\$PATH:/usr/sbin:/sbin
+umask 022
+$(sed -n -e '/^SEED_[A-Z_]*=/p' -e '/^seed_[a-z_]*() {$/,/^}$/p' "$0")
+\"seed_\$1\"
+" || return 1
+  install_unit paddock-seed.service multi-user.target "[Unit]
+Description=Read the seed of the Paddock node
+DefaultDependencies=no
+RequiresMountsFor=/var/lib/cloud /var/lib/paddock
+After=systemd-remount-fs.service systemd-sysctl.service
+Before=cloud-init-main.service cloud-init-local.service
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+TimeoutStartSec=5min
+ExecStart=/bin/sh $IDENTITY_SCRIPT prepare
+" || return 1
+  install_unit paddock-identity.service multi-user.target "[Unit]
+Description=Install the keys of the Paddock node
+After=paddock-seed.service cloud-init.service cloud-init-network.service network.target
+Before=ssh.service sshd.service
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+TimeoutStartSec=5min
+ExecStart=/bin/sh $IDENTITY_SCRIPT apply
+"
+}
+
+# cloud-init compares /etc/hostname with these files to tell whether the user has set the name.
+save_host_name_records() {
+  local file
+  for file in /var/lib/cloud/data/*-hostname; do
+    [ ! -f "$file" ] || install_file "$SEED_HOST_NAME_RECORDS/${file##*/}" 644 "$(cat "$file")$NL" || return 1
+  done
+}
+
+# Playbooks expect the key types that a distribution generates. An RSA key would take minutes under TCG.
+create_ecdsa_key() {
+  if [ -e "$ECDSA_KEY" ] || [ ! -f /etc/ssh/ssh_host_ed25519_key ]; then return 0; fi
+  ssh-keygen -q -t ecdsa -N '' -C paddock -f "$ECDSA_KEY" </dev/null >/dev/null 2>&1 9>&- || {
+    echo "$ECDSA_KEY cannot be generated" >&2
+    return 1
+  }
+  relabel "$ECDSA_KEY"
+}
+
+# False for a key that the user has installed.
+has_generated_ecdsa_key() { grep -qs ' paddock$' "$ECDSA_KEY.pub"; }
+
+renew_ecdsa_key() { rm -f "$ECDSA_KEY" && create_ecdsa_key; }

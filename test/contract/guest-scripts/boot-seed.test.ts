@@ -1,0 +1,137 @@
+import { spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { seedLabel } from '../../../src/core/guest/cloud-init.ts';
+import { guestScripts, parseGuestCheck, routineCheckScript } from '../../../src/core/guest/commands.ts';
+import { buildFat12Volume } from '../../../src/core/guest/fat12.ts';
+import { seedSerial } from '../../../src/core/spec/devices.ts';
+import { needs } from '../../setup/needs.ts';
+import { shippedScripts } from './script-fixture.ts';
+
+let root = '';
+const read = (path: string) => readFileSync(join(root, path), 'utf8');
+const exists = (path: string) => existsSync(join(root, path));
+const remove = (path: string) => rmSync(join(root, path), { recursive: true });
+const program = (name: string, body: string) => write(`bin/${name}`, `#!/bin/sh\n${body}\n`);
+const belowRoot = (script: string) =>
+  script.replaceAll(/(?<=[ =<>"])\/(?=(?:etc|run|var|sys)\/|dev\/\$)/gu, `${root}/`);
+const markReady = (instance: string) => write('var/lib/paddock/ready', `paddock-marker 1\nuuid ${instance}\nend\n`);
+
+function write(path: string, contents: string | Uint8Array) {
+  mkdirSync(dirname(join(root, path)), { recursive: true });
+  writeFileSync(join(root, path), contents, { mode: 0o755 });
+}
+
+function sh(...args: string[]) {
+  const env = { PATH: `${root}/bin:/usr/bin:/bin`, HOME: root };
+  const { status, stdout, stderr } = spawnSync('sh', args, { env, encoding: 'utf8' });
+  expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+  return stdout;
+}
+
+const runUnit = (action: string) => sh(join(root, 'etc/paddock/identity.sh'), action);
+const boot = () => runUnit('prepare') + runUnit('apply');
+
+function attachSeed(changes = {}) {
+  const files = {
+    'meta-data': 'instance-id: "own"\nlocal-hostname: "meta"\n',
+    'user-data': '#cloud-config\n',
+    'network-config': 'version: 2\n',
+    'vendor-data': 'echo keys; [ "$1" = keys-only ] || echo settings\n',
+    ...changes,
+  };
+  const entries = Object.entries(files).map(([name, text]) => ({ name, bytes: Buffer.from(text) }));
+  write('dev/vdb', buildFat12Volume(seedLabel, entries));
+  write('sys/block/vdb/serial', seedSerial);
+  return files;
+}
+
+describe('after its first boot, a guest', needs('Linux', process.platform === 'linux'), () => {
+  beforeEach(() => {
+    root = mkdtempSync(join(tmpdir(), 'paddock-seed-'));
+    for (const name of ['cloud-init', 'systemctl', 'unshare', 'sync']) program(name, '');
+    program('reboot', 'echo reboot');
+    mkdirSync(join(root, 'run/systemd/system'), { recursive: true });
+    write('sys/block/vda/serial', '');
+    write('etc/cloud/cloud.cfg', 'cloud_init_modules:\n - users-groups\n - ssh\n');
+    write('etc/cloud/cloud.cfg.d/10.cfg', "cloud_final_modules:\n- ['scripts_user', once-per-instance]\n");
+    write('etc/netplan/50-cloud-init.yaml', '');
+    write('var/lib/cloud/data/previous-hostname', 'meta\n');
+    write('var/lib/cloud/instances/own/sem/config_ssh', '');
+    markReady('own');
+    attachSeed();
+    const functions = guestScripts.system.map((name) => readFileSync(join(shippedScripts, `${name}.sh`), 'utf8'));
+    write('install', belowRoot(`${functions.join('\n')}\ninstall_identity\n`));
+    sh(join(root, 'install'));
+  });
+  afterEach(() => remove(''));
+
+  test.each([1, 512, 1_500_000])('gives cloud-init a seed that it cannot mount, with %i bytes of user data', (size) => {
+    const files = attachSeed({ 'user-data': 'x'.repeat(size) });
+    write('var/lib/cloud/instance/obj.pkl', 'the seed of the source');
+    program('unshare', 'exit 32');
+    runUnit('prepare');
+    for (const [name, text] of Object.entries(files)) expect(read(`var/lib/cloud/seed/nocloud/${name}`)).toBe(text);
+    expect(statSync(join(root, 'var/lib/cloud/seed/nocloud')).mode & 0o777).toBe(0o700);
+    expect(exists('var/lib/cloud/instance/obj.pkl')).toBe(false);
+    runUnit('apply');
+    expect([readdirSync(join(root, 'var/lib/cloud/seed')), exists('run/paddock-seed')]).toEqual([[], false]);
+  });
+
+  test('leaves a working cloud-init alone, which may have modules left to run', () => {
+    expect(boot()).toBe('keys\n');
+    expect(readdirSync(join(root, 'var/lib/cloud/instances/own/sem'))).toEqual(['config_ssh']);
+    expect(exists('run/cloud-init')).toBe(false);
+  });
+
+  test('runs the whole boot hook, also that of an older seed, only if cloud-init has not run', () => {
+    attachSeed({ 'vendor-data': 'echo settings\n' });
+    expect(boot()).toBe('');
+    program('systemctl', 'exit 3');
+    write('etc/cloud/cloud-init.disabled', '');
+    expect(boot()).toBe('settings\n');
+    expect(exists('etc/cloud/cloud-init.disabled')).toBe(true);
+  });
+
+  test.each([true, false])('repeats no first boot after a clean (network files kept: %s)', (hasNetworkFiles) => {
+    remove('var/lib/cloud');
+    if (!hasNetworkFiles) remove('etc/netplan');
+    boot();
+    const stamps = ['config_scripts_user', 'config_ssh', 'config_users_groups', 'consume_data'];
+    expect(readdirSync(join(root, 'var/lib/cloud/instances/own/sem'))).toEqual(stamps);
+    expect(read('var/lib/cloud/data/previous-hostname')).toBe('meta\n');
+    expect(exists('var/lib/cloud/data/instance-id')).toBe(hasNetworkFiles);
+  });
+
+  test.each([
+    ['gets a first boot as another node', true],
+    ['is left alone outside Paddock', false],
+  ])('%s', (_name, hasSeed) => {
+    markReady('other');
+    remove('var/lib/cloud');
+    write('etc/cloud/cloud-init.disabled', '');
+    if (!hasSeed) remove('sys/block/vdb');
+    expect(boot()).toBe(hasSeed ? 'reboot\n' : '');
+    expect([exists('var/lib/cloud'), exists('etc/cloud/cloud-init.disabled')]).toEqual([false, !hasSeed]);
+  });
+
+  test.each([
+    [null, 'own'],
+    ['', 'own'],
+    ['new\n', 'new'],
+  ])('whose instance ID file holds %j reports the ID %s', (text, expected) => {
+    if (text !== null) write('var/lib/cloud/data/instance-id', text);
+    expect(parseGuestCheck(sh('-c', belowRoot(routineCheckScript))).instanceId).toBe(expected);
+  });
+});
