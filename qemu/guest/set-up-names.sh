@@ -99,6 +99,8 @@ stage_address() {
   read -r _ wanted
   while read -r line; do nics=$nics$line$NL; done
   configure_nics "$nics" >"$WORK_DIR/output" 2>&1 || warn "the NICs cannot be configured ($(last_error))"
+  # Renaming a NIC deletes its routes.
+  [ -z "$nics" ] || route_main add
   for path in /sys/class/net/*; do
     if [ -e "$path/device" ] && read -r mac <"$path/address"; then echo "paddock-interface $mac ${path##*/}"; fi
     if lacks_carrier "$path"; then is_unplugged=1; fi

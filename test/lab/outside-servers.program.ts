@@ -1,6 +1,7 @@
 // Usage: outside-servers.program.ts ADDRESS...
 // HTTP (8080), UDP (9000) and DNS (53) servers on each address. Prints a line once they listen, and then
 // `PROTOCOL ADDRESS TEXT` for each request. Every TCP connection is logged, even one that sends nothing.
+// A path such as /100MiB has a body of that size.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -16,7 +17,8 @@ async function listenUdp(address, port, onMessage) {
 for (const address of process.argv.slice(1).filter((arg) => /^[\da-f.:]+$/u.test(arg))) {
   const http = createServer((request, response) => {
     log('http', address, request.url.slice(1));
-    response.end('ok\n');
+    const [, mebibytes] = /^\/(\d+)MiB$/u.exec(request.url) ?? [];
+    response.end(mebibytes === undefined ? 'ok\n' : Buffer.alloc(mebibytes * 2 ** 20));
   });
   http.on('connection', () => log('tcp', address, 'connection'));
   await once(http.listen(8080, address), 'listening');

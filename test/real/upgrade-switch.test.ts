@@ -1,7 +1,9 @@
 // The switch of a release keeps running until a feature needs the current one.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { expectGateway } from '../lab/default-route.ts';
+import { openOutside } from '../lab/outside.ts';
 import { decodeCapture } from '../lab/pcap.ts';
 import { twoNodes } from '../lab/two-nodes.ts';
 import { until } from '../lab/until.ts';
@@ -60,4 +62,22 @@ test('memory of 0.3 loads, and its switch is replaced while the nodes run', { ti
   await clone.guest('new', 'sudo ip link set dmz0 up');
   await clone.guest('meta', 'sudo ping -c 1 -W 10 10.10.10.12');
   expect(await clone.guest('new', 'cat /sys/class/net/dmz0/statistics/rx_packets')).toBe('0\n');
+});
+
+test('the switch of 0.5 is replaced when a node needs the gateway', { timeout: 20 * 60_000, tags: ['root'] }, async () => {
+  const { lab, released, current, expectNoDrift } = openUpgradeLab('0.5.0', twoNodes, { isolateNetwork: true });
+  const outside = await openOutside(lab.enterNetwork);
+  onTestFinished(outside.stop);
+  const switchPid = async () => (await lab.json('status')).network.switch.pid;
+  await released('up');
+  const old = await switchPid();
+  await expectNoDrift(['meta', 'node-1']);
+  await current('up');
+  expect(await switchPid()).toBe(old);
+
+  writeFileSync(lab.manifest, twoNodes.replace('nodename: node-1', '$&, vm_default_route: inventory'));
+  await current('reload', 'node-1');
+  expect(await switchPid()).not.toBe(old);
+  await expectGateway((script) => lab.guest('node-1', script), '10.10.10.11');
+  await lab.guest('meta', 'sudo ping -c 1 -W 10 10.10.10.11');
 });

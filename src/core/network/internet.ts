@@ -1,4 +1,4 @@
-// Closed nodes, which have `vm_internet: false`: their management network leads neither to the host nor beyond it.
+// Warnings about outbound traffic. A closed node has `vm_internet: false`, and reaches neither the host nor the outside.
 import type { NodeName } from '../base/primitives.ts';
 import type { Plan } from '../plan/model.ts';
 import { hasInternet } from '../spec/nics.ts';
@@ -34,6 +34,12 @@ export function closedNodeWarnings(state: LabState | null, { selected, plan }: S
   else if (state?.lab?.hostLink === true) warnings.push(warning('way_out_host_link', {}));
   if (withUdp.length > 0) warnings.push(warning('udp_replies_dropped', { nodes: names(withUdp) }));
   return warnings;
+}
+
+/** The gateway is a port of the switch, which does not carry the inventory network of a bridged lab. */
+export function defaultRouteWarnings({ runtime, nodes }: Plan): readonly Warning[] {
+  const names = nodes.filter(({ desired }) => desired?.spec.defaultRoute === 'inventory').map(({ name }) => name);
+  return runtime.network === 'bridge' && names.length > 0 ? [warning('default_route_ignored', { nodes: names })] : [];
 }
 
 function connectedNodes(state: LabState | null, plan: Plan | undefined): readonly ConnectedNode[] {

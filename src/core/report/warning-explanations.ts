@@ -202,6 +202,8 @@ export const warningExplanations: Readonly<Record<WarningReason, string>> = {
     'The control node is stopped, so it lacks the SSH host keys of the new nodes. It receives them when it starts.',
 
   // Closed nodes
+  default_route_ignored:
+    'A bridged lab has no gateway on its inventory network. Remove vm_default_route, or use vm_network: user with paddock network connect.',
   way_out_peer:
     'A node with vm_internet: false can get out through a peer that has internet access. Set vm_internet: false on that peer too.',
   way_out_share:

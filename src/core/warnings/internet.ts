@@ -1,4 +1,4 @@
-// Warnings about closed nodes, which have `vm_internet: false`.
+// Warnings about the default route and about closed nodes, which have `vm_internet: false`.
 import type { CommandFormatter } from '../errors/classes.ts';
 import type { OnNode } from './fields.ts';
 
@@ -7,6 +7,8 @@ interface OnNodes {
 }
 
 export const internetWarningTexts = {
+  default_route_ignored: (f: OnNodes) =>
+    `vm_default_route: inventory has no effect with vm_network: bridge. The default route of ${f.nodes.join(', ')} stays on the management NIC`,
   way_out_peer: (f: OnNodes) =>
     `closed nodes can get out through an open peer: ${f.nodes.join(', ')}. Set vm_internet: false there too`,
   way_out_share: (f: OnNodes) =>

@@ -76,6 +76,54 @@ test('sends known unicast to one port, floods the rest, and follows an address t
   await expectFrames(c, toB);
 });
 
+function fromHex(text) {
+  const body = Buffer.from(text.replaceAll(' ', ''), 'hex');
+  return Buffer.from([0, 0, 0, body.length, ...body]);
+}
+
+const [hexA, hexGateway] = ['020000000000', '52550a000204'];
+const arpFor = (ip) => fromHex(`ffffffffffff ${hexA} 0806 000108000604 0001 ${hexA} 0a0a0a0a 000000000000 ${ip}`);
+const datagram = '4500001c 00000000 4011a4b4 0a0a0a0a c0000209 0400003500080000';
+const outbound = fromHex(`${hexGateway} ${hexA} 0800 ${datagram}`);
+
+test('the gateway gets only its own frames and announcements, from any partition', async () => {
+  const { a, b, c, configure } = await openSwitch();
+  configure({ gateway: 'allowed', partition: 1 }, { partition: 1 }, { gateway: 'self' });
+  const [request, announcement] = [arpFor('0a000204'), arpFor('0a0a0a0a')];
+  const flooded = [frame(macA, broadcast), frame(macA, macC), arpFor('0a0a0a0b')];
+  send(a, ...flooded, announcement, request, outbound);
+  await expectFrames(b, ...flooded, announcement);
+  await expectFrames(c, announcement, request, outbound);
+  send(c, frame(macC, macA));
+  await expectFrames(a, frame(macC, macA));
+});
+
+test.each([{}, { gateway: 'refused' }])('a port with %j exchanges no frames with the gateway', async (port) => {
+  const { a, b, c, configure } = await openSwitch();
+  configure({ gateway: 'allowed' }, port, { gateway: 'self' });
+  // These frames have the addresses of the allowed port.
+  const last = frame(macA, broadcast);
+  send(b, arpFor('0a000204'), arpFor('0a0a0a0a'), outbound, last);
+  await eventually(() => expect(Buffer.concat(a.chunks).includes(last)).toBe(true));
+  a.chunks.length = 0;
+  const inbound = [macA, macB, broadcast].map((to) => frame(macC, to));
+  send(c, ...inbound);
+  await expectFrames(a, ...inbound);
+  expect(c.chunks).toEqual([]);
+  expect(inbound.filter((each) => Buffer.concat(b.chunks).includes(each))).toEqual([]);
+});
+
+test('answers a closed node that the network is unreachable, and ignores its truncated frames', async () => {
+  const { a, configure } = await openSwitch();
+  configure({ gateway: 'refused' });
+  send(a, ...['0800', '0806'].map((type) => fromHex(`${hexGateway} ${hexA} ${type}`)), arpFor('0a000204'), outbound);
+  await expectFrames(
+    a,
+    fromHex(`${hexA} ${hexGateway} 0806 000108000604 0002 ${hexGateway} 0a000204 ${hexA} 0a0a0a0a`),
+    fromHex(`${hexA} ${hexGateway} 0800 45000038 00000000 40015aae 0a000204 0a0a0a0a 0300f8c2 00000000 ${datagram}`),
+  );
+});
+
 test('networks are isolated, and each learns an address on its own port', async () => {
   const { a, b, c, configure } = await openSwitch();
   configure({ network: 'dmz' }, { network: 'dmz' });
