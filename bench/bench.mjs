@@ -35,6 +35,7 @@ const suites = [
   { groups: ['rebuild-node'], measure: rebuiltNodeRows, bootsGuests: true },
   { groups: ['remote'], measure: remoteRows, bootsGuests: true },
   { groups: ['network'], measure: networkRows, bootsGuests: true },
+  { groups: ['gateway'], measure: gatewayRows, bootsGuests: true },
 ];
 const allGroups = suites.flatMap((suite) => suite.groups);
 const selected = process.argv.length > 2 ? process.argv.slice(2) : allGroups;
@@ -294,6 +295,15 @@ async function networkRows() {
     }),
     ratioRow('TCP over the host link', { ...common, baseline: forward, samples: hostLink, target: targets.hostLink }),
   ];
+}
+
+async function gatewayRows() {
+  if (process.platform !== 'linux' || process.getuid() !== 0) {
+    print('skipped the gateway: the network namespace of its server needs root on Linux');
+    return [];
+  }
+  const { management: baseline, gateway: samples } = await runProgram('gateway', guestRounds);
+  return [ratioRow('download through the gateway', { baseline, samples, unit: 'MiB/s', target: targets.gateway })];
 }
 
 function writeManifest(count) {

@@ -33,6 +33,7 @@ export const targets = {
   network: { goal: 0.65, limit: 0.35, higherIsBetter: true },
   jumboNetwork: { goal: 0.9, limit: 0.45, higherIsBetter: true },
   addedNetwork: { goal: 1, limit: 0.8, higherIsBetter: true },
+  gateway: { goal: 0.9, limit: 0.5, higherIsBetter: true },
   hostLink: { goal: 1, limit: 0.5, higherIsBetter: true },
 };
 
