@@ -70,7 +70,7 @@ shell_run_script() {
 shell_open_terminal() {
   local command="stty sane rows $1 cols $2; exec env TERM=$3 /bin/sh $0 interact"
   if command -v script >/dev/null; then
-    env SHELL=/bin/sh script -qc "$command" /dev/null
+    env 'SHELL=/bin/sh' script -qc "$command" /dev/null
   elif command -v python3 >/dev/null; then
     python3 -Ic 'import pty, sys; pty.spawn(sys.argv[1:])' /bin/sh -c "$command"
   else
@@ -90,7 +90,7 @@ shell_report() {
 
 shell_bash() {
   cd /root 2>/dev/null || :
-  env HOME=/root USER=root LOGNAME=root SHELL=/bin/bash PS1='\u@\h:\w# ' /bin/bash --norc "$@"
+  env 'HOME=/root' 'USER=root' 'LOGNAME=root' 'SHELL=/bin/bash' 'PS1=\u@\h:\w# ' /bin/bash --norc "$@"
 }
 
 # shell_maintain emergency|rescue: outside Paddock, systemd asks for root's password as usual.

@@ -31,6 +31,7 @@ interface Publisher {
   readonly versioning: 'date' | 'release';
   /** The share transports that the guest kernel supports. Null if unknown. */
   readonly shareTransports: readonly ShareTransport[] | null;
+  readonly hasSelinux?: true;
   /** The amd64 image has no EFI system partition. */
   readonly needsBios?: true;
   /** Locations of the current build, in the order to try. */
@@ -114,6 +115,7 @@ const debian: Publisher = {
 };
 
 const enterpriseLinux = {
+  hasSelinux: true,
   archNames: rpmArches,
   buildPattern: String.raw`\d+\.\d+-\d{8}(?:\.\d+)?`,
   versioning: 'release',
@@ -175,6 +177,7 @@ const fedoraCurrent: ImageLocation = {
   checksums: 'https://fedoraproject.org/releases.json',
 };
 const fedora: Publisher = {
+  hasSelinux: true,
   names: ['fedora', 'fc', 'f'],
   defaultFamily: 'fedora',
   archNames: rpmArches,
