@@ -54,6 +54,7 @@ main() {
   if [ -f "$WORK_DIR/keys" ] && replace_keys "$user" <"$WORK_DIR/keys" 2>/dev/null; then echo rekeyed; fi
   [ -z "$list_command" ] || files_before=$(run_in_home "$user" "$list_command")
   release_host_name || in_stage hostname warn 'a restart may reset the host name, because its boot script cannot be written'
+  for value in /etc/subuid /etc/subgid; do grant_subordinate_ids "$user" "$value" 2>/dev/null; done
   run_stages "$user"
   stage_lines=$REPLY
   [ -z "$list_command" ] || run_in_home "$user" "$list_command" | print_rewritten_files "$files_before"

@@ -1,7 +1,7 @@
 // Builds the commands that Paddock runs in a guest over SSH, for status checks, scripts and file copies.
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { betweenListings } from './login-files.ts';
-import { instanceIdFile, parseInterfaces, parseMarker, type ObservedGuest } from './results.ts';
+import { instanceIdFile, parseInterfaces, parseVirtualInterfaces, parseMarker, type ObservedGuest } from './results.ts';
 import { fastShell } from './shell.ts';
 import { guestPath, remoteCommand } from './ssh.ts';
 
@@ -86,6 +86,10 @@ const printBootId = '{ read -r b </proc/sys/kernel/random/boot_id && echo "paddo
 const printInterfaces =
   'for d in /sys/class/net/*; do [ -e "$d/device" ] && read -r m <"$d/address" && echo "paddock-interface $m ${d##*/}"; done 2>/dev/null';
 
+/** The directly connected /24 subnets, each with its interface if that is virtual. */
+const printSubnets =
+  '{ while read -r i d g _ _ _ _ m _; do [ "$g$m" = 0000000000FFFFFF ] || continue; [ ! -e "/sys/class/net/$i/device" ] || i=; echo "paddock-subnet $d $i"; done </proc/net/route; } 2>/dev/null';
+
 /**
  * cloud-init creates status.json before sshd starts, and result.json after its last stage. If that stage is killed or
  * disabled, no result ever appears, but systemd finishes the boot.
@@ -100,7 +104,7 @@ const printChecksum = `if [ -e ${markerFile} ]; then printf %s '${checksumPrefix
 const printSetup = `${printChecksum}; ${printDiskSerials}; ${printRealMountPoints}; ${printRepeatedDiskId}; ${printBootId}; ${printCloudInit}; cat /proc/mounts ${markerFile} 2>/dev/null`;
 
 /** The facts that setup records in the state. */
-const printSystem = `${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printInterfaces}`;
+const printSystem = `${printCpuRange}; ${printMemoryDriver}; ${printKernel}; ${printLoginIds}; ${printInterfaces}; ${printSubnets}`;
 
 /** Prefers the shell's own clock, because starting `date` takes tens of milliseconds in an emulated guest. */
 const printTime = 'case $EPOCHREALTIME in [1-9]*) echo "${EPOCHREALTIME%[.,]*}" ;; *) date +%s ;; esac';
@@ -153,6 +157,7 @@ export function parseGuestCheck(stdout: string): GuestCheck {
     ...(infoLines.includes('paddock-cloud-init') && { isCloudInitRunning: true }),
     ...(infoLines.includes('paddock-repeated-id') && { hasRepeatedDiskId: true }),
     ...parseInterfaces(stdout),
+    ...parseVirtualInterfaces(stdout),
   };
 }
 
@@ -234,6 +239,7 @@ export const guestScripts = {
     'boot-nics',
     'set-up-nics',
     'set-up-accounts',
+    'set-up-subordinate-ids',
     'set-up-control',
     'set-up-keys',
     'set-up-disown',
