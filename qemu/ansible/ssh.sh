@@ -6,11 +6,12 @@
 # routes.sh defines `find_route NAME`. For a node, it sets:
 #   paddock_options    the options that lead to the node, as shell words
 #   paddock_port       its SSH port
+#   paddock_guest_ports  the guest ports to which that port may lead, if the server can move
 #   paddock_address    its inventory address
 #   paddock_user       its login user
 #   paddock_socket     the end of the path of its shared connections
 paddock_work=${0%/*/*}
-paddock_options='' paddock_port='' paddock_address='' paddock_user='' paddock_socket=''
+paddock_options='' paddock_port='' paddock_guest_ports='' paddock_address='' paddock_user='' paddock_socket=''
 paddock_kept='' paddock_route='' paddock_control_path=none paddock_request='' paddock_asked_port=''
 
 main() {
@@ -50,7 +51,7 @@ connect_to_node() {
     paddock_options="$paddock_options -o Port=$paddock_port"
   elif [ "$paddock_port" != 22 ]; then
     # Another port is another service, such as a container. The host has a forward only to the node's SSH server.
-    case ${paddock_asked_port:-22} in 22 | "$paddock_port") ;; *) return 0 ;; esac
+    case " 22 $paddock_port $paddock_guest_ports " in *" ${paddock_asked_port:-22} "*) ;; *) return 0 ;; esac
   fi
   [ -z "$paddock_asked_port" ] || keep -o "Port=$paddock_asked_port"
   keep -o "User=$paddock_user" -- "$paddock_address"

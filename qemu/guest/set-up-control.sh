@@ -6,13 +6,15 @@
 #   private BASE64                  on the control node: its private key
 #   peer NAMES TYPE KEY             on the control node: a peer's host key
 #   self TYPE KEY NAMES TYPE KEY    on the control node: the control key, then its own names and host key
+#   ports NAMES PORT...             on the control node: the ports on which a node's SSH server may listen
 # An earlier control key is replaced in every account, or removed if there is no new key.
 stage_control() {
-  local user="$1" accepted_key='' private_key='' known_hosts='' host_names='' keyword value host owner home ssh_dir
+  local user="$1" accepted_key='' private_key='' known_hosts='' host_names='' routes='' keyword value host owner home ssh_dir
   while read -r keyword value; do
     case $keyword in
       accept) accepted_key="$value paddock-control$NL" ;;
       private) private_key=$value ;;
+      ports) routes=$routes$value$NL ;;
       peer | self)
         host=$value
         if [ "$keyword" = self ]; then
@@ -38,10 +40,11 @@ stage_control() {
   renew_control_copies "$user" "$ssh_dir" "$accepted_key" "$private_key" "$known_hosts" ||
     warn 'the earlier control key cannot be replaced in every account'
   update_authorized_keys "$ssh_dir/authorized_keys" "$owner" "$accepted_key" || warn "$ssh_dir/authorized_keys cannot be written"
+  install_port_finder "$ssh_dir" "$owner" "$routes" || warn "$ssh_dir/paddock_connect cannot be written"
   if [ -z "$private_key" ]; then
     remove_control_key "$ssh_dir" "$owner" || warn "the earlier control key cannot be removed from $ssh_dir"
   elif ! install_control_key "$ssh_dir" "$owner" "$private_key" "$known_hosts" ||
-    ! install_client_config "$ssh_dir" "$owner" "$user" "$host_names"; then
+    ! install_client_config "$ssh_dir" "$owner" "$user" "$host_names" "$routes"; then
     warn "the control key cannot be written to $ssh_dir"
   fi
 }
@@ -123,9 +126,9 @@ public_key_of() {
   printf '%.128s\n' "$first$second" | base64 -d 2>/dev/null | tail -c +44 | head -c 51 | base64
 }
 
-# install_client_config SSH_DIR OWNER USER HOST_NAMES: a comma follows each of the host names.
+# install_client_config SSH_DIR OWNER USER HOST_NAMES ROUTES: a comma follows each of the host names.
 install_client_config() {
-  local ssh_dir="$1" owner="$2" user="$3" host_names="$4" rest="$4" host_line=Host settings key
+  local ssh_dir="$1" owner="$2" user="$3" host_names="$4" rest="$4" routes="$5" host_line=Host settings key
   while [ -n "$rest" ]; do
     host_line="$host_line ${rest%%,*}"
     rest=${rest#*,}
@@ -137,10 +140,12 @@ install_client_config() {
   UpdateHostKeys no
   User $user
 "
-  prepend_block "$ssh_dir/config" 600 "$owner" "$host_line$NL${settings}Host *$NL" || return 1
+  port_finder_config "$ssh_dir" "$user" "$routes" Match
+  prepend_block "$ssh_dir/config" 600 "$owner" "$REPLY$host_line$NL${settings}Host *$NL" || return 1
   # An IdentityFile turns off the default keys. ssh complains about a missing key only if the user's file names it.
   for key in id_rsa id_ecdsa id_ed25519; do settings="$settings  IdentityFile ~/.ssh/$key$NL"; done
-  install_system_config "Match localuser $user originalhost ${host_names%,}$NL${settings}Host *$NL"
+  port_finder_config "$ssh_dir" "$user" "$routes" "Match localuser $user"
+  install_system_config "${REPLY}Match localuser $user originalhost ${host_names%,}$NL${settings}Host *$NL"
 }
 
 # Repeats the settings system-wide, because playbooks replace ~/.ssh/config. Prefers a drop-in file, because package
@@ -174,4 +179,52 @@ remove_control_key() {
   [ -f "$ssh_dir/config" ] || return 0
   read_without_block "$ssh_dir/config" paddock ''
   write_file "$ssh_dir/config" 600 "$owner" "$REPLY"
+}
+
+# install_port_finder SSH_DIR OWNER ROUTES: writes the proxy command, or removes it if no node needs it. ssh runs a proxy
+# command only for a new connection. It needs Bash, because not every guest has nc.
+# ROUTES has a line `NAMES PORT...` for each node that has a vm_ssh_port.
+install_port_finder() {
+  local file="$1/paddock_connect" owner="$2" routes="$3"
+  if [ -z "$routes" ]; then
+    [ ! -e "$file" ] || rm "$file"
+    return
+  fi
+  # shellcheck disable=SC2016 # The text is a script.
+  write_file "$file" 600 "$owner" '# Usage: bash paddock_connect USER HOST PORT CANDIDATE...
+# If PORT is a candidate, connects to whichever candidate answers with the host key of the node. Written by Paddock.
+directory=${0%/*} user=$1 host=$2 port=$3
+shift 3
+[[ " $* " == *" $port "* ]] || set --
+known_hosts=$directory/paddock_known_hosts strict=yes
+# The only node of a lab has no pinned key.
+[ -f "$known_hosts" ] || known_hosts=/dev/null strict=no
+
+# Logs in, because OpenSSH penalizes a client that only reads the host key.
+has_host_key() {
+  output=$(ssh -n -F /dev/null -o BatchMode=yes -o ConnectTimeout=30 -o "StrictHostKeyChecking=$strict" \
+    -o "UserKnownHostsFile=$known_hosts" -o "HostKeyAlias=$host" -o CheckHostIP=no -o IdentitiesOnly=yes \
+    -i "$directory/paddock_control" -l "$user" -p "$1" "$host" exit 2>&1) || [[ $output == *"Permission denied ("* ]]
+}
+
+shopt -s lastpipe
+for candidate; do
+  (exec 2>/dev/null && has_host_key "$candidate" && echo "$candidate") &
+done | read -r found
+exec 3<>"/dev/tcp/$host/${found:-$port}" || exit
+cat <&0 >&3 2>/dev/null &
+exec cat <&3 2>/dev/null
+'
+}
+
+# port_finder_config SSH_DIR USER ROUTES CONDITION: sets $REPLY to blocks of ssh_config, which start with CONDITION.
+port_finder_config() {
+  local ssh_dir="$1" user="$2" routes="$3" condition="$4" route
+  REPLY=''
+  while [ -n "$routes" ]; do
+    route=${routes%%"$NL"*} routes=${routes#*"$NL"}
+    REPLY="$REPLY$condition originalhost ${route%% *}
+  ProxyCommand bash $ssh_dir/paddock_connect $user %h %p ${route#* }
+"
+  done
 }

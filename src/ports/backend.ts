@@ -162,16 +162,18 @@ export interface Hypervisor extends SavedVms<VmTarget> {
     options?: ShutdownOptions,
   ): Promise<Result<{ readonly how: 'already_gone' | 'powerdown' | 'quit' | 'signal' }>>;
   /**
-   * Replaces all port forwards of a running VM except the one for SSH. Idempotent. Fails with `port_taken` if a host
+   * Replaces all port forwards of a running VM, and its SSH route. Idempotent. Fails with `port_taken` if a host
    * port stays busy for several seconds; other forwards may have changed by then.
    */
   forwardPorts(
     permit: Running<ActionOf<'forward_ports' | 'start_vm'>>,
     target: VmTarget,
-    forwards: { readonly sshPort: number; readonly ports: readonly PortForward[] },
+    forwards: WantedForwards,
   ): Promise<Result<void>>;
   /** Queries the working port forwards of a running VM, except the one for SSH. */
   listForwards(target: VmTarget, sshPort: number): Promise<Result<readonly PortForward[]>>;
+  /** Queries the guest ports of a running VM's SSH route. Empty if it has no working route. */
+  routedSshPorts(target: VmTarget): Promise<readonly number[]>;
   /** Determines whether a VM is running. Does not block other commands, and by default takes at most 10 s. */
   observe(target: VmTarget, options?: { readonly monitorTimeoutMs: number }): Promise<Evidence>;
   /** Queries the run state and current size of a running VM. */
@@ -183,6 +185,21 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   watchConsole(target: VmTarget, signal: AbortSignal, onLog: (log: string) => void): Promise<string>;
   /** Determines from its log and sockets why a VM exited. The VM must be proven gone. */
   readExitCause(files: Pick<VmConfig, 'logFile' | 'serialLog' | 'sockets'>): VmExit;
+}
+
+/** Leads a loopback port to whichever guest port answers with one of the host keys. */
+export interface SshRoute {
+  readonly hostPort: number;
+  /** The most likely port first. */
+  readonly guestPorts: readonly number[];
+  readonly hostKeys: readonly string[];
+}
+
+export interface WantedForwards {
+  readonly sshPort: number;
+  /** Without a route, `sshPort` leads to port 22. */
+  readonly sshRoute?: SshRoute | undefined;
+  readonly ports: readonly PortForward[];
 }
 
 /**
@@ -204,7 +221,12 @@ export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares' | 'nics'>, H
   readonly firmware:
     | (Pick<FirmwareFiles, 'code' | 'codeFormat'> & { readonly vars: string; readonly varsFormat: 'qcow2' | 'raw' })
     | null;
-  readonly management: { readonly mac: string; readonly sshPort: number; readonly forwards: readonly PortForward[] };
+  readonly management: {
+    readonly mac: string;
+    readonly sshPort: number;
+    readonly sshRoute?: SshRoute | undefined;
+    readonly forwards: readonly PortForward[];
+  };
   /** The NICs on the lab's networks, in device order. The first has the inventory address. */
   readonly nics: readonly [VmNic, ...VmNic[]];
   /** The VM cannot run until `loadMemory` has succeeded. */

@@ -75,6 +75,7 @@ const changes = {
     observe: false,
     inspectVm: false,
     listForwards: false,
+    routedSshPorts: false,
     readExitCause: false,
   },
   frozen: { link: true, write: true, withDirectory: false, read: false, list: false, remove: true },

@@ -151,7 +151,7 @@ function openDevices(host: ModelHost, { rootDisk, dataDisks, shares }: VmConfig)
 
 function vmMethods(
   host: ModelHost,
-): Pick<Hypervisor, 'launch' | 'discard' | 'cont' | 'forwardPorts' | 'listForwards' | 'stop'> {
+): Pick<Hypervisor, 'launch' | 'discard' | 'cont' | 'forwardPorts' | 'listForwards' | 'routedSshPorts' | 'stop'> {
   return {
     launch: (_running, spec) => {
       const failures = recordEffect(host, `launch ${spec.name}`);
@@ -189,15 +189,17 @@ function vmMethods(
       host.ran.add(dirname(target.rootDisk));
       return Promise.resolve(ok(undefined));
     },
-    forwardPorts: (_running, target, { sshPort, ports }) => {
+    forwardPorts: (_running, target, { sshPort, sshRoute, ports }) => {
       const failures = recordEffect(host, `forward ${target.name}`);
       const vm = host.vms.get(target.uuid);
       if (failures === null && vm !== undefined) {
         vm.ports = [sshPort, ...ports.map(({ hostPort }) => hostPort)];
         vm.forwards = ports;
+        vm.config = { ...vm.config, management: { ...vm.config.management, sshRoute } };
       }
       return Promise.resolve(failures === null ? ok(undefined) : fail(...failures));
     },
+    routedSshPorts: ({ uuid }) => Promise.resolve(host.vms.get(uuid)?.config.management.sshRoute?.guestPorts ?? []),
     listForwards: (target) => {
       const vm = host.vms.get(target.uuid);
       return Promise.resolve(ok(vm?.forwards ?? vm?.config.management.forwards ?? []));

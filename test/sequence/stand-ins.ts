@@ -81,7 +81,7 @@ function withCachedInfo(programs, answers) {
 
 const processMethods =
   `features probeAccelerator cachedAccelerator checkNameServer listVms replacedDisks observe inspectVm
-  readExitCause discard cont stop pause terminate forwardPorts listForwards memoryBlockers plugCpus setMemory
+  readExitCause discard cont stop pause terminate forwardPorts listForwards routedSshPorts memoryBlockers plugCpus setMemory
   shareServer launchShare stopShares servedShares`.split(/\s+/u);
 
 function standInHypervisor(real, host, self) {

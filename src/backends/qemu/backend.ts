@@ -5,6 +5,7 @@ import { hotplugLimits } from './process/args.ts';
 import { detectFeatures, probeAccelerator, readCachedAccelerator } from './host/capabilities.ts';
 import { resumeVm, plugCpus, setMemory } from './monitor/control.ts';
 import type { QemuHost } from './files.ts';
+import { routedSshPorts } from '../relay/supervisor.ts';
 import { forwardPorts, listForwards } from './network/forwards.ts';
 import { importImage } from './storage/import.ts';
 import { watchConsole } from './process/console-log.ts';
@@ -72,6 +73,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     inspectVm,
     watchConsole,
     listForwards,
+    routedSshPorts,
     readExitCause: readVmExit,
     ...savedVmMethods(host),
   };

@@ -4,8 +4,10 @@ import { createServer, type Socket } from 'node:net';
 import pLimit from 'p-limit';
 import { encodeMessage, readMessage } from '../control-socket.ts';
 import { openQmp } from '../qemu/monitor/qmp.ts';
+import { GuestDialer } from './guest-dialer.ts';
 import { PortRelay } from './port-relay.ts';
 import { parseRelayMessage, relayFlag } from './protocol.ts';
+import { SshRouter } from './ssh-router.ts';
 
 const timeoutMs = 10_000;
 
@@ -13,13 +15,20 @@ async function serve(controlSocket: string, monitorSocket: string): Promise<void
   const monitor = await openQmp(monitorSocket, timeoutMs);
   if (!monitor.ok) exitWith(monitor.error.detail);
   monitor.value.onClose(() => process.exit(0));
-  const relay = new PortRelay(monitor.value);
+  const dialer = new GuestDialer(monitor.value);
+  const relay = new PortRelay(dialer);
+  let router: SshRouter | null = null;
   const serialize = pLimit(1);
   const answer = async (client: Socket): Promise<void> => {
     const request = parseRelayMessage(await readMessage(client, timeoutMs));
     await serialize(async () => {
-      if (request?.forwards !== undefined) await relay.configure(request.forwards);
-      client.end(request === null ? '' : encodeMessage({ forwards: relay.forwards }));
+      if (request?.forwards !== undefined) {
+        await relay.configure(request.forwards);
+        router?.close();
+        router = request.ssh ? new SshRouter(dialer, request.ssh) : null;
+        if ((await router?.open()) === false) router = null;
+      }
+      client.end(request === null ? '' : encodeMessage({ forwards: relay.forwards, ssh: router?.route ?? null }));
     });
   };
   createServer((client) => void answer(client))

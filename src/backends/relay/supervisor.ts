@@ -7,7 +7,7 @@ import type { PortForward } from '../../core/spec/spec.ts';
 import { relaySockets } from '../../core/spec/vm.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { type LockCheck, runIfLockHeld } from '../../core/state/permits.ts';
-import type { VmTarget } from '../../ports/backend.ts';
+import type { SshRoute, VmTarget } from '../../ports/backend.ts';
 import { poll, sendRequest } from '../control-socket.ts';
 import type { QemuHost } from '../qemu/files.ts';
 import { failedCommand, spawnDetached } from '../qemu/process/launch.ts';
@@ -18,26 +18,37 @@ const launchTimeoutMs = 30_000;
 const replyTimeoutMs = 5_000;
 const exitTimeoutMs = 5_000;
 
+export interface RelayConfig {
+  readonly forwards: readonly PortForward[];
+  readonly ssh?: SshRoute | null | undefined;
+}
+
+/** The guest ports among which the relay looks for the SSH server. Empty if it does not serve the SSH port. */
+export async function routedSshPorts(target: VmTarget): Promise<readonly number[]> {
+  return (await request(target, {}))?.ssh?.guestPorts ?? [];
+}
+
 /** The forwards that the relay serves. Empty if it is absent or unresponsive. */
 export async function relayedForwards(target: VmTarget): Promise<readonly PortForward[]> {
-  return (await request(target, {})) ?? [];
+  return (await request(target, {}))?.forwards ?? [];
 }
 
 /**
- * Makes the relay serve exactly these forwards, and returns those whose ports it could open. Replaces a dead or
- * unresponsive relay. A VM without forwards has no relay.
+ * Makes the relay serve exactly these forwards, and returns those whose ports it could open. Replaces a relay that
+ * is dead, unresponsive or too old. A VM without forwards or an SSH route has no relay.
  */
 export async function configureRelay(
   target: VmTarget,
-  forwards: readonly PortForward[],
+  config: RelayConfig,
   lock: LockCheck,
   host: QemuHost,
-): Promise<Result<readonly PortForward[]>> {
-  const served = forwards.length === 0 ? null : await request(target, { forwards });
-  if (served !== null) return ok(served);
+): Promise<Result<RelayConfig>> {
+  const isUnused = config.forwards.length === 0 && !config.ssh;
+  const served = isUnused ? null : await request(target, config);
+  if (served !== null && (!config.ssh || served.ssh !== undefined)) return ok(served);
   const stopped = await killRelays(target, lock, host);
   if (!stopped.ok) return stopped;
-  return forwards.length === 0 ? ok([]) : runIfLockHeld(lock, () => launchRelay(target, forwards));
+  return isUnused ? ok(config) : runIfLockHeld(lock, () => launchRelay(target, config));
 }
 
 /** A relay exits with its VM, but the next launch needs its ports at once. The VM must be proven gone. */
@@ -45,10 +56,7 @@ export async function stopRelay(target: VmTarget, lock: LockCheck, host: QemuHos
   return existsSync(relaySockets(target.sockets).control) ? killRelays(target, lock, host) : ok(undefined);
 }
 
-async function launchRelay(
-  target: VmTarget,
-  forwards: readonly PortForward[],
-): Promise<Result<readonly PortForward[]>> {
+async function launchRelay(target: VmTarget, config: RelayConfig): Promise<Result<RelayConfig>> {
   const { control, monitor } = relaySockets(target.sockets);
   const program = {
     executable: process.execPath,
@@ -64,7 +72,7 @@ async function launchRelay(
       launchTimeoutMs,
       () => child.exit() === null,
     );
-    const served = await request(target, { forwards });
+    const served = await request(target, config);
     if (served !== null) return ok(served);
     child.kill();
     return fail(failure('command_failed', { command: { ...failedCommand(program, child), name: 'port relay' } }));
@@ -92,7 +100,8 @@ async function killRelays(target: VmTarget, lock: LockCheck, { processes }: Qemu
   return ok(undefined);
 }
 
-async function request(target: VmTarget, message: RelayMessage): Promise<readonly PortForward[] | null> {
+async function request(target: VmTarget, message: RelayMessage): Promise<RelayConfig | null> {
   const reply = await sendRequest(relaySockets(target.sockets).control, message, replyTimeoutMs);
-  return parseRelayMessage(reply)?.forwards ?? null;
+  const { forwards, ssh } = parseRelayMessage(reply) ?? {};
+  return forwards === undefined ? null : { forwards, ssh };
 }

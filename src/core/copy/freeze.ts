@@ -77,6 +77,7 @@ export function describeFrozenNode(inputs: FreezeInputs, saved: SavedNode): Froz
     firstShareTag: record.firstShareTag ?? 0,
     ...(provisioning && { provisioning }),
     ...(record.bootTimeoutSeconds !== undefined && { bootTimeoutSeconds: record.bootTimeoutSeconds }),
+    ...(record.guestSshPorts && { guestSshPorts: record.guestSshPorts }),
   };
 }
 

@@ -34,6 +34,7 @@ const frozenNodeSchema = inheritanceSchema.extend({
   macSeed: uuid.exactOptional(),
   provisioning: nodeProvisioningSchema.exactOptional(),
   bootTimeoutSeconds: positiveInt.exactOptional(),
+  guestSshPorts: z.array(positiveInt).exactOptional(),
 });
 
 export type FrozenLab = Infer<typeof frozenLabSchema>;

@@ -41,6 +41,7 @@ export function copiedNodeRecord(node: FrozenNode, { newUuid, macSeed, imagePath
     ...(firstShareTag > 0 && { firstShareTag }),
     ...(provisioning && { provisioning }),
     ...(bootTimeoutSeconds !== undefined && { bootTimeoutSeconds }),
+    ...(node.guestSshPorts && { guestSshPorts: node.guestSshPorts }),
   };
 }
 

@@ -12,6 +12,8 @@ export interface AnsibleHost {
   readonly connection: SshConnection | null;
   /** The guest's name for its interface on the private network. Unknown until setup has seen the guest. */
   readonly privateInterface?: string | undefined;
+  /** The guest ports on which the SSH server may listen, if it can move. */
+  readonly guestSshPorts?: readonly number[];
 }
 
 type Variables = Readonly<Record<string, string | number | boolean>>;

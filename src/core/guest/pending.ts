@@ -2,6 +2,7 @@
 import type { NodeRecord, LabState } from '../state/model.ts';
 import { recordedPower } from '../state/power.ts';
 import { withOutputs } from '../state/resources.ts';
+import { guestSshPorts } from '../state/ssh-ports.ts';
 import { isReseedDue } from './wake.ts';
 
 /**
@@ -36,18 +37,19 @@ export function withDevicesDue(record: NodeRecord): NodeRecord {
 /** The last 16 base64 digits (96 bits) are enough to identify a host key. */
 const keyTagLength = 16;
 
-/** True if the control node has received the peer's current host key, or the peer has no key yet. */
+/** True if the control node has received the peer's current host key and SSH ports, or the peer has no key yet. */
 export function knowsPeer(
   control: Pick<NodeRecord, 'guestSetup'>,
-  peer: Pick<NodeRecord, 'name' | 'hostKey'>,
+  peer: Pick<NodeRecord, 'name' | 'hostKey' | 'spec' | 'guestSshPorts'>,
 ): boolean {
   const { publicKey } = peer.hostKey.outputs;
   if (typeof publicKey !== 'string') return true;
   const { peers } = control.guestSetup.outputs;
-  return typeof peers === 'string' && peers.split(' ').includes(peerKeyTag(peer.name, publicKey));
+  return typeof peers === 'string' && peers.split(' ').includes(peerKeyTag(peer.name, publicKey, guestSshPorts(peer)));
 }
 
-/** Identifies a peer and its current host key in the state. */
-export function peerKeyTag(name: string, publicKey: string): string {
-  return `${name}=${(publicKey.split(' ')[1] ?? '').slice(-keyTagLength)}`;
+/** Identifies a peer, its current host key and its SSH ports in the state. */
+export function peerKeyTag(name: string, publicKey: string, sshPorts: readonly number[] = []): string {
+  const key = (publicKey.split(' ')[1] ?? '').slice(-keyTagLength);
+  return [`${name}=${key}`, ...sshPorts.toSorted((a, b) => a - b)].join(':');
 }

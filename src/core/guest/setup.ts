@@ -21,6 +21,7 @@ import {
 import { type GuestRecord, type GuestStage, guestStages, type NodeRecord, type LabState } from '../state/model.ts';
 import { instanceIdOf } from '../state/origin.ts';
 import { requestedSpec, isResizeOpen } from '../state/resize.ts';
+import { guestSshPorts, withSshPort } from '../state/ssh-ports.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import { filesChecksumCommand, filesListCommand } from './commands.ts';
 import { nicFilesRevision, nicLines } from './nics.ts';
@@ -71,7 +72,7 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
     names: labMembers(context).map(hostLine),
     address: [`address ${record.address}`, ...nics],
     time: [],
-    control: controlLines(record, context),
+    control: [...controlLines(record, context), ...(record.name === lab.control ? sshPortLines(context) : [])],
     // Sorting by path mounts parents before nested mount points.
     disks: withMountOptions(record.spec.disks, spec.disks)
       .filter((disk) => !isRawDisk(disk))
@@ -134,6 +135,16 @@ function controlLines(record: NodeRecord, context: SetupContext): readonly strin
   return peers.length === 0 ? [] : [`private ${key}`, ...peers, ...self];
 }
 
+/** Sorted, so that the lines are the same before and after the state has recorded a new port. */
+function sshPortLines(context: SetupContext): readonly string[] {
+  return labMembers(context).flatMap((node) => {
+    const record = context.state.nodes[node.name];
+    const ports = record === undefined || record.phase === 'destroyed' ? [] : guestSshPorts(withSshPort(record, node));
+    const names = [...namesOf(node), node.address].join(',');
+    return ports.length === 0 ? [] : [`ports ${names} ${ports.toSorted((a, b) => a - b).join(' ')}`];
+  });
+}
+
 /** Returns a placeholder until the planned control node and its key are in the state. */
 function controlKeyId({ lab: labRecord }: LabState, lab: LabView): string {
   return labRecord?.control === lab.control ? (labRecord.controlKey ?? 'to-be-made') : 'to-be-made';
@@ -157,7 +168,7 @@ export function guestSpecHash(
   sha256: Sha256,
 ): SpecHash {
   const disks = node.disks.map(({ options: _options, ...disk }) => ({ ...disk, persistent: false }));
-  const { domain: _, ...fixed } = withNicLayout(node, {});
+  const { domain: _domain, sshPort: _sshPort, ...fixed } = withNicLayout(node, {});
   return hashSpec(
     { envelope: { ...envelope, image: '' }, node: { ...fixed, disks, aliases: [], control: false } },
     sha256,
@@ -354,9 +365,12 @@ export function plannedLab(plan: Plan, state: LabState | null): LabView {
 
 /** Space-separated tags of the peer host keys that the control stage installs. Empty except on the control node. */
 export function peerKeyTags({ stages }: Pick<DesiredSetup, 'stages'>): string {
-  const peers = stages.control.lines.map((line) => line.split(' ')).filter(([keyword]) => keyword === 'peer');
-  return peers
-    .map(([, names = '', type, key]) => peerKeyTag(names.split(',')[0] ?? '', [type, key].join(' ')))
+  const lines = stages.control.lines.map((line) => line.split(' '));
+  const portsOf = (names: string): readonly number[] =>
+    lines.flatMap(([keyword, each, ...ports]) => (keyword === 'ports' && each === names ? ports.map(Number) : []));
+  return lines
+    .filter(([keyword]) => keyword === 'peer')
+    .map(([, names = '', type, key]) => peerKeyTag(names.split(',')[0] ?? '', [type, key].join(' '), portsOf(names)))
     .join(' ');
 }
 

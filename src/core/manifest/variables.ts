@@ -423,6 +423,18 @@ export const variables = {
     field: 'defaultRoute',
     omitDefault: true,
   }),
+  vm_ssh_port: variable(integer({ min: 1, max: 65_535, example: '2222' }), {
+    help: "Port to which a step moves the guest's SSH server. Logins use whichever of that port and 22 answers with the node's host key.",
+    details: [
+      'Paddock does not move the server. The SSH port on the host stays the same.',
+      'After a change, logins also try the three previous values, so that steps and restored snapshots still work.',
+    ],
+    example: '2222',
+    default: 22,
+    change: 'record',
+    field: 'sshPort',
+    omitDefault: true,
+  }),
 };
 
 type Variables = typeof variables;

@@ -14,7 +14,7 @@ interface Route {
 /** On the host, only the inventory's names mean a node. Any other name may belong to a real machine. */
 export function renderHostRoutes(hosts: readonly AnsibleHost[], files: SshFiles): string {
   const key = shellQuote(['-o', `IdentityFile="${files.loginKey}"`]);
-  return renderRoutes(hosts, (_address, connection) => ({
+  return renderRoutes(hosts, (_host, connection) => ({
     names: [],
     options: `${sshRoute(connection, files)} ${key}`,
     port: connection.port,
@@ -27,7 +27,10 @@ export function renderControlRoutes(
   controlAddress: string,
   names: ReadonlyMap<string, readonly string[]>,
 ): string {
-  return renderRoutes(hosts, (address) => {
+  return renderRoutes(hosts, ({ address, guestSshPorts = [] }, { user }) => {
+    // Guest setup has installed this proxy command.
+    const proxy =
+      guestSshPorts.length === 0 ? 'none' : `bash ~/.ssh/paddock_connect ${user} %h %p ${guestSshPorts.join(' ')}`;
     const isSelf = address === controlAddress;
     // The only node of a lab has no pinned host key, and its connection never leaves the guest.
     const trust = isSelf
@@ -35,7 +38,7 @@ export function renderControlRoutes(
       : [`HostKeyAlias=${address}`, 'UserKnownHostsFile=~/.ssh/paddock_known_hosts'];
     return {
       names: [...(names.get(address) ?? []), ...(isSelf ? ['localhost', '127.0.0.1'] : [])],
-      options: shellQuote([`HostName=${address}`, 'ProxyCommand=none', ...trust].flatMap((each) => ['-o', each])),
+      options: shellQuote([`HostName=${address}`, `ProxyCommand=${proxy}`, ...trust].flatMap((each) => ['-o', each])),
       port: 22,
     };
   });
@@ -43,13 +46,21 @@ export function renderControlRoutes(
 
 function renderRoutes(
   hosts: readonly AnsibleHost[],
-  routeOf: (address: string, connection: SshConnection) => Route,
+  routeOf: (host: AnsibleHost, connection: SshConnection) => Route,
 ): string {
   const cases: string[] = [];
-  for (const { hostKey, address, connection } of hosts) {
+  for (const host of hosts) {
+    const { hostKey, address, connection, guestSshPorts = [] } = host;
     if (connection === null) continue;
-    const { names, options, port } = routeOf(address, connection);
-    const values = { options, port, address, user: connection.user, socket: `${controlSocketPrefix(connection)}%r` };
+    const { names, options, port } = routeOf(host, connection);
+    const values = {
+      options,
+      port,
+      guest_ports: guestSshPorts.join(' '),
+      address,
+      user: connection.user,
+      socket: `${controlSocketPrefix(connection)}%r`,
+    };
     const patterns = [...new Set([address, hostKey, ...names])].map((name) => shellQuote([name]));
     const assignments = Object.entries(values).map(([name, value]) => `paddock_${name}=${shellQuote([String(value)])}`);
     cases.push(`${patterns.join('|')}) ${assignments.join(' ')} ;;`);

@@ -53,6 +53,8 @@ export const nodeSpecSchema = z.strictObject({
   ...nicLayoutShape,
   /** Follows the node name in its full name. */
   domain: text.exactOptional(),
+  /** The guest port to which a step moves the SSH server. Absent for 22. */
+  sshPort: positiveInt.exactOptional(),
 });
 
 type Named = Pick<NodeSpec, 'name' | 'domain' | 'aliases'>;

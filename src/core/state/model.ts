@@ -211,6 +211,8 @@ export interface NodeRecord extends NodeResources {
   readonly macSeed?: Uuid;
   /** The `vm_boot_timeout` of the last manifest. Absent for the default limits. */
   readonly bootTimeoutSeconds?: number;
+  /** Set once `vm_ssh_port` has changed. Read it with `guestSshPorts`. */
+  readonly guestSshPorts?: readonly number[];
 }
 
 /**

@@ -22,10 +22,11 @@ import { needsPowerReconciliation, settledPower, recordedPower } from '../../cor
 import { chosenPorts, onChosenPort } from '../../core/state/host-ports.ts';
 import { formatForwards, activeForwards } from '../../core/state/queries.ts';
 import { observedSpec, beginResize, isStartDue } from '../../core/state/resize.ts';
+import { withSshPort } from '../../core/state/ssh-ports.ts';
 import { stopDiscardsMemory } from '../../core/state/suspension.ts';
 import type { Warning } from '../../core/warnings/catalog.ts';
 import { findUnresumableReplacements, requireNoDiskLoss } from '../inspect/disks.ts';
-import { workingForwards } from '../inspect/forwards.ts';
+import { lacksSshRoute, workingForwards } from '../inspect/forwards.ts';
 import { type GuestProbes, prefetchGuestProbes, checkGuest } from '../inspect/guests.ts';
 import { observeNodes, runningVmWarnings, warnIfMonitorUnavailable } from '../inspect/vms.ts';
 import { checkSpareMemory } from '../preflight/spare-memory.ts';
@@ -228,8 +229,10 @@ async function observe(ports: EnginePorts, node: GrantedNode, survey: Survey): P
   const recorded = activeForwards(record);
   const working = mayChangeForwards && wanted.length > 0 ? await workingForwards(ports, record) : recorded;
   const open = new Set(working);
+  const planned = node.desired === null ? record : withSshPort(record, node.desired.spec);
   const changesForwards =
-    mayChangeForwards && (wanted.join() !== recorded.join() || wanted.some((each) => !open.has(each)));
+    (mayChangeForwards && (wanted.join() !== recorded.join() || wanted.some((each) => !open.has(each)))) ||
+    (keepsRunning(node) && vm === 'running' && (await lacksSshRoute(ports, planned)));
   return { ...node, evidence, vm, launched, changesForwards, workingForwards: working, warnings };
 }
 

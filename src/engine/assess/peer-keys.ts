@@ -5,6 +5,7 @@ import { effectiveControlNode, peerUpdateTiming } from '../../core/plan/desired.
 import { peerUpdateActions } from '../../core/plan/steps.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { createSteps } from '../../core/state/operations.ts';
+import { withSshPort } from '../../core/state/ssh-ports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import type { NodeRun } from '../runtime/effects.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -51,10 +52,11 @@ export function peerKeyPhases(
 }
 
 /** A replaced node gets a new key, and a partly created node may not have a key yet. */
-function knowsHostKey(control: NodeRecord, { need, record }: NodeNeed): boolean {
+function knowsHostKey(control: NodeRecord, { need, record, desired }: NodeNeed): boolean {
   if (need === 'replace' || record === null) return false;
   const hasKey = typeof record.hostKey.outputs.publicKey === 'string';
-  return (hasKey || need !== 'create') && knowsPeer(control, record);
+  const planned = desired === null || need === 'resize' ? record : withSshPort(record, desired.spec);
+  return (hasKey || need !== 'create') && knowsPeer(control, planned);
 }
 
 function isSetUp({ nodes }: LabState, { name, uuid }: NodeRecord): boolean {

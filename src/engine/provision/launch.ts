@@ -19,6 +19,7 @@ import { sentTree } from '../../core/provision/trees.ts';
 import { type Nic, nodeMac } from '../../core/spec/devices.ts';
 import { canonicalJson, namesOf } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
+import { guestSshPorts } from '../../core/state/ssh-ports.ts';
 import type { Secrets } from './preflight.ts';
 import { guestTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -226,7 +227,13 @@ function ansibleHosts(context: JobContext): Promise<readonly AnsibleHost[]> {
     const target = record === undefined || record.phase === 'destroyed' ? null : guestTarget(record);
     if (record === undefined || target?.ok !== true) return { hostKey, address, connection: null };
     const privateInterface = await findPrivateInterface(context, record, true);
-    return { hostKey, address, connection: target.value, ...(privateInterface !== undefined && { privateInterface }) };
+    return {
+      hostKey,
+      address,
+      connection: target.value,
+      guestSshPorts: guestSshPorts(record),
+      ...(privateInterface !== undefined && { privateInterface }),
+    };
   });
   return Promise.all(hosts);
 }

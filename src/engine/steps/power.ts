@@ -18,6 +18,7 @@ import type { VmConfig, VmTarget } from '../../ports/backend.ts';
 import type { Guest } from '../../ports/guest.ts';
 import { isStuckBeforeKernel } from '../inspect/boot.ts';
 import { disksPreservedBy, requireNoDiskLoss } from '../inspect/disks.ts';
+import { lacksSshRoute, sshRouteOf } from '../inspect/forwards.ts';
 import { hostKeyEntries } from '../inspect/guests.ts';
 import { switchConfig } from '../inspect/network.ts';
 import { shareServerWarnings } from '../inspect/shares.ts';
@@ -170,11 +171,13 @@ async function finishForwards(
   const record = getNodeRecord(context);
   const { sshPort } = record;
   const hasRun = recordedPower(record) === 'running';
-  if (hasRun || sshPort === null || context.forwards.length === 0) return ok({});
+  const isDue = (!hasRun && context.forwards.length > 0) || (await lacksSshRoute(context.ports, record));
+  if (!isDue || sshPort === null) return ok({});
   const { hypervisor, layout } = context.ports;
   const ports = await settleForwards(context, recordUpdate, 'running');
   if (!ports.ok) return ports;
-  const opened = await hypervisor.forwardPorts(permit, vmTarget(layout, record), { sshPort, ports: ports.value });
+  const wanted = { sshPort, sshRoute: sshRouteOf(record), ports: ports.value };
+  const opened = await hypervisor.forwardPorts(permit, vmTarget(layout, record), wanted);
   return opened.ok ? ok({ forwards: formatForwards(ports.value).join(' ') }) : opened;
 }
 
@@ -318,7 +321,7 @@ const forwardPorts: Effect<'forward_ports'> = async (context, permit, recordUpda
   if (record.sshPort === null) return fail(notRunning(context.session.state, record, 'recorded'));
   const ports = await settleForwards({ ...context, forwards: permit.ports }, recordUpdate, 'running');
   if (!ports.ok) return ports;
-  const wanted = { sshPort: record.sshPort, ports: ports.value };
+  const wanted = { sshPort: record.sshPort, sshRoute: sshRouteOf(record), ports: ports.value };
   const changed = await context.ports.hypervisor.forwardPorts(permit, vmTarget(context.ports.layout, record), wanted);
   if (!changed.ok) return changed;
   const forwards = formatForwards(ports.value).join(' ');

@@ -10,6 +10,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import { requestedSpec } from '../../core/state/resize.ts';
 import type { PrivateTransport, VmConfig, VmNic } from '../../ports/backend.ts';
 import { selectFirmware } from '../inspect/firmware.ts';
+import { sshRouteOf } from '../inspect/forwards.ts';
 import { readNodeFile } from '../inspect/node-file.ts';
 import { getLab, type NodeContext, shareSockets, macOf } from '../runtime/context.ts';
 
@@ -46,7 +47,12 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
     shares: buildShares(context, record),
     seed: layout.absolute(labPaths.seed(record.folder)),
     firmware: firmware.value,
-    management: { mac: macOf(context, record, 'management'), sshPort, forwards: context.forwards },
+    management: {
+      mac: macOf(context, record, 'management'),
+      sshPort,
+      sshRoute: sshRouteOf(record),
+      forwards: context.forwards,
+    },
     nics: buildNics(context, record, context.host.transport),
     serialLog: layout.absolute(labPaths.serialLog(record.folder)),
     logFile: layout.absolute(labPaths.qemuLog(record.folder)),

@@ -1,11 +1,13 @@
 // The port forwards of a running VM. TCP forwards go through the VM's relay, and QEMU listens for UDP and SSH itself.
+// The relay takes over the SSH port of a VM that has an SSH route.
 // A VM that Paddock 0.2 or earlier launched has no monitor for a relay, so QEMU serves all of its forwards.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { PortForward } from '../../../core/spec/spec.ts';
 import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
-import type { VmTarget } from '../../../ports/backend.ts';
-import { configureRelay, relayedForwards } from '../../relay/supervisor.ts';
+import { standardSshPort } from '../../../core/state/ssh-ports.ts';
+import type { VmTarget, WantedForwards } from '../../../ports/backend.ts';
+import { configureRelay, type RelayConfig, relayedForwards } from '../../relay/supervisor.ts';
 import type { QemuHost } from '../files.ts';
 import { type Monitor, withMonitor } from '../monitor/monitor.ts';
 import {
@@ -23,31 +25,29 @@ const qmpTimeoutMs = 5_000;
 const maxRetries = 20;
 const retryMs = 250;
 
-interface WantedForwards {
-  readonly sshPort: number;
-  readonly ports: readonly PortForward[];
-}
-
 /** Removes and adds forwards until the VM has exactly `ports` and its SSH forward. Idempotent. */
 export function forwardPorts(
   target: VmTarget,
-  { sshPort, ports }: WantedForwards,
+  { sshPort, sshRoute, ports }: WantedForwards,
   lock: LockCheck,
   host: QemuHost,
 ): Promise<Result<void>> {
   return withMonitor(target, qmpTimeoutMs, async (monitor) => {
     const listed = await queryQemuForwards(monitor, sshPort);
     if (!listed.ok) return listed;
-    const { direct, internal, usesRelay } = listed.value;
+    const { internal, usesRelay } = listed.value;
+    const direct = [...listed.value.direct, ...listed.value.ssh];
+    const ssh = usesRelay ? sshRoute : undefined;
+    const routed = ssh?.guestPorts.map((port) => sshForward(sshPort, port)) ?? [];
     const relayed = usesRelay ? ports.filter(isTcp) : [];
-    const wanted = usesRelay ? ports.filter((forward) => !isTcp(forward)) : ports;
-    const guestPorts = new Set(relayed.map(guestEndpoint));
+    const wanted = [...without(ports, relayed), ...(ssh ? [] : [sshForward(sshPort)])];
+    const guestPorts = new Set([...relayed, ...routed].map(guestEndpoint));
     const unused = internal.filter((forward) => !guestPorts.has(guestEndpoint(forward)));
     for (const obsolete of [...without(direct, wanted), ...unused]) {
       const removed = await runHmpCommand(monitor, `hostfwd_remove management ${hostEndpoint(obsolete)}`);
       if (!removed.ok) return removed;
     }
-    const served = usesRelay ? await relayPorts(target, relayed, lock, host) : ok(undefined);
+    const served = usesRelay ? await relayPorts(target, { forwards: relayed, ssh }, lock, host) : ok(undefined);
     if (!served.ok) return served;
     for (const missing of without(wanted, direct)) {
       const added = await retryWhileBusy(target, () => addQemuForward(monitor, missing));
@@ -60,14 +60,20 @@ export function forwardPorts(
 /** Makes the VM's relay serve exactly these TCP forwards. */
 export function relayPorts(
   target: VmTarget,
-  forwards: readonly PortForward[],
+  config: RelayConfig,
   lock: LockCheck,
   host: QemuHost,
 ): Promise<Result<void>> {
   return retryWhileBusy(target, async () => {
-    const served = await runIfLockHeld(lock, () => configureRelay(target, forwards, lock, host));
-    return served.ok ? ok(without(forwards, served.value)) : served;
+    const served = await runIfLockHeld(lock, () => configureRelay(target, config, lock, host));
+    if (!served.ok) return served;
+    const busySsh = config.ssh && !served.value.ssh ? [sshForward(config.ssh.hostPort)] : [];
+    return ok([...busySsh, ...without(config.forwards, served.value.forwards)]);
   });
+}
+
+function sshForward(hostPort: number, guestPort = standardSshPort): PortForward {
+  return { hostAddress: '127.0.0.1', hostPort, guestPort };
 }
 
 /** Lists the forwards that accept connections, except the one for SSH. Uses the monitor for queries. */
@@ -81,6 +87,8 @@ export async function listForwards(target: VmTarget, sshPort: number): Promise<R
 
 interface QemuForwards {
   readonly usesRelay: boolean;
+  /** Empty if the relay has taken over the SSH port. */
+  readonly ssh: readonly PortForward[];
   /** The user's forwards that QEMU serves itself. */
   readonly direct: readonly PortForward[];
   /** The loopback ports to which the relay connects. */
@@ -93,9 +101,11 @@ async function queryQemuForwards(monitor: Monitor, sshPort: number): Promise<Res
   const info = await runHmpCommand(monitor, 'info usernet');
   if (!info.ok) return info;
   const usesRelay = hasChardev(chardevs.value, relayChardev);
-  const all = readForwards(info.value).filter((forward) => !isTcp(forward) || forward.hostPort !== sshPort);
+  const listed = readForwards(info.value);
+  const ssh = listed.filter((forward) => isTcp(forward) && forward.hostPort === sshPort);
+  const all = without(listed, ssh);
   const internal = usesRelay ? all.filter(isTcp) : [];
-  return ok({ usesRelay, internal, direct: without(all, internal) });
+  return ok({ usesRelay, ssh, internal, direct: without(all, internal) });
 }
 
 /** Returns the forward if its port is busy. */

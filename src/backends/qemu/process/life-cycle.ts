@@ -6,7 +6,7 @@ import type { VmConfig, VmTarget } from '../../../ports/backend.ts';
 import { stopRelay } from '../../relay/supervisor.ts';
 import { vmProcess } from './args.ts';
 import type { QemuHost } from '../files.ts';
-import { relayPorts } from '../network/forwards.ts';
+import { forwardPorts, relayPorts } from '../network/forwards.ts';
 import { discardVm, launchVm } from './launch.ts';
 import { readResolverConfig } from '../network/name-servers.ts';
 import { isTcp } from '../monitor/replies.ts';
@@ -20,10 +20,14 @@ export async function launchWithRelay(
 ): Promise<Result<ProcessIdentity>> {
   const { processes } = host;
   const launched = await launchVm(vmProcess(config, readResolverConfig().searchDomains), { lock, canKill, processes });
-  const forwards = config.management.forwards.filter(isTcp);
-  if (!launched.ok || forwards.length === 0) return launched;
+  const { sshPort, sshRoute, forwards: ports } = config.management;
+  const forwards = ports.filter(isTcp);
+  if (!launched.ok || (forwards.length === 0 && sshRoute === undefined)) return launched;
   const target = { ...config, process: launched.value };
-  const relayed = await relayPorts(target, forwards, lock, host);
+  const relayed =
+    sshRoute === undefined
+      ? await relayPorts(target, { forwards }, lock, host)
+      : await forwardPorts(target, { sshPort, sshRoute, ports }, lock, host);
   if (relayed.ok) return launched;
   if (await canKill(launched.value)) {
     await discardVm(target, processes);

@@ -18,6 +18,7 @@ import { makePlan, type PlanRequest } from '../../../core/plan/planner.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { type LabState } from '../../../core/state/model.ts';
 import { recordBootTimeouts } from '../../../core/state/boot-timeout.ts';
+import { withSshPort } from '../../../core/state/ssh-ports.ts';
 import { markExitedVms, assignControlRole, updateNode } from '../../../core/state/nodes.ts';
 import { recordedPower } from '../../../core/state/power.ts';
 import { allInstances } from '../../../core/state/queries.ts';
@@ -370,7 +371,7 @@ function diskFiles(state: LabState): readonly string[] {
   return [...disks, ...state.retained].flatMap(({ file }) => file ?? []);
 }
 
-/** Records the control node, the name of its key, pending resizes and boot timeouts before any guest is changed. */
+/** Records the control node, the name of its key, pending resizes, SSH ports and boot timeouts before any guest is changed. */
 function initialUpdate(
   ports: EnginePorts,
   { desired }: PlannedRequest,
@@ -383,8 +384,11 @@ function initialUpdate(
       controlKey,
     });
     const resizing = needs.flatMap((node) => recordWithPendingResize(node) ?? []);
-    const withResizes = resizing.reduce((state, record) => updateNode(record.name, () => record)(state), withControl);
-    return recordBootTimeouts(withResizes, desired);
+    let next = resizing.reduce((state, record) => updateNode(record.name, () => record)(state), withControl);
+    for (const { name, need, desired: node } of needs) {
+      if (node !== null && need !== 'resize') next = updateNode(name, (record) => withSshPort(record, node.spec))(next);
+    }
+    return recordBootTimeouts(next, desired);
   };
 }
 
