@@ -212,8 +212,9 @@ for candidate; do
   (exec 2>/dev/null && has_host_key "$candidate" && echo "$candidate") &
 done | read -r found
 exec 3<>"/dev/tcp/$host/${found:-$port}" || exit
-cat <&0 >&3 2>/dev/null &
-exec cat <&3 2>/dev/null
+# The cat of BusyBox uses sendfile, which locks the pipe while it waits for the socket.
+dd bs=65536 <&0 >&3 2>/dev/null &
+exec dd bs=65536 <&3 2>/dev/null
 '
 }
 
