@@ -170,6 +170,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
     target: VmTarget,
     forwards: WantedForwards,
   ): Promise<Result<void>>;
+  /** The guest ports with a forwarded TCP connection whose handshake is unanswered. Empty unless the guest runs. */
+  unansweredPorts(target: VmTarget): Promise<readonly number[]>;
   /** Queries the working port forwards of a running VM, except the one for SSH. */
   listForwards(target: VmTarget, sshPort: number): Promise<Result<readonly PortForward[]>>;
   /** Queries the guest ports of a running VM's SSH route. Empty if it has no working route. */

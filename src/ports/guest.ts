@@ -2,6 +2,7 @@
 import type { NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { GuestScript } from '../core/guest/commands.ts';
+import type { Lockout } from '../core/guest/lockout.ts';
 import type { ObservedGuest } from '../core/guest/results.ts';
 import type { Forwarding } from '../core/guest/session.ts';
 import type { StepEnd, StepLaunch } from '../core/provision/launch.ts';
@@ -23,6 +24,13 @@ export interface Guest {
    * to report the CPU limit, memory driver, kernel, login IDs and interfaces.
    */
   check(target: GuestTarget, signal?: AbortSignal): Promise<Result<GuestInfo>>;
+  /** Logs in without an open connection, and runs sudo. A timeout is `inconclusive`. */
+  tryNewLogin(target: GuestTarget, signal: AbortSignal): Promise<Lockout | 'accepted' | 'inconclusive'>;
+  /**
+   * Call it when new logins fail. Reserves an open connection for `run` until a login succeeds again, so that no other
+   * method mistakes the guest for healthy. Returns false if no connection works.
+   */
+  keepOldConnection(target: GuestTarget): Promise<boolean>;
   /**
    * Runs a command, or a login shell if it is empty, with inherited stdio. Argument boundaries are preserved. Returns
    * the exit status: 255 if ssh failed (ssh prints why), 128 + n if aborted by signal n. Fails with `command_too_long`
@@ -138,6 +146,8 @@ export interface GuestRunOptions {
   readonly terminal: 'auto' | 'never';
   /** Requires `terminal: 'auto'`. Such a session has its own connection, so the forwards end with it. */
   readonly forwarding?: Forwarding;
+  /** Called before the command if a new login has failed. The lock-out is undefined if the guest was silent. */
+  readonly onFailedLogin?: (lockout: Lockout | undefined) => void;
   readonly signal: AbortSignal;
 }
 
@@ -178,6 +188,8 @@ export interface StepRequest {
   readonly signal: AbortSignal;
   /** Receives stdout and stderr as one stream. */
   readonly onOutput: (text: string) => void;
+  /** Called if the request is known not to have reached the guest. */
+  readonly onFailedLogin?: () => void;
 }
 
 export interface CopyOptions {

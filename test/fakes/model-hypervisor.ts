@@ -87,6 +87,7 @@ function queryMethods(
       const status = awaitsMemory ? 'inmigrate' : 'running';
       return Promise.resolve(ok({ status, cpus, memoryBytes, stall: null }));
     },
+    unansweredPorts: () => Promise.resolve([]),
     watchConsole: () => Promise.resolve(''),
     readExitCause: () => ({ kind: 'unexplained', output: null }),
     observe: (target) => {

@@ -3,6 +3,7 @@ import { basename, join, resolve } from 'node:path';
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { CopyRequest } from '../../core/guest/commands.ts';
+import { type Lockout, lockoutOf } from '../../core/guest/lockout.ts';
 import { type Forwarding, outwardOptions } from '../../core/guest/session.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
@@ -97,8 +98,15 @@ export function runSession(request: SessionRequest, context: OperationContext): 
       ports.events.emit({ kind: 'warning', node: guest.name, warning: warning('way_out_ssh', { option }) });
     const startMs = ports.clock.monotonicMs();
     const terminal = command === 'ssh' ? 'auto' : 'never';
-    const exit = await ports.guest.run(guest, argv, { ...session, terminal, signal });
-    if (!exit.ok || exit.value !== sshErrorStatus) return exit;
+    const login = { isExplained: false };
+    const onFailedLogin = (lockout: Lockout | undefined): void => {
+      login.isExplained = true;
+      if (lockout === undefined)
+        ports.events.emit({ kind: 'note', text: 'a new login failed, so the command uses an old connection' });
+      else warnAboutLogin(ports, guest, lockout);
+    };
+    const exit = await ports.guest.run(guest, argv, { ...session, terminal, signal, onFailedLogin });
+    if (!exit.ok || login.isExplained || exit.value !== sshErrorStatus) return exit;
     const checked = await checkFailedLogin(ports, guest, { startMs, signal });
     return checked.ok ? exit : checked;
   });
@@ -124,9 +132,18 @@ async function checkFailedLogin(
   const isSilent = timeout.aborted
     ? elapsedMs >= silenceMs
     : checked.failures.some(({ reason }) => reason === 'guest_not_ready');
-  const node = target.name;
-  if (isSilent) events.emit({ kind: 'warning', node, warning: warning('guest_silent', { node }) });
+  if (isSilent) warnAboutLogin({ events }, target, lockoutOf(checked.failures));
   return ok(undefined);
+}
+
+function warnAboutLogin(
+  { events }: Pick<GuestAccess, 'events'>,
+  { name: node }: GuestTarget,
+  lockout: Lockout | undefined,
+): void {
+  const problem =
+    lockout === undefined ? warning('guest_silent', { node }) : warning('guest_locked_out', { node, lockout });
+  events.emit({ kind: 'warning', node, warning: problem });
 }
 
 export async function execOnNodes(

@@ -6,7 +6,7 @@ import { detectFeatures, probeAccelerator, readCachedAccelerator } from './host/
 import { resumeVm, plugCpus, setMemory } from './monitor/control.ts';
 import type { QemuHost } from './files.ts';
 import { routedSshPorts } from '../relay/supervisor.ts';
-import { forwardPorts, listForwards } from './network/forwards.ts';
+import { forwardPorts, listForwards, unansweredPorts } from './network/forwards.ts';
 import { importImage } from './storage/import.ts';
 import { watchConsole } from './process/console-log.ts';
 import { discardVm } from './process/launch.ts';
@@ -73,6 +73,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     inspectVm,
     watchConsole,
     listForwards,
+    unansweredPorts,
     routedSshPorts,
     readExitCause: readVmExit,
     ...savedVmMethods(host),

@@ -1,11 +1,22 @@
 // Errors in cloning a lab.
 import type { NodeName } from '../base/primitives.ts';
-import type { FailureTexts } from './classes.ts';
+import type { Lockout } from '../guest/lockout.ts';
+import type { CommandFormatter, FailureTexts } from './classes.ts';
+import { describeLockout } from './lockout.ts';
 
 export interface CloneFailures {
   clone_shares_writable: { readonly directories: readonly string[] };
   clone_on_bridge: { readonly subnet: string };
-  keys_not_replaced: { readonly node: NodeName; readonly warnings: readonly string[] };
+  keys_not_replaced: {
+    readonly node: NodeName;
+    readonly warnings: readonly string[];
+    readonly lockout?: Lockout | undefined;
+  };
+}
+
+function describeCause({ node, warnings, lockout }: CloneFailures['keys_not_replaced'], run: CommandFormatter): string {
+  if (lockout !== undefined) return `: ${describeLockout(node, lockout, run)}`;
+  return `${warnings.map((text) => ` (${text})`).join('')}. Check that sudo works, and that the root file system is writable and has free space`;
 }
 
 export const cloneTexts = {
@@ -28,12 +39,9 @@ export const cloneTexts = {
   keys_not_replaced: {
     class: 'integrity',
     left: 'known',
-    message: (f) =>
-      `node ${f.node}: its SSH keys could not be replaced, so it may still accept those of its source${f.warnings.map((text) => ` (${text})`).join('')}. Check that sudo needs no password or terminal, and that the root file system is writable and has free space`,
-    next: (f) => [
-      ['ssh', f.node],
-      ['start', f.node],
-    ],
+    message: (f, run) =>
+      `node ${f.node}: its SSH keys could not be replaced, so it may still accept those of its source${describeCause(f, run)}`,
+    next: (f) => [f.lockout === undefined ? ['ssh', f.node] : ['console', '--root', f.node], ['start', f.node]],
     explanation:
       "A copied guest could not write its own host key or an account's authorized_keys. Repair it over SSH, then start it again.",
     commands: ['ssh <node>', 'start <node>'],

@@ -1,7 +1,9 @@
 // Errors from SSH connections, guest scripts, file copies and the user's SSH configuration.
+import type { Lockout } from '../guest/lockout.ts';
 import { describeStoppedBoot, type StoppedBoot, stoppedBootCommands } from './boot.ts';
-import type { FailureTexts, NextCommand } from './classes.ts';
+import type { CommandFormatter, FailureTexts, NextCommand } from './classes.ts';
 import { formatSeconds } from './hints.ts';
+import { describeLockout, lockoutCommands } from './lockout.ts';
 
 export interface GuestFailures {
   /** `waitedMs` is null if the login failed without a timeout. */
@@ -17,11 +19,17 @@ export interface GuestFailures {
     readonly bootTimedOut?: true;
     /** Present if the console shows a state that no guest leaves by itself. */
     readonly deadEnd?: StoppedBoot;
+    readonly lockout?: Lockout | undefined;
     /** The lines of the console that show the dead end, or else its last lines. */
     readonly console?: readonly string[];
   };
   cloud_init_unfinished: { readonly node: string; readonly timeoutMs: number };
-  guest_script_refused: { readonly node: string; readonly script: string; readonly detail: string };
+  guest_script_refused: {
+    readonly node: string;
+    readonly script: string;
+    readonly detail: string;
+    readonly lockout?: Lockout | undefined;
+  };
   guest_script_late: { readonly node: string; readonly script: string; readonly timeoutMs: number };
   /** The script ended without a result. It can be retried if the connection dropped, for example in a reboot. */
   guest_script_cut_off: {
@@ -33,7 +41,12 @@ export interface GuestFailures {
   /** The spec hash that the guest reports differs from the expected hash. */
   guest_spec_unexplained: { readonly node: string; readonly guest: string; readonly wanted: string };
   /** `differs` is the identifier that did not match. */
-  guest_identity: { readonly node: string; readonly detail: string; readonly differs: 'host key' | 'instance id' };
+  guest_identity: {
+    readonly node: string;
+    readonly detail: string;
+    readonly differs: 'host key' | 'instance id';
+    readonly lockout?: Lockout | undefined;
+  };
   /** `limit` comes from ssh or from the guest's SSH server. */
   command_too_long: { readonly node: string; readonly bytes: number; readonly limit: number };
   copy_failed: { readonly node: string; readonly exitStatus: number; readonly output: string };
@@ -55,22 +68,21 @@ export interface GuestFailures {
   ssh_config_path: { readonly path: string; readonly character: string };
 }
 
-/** The guest has probably regenerated its host key, so a retry does not help. */
-const hostKeyAdvice =
-  '. If the key was changed in the guest, restart a local-mini node to restore it. For other images, recreate the node, which erases the root disk and non-persistent data disks';
 const instanceIdAdvice = '. Check whether its disk was replaced, or whether another VM uses its SSH port';
 const bootTimeoutAdvice = '. If the host is slow, raise vm_boot_timeout in the manifest and apply it with up';
 
-function describeNotReady(f: GuestFailures['guest_not_ready']): string {
+function describeNotReady(f: GuestFailures['guest_not_ready'], run: CommandFormatter): string {
   if (f.deadEnd !== undefined) return `node ${f.node}: ${describeStoppedBoot(f.deadEnd, f.panic)}`;
   if (f.panic !== undefined) return `node ${f.node}: the guest halted with a kernel panic (${f.panic})`;
+  if (f.lockout !== undefined) return `node ${f.node}: ${describeLockout(f.node, f.lockout, run)}`;
   if (f.connectionLost)
     return `node ${f.node}: the connection was lost, and the command may have run. Check its effects before repeating it`;
   return `node ${f.node}: did not answer over ssh${f.waitedMs === null ? '' : ` within ${formatSeconds(f.waitedMs)}`} (${f.lastError})${f.bootTimedOut ? bootTimeoutAdvice : ''}`;
 }
 
-function notReadyCommands({ node, deadEnd, panic }: GuestFailures['guest_not_ready']): readonly NextCommand[] {
+function notReadyCommands({ node, deadEnd, panic, lockout }: GuestFailures['guest_not_ready']): readonly NextCommand[] {
   if (deadEnd !== undefined) return [['logs', node], ...stoppedBootCommands(node, deadEnd)];
+  if (lockout !== undefined) return lockoutCommands(node, lockout);
   return [['logs', node], ...(panic === undefined ? [] : [['stop', '--force', node]])];
 }
 
@@ -82,6 +94,10 @@ export const guestTexts = {
     next: notReadyCommands,
     explanation:
       'The guest did not accept an SSH login, or the connection was lost during a command, which may then have run. After a failed boot, the error quotes the console and the VM keeps running.',
+    details: [
+      'After its first boot, a guest that is up and refuses logins for 20 seconds counts as locked out, and the wait ends.',
+      'A closed or filtered port gets one minute, or two under TCG. A tenth of vm_boot_timeout applies if that is longer.',
+    ],
     commands: ['logs <node>', 'console <node>'],
   },
   cloud_init_unfinished: {
@@ -97,7 +113,9 @@ export const guestTexts = {
   guest_script_refused: {
     class: 'runtime',
     left: 'nothing',
-    message: (f) => `node ${f.node}: the guest did not run ${f.script} (${f.detail})`,
+    message: (f, run) =>
+      `node ${f.node}: the guest did not run ${f.script}${f.lockout === undefined ? ` (${f.detail})` : `: ${describeLockout(f.node, f.lockout, run)}`}`,
+    next: (f) => lockoutCommands(f.node, f.lockout),
     explanation: "The guest did not run one of Paddock's scripts. Check that SSH and sudo work in the guest.",
   },
   guest_script_late: {
@@ -127,7 +145,9 @@ export const guestTexts = {
   guest_identity: {
     class: 'integrity',
     left: 'nothing',
-    message: (f) => `node ${f.node}: ${f.detail}${f.differs === 'host key' ? hostKeyAdvice : instanceIdAdvice}`,
+    message: (f, run) =>
+      `node ${f.node}: ${f.lockout === undefined ? f.detail : describeLockout(f.node, f.lockout, run)}${f.differs === 'host key' ? '' : instanceIdAdvice}`,
+    next: (f) => lockoutCommands(f.node, f.lockout),
     explanation:
       "The guest's SSH host key or instance ID does not match the node. Either it changed in the guest, or another machine answered.",
   },

@@ -18,6 +18,10 @@ export interface BootProgress {
   readonly stage: BootStage | null;
   /** The boot is over as far as the console can tell. */
   readonly hasLoginPrompt: boolean;
+  /** The console shows neither a boot nor a shutdown in progress. A guest that continues from memory shows no prompt. */
+  readonly isUp: boolean;
+  /** The last line that shows progress. Log messages of a running system do not count. */
+  readonly activity: string | null;
   /** `lines` show the state and its likely cause. */
   readonly deadEnd: { readonly kind: DeadEnd; readonly lines: readonly string[] } | null;
   /** The end of the current boot's output, as plain text. */
@@ -40,10 +44,11 @@ interface Pattern {
    * - `resets`: all earlier output belongs to another boot.
    * - `leaves`: the guest is no longer at a dead end.
    * - `completes`: the guest offers a login.
+   * - `stops`: the guest is shutting down.
    * - `explains`: the line is quoted with a dead end that follows it.
    * - `panics`: like `explains`. The guest may reboot, so only a series of panics is a dead end.
    */
-  readonly meaning?: DeadEnd | 'begins' | 'resets' | 'leaves' | 'completes' | 'explains' | 'panics';
+  readonly meaning?: DeadEnd | 'begins' | 'resets' | 'leaves' | 'completes' | 'stops' | 'explains' | 'panics';
 }
 
 /** The first matching row decides, so specific rows precede general ones. */
@@ -66,6 +71,7 @@ const patterns: readonly Pattern[] = [
   { line: /^(?:Shell>|FS\d+:\\>|grub>|grub rescue>|\(initramfs\)) \S/u, meaning: 'leaves' },
   { line: /^Reloading system manager|^Starting default\.target|Switching root/u, stage: 'services', meaning: 'leaves' },
   { line: /^\S+ login:|^Please press Enter to activate/u, stage: 'services', meaning: 'completes' },
+  { line: /Stopped target .*Multi-User|^The system is going down/u, stage: 'services', meaning: 'stops' },
 
   { line: /^BdsDxe: failed to|^Boot failed: not a|^Failed to open \\EFI|^error: /u, meaning: 'explains' },
   { line: /^ALERT! |^Gave up waiting|^Warning: .* does not exist|^mini: no disk/u, meaning: 'explains' },
@@ -81,6 +87,8 @@ const patterns: readonly Pattern[] = [
   { line: /^\[ {2}OK {2}\]|\bsystemd\[1\]: |^Welcome to /u, stage: 'services' },
   { line: /^\[ *\d+\.\d+\] |^EFI stub: |^Loading, please wait/u, stage: 'kernel' },
 ];
+
+const firewallLogLine = /IN=\S* OUT=/u;
 
 /** Some images reboot after a panic to try another kernel, or one with an initramfs. */
 const loopingPanics = 3;
@@ -103,15 +111,18 @@ export function readBootProgress(log: string): BootProgress {
     if (pattern?.meaning === 'panics') panics.push(shortened);
     if (line === relaunchLine || pattern?.meaning === 'completes') panics = [];
   }
-  const { stage, hasLoginPrompt, lines } = boot;
+  const { stage, hasLoginPrompt, activity, lines } = boot;
   const isLooping = panics.length >= loopingPanics;
   const deadEnd = isLooping ? { kind: 'kernel_panic' as const, lines: panics.slice(-loopingPanics) } : boot.deadEnd;
-  return { stage, hasLoginPrompt, deadEnd, lastLines: lines.slice(-maxQuotedLines) };
+  const isUp = !boot.isInTransition && deadEnd === null;
+  return { stage, hasLoginPrompt, isUp, activity, deadEnd, lastLines: lines.slice(-maxQuotedLines) };
 }
 
 class Boot {
   stage: BootStage | null = null;
   hasLoginPrompt = false;
+  isInTransition = false;
+  activity: string | null = null;
   deadEnd: BootProgress['deadEnd'] = null;
   readonly lines: string[] = [];
   readonly #causes = new Set<string>();
@@ -126,6 +137,10 @@ class Boot {
     this.lines.push(line);
     if (pattern === undefined) return;
     const { stage = this.stage, meaning } = pattern;
+    const isLogMessage = stage === 'kernel' && (this.hasLoginPrompt || firewallLogLine.test(line));
+    if (!isLogMessage) this.activity = line;
+    const isStartingServices = stage !== 'kernel' && !this.hasLoginPrompt && !line.includes('systemd[1]');
+    if (meaning === 'begins' || meaning === 'stops' || isStartingServices) this.isInTransition = true;
     if (rank(stage) > rank(this.stage) || (meaning === 'begins' && stage !== this.stage)) {
       this.stage = stage;
       // The early stages of cloud-init also run in emergency mode.
@@ -135,6 +150,7 @@ class Boot {
       case undefined:
       case 'begins':
       case 'resets':
+      case 'stops':
         return;
       case 'leaves':
         this.deadEnd = null;
@@ -142,6 +158,7 @@ class Boot {
       case 'completes':
         this.deadEnd = null;
         this.hasLoginPrompt = true;
+        this.isInTransition = false;
         return;
       case 'explains':
       case 'panics':

@@ -3,11 +3,12 @@ import { diskPath, reformatSnapshots } from '../spec/disks.ts';
 import type { GuestStage, NodeRecord, LabState } from '../state/model.ts';
 import type { Resource } from '../state/resources.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
+import { type Lockout, readSudoRefusal } from './lockout.ts';
 import { type PendingUpdate, pendingGuestUpdates } from './pending.ts';
 import { isReseedDue } from './wake.ts';
 
-/** A stage, the reseed that precedes the stages, or `setup` for a failure of the setup as a whole. */
-type SetupPart = GuestStage | 'reseed' | 'setup';
+/** A stage, the reseed that precedes the stages, `sudo` for its refusal, or `setup` for another failure of the whole. */
+type SetupPart = GuestStage | 'reseed' | 'sudo' | 'setup';
 
 const pendingReasons = {
   control_revoke: 'control_key_outdated',
@@ -26,14 +27,20 @@ export function isWarningOf(stored: string, part: SetupPart, mountPoint?: string
   return stored.startsWith(storedWarning(part, mountPoint === undefined ? '' : `${mountPoint}: `));
 }
 
+/** Returns the refusal by sudo that kept a setup from running. */
+export function storedLockout(record: NodeRecord, stored: readonly string[]): Lockout | undefined {
+  const output = stored.find((each) => isWarningOf(each, 'sudo'))?.slice(storedWarning('sudo', '').length);
+  return output === undefined ? undefined : readSudoRefusal(record.labSettings.envelope.user, output);
+}
+
 export function guestWarnings(record: NodeRecord, state: Pick<LabState, 'lab' | 'nodes'>): readonly Warning[] {
   const node = record.name;
   // Once other memory is loaded, the failure of an earlier reseed says nothing about the guest.
   const isOutdated = (detail: string): boolean => isReseedDue(record) && isWarningOf(detail, 'reseed');
   const stored = (record.guest?.warnings ?? []).filter((detail) => !isOutdated(detail));
   const setup = stored.map((detail) =>
-    isWarningOf(detail, 'setup')
-      ? warning('guest_setup_failed', { node, detail })
+    isWarningOf(detail, 'setup') || isWarningOf(detail, 'sudo')
+      ? warning('guest_setup_failed', { node, detail, lockout: storedLockout(record, [detail]) })
       : warning('guest_setup_limited', { detail }),
   );
   const pending = pendingGuestUpdates(record, state).map((update) => warning(pendingReasons[update], { node }));

@@ -1,6 +1,7 @@
 // Watches the console of a guest while a command waits for its login.
 import { fail, type Failure, failure, type Result } from '../../core/errors/result.ts';
 import { type BootProgress, type BootStage, type DeadEnd, readBootProgress } from '../../core/guest/boot-console.ts';
+import type { Lockout } from '../../core/guest/lockout.ts';
 import { isReseedDue } from '../../core/guest/wake.ts';
 import type { Halt } from '../../core/spec/vm.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
@@ -8,14 +9,22 @@ import { warning } from '../../core/warnings/catalog.ts';
 import type { GuestTarget, ReadyGuest } from '../../ports/guest.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { LockoutWatch } from './lockout-watch.ts';
 
-export type BootPorts = Pick<EnginePorts, 'clock' | 'events' | 'hypervisor' | 'layout'>;
+export type BootPorts = Pick<EnginePorts, 'clock' | 'events' | 'guest' | 'hypervisor' | 'layout'>;
 
 export interface WaitControls {
   /** Aborts the wait. */
   readonly signal: AbortSignal;
   /** Call this once the guest has answered, if more work follows. */
   readonly stopWatching: () => void;
+}
+
+interface WatchRequest {
+  readonly record: NodeRecord;
+  readonly signal: AbortSignal;
+  /** The guest has just been told to reboot. */
+  readonly awaitsReboot?: boolean;
 }
 
 interface LoginWait {
@@ -35,37 +44,38 @@ const userDataHint = '; its user data may have prevented cloud-init from creatin
 
 /**
  * Runs `wait` and reports the progress of the boot meanwhile. Aborts it with `guest_not_ready` if the boot stays at a
- * dead end. If the wait itself fails with that reason, the failure quotes the console.
+ * dead end, or the guest has locked Paddock out. A failure with that reason names the lock-out or quotes the console.
  */
 export async function watchBoot<T>(
   ports: BootPorts,
-  { record, signal }: { readonly record: NodeRecord; readonly signal: AbortSignal },
+  { record, signal, awaitsReboot = false }: WatchRequest,
   wait: (controls: WaitControls) => Promise<Result<T>>,
 ): Promise<Result<T>> {
   const watch = new BootWatch(ports, record);
   const finished = new AbortController();
   const isStuck = new AbortController();
+  const logins = new LockoutWatch(ports, record, { signal: finished.signal, awaitsReboot });
   const watching = ports.hypervisor.watchConsole(vmTarget(ports.layout, record), finished.signal, (log) => {
     if (watch.update(log) === 'stuck') isStuck.abort();
+    // A first boot installs the keys and the login user at a time that the console does not show.
+    if (!isFirstBoot(record) && logins.update(watch.progress) === 'locked_out') isStuck.abort();
   });
   const stopWatching = (): void => {
     finished.abort();
   };
   const result = await wait({ signal: AbortSignal.any([signal, isStuck.signal]), stopWatching }).finally(stopWatching);
   const log = await watching;
+  await logins.finish();
   if (result.ok || signal.aborted) return result;
   const progress = readBootProgress(log);
   const failures = isStuck.signal.aborted
     ? [failure('guest_not_ready', { node: record.name, waitedMs: null, lastError: 'its boot has stopped' })]
     : result.failures;
-  return fail(...failures.map((each) => withConsole(each, progress, record)));
+  return fail(...failures.map((each) => withCause(each, progress, record, logins.lockout)));
 }
 
 /** Waits for a login to a guest that has stopped answering, for example because it reboots. */
-export function awaitLogin(
-  ports: BootPorts & Pick<EnginePorts, 'guest'>,
-  wait: LoginWait,
-): Promise<Result<ReadyGuest>> {
+export function awaitLogin(ports: BootPorts, wait: LoginWait): Promise<Result<ReadyGuest>> {
   const { target, timeoutMs } = wait;
   return watchBoot(ports, wait, ({ signal }) => ports.guest.awaitReady(target, { timeoutMs, signal }));
 }
@@ -92,17 +102,34 @@ export function haltFailure(node: string, halt: Halt): Failure {
   return failure('guest_not_ready', { node, waitedMs: null, lastError: 'kernel panic', panic: halt.detail ?? '' });
 }
 
-function withConsole(problem: Failure, { deadEnd, lastLines }: BootProgress, record: NodeRecord): Failure {
-  if (problem.reason !== 'guest_not_ready') return problem;
-  // A copy has its source's data before its own first login.
-  const isFirstBoot = record.guest === null && record.origin === undefined;
+/** A copy has its source's data before its own first login. */
+function isFirstBoot(record: NodeRecord): boolean {
+  return record.guest === null && record.origin === undefined;
+}
+
+function withCause(
+  failed: Failure,
+  { deadEnd, lastLines }: BootProgress,
+  record: NodeRecord,
+  watched: Lockout | null,
+): Failure {
+  if (failed.reason !== 'guest_not_ready') return failed;
+  const { lockout: lastAnswer, ...problem } = failed;
+  // Only the watch can tell a closed port from a slow boot.
+  const lockout = watched ?? (isFirstBoot(record) || lastAnswer?.cause === 'closed_port' ? undefined : lastAnswer);
+  if (lockout !== undefined && deadEnd === null && problem.panic === undefined)
+    return { ...problem, lastError: lockout.detail, lockout: { ...lockout, mayBeBooting: false } };
   if (deadEnd === null) {
     // Invalid user data makes cloud-init discard its whole configuration, including the login user.
-    const hint = isFirstBoot && record.spec.userDataSha256 !== null ? userDataHint : '';
+    const hint = isFirstBoot(record) && record.spec.userDataSha256 !== null ? userDataHint : '';
     return { ...problem, lastError: problem.lastError + hint, console: lastLines };
   }
   const firmware = record.machine?.firmware ?? 'uefi';
-  return { ...problem, console: deadEnd.lines, deadEnd: { kind: deadEnd.kind, isFirstBoot, firmware } };
+  return {
+    ...problem,
+    console: deadEnd.lines,
+    deadEnd: { kind: deadEnd.kind, isFirstBoot: isFirstBoot(record), firmware },
+  };
 }
 
 /** Turns successive readings of the console into events. */
@@ -122,6 +149,10 @@ class BootWatch {
     this.#node = record.name;
     // A guest that continues from memory has no reason to write to its console.
     this.#mayWarn = !isReseedDue(record);
+  }
+
+  get progress(): BootProgress {
+    return this.#progress;
   }
 
   update(log: string): 'booting' | 'stuck' {

@@ -114,7 +114,9 @@ function describeDrift(
 }
 
 function unreachable(failures: readonly Failure[]): GuestAnswer {
-  const [problem = 'no lab exists'] = failures.map((each) => describeFailure(each).message);
+  // One failed check does not prove a lock-out.
+  const plain = failures.map((each) => ('lockout' in each ? { ...each, lockout: undefined } : each));
+  const [problem = 'no lab exists'] = plain.map((each) => describeFailure(each).message);
   return { answers: false, problem, clockAheadSeconds: null, clockMoved: false, undone: [] };
 }
 
@@ -204,7 +206,7 @@ const rebootTimeoutMs = 180_000;
 
 /** Runs a built-in guest script. If the guest is not ready, waits for it and retries once. */
 export async function runWhenReady(
-  ports: BootPorts & Pick<EnginePorts, 'guest'>,
+  ports: BootPorts,
   record: NodeRecord,
   run: ScriptRequest,
 ): Promise<Result<ScriptResult>> {

@@ -1,6 +1,7 @@
 // Takes one attempt of a step to its outcome: starts or follows it, reconnects, cancels and reboots. Needs no lock.
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { lockoutOf, readSudoRefusal } from '../../core/guest/lockout.ts';
 import { appliedLab, desiredSetup, missingMounts } from '../../core/guest/setup.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
 import { hasSameVm, type Job, type JobOutcome } from '../../core/provision/progress.ts';
@@ -14,6 +15,7 @@ import { buildLaunch, type JobContext, loginRoundMs, runPlaybookOnHost } from '.
 import { StepOutput } from './output.ts';
 
 const maxReconnects = 10;
+const maxRebootOutputLength = 4096;
 const pollMs = 1000;
 const cancelTimeoutMs = 60_000;
 
@@ -51,42 +53,51 @@ async function runAttempt(context: JobContext, job: Job, output: StepOutput): Pr
     if (key === null) return { job, status: signal.aborted ? 'absent' : 'unknown', failures: [] };
     work = { ...launch.value, key };
   }
-  const end = await runInGuest(context, site, { id: attempt.id, work }, output);
-  return end.ok ? toOutcome(job, end.value, output) : unfinished(job, end.failures);
+  const { end, mayHaveStarted } = await runInGuest(context, site, { id: attempt.id, work }, output);
+  if (end.ok) return toOutcome(job, end.value, output);
+  return mayHaveStarted ? unfinished(job, end.failures) : notStarted(job, end.failures);
 }
 
-/** After the first request, the step is only followed. It can therefore never start twice. */
+/** Once a request may have started the step, the step is only followed. It can therefore never start twice. */
 async function runInGuest(
   context: JobContext,
   site: NodeRecord,
   first: Pick<StepRequest, 'id' | 'work'>,
   output: StepOutput,
-): Promise<Result<StepEnd>> {
+): Promise<{ readonly end: Result<StepEnd>; readonly mayHaveStarted: boolean }> {
   const { ports, run } = context;
   const target = guestTarget(site);
-  if (!target.ok) return target;
+  if (!target.ok) return { end: target, mayHaveStarted: first.work === 'follow' };
   let request = { ...first, signal: run.signal };
   for (let round = 0; ; round += 1) {
-    const end = await ports.guest.runStep(target.value, { ...request, onOutput: output.openSession() });
+    const login = { hasFailed: false };
+    const onFailedLogin = (): void => {
+      login.hasFailed = true;
+    };
+    const end = await ports.guest.runStep(target.value, { ...request, onFailedLogin, onOutput: output.openSession() });
     if (end.ok && end.value.kind === 'earlier') {
       output.reportEarlierRun();
       request = { ...request, id: end.value.id, work: 'follow' };
       continue;
     }
-    if (end.ok) return end;
-    if (run.signal.aborted)
-      return ports.guest.runStep(target.value, {
+    if (end.ok) return { end, mayHaveStarted: true };
+    if (run.signal.aborted) {
+      const cancelled = await ports.guest.runStep(target.value, {
         ...request,
         work: 'cancel',
         onOutput: output.openSession(),
         signal: AbortSignal.timeout(cancelTimeoutMs),
       });
+      return { end: cancelled, mayHaveStarted: true };
+    }
+    const isRefused = lockoutOf(end.failures) !== undefined;
+    const mayHaveStarted = request.work === 'follow' || !(login.hasFailed || isRefused);
     const isLost = end.failures.every(({ reason }) => reason === 'guest_not_ready');
-    if (round >= maxReconnects || (!isLost && request.work === 'follow')) return end;
-    if (isLost) output.reportLostConnection();
+    if (round >= maxReconnects || isRefused || (!isLost && request.work === 'follow')) return { end, mayHaveStarted };
+    if (isLost && mayHaveStarted) output.reportLostConnection();
     const back = await waitForGuest(context, site, () => true);
-    if (!back.ok) return back;
-    request = { ...request, work: 'follow' };
+    if (!back.ok) return { end: back, mayHaveStarted };
+    if (mayHaveStarted) request = { ...request, work: 'follow' };
   }
 }
 
@@ -130,16 +141,31 @@ function toOutcome(job: Job, end: StepEnd, output: StepOutput): JobOutcome {
   }
 }
 
-/** A failed boot stays a failure of its own, because it quotes the console and suggests commands. */
+/** The step stays pending. */
+function notStarted(job: Job, causes: readonly Failure[]): JobOutcome {
+  const { step } = job.attempt;
+  const failures = causes.map((cause) => {
+    if (cause.reason === 'step_unfinished') return { ...cause, step, nodes: job.records.map(({ name }) => name) };
+    return cause.reason === 'guest_script_refused' ? { ...cause, script: `step ${step}` } : cause;
+  });
+  return { job, status: 'absent', failures };
+}
+
+/** A failed boot or a lock-out stays a failure of its own, because it suggests commands. */
 function unfinished(job: Job, causes: readonly Failure[]): JobOutcome {
   const problem = causes.map(describeCause).join('; ');
   const nodes = job.records.map(({ name }) => name);
   const ofStep = failure('step_unfinished', { step: job.attempt.step, nodes, problem });
-  return { job, status: 'open', failures: [ofStep, ...causes.filter((cause) => 'console' in cause)] };
+  return {
+    job,
+    status: 'open',
+    failures: [ofStep, ...causes.filter((cause) => 'console' in cause || lockoutOf([cause]) !== undefined)],
+  };
 }
 
 function describeCause(cause: Failure): string {
   if (cause.reason === 'step_unfinished') return cause.problem;
+  if (lockoutOf([cause]) !== undefined) return 'the guest has locked Paddock out';
   return 'console' in cause ? `${cause.node} did not come back` : describeFailure(cause).message;
 }
 
@@ -154,16 +180,25 @@ async function reboot(context: JobContext, job: Job, output: StepOutput): Promis
     if (!before.ok) return unfinished(job, before.failures);
     // The connection may end before the command does, so only a new boot ID proves anything.
     const command = ['sudo', '-n', 'sh', '-c', 'PATH=$PATH:/sbin:/usr/sbin; reboot'];
+    let detail = '';
     await ports.guest.capture(target.value, {
       command,
       stdin: 'none',
       signal: run.signal,
-      onOutput: () => Promise.resolve(),
+      onOutput({ text }) {
+        detail = (detail + text).slice(-maxRebootOutputLength);
+        return Promise.resolve();
+      },
     });
+    const lockout = readSudoRefusal(target.value.user, detail);
+    if (lockout !== undefined)
+      return unfinished(job, [
+        failure('guest_script_refused', { node: record.name, script: 'reboot', detail, lockout }),
+      ]);
     const { disks } = desiredSetup(record, { state, lab: appliedLab(state), sha256: ports.identifiers.sha256 }).stages;
     const isBack = (info: GuestInfo): boolean =>
       info.bootId !== before.value.bootId && missingMounts(disks.lines, info).length === 0;
-    const after = await waitForGuest(context, record, isBack);
+    const after = await waitForGuest(context, record, isBack, { awaitsReboot: true });
     if (!after.ok) return unfinished(job, after.failures);
     await ports.guest.disconnect(record.uuid);
   }
@@ -175,8 +210,11 @@ function waitForGuest(
   { ports, run }: JobContext,
   record: NodeRecord,
   isReady: (info: GuestInfo) => boolean,
+  { awaitsReboot = false } = {},
 ): Promise<Result<GuestInfo>> {
-  return watchBoot(ports, { record, signal: run.signal }, ({ signal }) => pollGuest(ports, record, isReady, signal));
+  return watchBoot(ports, { record, awaitsReboot, signal: run.signal }, ({ signal }) =>
+    pollGuest(ports, record, isReady, signal),
+  );
 }
 
 async function pollGuest(

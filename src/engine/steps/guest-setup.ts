@@ -336,6 +336,8 @@ async function parseOutcome(
 }
 
 function formatWarning(problem: Failure): string {
+  if (problem.reason === 'guest_script_refused' && problem.lockout !== undefined)
+    return storedWarning('sudo', problem.lockout.detail);
   return storedWarning('setup', describeFailure(problem).message);
 }
 

@@ -2,6 +2,7 @@
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { OwnKeys } from '../../core/guest/setup.ts';
 import { isRekeyDue } from '../../core/guest/wake.ts';
+import { storedLockout } from '../../core/guest/warnings.ts';
 import type { ActionOf } from '../../core/plan/actions.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { Running } from '../../core/state/permits.ts';
@@ -47,7 +48,10 @@ export async function finishRekey(
   if (record.origin === undefined) return ok(undefined);
   // An interrupted setup may have left the files.
   if (!isRekeyDue(record)) return releaseFrozenFiles(context, permit);
-  if (!rekeyed) return fail(failure('keys_not_replaced', { node: context.name, warnings }));
+  if (!rekeyed)
+    return fail(
+      failure('keys_not_replaced', { node: context.name, warnings, lockout: storedLockout(record, warnings) }),
+    );
   const recorded = await recordUpdate({ outputs: { rekeyDue: null } });
   const pinned = recorded.ok ? await context.ports.guest.pinHostKeys(hostKeyEntries(context.session.state)) : recorded;
   return pinned.ok ? releaseFrozenFiles(context, permit) : pinned;

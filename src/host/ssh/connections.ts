@@ -2,6 +2,7 @@
 // never reached and closing a connection disturbs no other command. A read-only probe precedes each use, and replaces a
 // connection that is dead or out of date. A user's command is therefore never retried. A check or a step ends with
 // the probe's listing, which then stands in for the probe of the step that follows at once.
+// A connection that is out of date stays open as a spare until a new login works, because it may be the only way in.
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,9 +10,10 @@ import type { Uuid } from '../../core/base/primitives.ts';
 import { startActiveTimeout } from '../../core/base/timeout.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { routineCheckScript } from '../../core/guest/commands.ts';
+import { readLoginRefusal } from '../../core/guest/lockout.ts';
 import { splitListings, splitLoginFiles, withLoginFiles } from '../../core/guest/login-files.ts';
-import { type SshConnection, sshControlArgv, sshErrorStatus } from '../../core/guest/ssh.ts';
-import type { ConnectionFailure, GuestInfo, GuestTarget } from '../../ports/guest.ts';
+import { classifySshFailure, type SshConnection, sshControlArgv, sshErrorStatus } from '../../core/guest/ssh.ts';
+import type { ConnectionFailure, GuestInfo, GuestRunOptions, GuestTarget } from '../../ports/guest.ts';
 import type { ProgramOutput, ProgramRequest } from '../../ports/host.ts';
 import { addAbortListener, exitStatusAfterAbort } from '../system/exec.ts';
 import {
@@ -34,7 +36,9 @@ import {
   newSocketPath,
   type PooledConnection,
   putIdle,
+  putSpare,
   takeIdle,
+  takeSpare,
 } from './pool.ts';
 
 export interface ConnectionDependencies extends GuestDependencies {
@@ -46,6 +50,8 @@ export interface ConnectionDependencies extends GuestDependencies {
 const reuseTimeoutMs = 3000;
 /** Longer than ssh's own connect timeout and keepalives, which give better messages. */
 const loginTimeoutMs = 120_000;
+/** A spare connection cannot be replaced, so a slow guest gets longer. */
+const spareTimeoutMs = 20_000;
 const controlTimeoutMs = 5000;
 const queuePollMs = 50;
 /** How long the listing of a finished check or step counts as a probe. */
@@ -63,6 +69,8 @@ interface PooledCommand {
   readonly streams: 'inherited' | 'piped';
   /** Receives the connection errors that ssh would have printed. */
   readonly onError: (text: string, kind: ConnectionFailure) => unknown;
+  /** With this handler, the command falls back to a spare connection. */
+  readonly onFailedLogin?: GuestRunOptions['onFailedLogin'];
   readonly run: (target: GuestTarget & SshConnection) => Promise<Result<number>>;
 }
 
@@ -94,10 +102,58 @@ export async function runPooled(
     return exit;
   }
   if (signal.aborted && command.streams === 'inherited') return ok(exitStatusAfterAbort(signal));
+  const onSpare = result.ok ? await runOnSpare(deps, { target, prefix, login: result.value }, command) : null;
+  if (onSpare !== null) return onSpare;
   // A guest that accepts the login but cannot run the probe gets a plain connection.
   if (!result.ok || result.value.exitStatus !== sshErrorStatus) return command.run(target);
   await command.onError(`${result.value.stderr.trimEnd()}\n`, 'no_login');
   return ok(sshErrorStatus);
+}
+
+/** Reports a failed login, and runs the command over a spare connection. Returns null if it has not run. */
+async function runOnSpare(
+  deps: GuestDependencies,
+  { target, prefix, login }: Pick<Probe, 'target' | 'prefix'> & { readonly login: ProgramOutput },
+  command: PooledCommand,
+): Promise<Result<number> | null> {
+  if (command.onFailedLogin === undefined || classifySshFailure(login.stderr).kind === 'identity') return null;
+  const lockout = readLoginRefusal(target.user, `${login.stdout}\n${login.stderr}`);
+  if (lockout === undefined && login.exitStatus !== sshErrorStatus) return null;
+  const socket = await takeWorkingSpare(deps, { target, prefix, signal: command.signal });
+  if (socket === null) {
+    if (lockout !== undefined) command.onFailedLogin(lockout);
+    return null;
+  }
+  command.onFailedLogin(lockout && { ...lockout, hasOpenConnection: true, mayBeBooting: false });
+  const exit = await runOnSocket(deps, target, socket, command);
+  putSpare(socket);
+  return exit;
+}
+
+/** Turns the idle connections into spares, and returns true if a spare works. An abort would close it. */
+export async function keepOldConnection(deps: ConnectionDependencies, target: GuestTarget): Promise<boolean> {
+  const prefix = poolPrefix(deps, target.uuid);
+  if (prefix === null) return false;
+  for (let idle = takeIdle(prefix); idle !== null; idle = takeIdle(prefix)) putSpare(idle.socket);
+  const socket = await takeWorkingSpare(deps, { target, prefix, signal: new AbortController().signal });
+  if (socket !== null) putSpare(socket);
+  return socket !== null;
+}
+
+async function takeWorkingSpare(
+  deps: GuestDependencies,
+  request: Pick<Probe, 'target' | 'prefix' | 'signal'>,
+): Promise<string | null> {
+  const probe = { ...request, script: ':', timeoutMs: spareTimeoutMs };
+  for (let socket = takeSpare(probe.prefix); socket !== null; socket = takeSpare(probe.prefix)) {
+    const { connection } = await runProbe(deps, probe, { socket, mode: 'reuse' });
+    if (connection !== null) return socket;
+  }
+  return null;
+}
+
+async function closeSpares(deps: GuestDependencies, prefix: string): Promise<void> {
+  for (let socket = takeSpare(prefix); socket !== null; socket = takeSpare(prefix)) await close(deps, socket);
 }
 
 /** Like `checkGuest`, with the routine check. It is part of the connection's probe, so it needs only one session. */
@@ -158,6 +214,7 @@ export async function runAndKeepLogin(
   const listing = hasEnded ? splitListings(session.value.stdout).listing : null;
   if (listing === null) await close(deps, socket);
   else await release(deps, prefix, { socket, stamp: loginFingerprint(deps, target, listing) });
+  if (listing !== null) await closeSpares(deps, prefix);
   return withoutListings(session);
 }
 
@@ -170,6 +227,7 @@ export async function disconnect(deps: ConnectionDependencies, uuid: Uuid): Prom
   const prefix = poolPrefix(deps, uuid);
   if (prefix === null) return;
   for (const ticket of listFiles(prefix, '.login')) deleteFile(ticket);
+  await closeSpares(deps, prefix);
   await Promise.all([...listFiles(prefix, '.ssh'), ...listFiles(prefix, '.idle')].map((socket) => close(deps, socket)));
 }
 
@@ -247,8 +305,11 @@ async function acquire(deps: GuestDependencies, probe: Probe): Promise<ProbeResu
     while (!signal.aborted) {
       const reused = await reuseIdle(deps, probe);
       if (reused !== null) return reused;
-      if (hasLoginSlot(prefix, ticket))
-        return await runProbe(deps, probe, { socket: newSocketPath(prefix), mode: 'open' });
+      if (hasLoginSlot(prefix, ticket)) {
+        const opened = await runProbe(deps, probe, { socket: newSocketPath(prefix), mode: 'open' });
+        if (opened.connection !== null) await closeSpares(deps, prefix);
+        return opened;
+      }
       await deps.clock.sleep(queuePollMs, signal);
     }
     return { result: fail(failure('interrupted', { command: 'ssh' })), connection: null };
@@ -266,7 +327,7 @@ async function reuseIdle(deps: GuestDependencies, probe: Probe): Promise<ProbeRe
     return { result: ok({ exitStatus: 0, stdout: '', stderr: '' }), connection: idle };
   const probed = await runProbe(deps, { ...probe, timeoutMs: reuseTimeoutMs }, { socket: idle.socket, mode: 'reuse' });
   if (probed.connection?.stamp === idle.stamp) return probed;
-  await close(deps, idle.socket);
+  if (probed.connection !== null) putSpare(idle.socket);
   return null;
 }
 

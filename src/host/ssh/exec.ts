@@ -15,6 +15,7 @@ import {
   scriptHeader,
 } from '../../core/guest/commands.ts';
 import { interpreterOf } from '../../core/guest/interpreter.ts';
+import { readLoginRefusal, readSudoRefusal } from '../../core/guest/lockout.ts';
 import {
   clockOffsetSeconds,
   sanitizeGuestMessage,
@@ -243,9 +244,14 @@ export function toScriptResult(
       );
     case 'refused':
       return fail(
-        result.value.exitStatus === 255
+        isFailedLogin(target, result.value)
           ? toLoginFailure(target, result.value)
-          : failure('guest_script_refused', { node, script, detail: lastLine || 'it gave no reason' }),
+          : failure('guest_script_refused', {
+              node,
+              script,
+              detail: lastLine || 'it gave no reason',
+              lockout: readSudoRefusal(target.user, result.value.stderr),
+            }),
       );
   }
 }
@@ -300,26 +306,31 @@ export function verifyCheckOutput(
 }
 
 /** Classifies a failed identity check. Failures that are worth retrying become `guest_not_ready`. */
-export function toCheckFailure(
-  target: GuestTarget,
-  timeoutMs: number,
-  result: Result<Pick<ProgramOutput, 'exitStatus' | 'stderr'>>,
-): Result<never> {
+export function toCheckFailure(target: GuestTarget, timeoutMs: number, result: Result<ProgramOutput>): Result<never> {
   if (!result.ok) {
     return result.failures.some((each) => each.reason === 'command_failed')
       ? notReady(target, timeoutMs, 'ssh did not finish in time')
       : result;
   }
-  if (result.value.exitStatus !== 255) return notReady(target, null, 'it has no instance id yet');
+  if (!isFailedLogin(target, result.value)) return notReady(target, null, 'it has no instance id yet');
   return fail(toLoginFailure(target, result.value));
 }
 
-/** Classifies an error from ssh itself as a host key mismatch or a guest that is not ready. */
-export function toLoginFailure({ name: node }: GuestTarget, { stderr }: Pick<ProgramOutput, 'stderr'>): Failure {
+/** A login shell that refuses the user has its own exit status. */
+function isFailedLogin({ user }: GuestTarget, { exitStatus, stdout, stderr }: ProgramOutput): boolean {
+  return exitStatus === 255 || readLoginRefusal(user, `${stdout}\n${stderr}`) !== undefined;
+}
+
+/** Classifies a failed login as a host key mismatch or a guest that is not ready. */
+export function toLoginFailure(
+  { name: node, user }: GuestTarget,
+  { stdout = '', stderr }: { readonly stdout?: string; readonly stderr: string },
+): Failure {
+  const lockout = readLoginRefusal(user, `${stdout}\n${stderr}`);
   const { kind, detail } = classifySshFailure(stderr);
   return kind === 'identity'
-    ? failure('guest_identity', { node, detail, differs: 'host key' })
-    : failure('guest_not_ready', { node, waitedMs: null, lastError: detail });
+    ? failure('guest_identity', { node, detail, differs: 'host key', lockout })
+    : failure('guest_not_ready', { node, waitedMs: null, lastError: detail, lockout });
 }
 
 export function notReady(target: GuestTarget, waitedMs: number | null, lastError: string): Result<never> {

@@ -3,10 +3,11 @@ import pLimit from 'p-limit';
 import type { Result } from '../../core/errors/result.ts';
 import type { Guest, GuestTarget } from '../../ports/guest.ts';
 import { searchPath } from '../system/exec.ts';
-import { checkPooled, type ConnectionDependencies, disconnect, runPooled } from './connections.ts';
+import { checkPooled, type ConnectionDependencies, disconnect, keepOldConnection, runPooled } from './connections.ts';
 import { copyFiles } from './copy.ts';
 import { assembleScript, captureInGuest, checkGuestTools, provisionGuest, runGuestScript, runInGuest } from './exec.ts';
 import { ensureControlKey, ensureLoginKey, pinHostKeys } from './keys.ts';
+import { tryNewLogin } from './new-login.ts';
 import { proxyThroughGuest } from './proxy.ts';
 import { waitForGuest } from './readiness.ts';
 
@@ -18,6 +19,8 @@ export function createGuest(deps: ConnectionDependencies): Guest {
   return {
     awaitReady: (target, wait, work) => waitForGuest(deps, target, { ...wait, work }),
     check: (target, signal) => limit(() => checkPooled(deps, target, signal)),
+    tryNewLogin: (target, signal) => tryNewLogin(deps, target, signal),
+    keepOldConnection: (target) => keepOldConnection(deps, target),
     run: (target, command, options) => {
       const run = (connected: GuestTarget): Promise<Result<number>> =>
         runInGuest(deps, { target: connected, command, ...options });
@@ -26,6 +29,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
       return runPooled(deps, target, {
         signal: options.signal,
         streams: 'inherited',
+        onFailedLogin: options.onFailedLogin,
         onError: (text) => process.stderr.write(text),
         run,
       });

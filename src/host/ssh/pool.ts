@@ -1,6 +1,7 @@
 // The files through which Paddock's processes share a VM's SSH connections. All names start with the VM's prefix:
 //   PREFIX.ID.ssh             the control socket of a connection in use
 //   PREFIX.ID.STAMP.idle      the same socket while it is free; STAMP is a hash of the settings used to log in
+//   PREFIX.ID.spare           a free connection that is out of date, kept until a new login has succeeded
 //   PREFIX.TIME.PID.ID.login  a ticket in the queue for new logins
 // A rename takes a connection atomically, so there is no lock that a killed process could leave behind.
 import { randomBytes } from 'node:crypto';
@@ -36,6 +37,19 @@ export function putIdle(prefix: string, { socket, stamp }: PooledConnection): bo
   return succeeds(renameSync, socket, socket.replace(/ssh$/u, `${stamp}.idle`));
 }
 
+/** Takes a spare connection for exclusive use, and returns its socket. The connection may be dead. */
+export function takeSpare(prefix: string): string | null {
+  for (const path of listFiles(prefix, '.spare')) {
+    const socket = path.replace(/spare$/u, 'ssh');
+    if (succeeds(renameSync, path, socket)) return socket;
+  }
+  return null;
+}
+
+export function putSpare(socket: string): void {
+  succeeds(renameSync, socket, socket.replace(/ssh$/u, 'spare'));
+}
+
 export function newSocketPath(prefix: string): string {
   return `${prefix}.${randomId()}.ssh`;
 }
@@ -61,7 +75,7 @@ export function hasLoginSlot(prefix: string, ticket: string): boolean {
   return ahead.length < maxConcurrentLogins;
 }
 
-export function listFiles(prefix: string, suffix: '.ssh' | '.idle' | '.login'): readonly string[] {
+export function listFiles(prefix: string, suffix: '.ssh' | '.idle' | '.spare' | '.login'): readonly string[] {
   try {
     return readdirSync(dirname(prefix))
       .filter((name) => name.startsWith(`${basename(prefix)}.`) && name.endsWith(suffix))

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { splitSessionOutput, checkEndMarker, checkAndRunCommand } from '../../core/guest/commands.ts';
+import type { Lockout } from '../../core/guest/lockout.ts';
 import { withoutStartupOutput } from '../../core/guest/startup-files.ts';
 import type { GuestInfo, GuestTarget, OnReadyScript, ReadyGuest } from '../../ports/guest.ts';
 import type { ProgramOutput, ProgramRequest } from '../../ports/host.ts';
@@ -69,6 +70,7 @@ export async function waitForGuest(
   const { clock } = deps;
   const start = clock.monotonicMs();
   let lastError = 'no login was attempted';
+  let lockout: Lockout | undefined;
   let firstRefusalMs: number | undefined;
   let loginTimeoutMs = checkTimeoutMs;
   const remainingMs = (): number => Math.max(0, options.timeoutMs - (clock.monotonicMs() - start));
@@ -88,7 +90,9 @@ export async function waitForGuest(
     const checked = await logIn(deps, target, { ...options, timeoutMs, graceMs });
     const retry = checked.ok ? undefined : checked.failures.find((each) => each.reason === 'guest_not_ready');
     if (retry === undefined) return checked;
-    lastError = retry.lastError;
+    // The deadline can cut the last login short, which must not hide the answer to the earlier ones.
+    if (attempt > 0 && retry.waitedMs !== null && timeoutMs < loginTimeoutMs) break;
+    ({ lastError, lockout } = retry);
     // Only a login that timed out reports how long it waited.
     if (retry.waitedMs !== null) loginTimeoutMs = Math.min(target.bootTimeoutMs ?? maxLoginMs, 2 * loginTimeoutMs);
     let delayMs = retryDelayMs(clock.monotonicMs() - start);
@@ -104,7 +108,7 @@ export async function waitForGuest(
       node: target.name,
       waitedMs: Math.round(clock.monotonicMs() - start),
       lastError,
-      ...(lastError !== probeFailureMessages.refused && { bootTimedOut: true }),
+      ...(lastError !== probeFailureMessages.refused && { bootTimedOut: true, lockout }),
     }),
   );
 }

@@ -1,5 +1,6 @@
 // Starts, follows and cancels provisioning steps in a guest, through run-step.sh.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { readSudoRefusal } from '../../core/guest/lockout.ts';
 import { listLoginFiles, splitLoginFiles } from '../../core/guest/login-files.ts';
 import { sanitizeGuestMessage } from '../../core/guest/results.ts';
 import { fastShell } from '../../core/guest/shell.ts';
@@ -17,7 +18,7 @@ const graceMs = 600_000;
 export async function runStepInGuest(
   deps: ConnectionDependencies,
   target: GuestTarget,
-  { id, work, signal, onOutput }: StepRequest,
+  { id, work, signal, onOutput, onFailedLogin }: StepRequest,
 ): Promise<Result<StepEnd>> {
   const launch = typeof work === 'string' ? null : work;
   const runner = (await readGuestScript(deps, 'run-step')).replaceAll(/^ *(?:#.*\n)?/gmu, '');
@@ -37,7 +38,10 @@ export async function runStepInGuest(
   const exit = await runPooled(deps, target, {
     signal,
     streams: 'piped',
-    onError: addError,
+    onError(text, kind) {
+      addError(text);
+      if (kind === 'no_login') onFailedLogin?.();
+    },
     listing: () => splitLoginFiles(stderr)?.listing,
     run: (connected) =>
       relaySsh(deps, {
@@ -59,7 +63,14 @@ export async function runStepInGuest(
   const node = target.name;
   const detail = sanitizeGuestMessage(stderr) || 'the connection ended';
   return exit.ok && exit.value !== sshErrorStatus
-    ? fail(failure('guest_script_refused', { node, script: 'run-step', detail }))
+    ? fail(
+        failure('guest_script_refused', {
+          node,
+          script: 'run-step',
+          detail,
+          lockout: readSudoRefusal(target.user, stderr),
+        }),
+      )
     : fail(failure('guest_not_ready', { node, waitedMs: null, lastError: detail }));
 }
 

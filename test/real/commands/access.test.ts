@@ -291,7 +291,7 @@ withRealQemu(() => {
     const own = await lab.run(['exec', 'meta', '--', 'true']);
     expect(own.exit).toBe(255);
     expect(own.stderr).toContain('Host key verification failed');
-    expect(own.stderr).toContain('For other images, recreate the node, which erases the root disk');
+    expect(own.stderr).toContain('restart meta');
     expect((await lab.run(['cp', 'note', 'meta:/tmp'])).exit).toBe(1);
   });
 

@@ -9,7 +9,7 @@ import { standardSshPort } from '../../../core/state/ssh-ports.ts';
 import type { VmTarget, WantedForwards } from '../../../ports/backend.ts';
 import { configureRelay, type RelayConfig, relayedForwards } from '../../relay/supervisor.ts';
 import type { QemuHost } from '../files.ts';
-import { type Monitor, withMonitor } from '../monitor/monitor.ts';
+import { type Monitor, queryRunState, withMonitor } from '../monitor/monitor.ts';
 import {
   forwardRule,
   guestEndpoint,
@@ -83,6 +83,17 @@ export async function listForwards(target: VmTarget, sshPort: number): Promise<R
   if (!listed.ok) return listed;
   const { direct, usesRelay } = listed.value;
   return ok([...direct, ...(usesRelay ? await relayedForwards(target) : [])]);
+}
+
+/** QEMU lists an unanswered connection for 75 s, even if its client has given up. */
+export async function unansweredPorts(target: VmTarget): Promise<readonly number[]> {
+  const query = async (monitor: Monitor): Promise<Result<string>> => {
+    const state = await queryRunState(monitor);
+    return state.ok && state.value === 'running' ? runHmpCommand(monitor, 'info usernet') : ok('');
+  };
+  const info = await withMonitor(target, qmpTimeoutMs, query, target.sockets.probe);
+  const unanswered = info.ok ? [...info.value.matchAll(/^\s*TCP\[SYN_SENT\](?:\s+\S+){4}\s+(\d+)\s/gmu)] : [];
+  return unanswered.map(([, port]) => Number(port));
 }
 
 interface QemuForwards {

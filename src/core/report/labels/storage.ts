@@ -80,7 +80,7 @@ const unsavedReasons: LabelSet<NonNullable<CacheReport['notSaved']>> = {
     lab_changed:
       "A step's file was edited during the build, or another command changed the lab. To save the lab, run paddock recreate --cache.",
     guest_modified:
-      'A step made sudo need a password or a terminal, or made a change that a copy would undo, such as unmounting a data disk or editing lines that Paddock manages. To see the change, run paddock status --check.',
+      'A step blocked SSH logins or sudo, or made a change that a copy would undo, such as unmounting a data disk or editing lines that Paddock manages. To see the change, run paddock status --check.',
     save_failed:
       'The save failed, for example because the disk is full or a guest did not answer. The lab keeps running, and the warning gives the cause.',
   },

@@ -10,6 +10,7 @@ import { findShareWrite } from '../../../core/copy/shares.ts';
 import { isDescribedBy, templateId, type TemplateKey, type WantedKey } from '../../../core/copy/template-key.ts';
 import type { TemplateRecord } from '../../../core/copy/templates.ts';
 import { describeFailure } from '../../../core/errors/catalog.ts';
+import { describeLockoutCause } from '../../../core/errors/lockout.ts';
 import type { Failure } from '../../../core/errors/result.ts';
 import { settingsStepName } from '../../../core/provision/model.ts';
 import { isRunning } from '../../../core/provision/progress.ts';
@@ -18,6 +19,7 @@ import type { LabState, NodeRecord } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { askGuest } from '../../inspect/ask-guest.ts';
 import { probeGuests } from '../../inspect/guests.ts';
+import { findLockouts } from '../../inspect/lockout.ts';
 import { settleShares } from '../../inspect/saved-shares.ts';
 import { findMemoryBlockers } from '../../preflight/saved-vm.ts';
 import { guestTarget } from '../../runtime/context.ts';
@@ -147,6 +149,14 @@ export class TemplateSaver {
     if (!state.ok) return { reason: 'save_failed', problem: describeFailures(state.failures) };
     const running = Object.values(state.value?.nodes ?? {}).filter(isRunning);
     const { signal } = this.#build.request;
+    const [locked] = await findLockouts(this.#ports, running, signal);
+    if (locked !== undefined) {
+      const [name, lockout] = locked;
+      return {
+        reason: 'guest_modified',
+        problem: `a copy of ${name} could not start: ${describeLockoutCause(lockout)}`,
+      };
+    }
     const refusals = await Promise.all(running.map((record) => this.#checkSudo(record)));
     const refusal = refusals.find((each) => each !== null);
     if (refusal !== undefined) return refusal;
@@ -170,7 +180,7 @@ export class TemplateSaver {
     return null;
   }
 
-  /** A copy needs sudo to replace the keys of its template. */
+  /** A copy needs sudo to replace the keys of its template. This also covers a sudo that is missing or broken. */
   async #checkSudo(record: NodeRecord): Promise<Refusal | null> {
     const target = guestTarget(record);
     if (!target.ok) return null;

@@ -6,9 +6,10 @@ import type { ProvisionCommand } from '../../../core/guest/commands.ts';
 import { sshErrorStatus } from '../../../core/guest/ssh.ts';
 import type { ProvisionedNode, ProvisionReport } from '../../../core/report/reports.ts';
 import type { CaptureRequest, ConnectionFailure, GuestOutput, GuestTarget } from '../../../ports/guest.ts';
+import { warnAboutLockouts } from '../../inspect/lockout.ts';
 import { waitForCloudInit } from '../../provision/cloud-init.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
-import { findGuests } from './access.ts';
+import { findGuests, findNodes } from './access.ts';
 
 /** The exit status of a script that the guest killed at its timeout. */
 const timeoutStatus = 124;
@@ -59,10 +60,14 @@ export function execOnNodes(ports: EnginePorts, request: ExecRequest): Promise<R
 }
 
 /** Runs a script on the selected nodes and reports each node's output and exit status. */
-export function provision(ports: EnginePorts, request: ProvisionRequest): Promise<Result<ProvisionReport>> {
-  return runOnNodes(ports, { ...request, command: 'provision' }, (target, onOutput) =>
+export async function provision(ports: EnginePorts, request: ProvisionRequest): Promise<Result<ProvisionReport>> {
+  const report = await runOnNodes(ports, { ...request, command: 'provision' }, (target, onOutput) =>
     provisionNode(ports, request, target, onOutput),
   );
+  if (!report.ok) return report;
+  const nodes = await findNodes(ports, { scope: request.scope, command: 'provision' });
+  if (nodes.ok) await warnAboutLockouts(ports, nodes.value.records, request.signal);
+  return report;
 }
 
 async function runOnNodes(

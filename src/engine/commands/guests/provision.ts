@@ -3,6 +3,7 @@ import type { NodeName } from '../../../core/base/primitives.ts';
 import { nearestName } from '../../../core/base/text.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { lockoutOf } from '../../../core/guest/lockout.ts';
 import { selectNodes } from '../../../core/plan/desired.ts';
 import type { Provisioning } from '../../../core/provision/model.ts';
 import { isRunning, recordResult, type Selection, Tally } from '../../../core/provision/progress.ts';
@@ -10,7 +11,8 @@ import { planStep } from '../../../core/provision/status.ts';
 import type { OperationReport, StepsReport, NodeReport } from '../../../core/report/reports.ts';
 import { hasInternet } from '../../../core/spec/nics.ts';
 import { existingNodeNames } from '../../../core/state/groups.ts';
-import type { LabState } from '../../../core/state/model.ts';
+import type { LabState, NodeRecord } from '../../../core/state/model.ts';
+import { warnAboutLockouts } from '../../inspect/lockout.ts';
 import { checkSteps, type DueStep } from '../../provision/preflight.ts';
 import type { StepRun, StepRunResult } from '../../provision/run.ts';
 import { withLock } from '../../runtime/lock.ts';
@@ -169,7 +171,26 @@ async function runSelected(
   const secrets = await checkSteps(ports, selection.provisioning, due);
   if (!secrets.ok) return secrets;
   const { runSteps } = await import('../../provision/run.ts');
-  return ok(await runSteps(ports, state, { ...selection, command, parallel, signal, between, secrets: secrets.value }));
+  const result = await runSteps(ports, state, {
+    ...selection,
+    command,
+    parallel,
+    signal,
+    between,
+    secrets: secrets.value,
+  });
+  await warnAboutLockouts(ports, changedGuests(selection, result), signal);
+  return ok(result);
+}
+
+/** The running nodes on which a step of the user has run, except those whose lock-out a failure already names. */
+function changedGuests({ steps }: Selection, { state, tally, failures }: StepRunResult): readonly NodeRecord[] {
+  return Object.values(state.nodes).filter(
+    (record) =>
+      isRunning(record) &&
+      steps.some(({ name, action }) => action.kind !== 'settings' && tally.of(name, record.name).length > 0) &&
+      lockoutOf(failures.filter((each) => firstNode(each) === record.name)) === undefined,
+  );
 }
 
 /** Refuses a step that may still be running, because its outcome would replace the mark. */

@@ -1,7 +1,9 @@
 // `status`: compares the recorded state of each node with its observed VM.
 import type { NodeName, Uuid } from '../../../core/base/primitives.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
+import { describeLockoutCause } from '../../../core/errors/lockout.ts';
 import { ok, type Result } from '../../../core/errors/result.ts';
+import { isSudoRefusal, type Lockout, lockoutOf } from '../../../core/guest/lockout.ts';
 import { guestWarnings } from '../../../core/guest/warnings.ts';
 import { staleHostsWarnings } from '../../../core/guest/setup.ts';
 import { closedNodeWarnings } from '../../../core/network/internet.ts';
@@ -32,6 +34,7 @@ import { diskFileWarnings } from '../../inspect/disks.ts';
 import { probeGuests, type GuestProbeOptions } from '../../inspect/guests.ts';
 import { forwardWarnings } from '../../inspect/forwards.ts';
 import { layerWarnings } from '../../inspect/layers.ts';
+import { findLockouts } from '../../inspect/lockout.ts';
 import { inspectNetwork } from '../../inspect/network.ts';
 import {
   readStateOrLastValid,
@@ -77,6 +80,7 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   const running = records.filter(({ uuid }) => evidence.get(uuid)?.kind === 'running');
   const guests =
     query.check === undefined ? null : await probeGuests(ports, { state: labState, running, ...query.check });
+  const lockouts = query.check === undefined ? null : await findLockouts(ports, running, query.check.signal);
   const openVms = records.every(({ spec }) => hasInternet(spec)) ? [] : findOpenVms(ports);
   const nodes = await Promise.all(
     records.map((record) =>
@@ -94,7 +98,7 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
   return ok({
     deployment: labStatus(labState?.lab ?? null, state.value),
     note: note ?? operationNote(labState, ports.processes) ?? orphanNote(orphans.value.found),
-    nodes,
+    nodes: nodes.map((node) => withLockout(node, lockouts?.get(node.name))),
     ...(network !== null && { network }),
     ...(warnings.length > 0 && { warnings }),
     retained: labState?.retained ?? [],
@@ -103,6 +107,16 @@ export async function status(ports: EnginePorts, query: StatusQuery): Promise<Re
     ),
     unregisteredDisks: orphanedDisks.value.filter(({ of }) => isSelected(of?.node)),
   });
+}
+
+function withLockout(node: NodeStatus, lockout: Lockout | undefined): NodeStatus {
+  if (lockout === undefined || lockoutOf(node.warnings)?.cause === lockout.cause) return node;
+  const isExplained = node.guest?.answers === false && !isSudoRefusal(lockout);
+  return {
+    ...node,
+    guest: isExplained ? { ...node.guest, problem: describeLockoutCause(lockout) } : node.guest,
+    warnings: [...node.warnings, warning('guest_locked_out', { node: node.name, lockout })],
+  };
 }
 
 interface DisplayState extends Omit<BestEffortState, 'fromDirectories'> {

@@ -31,8 +31,8 @@ test('cp keeps its reason code when the host key has changed, and names that cau
   const result = fail(failure('copy_failed', { node, exitStatus: 255, output: '' }));
   vi.spyOn(guest, 'copy').mockResolvedValue(result);
   vi.spyOn(guest, 'check').mockResolvedValue(
-    fail(failure('guest_identity', { node, detail: '', differs: 'host key' })),
+    fail(failure('guest_identity', { node, detail: '', differs: 'host key', lockout: { cause: 'host_key' } })),
   );
   expect(await sessions.cp(contextOf(cli))).toEqual(result);
-  expect(seen.at(-1)).toEqual({ kind: 'note', text: expect.stringContaining('If the key was changed') });
+  expect(seen.at(-1)).toEqual({ kind: 'note', text: expect.stringContaining('restart meta') });
 });
