@@ -7,6 +7,7 @@ import { rootShell } from '../../lab/commands.ts';
 import { debianSkipReason } from '../../lab/debian-image.ts';
 import { download, printRoute, throughGateway } from '../../lab/default-route.ts';
 import { openOutside } from '../../lab/outside.ts';
+import { expectNoDenials, expectRootShell } from '../../lab/root-shell.ts';
 import { openStockLab } from '../../lab/stock-lab.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
@@ -81,6 +82,9 @@ withRealQemu(() => {
       await expectRouteToReturn();
       expect(await shell(`${printRoute} from 10.0.2.15`)).toContain('via 10.0.2.2');
       expect(await shell(download())).toBe('ok');
+
+      await expect.soft(expectRootShell(lab, 'box')).resolves.toBeUndefined();
+      if (variant === 'rocky') await expectNoDenials(lab, 'box');
     });
   });
 });

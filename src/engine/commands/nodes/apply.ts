@@ -3,6 +3,7 @@ import type { NodeName } from '../../../core/base/primitives.ts';
 import type { FrozenLab } from '../../../core/copy/model.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { defaultRouteWarnings } from '../../../core/network/internet.ts';
 import type { ActionKind } from '../../../core/plan/actions.ts';
 import { authorize } from '../../../core/plan/authorize.ts';
 import { authorizeDeletion } from '../../../core/plan/authorize-persistent.ts';
@@ -272,6 +273,8 @@ async function execute(
   }
   for (const unused of request.deletePersistent ? [] : unusedDiskWarnings(before, prepared.plan.nodes))
     ports.events.emit({ kind: 'warning', node: null, warning: unused });
+  for (const ignored of defaultRouteWarnings(prepared.plan))
+    ports.events.emit({ kind: 'warning', node: null, warning: ignored });
   const { source, planHash } = prepared.plan;
   const result = await executeAssessment(ports, session, prepared, {
     ...request,
