@@ -13,7 +13,7 @@ import type { CapturedOutput } from '../../engine/commands/guests/exec.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
 import type { ChangeRequest } from './changes.ts';
-import { selectNode, selectNodes, selectOptionalNode, type EmptyRequest } from './nodes.ts';
+import { selectNodes, selectOptionalNode, type EmptyRequest } from './nodes.ts';
 
 /** A login has succeeded or timed out within this time, even under software emulation. */
 const loginWindowMs = 40_000;

@@ -305,17 +305,19 @@ async function acquire(deps: GuestDependencies, probe: Probe): Promise<ProbeResu
     while (!signal.aborted) {
       const reused = await reuseIdle(deps, probe);
       if (reused !== null) return reused;
-      if (hasLoginSlot(prefix, ticket)) {
-        const opened = await runProbe(deps, probe, { socket: newSocketPath(prefix), mode: 'open' });
-        if (opened.connection !== null) await closeSpares(deps, prefix);
-        return opened;
-      }
+      if (hasLoginSlot(prefix, ticket)) return await logIn(deps, probe);
       await deps.clock.sleep(queuePollMs, signal);
     }
     return { result: fail(failure('interrupted', { command: 'ssh' })), connection: null };
   } finally {
     deleteFile(ticket);
   }
+}
+
+async function logIn(deps: GuestDependencies, probe: Probe): Promise<ProbeResult> {
+  const opened = await runProbe(deps, probe, { socket: newSocketPath(probe.prefix), mode: 'open' });
+  if (opened.connection !== null) await closeSpares(deps, probe.prefix);
+  return opened;
 }
 
 async function reuseIdle(deps: GuestDependencies, probe: Probe): Promise<ProbeResult | null> {

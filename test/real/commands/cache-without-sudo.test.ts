@@ -20,6 +20,6 @@ withRealQemu(() => {
       notSaved: 'guest_modified',
       checkpoints: [{ steps: 0 }],
     });
-    expect(stderr).toMatch(/sudo fails on a .*tty/u);
+    expect(stderr).toMatch(/a copy of a could not start.*tty/u);
   });
 });

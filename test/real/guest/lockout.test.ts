@@ -70,11 +70,14 @@ withRealQemu(() => {
       expect(await warnings()).toBe('');
     });
 
-    test('with a closed port ends the wait of a restore', async () => {
-      setSteps(`sed -i 's/dropbear -F/& -p 2222/' /etc/inittab; old=${server}; kill -HUP 1; sleep 2; kill $old`);
+    test('with a closed port ends the wait of a restore, and vm_ssh_port repairs it', async () => {
+      setSteps("sed -i 's/dropbear -F/& -p 2222/' /etc/inittab; kill -HUP 1; sleep 2");
       await expectOutput('up', 0, /port is closed.*vm_ssh_port/u);
       await lab.check('snapshot save closed');
       await expectOutput('snapshot restore closed --yes', 1, /port is closed.*vm_ssh_port/u);
+      writeFileSync(join(lab.folder, 'paddock.yml'), manifest().replace('"vm_cpu"', '"vm_ssh_port":2222,$&'));
+      await lab.check('up');
+      expect(await warnings()).toBe('');
     });
 
     test('with a new host key is repaired by a restart', async () => {

@@ -114,6 +114,13 @@ describe('awaitReady', () => {
     });
   });
 
+  it('names a refused key although the deadline cuts the last login short', async () => {
+    const cutOff = fail(failure('command_failed', { command: { timedOut: true } }));
+    const { programs } = fakeSsh(output(255, '', 'Permission denied (publickey).'), cutOff);
+    const ready = await createTestGuest(programs).awaitReady(target(), { timeoutMs: 5000, signal });
+    expect(ready).toMatchObject({ failures: [{ lockout: { cause: 'login_key' } }] });
+  });
+
   it('gives up well before the timeout if the login key is always refused', async () => {
     const { programs } = fakeSsh(
       output(255, '', 'Connection closed by 127.0.0.1 port 2222'),

@@ -147,7 +147,7 @@ except subprocess.TimeoutExpired:
     program('ssh', "echo 'Connection closed by 127.0.0.1 port 1' >&2; exit 255");
     const refused = await run('exit 0\n');
     expect(refused.ok ? [] : refused.failures.map((each) => describeFailure(each).message)).toEqual([
-      'node node-1: did not answer over ssh (Connection closed by 127.0.0.1 port 1)',
+      expect.stringMatching(/^node node-1: the guest's SSH port is closed\. /u),
     ]);
   });
 
