@@ -50,13 +50,13 @@ export function needsAnotherDisk({ kind, isFirstBoot }: StoppedBoot): boolean {
   return isFirstBoot ? kind !== 'kernel_panic' && kind !== 'emergency_mode' : kind === 'no_bootable_device';
 }
 
-/** A guest at a dead end ignores a request to shut down, so only `stop --force` ends it without a long wait. */
+/** Without the root shell, a guest at a dead end ignores a request to shut down, so it needs `stop --force`. */
 export function stoppedBootCommands(node: string, boot: StoppedBoot): readonly NextCommand[] {
   const stop = ['stop', '--force', node];
   if (needsAnotherDisk(boot)) return boot.isFirstBoot ? [stop, ['recreate', node]] : [['snapshot', 'list']];
   if (boot.kind === 'emergency_mode' && !boot.isFirstBoot)
     return [
-      ['console', node, '--root'],
+      ['console', '--root', node],
       ['restart', node],
     ];
   return boot.kind === 'kernel_panic' || boot.isFirstBoot ? [stop] : [['console', node], stop];

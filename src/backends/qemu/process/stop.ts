@@ -17,6 +17,7 @@ import type { ShutdownOptions, VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
 import { resumeVm } from '../monitor/control.ts';
 import type { QemuHost } from '../files.ts';
+import { isInEmergencyMode, powerOffInRootShell } from './emergency-mode.ts';
 import { findHalt } from './halt.ts';
 import { queryDiskStall, observeVm, inspectRecordedProcess } from './observe.ts';
 import { identityFromError, identify, type IdentityAnswer, openQmp, withVm } from '../monitor/qmp.ts';
@@ -133,6 +134,10 @@ async function waitForShutdown(
   host: QemuHost,
 ): Promise<Result<boolean>> {
   options.onWait?.(waitMs);
+  if (isInEmergencyMode(target)) {
+    const asked = await runIfLockHeld(options, () => powerOffInRootShell(target).then(ok));
+    if (!asked.ok) return asked;
+  }
   const deadline = performance.now() + waitMs;
   const intervalMs = Math.min(host.pressIntervalMs ?? pressIntervalMs, waitMs / minPresses);
   for (;;) {
