@@ -231,6 +231,8 @@ export interface VmConfig extends Omit<NodeSpec, 'disks' | 'shares' | 'nics'>, H
   };
   /** The NICs on the lab's networks, in device order. The first has the inventory address. */
   readonly nics: readonly [VmNic, ...VmNic[]];
+  /** Guest setup has installed the drop-ins that the first boot takes from the firmware. */
+  readonly hasSystemFiles?: boolean;
   /** The VM cannot run until `loadMemory` has succeeded. */
   readonly awaitsMemory?: true;
   /** The CPU model that the awaited memory records. */

@@ -57,6 +57,7 @@ export async function buildVmConfig(context: NodeContext, record: NodeRecord): P
     serialLog: layout.absolute(labPaths.serialLog(record.folder)),
     logFile: layout.absolute(labPaths.qemuLog(record.folder)),
     sockets: layout.sockets(record.uuid),
+    hasSystemFiles: record.guest?.stages.system === 'ok',
     ...savedHardware(record, features),
   });
 }

@@ -9,24 +9,13 @@ import { bootSteps } from '../../lab/boot-steps.ts';
 import { buildCommand } from '../../lab/build-command.ts';
 import { debianSkipReason } from '../../lab/debian-image.ts';
 import { type Lab, openLab } from '../../lab/open-lab.ts';
+import { causedDenials } from '../../lab/root-shell.ts';
 import { spawnCommand } from '../../lab/run-command.ts';
 import { stockImage } from '../../lab/stock-image.ts';
 import { vmProcesses } from '../../lab/vm-processes.ts';
 import { withRealQemu } from '../../lab/with-real-qemu.ts';
 
 const timeoutMs = 60 * 60_000;
-
-/** The denials that Debian's policy gives to Debian's own services. None involves a file or a process of Paddock. */
-const stockDenials = [
-  /\{ dac_read_search \} for +comm="useradd" .*:useradd_t:.*tclass=capability/u,
-  /\{ read \} for +comm="agetty" name="\/" dev="tmpfs" .*:getty_t:.*:tmpfs_t:/u,
-  /\{ search \} for +comm="systemd-journal" name="\/" dev="tmpfs" .*:syslogd_t:.*:tmpfs_t:/u,
-  /\{ read \} for +comm="chronyd" name="chrony-dhcp" .*:chronyd_t:.*:NetworkManager_runtime_t:/u,
-  /\{ relabelfrom \} for +comm="systemd-tmpfile" name="root" .*:systemd_tmpfiles_t:.*:user_home_dir_t:/u,
-];
-
-/** The policy does not let systemd read the drop-ins that Paddock passes through SMBIOS. See the limits in docs/guests.md. */
-const dropInDenial = /\{ read \} for +comm="systemd-debug-g" name="\/" dev="tmpfs" .*:systemd_generator_t:.*:tmpfs_t:/u;
 
 /** The check keeps its temporary lab in the cache, so closing the test's own lab does not end those VMs. */
 function emptyCache(): string {
@@ -75,13 +64,12 @@ withRealQemu(() => {
   describe.skipIf(debianSkipReason !== null)('doctor --boot', { timeout: 2 * timeoutMs }, () => {
     beforeAll(() => void buildCommand(), timeoutMs);
 
-    test('passes on a guest like Rocky Linux, where SELinux denies only the drop-ins', async () => {
+    test('passes on a guest like Rocky Linux, and causes no SELinux denial', async () => {
       const image = stockImage('rocky');
       expect(inspect(image)('blkid -p -O 128MiB -o value -s TYPE "$0"')).toBe('xfs\n');
       const { guest } = await expectPublishedBootToPass('el9', image);
       expect(guest?.selinux).toBe('enforcing');
-      const caused = guest?.denials.filter((denial) => !stockDenials.some((known) => known.test(denial)));
-      expect(caused).toEqual([expect.stringMatching(dropInDenial)]);
+      expect(causedDenials(guest.denials)).toEqual([]);
     });
 
     test('passes on a guest like Ubuntu 26.04', async () => {

@@ -1,5 +1,7 @@
 // Builds the QEMU command line of a VM. Pure: the same configuration always gives the same arguments.
 import type { Uuid } from '../../../core/base/primitives.ts';
+import { emulatedDeviceTimeoutSeconds } from '../../../core/guest/system-files.ts';
+import { findCatalogImage } from '../../../core/image/catalog.ts';
 import { rootSerial, seedSerial } from '../../../core/spec/devices.ts';
 import { gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
 import { hasInternet } from '../../../core/spec/nics.ts';
@@ -150,10 +152,15 @@ function firmwareArgv(firmware: VmConfig['firmware']): readonly string[] {
 
 /** systemd 256 and later read drop-ins for their units from SMBIOS, from the first boot on. Other guests ignore them. */
 function systemdArgv(config: VmConfig): readonly string[] {
-  // Cloud images lock root, so emergency mode would otherwise offer no shell. Only the lab's owner can open the console.
-  const dropIns = new Map([['emergency.service', '[Service]\nEnvironment=SYSTEMD_SULOGIN_FORCE=1\n']]);
-  // An emulated guest on a busy host can need more than the default of 90 s to find a partition.
-  if (config.machine.accelerator === 'tcg') dropIns.set('dev-.device', '[Unit]\nJobRunningTimeoutSec=300\n');
+  // systemd does not label credentials, so SELinux denies reading them.
+  if (findCatalogImage(config.image)?.family.publisher.hasSelinux === true) return [];
+  const dropIns = new Map<string, string>();
+  if (config.hasSystemFiles !== true) {
+    // Cloud images lock root, so emergency mode would otherwise offer no shell. Only the lab's owner can open the console.
+    dropIns.set('emergency.service', '[Service]\nEnvironment=SYSTEMD_SULOGIN_FORCE=1\n');
+    if (config.machine.accelerator === 'tcg')
+      dropIns.set('dev-.device', `[Unit]\nJobRunningTimeoutSec=${emulatedDeviceTimeoutSeconds}\n`);
+  }
   // On recent Ubuntu releases, netplan makes the boot wait for a name server, which a closed node never gets.
   if (!hasInternet(config)) {
     const command = '/usr/lib/systemd/systemd-networkd-wait-online --any';

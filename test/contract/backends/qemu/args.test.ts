@@ -77,6 +77,23 @@ test('a closed node has a restricted network without IPv6, and waits for no name
   ]);
 });
 
+test.each([{ image: 'el10' }, { image: 'alma9' }, { image: 'fedora', internet: false }, { hasSystemFiles: true }])(
+  'a node with %o gets no systemd credentials',
+  (node) => {
+    expect(vmArgv({ ...sampleVm, ...node }, machineProfiles.amd64).join(' ')).not.toContain('io.systemd.credential');
+  },
+);
+
+test("the root shell has a private socket without a log, and a function of the RNG's slot", () => {
+  const features = { ...sampleVm.features, freePageReporting: true };
+  const argv = lines(vmArgv({ ...sampleVm, features }, machineProfiles.amd64));
+  expect(argv.filter((line) => /root-shell|virtio-serial/u.test(line))).toEqual([
+    '-chardev socket,id=root-shell,path=/run/p/8f14e45f/c.r,server=on,wait=off',
+    '-device {"driver":"virtio-serial-pci","id":"ports","addr":"3.3","max_ports":2}',
+    '-device {"driver":"virtserialport","chardev":"root-shell","name":"paddock.root-shell"}',
+  ]);
+});
+
 const arm64Vm: VmConfig = {
   ...sampleVm,
   machine: { ...sampleVm.machine, type: 'virt-7.2', arch: 'arm64', firmware: 'uefi' },
