@@ -11,6 +11,7 @@ export function sha256(text: string): string {
 /** A small amd64 VM with one data disk. Tests override the fields that they need. */
 export const sampleVm: VmConfig = {
   name: 'node-1',
+  image: 'd13',
   uuid: sampleUuid,
   machine: {
     type: 'pc-q35-7.2',
