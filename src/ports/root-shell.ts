@@ -2,7 +2,7 @@
 import type { Result } from '../core/errors/result.ts';
 import type { DetachReason, VmTarget } from './backend.ts';
 
-export interface RootShell {
+export interface RootConsole {
   /**
    * Connects the caller's streams to a new shell, which ends with the session. Fails with `root_shell_unavailable`,
    * `console_busy` or `vm_unreachable` before anything runs, and with `root_shell_lost` afterwards.

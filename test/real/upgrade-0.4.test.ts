@@ -58,8 +58,9 @@ test.each(['bios', 'uefi'])(
     await current('restart');
     expect(withoutBootId(await takeOver())).toEqual(withoutBootId(saved));
     const display = firmware === 'bios' ? '0000:00:1f.7 0x1234 0x1111\n' : '';
+    const added = `0000:00:03.3 0x1af4 0x1003\n${display}`;
     const sorted = (text: string) => text.split('\n').sort();
-    expect((await inGuests(current, listDevices)).map(sorted)).toEqual(devices.map((text) => sorted(text + display)));
+    expect((await inGuests(current, listDevices)).map(sorted)).toEqual(devices.map((text) => sorted(text + added)));
   },
 );
 

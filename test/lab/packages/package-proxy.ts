@@ -50,7 +50,7 @@ export async function startPackageProxy(lab: Pick<Lab, 'folder' | 'enterNetwork'
 }
 
 /** The download is cached per image, because a newer image can conflict with older packages. */
-function downloadPackages(packages: readonly string[]): string {
+export function downloadPackages(packages: readonly string[]): string {
   const record = readFileSync(join(imageCache, 'images', 'local-debian.amd64.json'), 'utf8');
   const { digest } = JSON.parse(record) as { digest: string };
   const key = createHash('sha256')

@@ -73,6 +73,11 @@ withRealQemu(() => {
     expect(lab.vms()).toHaveLength(1);
   });
 
+  test('console --root refers to the serial console on a guest without systemd', async () => {
+    const { stderr } = await lab.check('console meta --root', { stdin: 'true', exit: 4 });
+    expect(stderr).toMatch(/without systemd[^]*^next: paddock console meta$/mu);
+  });
+
   test('ssh in a terminal opens a shell and returns its exit status', async () => {
     const terminal = inTerminal(lab, 'paddock ssh meta; echo "status=$?"');
     await terminal.shows(/[#$] $/u);

@@ -9,7 +9,7 @@ import * as z from 'zod';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { rootShellSocket } from '../../../core/spec/vm.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
-import type { RootShell, ShellEnd, ShellMode } from '../../../ports/root-shell.ts';
+import type { RootConsole, ShellEnd, ShellMode } from '../../../ports/root-shell.ts';
 import { connectSocket } from '../monitor/qmp.ts';
 import { hasChardev, hasClient } from '../monitor/replies.ts';
 import { rootShellChardev } from './args.ts';
@@ -21,7 +21,7 @@ const messagePattern = /\0paddock:(?:ready|exit (\d{1,3}));/u;
 const maxMessageLength = '\0paddock:exit 255;'.length;
 
 /** `timeoutMs` limits the wait for the guest's service. */
-export function qemuRootShell(streams: ConsoleStreams, timeoutMs = 20_000): RootShell {
+export function qemuRootShell(streams: ConsoleStreams, timeoutMs = 20_000): RootConsole {
   return {
     async open(target, mode, signal) {
       const request = await readRequest(streams, mode, signal);

@@ -122,5 +122,5 @@ test.each([
   [{ reason: 'console_busy' }, [{ ...idlePort, filename: 'unix:' }]],
 ])('fails with %o', async (expected, chardevs) => {
   const shell = openShell({ chardevs, serve: (socket) => socket.resume(), timeoutMs: 100 });
-  expect(await shell.run('true')).toMatchObject({ failures: [expected] });
+  expect(await shell.run('true')).toMatchObject({ failures: [{ reason: 'root_shell_unavailable', ...expected }] });
 });
