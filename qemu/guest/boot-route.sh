@@ -74,7 +74,9 @@ route_keep() {
   local gateway="$1" address="$2" event
   ip -4 -o monitor address route rule | {
     # The second attempt covers the time that the monitor needs to start.
-    route_add "$@" || { sleep 1 && route_add "$@"; }
+    route_add "$@"
+    sleep 1
+    route_add "$@"
     while read -r event; do
       case "$event " in
         Deleted*" $gateway "* | Deleted*' 10.0.2.15 '* | Deleted*' table 215 '*) route_add "$@" ;;

@@ -64,7 +64,10 @@ test('memory of 0.3 loads, and its switch is replaced while the nodes run', { ti
   expect(await clone.guest('new', 'cat /sys/class/net/dmz0/statistics/rx_packets')).toBe('0\n');
 });
 
-test('the switch of 0.5 is replaced when a node needs the gateway', { timeout: 20 * 60_000, tags: ['root'] }, async () => {
+test('the switch of 0.5 is replaced when a node needs the gateway', {
+  timeout: 20 * 60_000,
+  tags: ['root'],
+}, async () => {
   const { lab, released, current, expectNoDrift } = openUpgradeLab('0.5.0', twoNodes, { isolateNetwork: true });
   const outside = await openOutside(lab.enterNetwork);
   onTestFinished(outside.stop);

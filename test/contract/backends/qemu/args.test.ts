@@ -74,6 +74,7 @@ test('a closed node has a restricted network without IPv6, and waits for no name
       '[Service]\nExecStart=\nExecStart=/usr/lib/systemd/systemd-networkd-wait-online --any\n',
     ),
     '-netdev {"type":"user","id":"management","hostfwd":[{"str":"tcp:127.0.0.1:40122-:22"}],"restrict":true,"ipv6":false}',
+    '-smbios type=3,asset=paddock-route:10.0.2.2:10.0.2.15',
   ]);
 });
 
@@ -92,6 +93,15 @@ test("the root shell has a private socket without a log, and a function of the R
     '-device {"driver":"virtio-serial-pci","id":"ports","addr":"3.3","max_ports":2}',
     '-device {"driver":"virtserialport","chardev":"root-shell","name":"paddock.root-shell"}',
   ]);
+});
+
+test.each([
+  [{ transport: 'switch', socket: '/run/a.net' }, ['type=3,asset=paddock-route:10.0.2.4:10.10.10.7']],
+  [{ transport: 'bridge', tap: 'tap0' }, []],
+])('vm_default_route: inventory with %j gives the guest %j', (transport, tags) => {
+  const nics = [{ ...sampleVm.nics[0], ...transport }];
+  const argv = vmArgv({ ...sampleVm, address: '10.10.10.7', defaultRoute: 'inventory', nics }, machineProfiles.amd64);
+  expect(argv.filter((arg) => arg.includes('asset='))).toEqual(tags);
 });
 
 const arm64Vm: VmConfig = {
