@@ -1,13 +1,16 @@
 """The vars plugin of a playbook step. It covers the routes that extra variables cannot pin."""
 import os
 
-from ansible import constants
+from ansible import constants, context
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.inventory.host import Host
 from ansible.plugins.action import ActionBase
 from ansible.plugins.connection import ConnectionBase
 from ansible.plugins.vars import BaseVarsPlugin
 from ansible.plugins.vars.host_group_vars import VarsModule as VarsFiles
+from ansible.template import Templar
+from ansible.utils.display import Display
+from ansible.vars.manager import VariableManager
 
 WORK = __file__.rpartition('/ansible_collections/')[0]
 # As extra variables, these would also apply to local tasks and to hosts without a node.
@@ -27,6 +30,8 @@ class VarsModule(BaseVarsPlugin):
             if isinstance(entity, Host):
                 if node_address(entity.vars):
                     variables.update((name, entity.vars[name]) for name in NODE_VARIABLES if name in entity.vars)
+                if entity.vars.get('paddock_root_login'):
+                    variables.pop('ansible_user', None)
             elif entity.name == 'all':
                 record_names(loader, path, entity.get_hosts())
         return variables
@@ -60,6 +65,48 @@ def read_host_vars(loader, path, host):
     except AnsibleError:
         # A host outside the limit may have a vault that the step cannot open.
         return {}
+
+
+def get_variables(manager, play=None, host=None, task=None, *args, **options):
+    variables = original_get_variables(manager, play, host, task, *args, **options)
+    if host and node_address(variables):
+        if task:
+            keyword = task.remote_user or (play and play.remote_user) or context.CLIARGS.get('remote_user')
+            choose_account(manager._loader, variables, keyword)
+        elif 'paddock_login_user' in variables:
+            variables.setdefault('ansible_user', variables['paddock_login_user'])
+    return variables
+
+
+def choose_account(loader, variables, keyword):
+    """A task that asks for root gets it with vm_root_login, and otherwise a warning. Other tasks get the login user."""
+    def is_root(user):
+        return bool(user) and evaluate(loader, variables, user) == 'root'
+
+    if 'paddock_login_user' in variables:
+        wanted = variables.get('ansible_ssh_user') or variables.get('ansible_user') or keyword
+        variables.setdefault('ansible_user', variables['paddock_login_user'])
+        user = evaluate(loader, variables, wanted or '')
+        if user is None:
+            variables['ansible_ssh_user'] = wanted
+        elif 'ansible_ssh_user' not in variables:
+            user = 'root' if user == 'root' else variables['paddock_login_user']
+            variables.update(ansible_user=user, ansible_ssh_user=user)
+    elif not variables.get('paddock_root_login'):
+        if any(map(is_root, (keyword, variables.get('ansible_user'), variables.get('ansible_ssh_user')))):
+            # Ansible shows each text once.
+            Display().warning('paddock: the playbook asks to log in as root, which Paddock sets up only on request. '
+                              'Set vm_root_login: true in the manifest, and run paddock up')
+
+
+def evaluate(loader, variables, value):
+    """None for a template that only the task can evaluate, as in a loop."""
+    if isinstance(value, str) and '{' not in value:
+        return value
+    try:
+        return Templar(loader=loader, variables=variables).template(value)
+    except AnsibleError:
+        return None
 
 
 def execute_module(action, module_name=None, module_args=None, *args, **options):
@@ -111,6 +158,7 @@ def init_connection(connection, *args, **options):
     original_init_connection(connection, *args, **options)
 
 
-# Ansible has no hook for either, and a plugin of the same name would not replace a fully qualified one.
+# Ansible has no hook for these, and a plugin of the same name would not replace a fully qualified one.
+original_get_variables, VariableManager.get_vars = VariableManager.get_vars, get_variables
 original_execute_module, ActionBase._execute_module = ActionBase._execute_module, execute_module
 original_init_connection, ConnectionBase.__init__ = ConnectionBase.__init__, init_connection

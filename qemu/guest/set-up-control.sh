@@ -7,13 +7,15 @@
 #   peer NAMES TYPE KEY             on the control node: a peer's host key
 #   self TYPE KEY NAMES TYPE KEY    on the control node: the control key, then its own names and host key
 #   ports NAMES PORT...             on the control node: the ports on which a node's SSH server may listen
+#   root TYPE KEY                   with vm_root_login: the login key, which root accepts along with the control key
 # An earlier control key is replaced in every account, or removed if there is no new key.
 stage_control() {
-  local user="$1" accepted_key='' private_key='' known_hosts='' host_names='' routes='' keyword value host owner home ssh_dir
+  local user="$1" accepted_key='' private_key='' known_hosts='' host_names='' routes='' root_key='' keyword value host owner home ssh_dir
   while read -r keyword value; do
     case $keyword in
       accept) accepted_key="$value paddock-control$NL" ;;
       private) private_key=$value ;;
+      root) root_key=$value ;;
       ports) routes=$routes$value$NL ;;
       peer | self)
         host=$value
@@ -40,6 +42,8 @@ stage_control() {
   renew_control_copies "$user" "$ssh_dir" "$accepted_key" "$private_key" "$known_hosts" ||
     warn 'the earlier control key cannot be replaced in every account'
   update_authorized_keys "$ssh_dir/authorized_keys" "$owner" "$accepted_key" || warn "$ssh_dir/authorized_keys cannot be written"
+  set_root_keys "$root_key" "${accepted_key% *}" || warn "the authorized_keys of root cannot be written"
+  [ -z "$root_key" ] || check_root_login
   install_port_finder "$ssh_dir" "$owner" "$routes" || warn "$ssh_dir/paddock_connect cannot be written"
   if [ -z "$private_key" ]; then
     remove_control_key "$ssh_dir" "$owner" || warn "the earlier control key cannot be removed from $ssh_dir"
@@ -68,6 +72,32 @@ update_authorized_keys() {
     done <"$file"
   fi
   write_file "$file" 600 "$owner" "$other_keys$accepted_key"
+}
+
+# set_root_keys LOGIN_KEY CONTROL_KEY: without a login key, removes both. The keys go first, because sshd uses the first
+# line for a key, and cloud-init's disable_root may have added a line with a forced command.
+set_root_keys() {
+  local text='' has_keys='' ssh_dir line
+  [ -z "$1" ] || text="$1 paddock-root$NL${2:+$2 paddock-root$NL}"
+  find_account root
+  ssh_dir=${REPLY#* }/.ssh
+  if [ -f "$ssh_dir/authorized_keys" ]; then
+    while IFS= read -r line || [ -n "$line" ]; do
+      case ${line%"$CR"} in *' paddock-root') has_keys=yes ;; *) text=$text$line$NL ;; esac
+    done <"$ssh_dir/authorized_keys"
+  fi
+  [ -n "$1$has_keys" ] || return 0
+  if [ ! -d "$ssh_dir" ]; then (umask 077 && mkdir -p "$ssh_dir") && relabel "$ssh_dir" || return 1; fi
+  write_file "$ssh_dir/authorized_keys" 600 0:0 "$text"
+}
+
+# The server's configuration stays as it is, because a hardening step closes root logins on purpose.
+check_root_login() {
+  case $(sshd -T -C 'user=root,host=10.0.2.2,addr=10.0.2.2' 2>/dev/null </dev/null 9>&-) in
+    *'permitrootlogin no'* | *'permitrootlogin forced'*)
+      warn_about_key_file /etc/ssh/sshd_config 'refuses root despite vm_root_login. To admit it, set PermitRootLogin prohibit-password in a step'
+      ;;
+  esac
 }
 
 install_control_key() {

@@ -81,7 +81,7 @@ revoke_keys() {
   [ -f "$file" ] || return 0
   while IFS= read -r line || [ -n "$line" ]; do
     case ${line%"$CR"} in
-      *' paddock-control') continue ;;
+      *' paddock-control' | *' paddock-root') continue ;;
       "$login_key" | 'ssh-ed25519 '*' '*) ;;
       'ssh-ed25519 '*) continue ;;
     esac

@@ -77,6 +77,8 @@ const edits = {
   interfaceName: onNode('vm_interface', undefined, 'eth1'),
   internet: onNode('vm_internet', undefined, false),
   defaultRoute: onNode('vm_default_route', undefined, 'inventory'),
+  sshPort: onNode('vm_ssh_port', undefined, 2222, 2200),
+  rootLogin: onNode('vm_root_login', undefined, true),
   timezone: onNode('vm_timezone', undefined, 'Europe/Berlin'),
   defaultImage: onLab('vm_image', 'local-base', 'local-other'),
   user: onLab('node_admin_username', undefined, 'operator1'),

@@ -137,6 +137,7 @@ export async function ansibleHosts({ nodes }: ResolvedLab, state: LabState | nul
     hostKey,
     address: spec.address,
     connection: connections.find(({ names }) => names[0] === spec.name) ?? null,
+    rootLogin: state?.lab?.applied[spec.name]?.spec.rootLogin,
     privateInterface: state?.nodes[spec.name]?.guestSetup.outputs.privateInterface ?? undefined,
   }));
 }

@@ -14,6 +14,7 @@ export interface AnsibleHost {
   readonly privateInterface?: string | undefined;
   /** The guest ports on which the SSH server may listen, if it can move. */
   readonly guestSshPorts?: readonly number[];
+  readonly rootLogin?: boolean | undefined;
 }
 
 type Variables = Readonly<Record<string, string | number | boolean>>;
@@ -42,7 +43,12 @@ const noRoute = { ansible_connection: 'ssh', paddock_route: 'none' };
 /** For a step on the host. */
 export function renderStepInventory({ hosts, blockedHosts }: StepHosts, files: SshFiles): string {
   const nodes = hosts.map((host) => {
-    const variables = { ...hostVariables(host, files), ansible_ssh_extra_args: '', paddock_route: host.address };
+    const variables = {
+      ...hostVariables(host, files),
+      ansible_ssh_extra_args: '',
+      paddock_route: host.address,
+      paddock_root_login: host.rootLogin,
+    };
     return [host.hostKey, variables] as const;
   });
   return renderYaml({ all: { hosts: { ...block(blockedHosts), ...Object.fromEntries(nodes) } } });
@@ -59,6 +65,7 @@ export function renderControlInventory({ hosts, blockedHosts }: StepHosts, route
       ...(host.connection && { ansible_control_path: controlPath(host.connection) }),
       ansible_host: host.address,
       paddock_route: host.address,
+      paddock_root_login: host.rootLogin,
       paddock_private_interface: host.privateInterface,
     };
     return [host.hostKey, variables] as const;
@@ -66,14 +73,14 @@ export function renderControlInventory({ hosts, blockedHosts }: StepHosts, route
   return renderYaml({ all: { hosts: { ...block(blockedHosts), ...Object.fromEntries(nodes) } } });
 }
 
-function controlRoute({ address, connection }: AnsibleHost, controlAddress: string): Variables {
+function controlRoute({ address, connection, rootLogin }: AnsibleHost, controlAddress: string): Variables {
   const { ansible_connection, ...route } = loopbackRoute;
   return {
     ...route,
     // A local connection is right only for the control node.
     ...(address !== controlAddress && { ansible_connection }),
     ...{ ansible_ssh_host: address, ansible_port: 22, ansible_ssh_port: 22 },
-    ...(connection && { ansible_user: connection.user, ansible_ssh_user: connection.user }),
+    ...(connection && userVariables(connection, rootLogin)),
     ansible_ssh_private_key_file: '~/.ssh/paddock_control',
   };
 }
@@ -175,7 +182,7 @@ function mayBeTemplate(value: unknown): boolean {
  * Ansible's SSH plugin prefers each `ansible_ssh_*` variable to its short form. Setting the long forms therefore also
  * overrides `host_vars/` files, which outrank every inventory file.
  */
-function hostVariables({ address, connection, privateInterface }: AnsibleHost, files: SshFiles): Variables {
+function hostVariables({ address, connection, privateInterface, rootLogin }: AnsibleHost, files: SshFiles): Variables {
   // Without an entry, Ansible would dial the inventory address on the real network.
   if (connection === null) return { ...blockedRoute, ansible_host: address };
   const route = sshRoute(connection, files);
@@ -185,8 +192,7 @@ function hostVariables({ address, connection, privateInterface }: AnsibleHost, f
     ansible_host: address,
     ansible_port: connection.port,
     ansible_ssh_port: connection.port,
-    ansible_user: connection.user,
-    ansible_ssh_user: connection.user,
+    ...userVariables(connection, rootLogin),
     ansible_ssh_private_key_file: files.loginKey,
     ansible_ssh_args: `${route} -o ControlMaster=auto -o ControlPersist=60s`,
     // pytest-testinfra dials ansible_host as ansible_user, and ignores ansible_ssh_args.
@@ -194,6 +200,11 @@ function hostVariables({ address, connection, privateInterface }: AnsibleHost, f
     ansible_control_path: controlPath(connection),
     ...(privateInterface !== undefined && { paddock_private_interface: privateInterface }),
   };
+}
+
+/** Ansible's variables would hide a project's choice of root. In a step, paddock_step.py chooses between the two accounts. */
+function userVariables({ user }: SshConnection, rootLogin = false): Variables {
+  return rootLogin ? { paddock_login_user: user } : { ansible_user: user, ansible_ssh_user: user };
 }
 
 /** Every node is 127.0.0.1, so a control_path without the port would give them all one connection. */

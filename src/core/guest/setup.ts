@@ -27,6 +27,7 @@ import { filesChecksumCommand, filesListCommand } from './commands.ts';
 import { nicFilesRevision, nicLines } from './nics.ts';
 import { peerKeyTag } from './pending.ts';
 import { isClockOff, type ObservedGuest } from './results.ts';
+import { withoutComment } from './ssh.ts';
 import { systemLines } from './system-files.ts';
 
 /** The desired configuration inside one guest. */
@@ -72,7 +73,11 @@ export function desiredSetup(record: NodeRecord, context: SetupContext): Desired
     names: labMembers(context).map(hostLine),
     address: [`address ${record.address}`, ...nics],
     time: [],
-    control: [...controlLines(record, context), ...(record.name === lab.control ? sshPortLines(context) : [])],
+    control: [
+      ...controlLines(record, context),
+      ...(record.name === lab.control ? sshPortLines(context) : []),
+      ...(spec.rootLogin === true ? ['root'] : []),
+    ],
     // Sorting by path mounts parents before nested mount points.
     disks: withMountOptions(record.spec.disks, spec.disks)
       .filter((disk) => !isRawDisk(disk))
@@ -168,7 +173,7 @@ export function guestSpecHash(
   sha256: Sha256,
 ): SpecHash {
   const disks = node.disks.map(({ options: _options, ...disk }) => ({ ...disk, persistent: false }));
-  const { domain: _domain, sshPort: _sshPort, ...fixed } = withNicLayout(node, {});
+  const { domain: _domain, sshPort: _sshPort, rootLogin: _rootLogin, ...fixed } = withNicLayout(node, {});
   return hashSpec(
     { envelope: { ...envelope, image: '' }, node: { ...fixed, disks, aliases: [], control: false } },
     sha256,
@@ -249,6 +254,8 @@ interface RuntimeInputs {
   readonly blankDisks: readonly string[];
   /** Set if the root disk came from another node: the only login key that the guest keeps. */
   readonly loginKey?: string | undefined;
+  /** The login key, if root accepts it. */
+  readonly rootKey?: string | undefined;
   /** Makes the guest report which managed files the stages have changed. */
   readonly listsFiles?: boolean;
   /** Fresh entropy for the guest's kernel, if it needs a reseed. */
@@ -305,7 +312,7 @@ function stageInput(desired: DesiredSetup, stage: GuestStage, inputs: RuntimeInp
   const { lines } = desired.stages[stage];
   if (stage === 'time') return [`step ${-inputs.clockAheadSeconds}`];
   if (stage === 'disks') return lines.map((line) => diskInput(line, inputs.blankDisks));
-  return stage === 'control' ? lines.flatMap((line) => controlInput(line, inputs.controlKey)) : lines;
+  return stage === 'control' ? lines.flatMap((line) => controlInput(line, inputs)) : lines;
 }
 
 /** Tells the guest whether the disk is known to be empty (`blank`) or may hold data (`unproven`). */
@@ -316,7 +323,8 @@ function diskInput(line: string, blankDisks: readonly string[]): string {
 }
 
 /** Substitutes the real key, which the digested lines refer to only by UUID. */
-function controlInput(line: string, key: RuntimeInputs['controlKey']): readonly string[] {
+function controlInput(line: string, { controlKey: key, rootKey }: RuntimeInputs): readonly string[] {
+  if (line === 'root') return rootKey === undefined ? [] : [`root ${withoutComment(rootKey)}`];
   if (line.startsWith('accept ')) return key === null ? [] : [`accept ${key.publicKey}`];
   if (line.startsWith('self ')) return key === null ? [] : [`self ${key.publicKey} ${line.slice('self '.length)}`];
   if (line.startsWith('private ')) return key === null ? [] : [`private ${key.privateBase64}`];

@@ -55,8 +55,11 @@ export function checkConnection({ address, vars, named }: Host, user: string, no
   const login = vars.connection('ansible_ssh_user') ?? vars.connection('ansible_user');
   const [toAddress, toUser] = [target?.value ?? address, login?.value ?? user];
   const at = toAddress === address ? login?.at : target?.at;
-  if (at === undefined || (toAddress === address && toUser === user)) return;
-  const message = `${named.name}: outside a step, Ansible connects to ${showText(toUser)}@${showText(toAddress)}, but the node is ${user}@${address}; paddock inventory prints the connection settings for the lab`;
+  const lacksRoot = toUser === 'root' && vars.get('vm_root_login')?.value !== true;
+  const acceptsUser = toUser === 'root' ? !lacksRoot : toUser === user;
+  if (at === undefined || (toAddress === address && acceptsUser)) return;
+  const rootHint = lacksRoot ? '. To let playbooks log in as root, set vm_root_login: true' : '';
+  const message = `${named.name}: outside a step, Ansible connects to ${showText(toUser)}@${showText(toAddress)}, but the node is ${user}@${address}; paddock inventory prints the connection settings for the lab${rootHint}`;
   notify({ level: 'warning', reason: 'connection_differs', at, message });
 }
 

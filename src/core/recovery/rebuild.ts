@@ -303,12 +303,12 @@ function isDone({ steps }: Operation, name: NodeName): boolean {
 }
 
 /**
- * Applies sizes, names, the SSH port, mount options and persistence. node.json has the current NICs. A spec that differs in any
+ * Applies sizes, names, SSH settings, mount options and persistence. node.json has the current NICs. A spec that differs in any
  * other way was meant for another instance.
  */
 function applyInPlaceChanges(spec: NodeSpec, { spec: requested }: ResolvedNode): NodeSpec {
-  const { cpus, memoryBytes, rootDiskBytes, aliases, domain, sshPort } = requested;
-  const { domain: _domain, sshPort: _sshPort, ...kept } = spec;
+  const { cpus, memoryBytes, rootDiskBytes, aliases, domain, sshPort, rootLogin } = requested;
+  const { domain: _domain, sshPort: _sshPort, rootLogin: _rootLogin, ...kept } = spec;
   const disks = withMountOptions(spec.disks, requested.disks).map((disk) => {
     const { sizeBytes, persistent } = requested.disks.find(({ id }) => id === disk.id) ?? disk;
     return { ...disk, sizeBytes, persistent: disk.persistent || persistent };
@@ -322,6 +322,7 @@ function applyInPlaceChanges(spec: NodeSpec, { spec: requested }: ResolvedNode):
     disks,
     ...(domain !== undefined && { domain }),
     ...(sshPort !== undefined && { sshPort }),
+    ...(rootLogin !== undefined && { rootLogin }),
   };
   const { userDataSha256, control } = spec;
   return canonicalJson(updated) ===

@@ -55,6 +55,8 @@ export const nodeSpecSchema = z.strictObject({
   domain: text.exactOptional(),
   /** The guest port to which a step moves the SSH server. Absent for 22. */
   sshPort: positiveInt.exactOptional(),
+  /** True if root accepts the lab's keys. Otherwise absent. */
+  rootLogin: flag.exactOptional(),
 });
 
 type Named = Pick<NodeSpec, 'name' | 'domain' | 'aliases'>;

@@ -25,7 +25,8 @@ export async function forwardWarnings(ports: ForwardPorts, record: NodeRecord): 
   const recorded = activeForwards(record);
   const working = new Set(recorded.length === 0 ? [] : await workingForwards(ports, record));
   const forwards = recorded.filter((forward) => !working.has(forward));
-  if (await lacksSshRoute(ports, record)) forwards.push(`127.0.0.1:${record.sshPort}:${guestSshPorts(record)[0]}`);
+  if (await lacksSshRoute(ports, record))
+    forwards.push(['127.0.0.1', record.sshPort, guestSshPorts(record)[0]].join(':'));
   return forwards.length === 0 ? [] : [warning('forwards_closed', { node: record.name, forwards })];
 }
 

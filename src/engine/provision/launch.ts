@@ -232,6 +232,7 @@ function ansibleHosts(context: JobContext): Promise<readonly AnsibleHost[]> {
       address,
       connection: target.value,
       guestSshPorts: guestSshPorts(record),
+      rootLogin: context.state.lab?.applied[name]?.spec.rootLogin,
       ...(privateInterface !== undefined && { privateInterface }),
     };
   });

@@ -256,6 +256,7 @@ async function prepareSetup(
       listsFiles: hasEditedFiles(desired, guestInfo),
       clockAheadSeconds: observed.clockAheadSeconds,
       controlKey: key.kind === 'loaded' ? encodeKey(key.key) : null,
+      rootKey: key.kind === 'loaded' ? key.rootKey : undefined,
       blankDisks: run.includes('disks') ? await findBlankDisks(context) : [],
     },
   );
@@ -270,7 +271,7 @@ function scriptTimeoutMs(context: NodeContext): number {
 
 type ControlKey =
   | { readonly kind: 'not_needed' | 'pending' }
-  | { readonly kind: 'loaded'; readonly key: GuestKey }
+  | { readonly kind: 'loaded'; readonly key: GuestKey; readonly rootKey: string | undefined }
   | { readonly kind: 'failed'; readonly failures: readonly Failure[] };
 
 /** Loads the key with which the control node logs in to its peers. The key is `pending` until `up` assigns one. */
@@ -279,7 +280,10 @@ async function loadControlKey(context: NodeContext, desired: DesiredSetup): Prom
   const keyId = getLab(context).controlKey;
   if (keyId === null) return { kind: 'pending' };
   const key = await context.ports.guest.controlKey(keyId);
-  return key.ok ? { kind: 'loaded', key: key.value } : { kind: 'failed', failures: key.failures };
+  if (!key.ok) return { kind: 'failed', failures: key.failures };
+  const rootKey = desired.stages.control.lines.includes('root') ? await context.ports.guest.loginKey() : ok(undefined);
+  if (!rootKey.ok) return { kind: 'failed', failures: rootKey.failures };
+  return { kind: 'loaded', key: key.value, rootKey: rootKey.value };
 }
 
 /** Returns the mount points of the data disks that are proven never to have been written. */

@@ -21,7 +21,7 @@ async function expectPort(port, target = lab) {
   const command = 'echo ${SSH_CONNECTION##* }';
   writeFileSync(config, await target.output('ssh-config'));
   expect(execFileSync('ssh', ['-F', config, 'web', command], { encoding: 'utf8' })).toBe(`${port}\n`);
-  expect(await target.guest('meta', `ssh web '${command}'`)).toBe(`${port}`);
+  expect(await target.guest('meta', `ssh web '${command}'`)).toBe(`${port}\n`);
 }
 
 describe('vm_ssh_port', { timeout: 600_000 }, () => {
@@ -83,6 +83,23 @@ describe('vm_ssh_port', { timeout: 600_000 }, () => {
     await copy.check('start');
     await expectPort(2222, copy);
     await copy.check('purge --yes');
+  });
+
+  test('root accepts only the keys of its own lab, and only with vm_root_login', async () => {
+    const keys = (target) => target.guest('web', 'sudo cat /root/.ssh/authorized_keys', { trim: true });
+    const copy = lab.named('copy');
+    writeFileSync(lab.manifest, manifest({ vm_root_login: true }));
+    await lab.check('up');
+    await lab.check('snapshot save open');
+    await lab.check('clone copy');
+    for (const each of [lab, copy]) expect(await each.guest('meta', 'ssh root@web id -un')).toBe('root\n');
+    expect(new Set(`${await keys(lab)}\n${await keys(copy)}`.split('\n')).size).toBe(4);
+    await copy.check('purge --yes');
+    writeFileSync(lab.manifest, manifest());
+    for (const command of ['up', 'snapshot restore open --yes']) {
+      await lab.check(command);
+      expect(await keys(lab), command).toBe('');
+    }
   });
 
   test('a step moves the server back after the variable is removed', async () => {

@@ -21,6 +21,7 @@ function node(name: string, known: Known = {}): NodeRecord {
   const { controlKey = key, hostKey: publicKey = hostKey(name), phase = 'committed', lines } = known;
   const told = { stages: { control: { lines: lines ?? [] } } } as unknown as DesiredSetup;
   const resources = {
+    spec: {},
     hostKey: buildResource('host_key', 'complete', { outputs: { publicKey } }),
     guestSetup: buildResource('guest', 'complete', {
       outputs: lines === undefined ? {} : { peers: peerKeyTags(told) },
