@@ -25,7 +25,7 @@ async function serve(controlSocket: string, monitorSocket: string): Promise<void
       if (request?.forwards !== undefined) {
         await relay.configure(request.forwards);
         router?.close();
-        router = request.ssh ? new SshRouter(dialer, request.ssh) : null;
+        router = request.ssh ? new SshRouter(dialer, request.ssh, router) : null;
         if ((await router?.open()) === false) router = null;
       }
       client.end(request === null ? '' : encodeMessage({ forwards: relay.forwards, ssh: router?.route ?? null }));

@@ -37,10 +37,11 @@ export class SshRouter {
   readonly #dialer: GuestDialer;
   readonly #server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => void this.#serve(client));
   readonly #candidates: readonly Candidate[];
-  #lastVerified: Candidate | null = null;
+  #lastVerified: Candidate | null;
   #firstMismatchMs: number | null = null;
 
-  constructor(dialer: GuestDialer, route: SshRoute) {
+  /** `previous` is the router that this one replaces. It knows where a changed host key would appear. */
+  constructor(dialer: GuestDialer, route: SshRoute, previous: SshRouter | null = null) {
     this.route = route;
     this.#dialer = dialer;
     this.#candidates = route.guestPorts.map((guestPort) => ({
@@ -50,6 +51,8 @@ export class SshRouter {
       verifiedAs: null,
       scan: null,
     }));
+    const lastPort = previous === null ? undefined : previous.#lastVerified?.forward.guestPort;
+    this.#lastVerified = this.#candidates.find(({ forward }) => forward.guestPort === lastPort) ?? null;
   }
 
   /** Returns false if the port is busy. */

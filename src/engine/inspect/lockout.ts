@@ -33,44 +33,60 @@ export async function findLockouts(
   signal: AbortSignal,
 ): Promise<ReadonlyMap<NodeName, Lockout>> {
   const limit = pLimit(maxParallelLogins);
-  const found = await Promise.all(records.map((record) => limit(findLastingLockout, ports, record, signal)));
+  const found = await Promise.all(records.map((record) => limit(findLockout, ports, record, signal)));
   const lockouts = new Map<NodeName, Lockout>();
   for (const [index, { name }] of records.entries()) if (found[index]) lockouts.set(name, found[index]);
   return lockouts;
 }
 
-async function findLastingLockout(
+async function findLockout(ports: LockoutPorts, record: NodeRecord, signal: AbortSignal): Promise<Lockout | null> {
+  const lockout = await withOldConnection(ports, record, await findRefusal(ports, record, signal));
+  if (lockout?.mayBeBooting !== true) return lockout;
+  const log = await ports.hypervisor.watchConsole(vmTarget(ports.layout, record), AbortSignal.abort(), () => undefined);
+  return readBootProgress(log).isUp ? lockout : null;
+}
+
+/** Tries a new login to a guest that is known to be up. Later steps can still use its open connections. */
+export async function findRefusal(
   ports: LockoutPorts,
   record: NodeRecord,
   signal: AbortSignal,
 ): Promise<Lockout | null> {
-  let lockout = await diagnoseLogin(ports, record, signal);
-  if (lockout?.mayBeBooting === true) {
-    const vm = vmTarget(ports.layout, record);
-    const log = await ports.hypervisor.watchConsole(vm, AbortSignal.abort(), () => undefined);
-    if (!readBootProgress(log).isUp) return null;
-  }
+  let lockout = await tryLogin(ports, record, signal);
   for (const delayMs of closedPortRetryDelaysMs) {
     if (lockout?.cause !== 'closed_port') break;
     await ports.clock.sleep(delayMs, signal);
-    lockout = await diagnoseLogin(ports, record, signal);
+    lockout = await tryLogin(ports, record, signal);
   }
   return lockout;
 }
 
-/** Tries one new login with sudo. Returns null if it works, and also if the guest may only be slow. */
+/** Tries one new login. If the guest refuses it, reserves an open connection for the repair. */
 export async function diagnoseLogin(
   ports: LockoutPorts,
   record: NodeRecord,
   signal: AbortSignal,
 ): Promise<Lockout | null> {
+  return withOldConnection(ports, record, await tryLogin(ports, record, signal));
+}
+
+/** Returns null if the login and sudo work, and also if the guest may only be slow. */
+async function tryLogin(ports: LockoutPorts, record: NodeRecord, signal: AbortSignal): Promise<Lockout | null> {
   const target = guestTarget(record);
   if (!target.ok || signal.aborted) return null;
   const login = await ports.guest.tryNewLogin(target.value, signal);
   if (login === 'accepted') return null;
-  const lockout = login === 'inconclusive' ? await findFilteredPort(ports, record, target.value, signal) : login;
+  return login === 'inconclusive' ? findFilteredPort(ports, record, target.value, signal) : login;
+}
+
+async function withOldConnection(
+  { guest }: LockoutPorts,
+  record: NodeRecord,
+  lockout: Lockout | null,
+): Promise<Lockout | null> {
   if (lockout === null || isSudoRefusal(lockout) || lockout.cause === 'host_key') return lockout;
-  const hasOpenConnection = await ports.guest.keepOldConnection(target.value);
+  const target = guestTarget(record);
+  const hasOpenConnection = target.ok && (await guest.keepOldConnection(target.value));
   return hasOpenConnection ? { ...lockout, hasOpenConnection, mayBeBooting: false } : lockout;
 }
 

@@ -101,7 +101,7 @@ withRealQemu(() => {
     test('by sudo leaves the next step pending, and is named by a restore and a clone', async () => {
       setSteps('sed -i s/NOPASSWD:// /etc/sudoers', 'true');
       await expectOutput('up', 1, /did not run step step-1.*NOPASSWD/u);
-      expect((await lab.json('plan')).nodes[0].steps.at(-1).status).toBe('pending');
+      expect((await lab.json('plan')).steps.at(-1).nodes[0].status).toBe('pending');
       await lab.check('snapshot save password');
       await expectOutput('snapshot restore password --yes', 0, /NOPASSWD/u);
       await expectOutput('clone copy', 7, /NOPASSWD/u);

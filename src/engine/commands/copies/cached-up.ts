@@ -6,6 +6,7 @@ import { findCacheObstacle, type Miss } from '../../../core/copy/templates.ts';
 import { type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { givenUpDisks } from '../../../core/plan/actions.ts';
 import type { CacheReport, OperationReport } from '../../../core/report/reports.ts';
+import type { Warning } from '../../../core/warnings/catalog.ts';
 import { needsNewInstance } from '../../assess/needs.ts';
 import { finishCloudInit } from '../../provision/cloud-init.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
@@ -41,9 +42,15 @@ class CachedBuild {
   #booted: NonNullable<CacheReport['booted']> = [];
   /** Null unless the command builds the whole lab. */
   #saver: TemplateSaver | null = null;
+  /** The warning that followed the last step. */
+  #lockedOut: Extract<Warning, { reason: 'guest_locked_out' }> | null = null;
 
   constructor(ports: EnginePorts, request: CachedUpRequest, budgetBytes: number) {
-    this.#ports = ports;
+    const emit: EnginePorts['events']['emit'] = (event) => {
+      if (event.kind === 'warning' && event.warning.reason === 'guest_locked_out') this.#lockedOut = event.warning;
+      ports.events.emit(event);
+    };
+    this.#ports = { ...ports, events: { emit } };
     this.#request = request;
     this.#budgetBytes = budgetBytes;
   }
@@ -102,6 +109,9 @@ class CachedBuild {
     const saver = this.#saver;
     const { result, reason } = this.#lookup;
     const needsSave = saver !== null && result !== 'hit';
+    // The wait for cloud-init needs a login, and its failure would fail the command.
+    if (needsSave && this.#lockedOut !== null && report.status === 'complete')
+      return this.#withCache(report, saver.refuseLockedOutLab(this.#lockedOut.node, this.#lockedOut.lockout));
     const finished = needsSave ? await finishCloudInit(this.#ports, report, this.#request.signal) : report;
     let saving: Saving = { saved: null, notSaved: null };
     if (result === 'skipped') return this.#withCache(finished, saving);

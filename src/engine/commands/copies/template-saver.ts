@@ -12,6 +12,7 @@ import type { TemplateRecord } from '../../../core/copy/templates.ts';
 import { describeFailure } from '../../../core/errors/catalog.ts';
 import { describeLockoutCause } from '../../../core/errors/lockout.ts';
 import type { Failure } from '../../../core/errors/result.ts';
+import type { Lockout } from '../../../core/guest/lockout.ts';
 import { settingsStepName } from '../../../core/provision/model.ts';
 import { isRunning } from '../../../core/provision/progress.ts';
 import type { CacheReport } from '../../../core/report/reports.ts';
@@ -19,7 +20,7 @@ import type { LabState, NodeRecord } from '../../../core/state/model.ts';
 import { warning } from '../../../core/warnings/catalog.ts';
 import { askGuest } from '../../inspect/ask-guest.ts';
 import { probeGuests } from '../../inspect/guests.ts';
-import { findLockouts } from '../../inspect/lockout.ts';
+import { findRefusal } from '../../inspect/lockout.ts';
 import { settleShares } from '../../inspect/saved-shares.ts';
 import { findMemoryBlockers } from '../../preflight/saved-vm.ts';
 import { guestTarget } from '../../runtime/context.ts';
@@ -55,6 +56,10 @@ interface Mark {
 
 export function describeFailures(failures: readonly Failure[]): string {
   return failures.map((each) => describeFailure(each).message).join('; ');
+}
+
+function lockoutRefusal(node: string, lockout: Lockout): Refusal {
+  return { reason: 'guest_modified', problem: `a copy of ${node} could not start: ${describeLockoutCause(lockout)}` };
 }
 
 export class TemplateSaver {
@@ -108,8 +113,16 @@ export class TemplateSaver {
       events.emit({ kind: 'note', text: `saved the lab as template ${saved}` });
       return { saved, notSaved: null };
     }
-    events.emit({ kind: 'warning', node: null, warning: warning('template_not_saved', { problem: saved.problem }) });
-    return { saved: null, notSaved: saved.reason };
+    return this.#refuse(saved);
+  }
+
+  refuseLockedOutLab(node: string, lockout: Lockout): Saving {
+    return this.#refuse(lockoutRefusal(node, lockout));
+  }
+
+  #refuse({ reason, problem }: Refusal): Saving {
+    this.#ports.events.emit({ kind: 'warning', node: null, warning: warning('template_not_saved', { problem }) });
+    return { saved: null, notSaved: reason };
   }
 
   async #saveCheckpoint(state: LabState, steps: number): Promise<boolean> {
@@ -149,15 +162,7 @@ export class TemplateSaver {
     if (!state.ok) return { reason: 'save_failed', problem: describeFailures(state.failures) };
     const running = Object.values(state.value?.nodes ?? {}).filter(isRunning);
     const { signal } = this.#build.request;
-    const [locked] = await findLockouts(this.#ports, running, signal);
-    if (locked !== undefined) {
-      const [name, lockout] = locked;
-      return {
-        reason: 'guest_modified',
-        problem: `a copy of ${name} could not start: ${describeLockoutCause(lockout)}`,
-      };
-    }
-    const refusals = await Promise.all(running.map((record) => this.#checkSudo(record)));
+    const refusals = await Promise.all(running.map((record) => this.#checkAccess(record)));
     const refusal = refusals.find((each) => each !== null);
     if (refusal !== undefined) return refusal;
     const answers = await probeGuests(this.#ports, { state: state.value, running, signal, patienceMs });
@@ -180,8 +185,11 @@ export class TemplateSaver {
     return null;
   }
 
-  /** A copy needs sudo to replace the keys of its template. This also covers a sudo that is missing or broken. */
-  async #checkSudo(record: NodeRecord): Promise<Refusal | null> {
+  /** A copy needs a new login and sudo to replace the keys of its template. */
+  async #checkAccess(record: NodeRecord): Promise<Refusal | null> {
+    const lockout = await findRefusal(this.#ports, record, this.#build.request.signal);
+    if (lockout !== null) return lockoutRefusal(record.name, lockout);
+    // sudo can also be missing or broken.
     const target = guestTarget(record);
     if (!target.ok) return null;
     const { status, detail } = await askGuest(this.#ports, target.value, ['sudo', '-n', 'true']);

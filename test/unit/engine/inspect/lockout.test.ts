@@ -131,6 +131,12 @@ test('the cache saves nothing after the step that locks Paddock out', async () =
   vi.spyOn(ports.guest, 'tryNewLogin').mockImplementation(async () =>
     host.steps.runs.length === 0 ? 'accepted' : refusal('login_key'),
   );
+  const reservedAfter = [];
+  vi.spyOn(ports.guest, 'keepOldConnection').mockImplementation(
+    async () => reservedAfter.push(host.steps.runs.at(-1)) > 0,
+  );
   const { cache } = valueOf(await cachedUp(ports, withSteps(['name: harden, run: one', 'name: later, run: two'])));
   expect(cache).toMatchObject({ saved: null, notSaved: 'guest_modified', checkpoints: [{ steps: 0 }] });
+  // A checkpoint must leave the open connection to the next step, which may open the firewall again.
+  expect(reservedAfter.filter((run) => !run.endsWith('later'))).toEqual([]);
 });
