@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { openQmp } from '../../../../src/backends/qemu/monitor/qmp.ts';
+import { GuestDialer } from '../../../../src/backends/relay/guest-dialer.ts';
 import { PortRelay } from '../../../../src/backends/relay/port-relay.ts';
 import { createHostResources } from '../../../../src/host/system/resources.ts';
 import { installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
@@ -28,7 +29,7 @@ test('a change of forwards names the missing monitor, unless the cause is uncert
 test('the relay resets its clients, and logs each refusal of QEMU once', async () => {
   const { target } = await launchFake();
   const monitor = must(await openQmp(target.sockets.probe, 5_000));
-  const relay = new PortRelay(monitor);
+  const relay = new PortRelay(new GuestDialer(monitor));
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(async () => {
     write.mockRestore();
