@@ -63,7 +63,7 @@ route_demote_management() {
 # route_wait GATEWAY ADDRESS: a NIC without a carrier gets no address, which must not fail the boot.
 route_wait() {
   local tries=0
-  until route_add "$@" || [ "$tries" -ge 15 ]; do
+  until route_add "$@" || [ "$tries" -ge 30 ]; do
     tries=$((tries + 1))
     sleep 1
   done

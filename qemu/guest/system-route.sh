@@ -36,6 +36,7 @@ RestartSec=5
 " && install_unit paddock-route-wait.service multi-user.target "[Unit]
 Description=Wait for the default route of the lab
 DefaultDependencies=no
+After=systemd-udev-trigger.service
 After=systemd-networkd.service NetworkManager.service networking.service network.service wicked.service
 Before=network.target network-online.target
 

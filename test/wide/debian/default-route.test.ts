@@ -67,7 +67,7 @@ withRealQemu(() => {
         expect.soft(facts).toMatchObject({ address: '10.10.10.10', interface: await findNic() });
         expect.soft(await shell('cat /run/early-route')).toMatch(throughGateway());
         expect.soft(await shell(`${download()}; ${download('10.0.2.2')}`)).toBe('ok\nok');
-        expect.soft(await shell('journalctl -b | grep "ordering cycle" || :')).toBe('');
+        expect.soft(await shell('journalctl -b _PID=1 | grep "ordering cycle" || :')).toBe('');
       };
       const expectRouteToReturn = () =>
         expect.poll(() => shell(printRoute), { timeout: 120_000, interval: 2_000 }).toMatch(throughGateway());
