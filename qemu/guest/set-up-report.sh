@@ -104,9 +104,9 @@ write_file() {
 }
 
 # relabel PATH: gives one file or directory the SELinux label that the policy defines for its path.
-# SELinux logs a denial when a confined program, such as restorecon or modprobe, inherits the input or the lock.
+# SELinux logs a denial when a confined program, such as restorecon or modprobe, inherits a file or the lock.
 relabel() {
-  if has_selinux; then restorecon "$1" </dev/null 2>/dev/null 9>&- || :; fi
+  if has_selinux; then restorecon "$1" </dev/null >/dev/null 2>&1 9>&- || :; fi
 }
 
 has_selinux() { [ -e /sys/fs/selinux/enforce ]; }
