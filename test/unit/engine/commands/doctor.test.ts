@@ -146,6 +146,8 @@ test('images of another architecture are labeled', async () => {
 
 test('denied ping sockets are a limit, and the report names the setting', async () => {
   const report = await look([], ({ resources }) => ({ resources: { ...resources, canPing: () => false } }));
-  expect(report.findings.filter(({ state }) => state !== 'ok')).toMatchObject([{ name: 'ping', state: 'limited' }]);
+  expect(report.findings.filter(({ state }) => state !== 'ok')).toMatchObject([
+    { name: 'ping', state: 'limited', failures: [{ reason: 'ping_denied' }] },
+  ]);
   expect(doctorText(report, drawn)).toContain('sysctl net.ipv4.ping_group_range=');
 });
