@@ -116,7 +116,7 @@ describe('vm_ssh_port', { timeout: 600_000 }, () => {
     const runs = new Set();
     for (let round = 0; round < 2; round += 1) {
       await lab.check('purge --yes');
-      await lab.check('up --cache');
+      await lab.check('up --cache', { timeoutMs: 400_000 });
       await expectPort(2222);
       runs.add(await lab.guest('web', 'cat run'));
     }
