@@ -8,6 +8,7 @@ const stockDenials = [
   /\{ read \} for +comm="agetty" name="\/" dev="tmpfs" .*:getty_t:.*:tmpfs_t:/u,
   /\{ search \} for +comm="systemd-journal" name="\/" dev="tmpfs" .*:syslogd_t:.*:tmpfs_t:/u,
   /\{ read \} for +comm="chronyd" name="chrony-dhcp" .*:chronyd_t:.*:NetworkManager_runtime_t:/u,
+  /\{ create \} for +comm="sshd-session" name="wtmp\.db" .*:sshd_t:.*:var_log_t:/u,
   /\{ relabelfrom \} for +comm="systemd-tmpfile" name="root" .*:systemd_tmpfiles_t:.*:user_home_dir_t:/u,
 ];
 
