@@ -88,7 +88,7 @@ test('vm_cache alone predicts a rebuild only if one is in question', async () =>
     const { plan, state, desired } = planRequest(it, text);
     return predictsRebuild(plan, { option, desired, state });
   };
-  const needsRecreate = plain.replace('/data', '/other');
+  const needsRecreate = plain.replace('/data', '/data, fs: xfs');
   expect([editStep(plain), needsRecreate].map((text) => predicts(text))).toEqual([true, true]);
   const everyday = [plain, plain.replace('256MiB', '512MiB'), editStep(plain).replace('vm_cache: true', '')];
   expect(everyday.map((text) => predicts(text))).toEqual([false, false, false]);
