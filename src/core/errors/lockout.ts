@@ -36,7 +36,7 @@ export function describeLockoutCause({ cause, user, detail }: Lockout): string {
 
 function advice(node: string, { cause, user, hasOpenConnection }: Lockout, run: CommandFormatter): string {
   const shell = (): string =>
-    `${hasOpenConnection === true ? 'that connection or ' : ''}${run(['console', '--root', node])}`;
+    `${hasOpenConnection === true ? 'that connection or ' : ''}${run(['console', '--root', node])} (on local-mini, omit --root)`;
   switch (cause) {
     case 'login_key':
       return `To put the key back, run ${run(['restart', node])}. Otherwise use ${shell()} to add the lab's keys/login.pub to ~${user}/.ssh/authorized_keys, and to check that file's permissions and AllowUsers in sshd_config`;
