@@ -13,7 +13,7 @@ const backlog = 4096;
 const qemuTimeoutMs = 60_000;
 const pollIntervalMs = 5;
 
-export interface GuestPort {
+export interface DialTarget {
   readonly forward: PortForward;
   /** Accepts the clients of the forward. */
   readonly server: Server;
@@ -47,7 +47,7 @@ export class GuestDialer {
     return false;
   }
 
-  connect(guestPort: GuestPort): Promise<Attempt | null> {
+  connect(guestPort: DialTarget): Promise<Attempt | null> {
     return this.#enqueue(async () => {
       // A forward that was removed while the client waited must not be opened in QEMU again.
       if (guestPort.server.listening) guestPort.qemuPort ??= await this.#openQemuPort(guestPort.forward);

@@ -4,14 +4,14 @@ import { createServer, type Socket } from 'node:net';
 import pLimit, { type LimitFunction } from 'p-limit';
 import type { PortForward } from '../../core/spec/spec.ts';
 import { forwardRule } from '../qemu/monitor/replies.ts';
-import { abort, type GuestDialer, type GuestPort, join, listen } from './guest-dialer.ts';
+import { abort, type GuestDialer, type DialTarget, join, listen } from './guest-dialer.ts';
 
 /** Connections that follow each other within this time form a burst. */
 const burstGapMs = 1_000;
 /** How long each attempt in a burst waits for the guest to answer. */
 const attemptTimeoutsMs = [250, 500, 1_000, 2_000];
 
-interface Listener extends GuestPort {
+interface Listener extends DialTarget {
   /** Each port has its own queue, so that a slow server does not delay the others. */
   readonly enqueue: LimitFunction;
   lastPassedAtMs: number;

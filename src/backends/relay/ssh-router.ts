@@ -3,7 +3,7 @@
 import { createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SshRoute } from '../../ports/backend.ts';
-import { abort, type Attempt, type GuestDialer, type GuestPort, join, listen, loopback } from './guest-dialer.ts';
+import { abort, type Attempt, type GuestDialer, type DialTarget, join, listen, loopback } from './guest-dialer.ts';
 import { lacksHostKey, peekBanner, scanHostKey } from './ssh-probes.ts';
 
 /** A guest whose network is up accepts or refuses a connection within this time, unless a firewall drops it. */
@@ -13,7 +13,7 @@ const lateBannerTimeoutMs = 5_000;
 /** At boot, another server can start this much earlier than the node's. */
 const otherServerGraceMs = 60_000;
 
-interface Candidate extends GuestPort {
+interface Candidate extends DialTarget {
   /**
    * The banner, and the preferred ports that were open, when this port showed the node's key. The key is not checked
    * again until either differs, because a check costs a key exchange, for which OpenSSH also penalizes the client.

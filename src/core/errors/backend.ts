@@ -295,7 +295,7 @@ export const qemuTexts = {
       [{ no_device: 'restart', no_service: 'console', no_answer: 'console', paused: 'status' }[problem], node],
     ],
     explanation:
-      'console --root needs a running guest with systemd. A node from Paddock 0.5 or earlier needs up, and a restart if it was running.',
+      'The root shell needs a running guest with systemd. A node from Paddock 0.5 or earlier needs up, and a restart if it was running.',
   },
   root_shell_lost: {
     class: 'conflict',
