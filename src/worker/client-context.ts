@@ -125,7 +125,7 @@ function clientStepHost(
   };
 }
 
-/** Only the serial console uses the streams. It switches to raw mode for as long as it reads the input. */
+/** Only `console` uses the streams. It switches to raw mode for as long as it reads the input. */
 function consoleStreams({ client, consoleInput }: ClientSession): Streams {
   const stdout = new Writable({
     writev(chunks, done) {

@@ -83,6 +83,8 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
     playbooks: new Map(),
     download: null,
   };
+  // An operation that waits only for the user's input has not stalled.
+  session.consoleInput.on('resume', () => void caller.awaitAnswer(once(session.consoleInput, 'pause')));
   client.closed.addEventListener('abort', () => {
     stop.abort('SIGHUP');
   });
