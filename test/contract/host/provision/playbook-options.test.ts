@@ -77,6 +77,7 @@ async function runStep(runOn: string, options: string, ...plays: object[]) {
   const ports = {
     layout,
     stepHost,
+    guest: { awaitReady: async () => ({ ok: true, value: { info: {} } }) },
     clock: { now: () => new Date().toISOString() },
     manifests: createManifestFiles(process.stdin),
     identifiers: createIdentifiers(),
@@ -99,7 +100,7 @@ async function runStep(runOn: string, options: string, ...plays: object[]) {
   }));
   const secrets = { byStep: new Map(), inherited: new Map() };
   const run = { provisioning, secrets, signal: new AbortController().signal };
-  const context = { ports, run, state: { nodes: { a, b } }, payloads: new Map() };
+  const context = { ports, run, state: { lab: { id: 'lab', applied: {} }, nodes: { a, b } }, payloads: new Map() };
   const job = { step: provisioning.steps[1], records: [a], attempt: { digest: 'digest' } };
   if (runOn === 'host') {
     let output = '';
