@@ -169,6 +169,9 @@ export function repeatedFlags(options: RetryOptions): readonly string[] {
 /** Returns the commands that resume only the unfinished work, in order. */
 export function retryCommands(command: string, report: OperationReport, repeated: Repeated): readonly NextCommand[] {
   if (report.status === 'complete') return [];
+  // Repeating the restore would undo the repair of a lock-out.
+  const isLockedOut = report.failures.some(({ failure: each }) => 'lockout' in each && each.lockout !== undefined);
+  if (command === 'snapshot restore' && isLockedOut) return [];
   if (report.cache?.rebuildCommand !== undefined) return [report.cache.rebuildCommand];
   if (report.remainder === undefined) return [retryCommand(command, report, repeated)];
   return finishRecreateCommands(report.remainder, {
