@@ -77,7 +77,9 @@ update_authorized_keys() {
 # set_root_keys LOGIN_KEY CONTROL_KEY: without a login key, removes both. The keys go first, because sshd uses the first
 # line for a key, and cloud-init's disable_root may have added a line with a forced command.
 set_root_keys() {
-  local text='' has_keys='' ssh_dir line
+  local text='' has_keys='' ssh_dir line flag=/var/lib/paddock/root-login
+  # With this file, the checksum of the managed files also covers root's keys, which costs a call of sudo.
+  if [ -n "$1" ]; then mkdir -p "${flag%/*}" && true >"$flag"; elif [ -e "$flag" ]; then rm -f "$flag"; fi
   [ -z "$1" ] || text="$1 paddock-root$NL${2:+$2 paddock-root$NL}"
   find_account root
   ssh_dir=${REPLY#* }/.ssh

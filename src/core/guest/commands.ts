@@ -17,6 +17,8 @@ const sharedFiles =
 const printManagedLines = String.raw`sed -n -e '/^# paddock[ shares]* begin.\{0,1\}$/,/^# paddock[ shares]* end.\{0,1\}$/p' -e '/ paddock-control.\{0,1\}$/p'`;
 /** ssh ignores these files if others have access to them. */
 const privateFiles = '~/.ssh/paddock_control ~/.ssh/config';
+const rootKeysFile = '/root/.ssh/authorized_keys';
+const printRootKeys = "grep ' paddock-root'";
 const printAccess = "stat -Lc '%a %u'";
 
 /**
@@ -28,6 +30,7 @@ export const filesChecksumCommand = [
   '{ [ -e /var/lib/paddock/hostname-released ] || cat /proc/sys/kernel/hostname /etc/hostname',
   `[ ! -e ${mountHelper} ] || cat ${mountHelper}`,
   `${printManagedLines} ${sharedFiles}`,
+  `[ ! -e /var/lib/paddock/root-login ] || sudo -n ${printRootKeys} ${rootKeysFile} </dev/null`,
   `if [ -e ~/.ssh/paddock_control ]; then cat ${controlFiles}`,
   `${printAccess} ${privateFiles}`,
   'fi',
@@ -40,6 +43,7 @@ export const filesListCommand = (
     [printManagedLines, sharedFiles],
     ['cat', `${mountHelper} ${controlFiles}`],
     [printAccess, privateFiles],
+    [printRootKeys, rootKeysFile],
   ] as const
 )
   .map(

@@ -102,6 +102,14 @@ describe('vm_ssh_port', { timeout: 600_000 }, () => {
     }
   });
 
+  test("up puts back root's keys", async () => {
+    writeFileSync(lab.manifest, manifest({ vm_root_login: true }));
+    await lab.check('up');
+    await lab.guest('web', 'sudo rm /root/.ssh/authorized_keys');
+    await lab.check('up');
+    expect(await lab.guest('meta', 'ssh root@web id -un')).toBe('root\n');
+  });
+
   test('a step moves the server back after the variable is removed', async () => {
     writeFileSync(lab.manifest, manifest({}, [{ name: 'back', hosts: 'web', run: moveSshServer(22) }]));
     await lab.check('up');
