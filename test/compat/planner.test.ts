@@ -81,7 +81,10 @@ test('outcomes, hashes and permissions are those of 0.5', {
     for (const command of commands) {
       const now = permission(authorize({ ...command, plan }));
       if (hasNewReload && command.command === 'reload')
-        for (const { kind } of now.grants ?? []) expect(kind, label).toBe('restart');
+        expect(
+          now.grants?.find(({ kind }) => kind !== 'restart'),
+          label,
+        ).toBeUndefined();
       else expect(now, label).toEqual(permission(released.authorize({ ...command, plan: old })));
       for (const { kind } of now.grants ?? []) seen.add(`${command.command} grants ${kind}`);
     }

@@ -12,7 +12,8 @@ function run({ hasSelinux }, commands: string) {
   });
   const script = `. "$0/set-up-report.sh"; . "$0/set-up-shares.sh"
 has_selinux() { ${hasSelinux}; }
-restorecon() { echo "relabel $1: $(cat "$1")"; }
+exec 7>&1
+restorecon() { echo "relabel $1: $(cat "$1")" >&7; }
 ${commands}`;
   return execFileSync('sh', ['-c', script, shippedScripts], { cwd, encoding: 'utf8' });
 }
@@ -26,7 +27,7 @@ test.each([
   ['restorecon', 'relabel file'],
   ['modprobe', 'load_share_driver missing'],
 ])('%s inherits neither the input nor the lock', (program, command) => {
-  const probe = `${program}() { cat; if (: >&9) 2>/dev/null; then echo lock; fi; echo ran; }`;
+  const probe = `${program}() { cat; if (: >&9) 2>/dev/null; then echo lock; fi; echo ran; } >&7`;
   expect(run({ hasSelinux: true }, `${probe}; exec 9>lock; echo input | ${command}`)).toBe('ran\n');
 });
 
