@@ -17,9 +17,9 @@ export async function openOutside(enterNetwork: readonly string[]) {
   const program = join(import.meta.dirname, 'outside-servers.program.ts');
   const { lines, stop } = await startServer({ enterNetwork }, program, Object.keys(addresses));
   /** Returns the requests that arrived while the guest called every server. */
-  const reachedBy = async (guest: Guest) => {
+  const reachedBy = async (guest: Guest, timeoutSeconds: number) => {
     const before = lines.length;
-    expect(await guest(callScript)).toContain('called');
+    expect(await guest(callScript(timeoutSeconds))).toContain('called');
     return [...new Set(lines.slice(before))].sort();
   };
   return {
@@ -29,10 +29,10 @@ export async function openOutside(enterNetwork: readonly string[]) {
       const requests = Object.keys(addresses).flatMap((address) =>
         ['http', 'udp', 'dns'].map((protocol) => `${protocol} ${address} probe`),
       );
-      expect(await reachedBy(guest)).toEqual(expect.arrayContaining([...requests, 'dns 127.0.0.1 proxy']));
+      expect(await reachedBy(guest, 60)).toEqual(expect.arrayContaining([...requests, 'dns 127.0.0.1 proxy']));
     },
     async expectClosed(guest: Guest) {
-      expect(await reachedBy(guest)).toEqual([]);
+      expect(await reachedBy(guest, 3)).toEqual([]);
     },
   };
 }
@@ -47,7 +47,7 @@ export function withOutsideResolver(directory: string) {
 const dnsQuery = (name: string) => `\\0\\1\\1\\0\\0\\1\\0\\0\\0\\0\\0\\0\\5${name}\\0\\0\\1\\0\\1`;
 
 /** Runs as root. It first gives itself the routes of an open node, as a guest that wants to get out would. */
-const callScript = `
+const callScript = (timeoutSeconds: number) => `
 nic=$(ip -o -4 address | awk '/ 10[.]0[.]2[.]15/ { print $2 }')
 ip route del unreachable 10.0.2.3/32
 echo 0 >/proc/sys/net/ipv6/conf/$nic/disable_ipv6
@@ -59,7 +59,7 @@ ip -6 address add fec0::99/64 dev $nic
 ip -6 route add 2001:db8::9 via fec0::2 dev $nic
 while ip -6 address show dev $nic | grep -q tentative; do sleep 0.2; done
 for address in ${Object.values(addresses).join(' ')}; do
-  timeout 3 bash -c 'exec 3<>/dev/tcp/$0/8080; printf "GET /probe HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3' $address &
+  timeout ${timeoutSeconds} bash -c 'exec 3<>/dev/tcp/$0/8080; printf "GET /probe HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3' $address &
   bash -c 'echo probe >/dev/udp/$0/9000; printf "${dnsQuery('probe')}" >/dev/udp/$0/53' $address
 done
 bash -c 'printf "${dnsQuery('proxy')}" >/dev/udp/10.0.2.3/53'
