@@ -43,8 +43,7 @@ shell_session() {
   read -r request size columns type || return
   case $request in
     paddock-script) shell_run_script "$size" ;;
-    # The cat of uutils uses splice, which can lock the pipe while it waits for the port.
-    paddock-terminal) { dd bs=4096 2>/dev/null; kill -s KILL 0; } | shell_open_terminal "$size" "$columns" "$type" 2>&1 ;;
+    paddock-terminal) { cat; kill -s KILL 0; } | shell_open_terminal "$size" "$columns" "$type" 2>&1 ;;
   esac
 }
 
