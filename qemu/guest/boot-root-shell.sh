@@ -43,8 +43,14 @@ shell_session() {
   read -r request size columns type || return
   case $request in
     paddock-script) shell_run_script "$size" ;;
-    paddock-terminal) { cat; kill -s KILL 0; } | shell_open_terminal "$size" "$columns" "$type" 2>&1 ;;
+    paddock-terminal) { shell_copy_keys; kill -s KILL 0; } | shell_open_terminal "$size" "$columns" "$type" 2>&1 ;;
   esac
+}
+
+# Passes each byte on at once. With the cat or dd of uutils, typed keys did not arrive.
+shell_copy_keys() {
+  # shellcheck disable=SC2016  # for the inner shell
+  env 'LC_ALL=C' bash --norc -c 'while IFS= read -r -d "" -n 1; do printf %c "$REPLY"; done'
 }
 
 # shell_run_script BYTES: the output goes through a pipe, so that a daemon that the script starts cannot keep the port.

@@ -21,7 +21,9 @@ function openShell({ mode = { kind: 'script' }, chardevs = [idlePort], serve, ti
   const folder = temporaryDirectory('paddock-shell-');
   const script = join(folder, 'shell.sh');
   const functions = readFileSync('qemu/guest/boot-root-shell.sh', 'utf8').replace(`command -v ${lacks}`, 'false');
-  writeFileSync(script, `${functions.replaceAll(/(?<=[" =])\/(?:run|root)\b/gu, folder)}"shell_$@"\n`);
+  // A terminal must not depend on a cat that passes on partial lines.
+  const cat = mode === terminal ? 'cat() { grep --line-buffered ""; }\n' : '';
+  writeFileSync(script, `${cat}${functions.replaceAll(/(?<=[" =])\/(?:run|root)\b/gu, folder)}"shell_$@"\n`);
   const runSession = (socket) => {
     spawn('sh', [script, 'session'], { detached: true, stdio: [socket, socket, 'ignore'] });
     socket.destroy();
