@@ -68,7 +68,7 @@ withRealQemu(() => {
     write(manifest.replace('nodename: node-1', 'nodename: node-1, vm_alias: [db]'));
     const refused = await lab.runJson(`up --expect-plan ${planHash}`);
     expect(refused).toMatchObject({ exit: 4, json: { reason: 'plan_changed', nodes: ['node-1'] } });
-    expect(refused.json.message).toContain('node-1 (now unchanged, vm_alias none → db)');
+    expect(refused.json.message).toContain('node-1 (now update, vm_alias none → db)');
     write(manifest);
     expect((await lab.runJson(`up --expect-plan ${planHash}`)).exit).toBe(0);
   });
@@ -78,7 +78,7 @@ withRealQemu(() => {
     const terminal = inTerminal(lab, 'paddock destroy node-1');
     await terminal.shows(/Type node-1 to confirm/u);
     expect(terminal.screen()).toMatch(/deletes root disk, 1GiB, last written 2\d{3}-\d\d-\d\d \d\d:\d\d UTC/u);
-    expect(terminal.screen()).toMatch(/keeps {3}disk \/data, 64MiB, last written /u);
+    expect(terminal.screen()).toMatch(/keeps {3}persistent disk \/data, 64MiB, last written /u);
     expect(terminal.screen()).toContain('keeps   node meta');
     terminal.type('yes\n');
     expect(await terminal.ended).toBe(130);
