@@ -28,7 +28,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # The runner's restriction also binds the ordinary users of the share tests in this container.
       - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: .ci/run --full --shard "$SHARD"
