@@ -244,9 +244,12 @@ for candidate; do
   (exec 2>/dev/null && has_host_key "$candidate" && echo "$candidate") &
 done | read -r found
 exec 3<>"/dev/tcp/$host/${found:-$port}" || exit
-# The cat of BusyBox uses sendfile, which locks the pipe while it waits for the socket.
-dd bs=65536 <&0 >&3 2>/dev/null &
-exec dd bs=65536 <&3 2>/dev/null
+# The cat of BusyBox uses sendfile, which locks the pipe while it waits for the socket. The cat and dd of uutils can
+# hold data back, but the systems that use them have Perl.
+copy=(dd bs=65536)
+! type -P perl >/dev/null || copy=(perl -C0 -e "\$| = 1; print while sysread STDIN, \$_, 65536")
+"${copy[@]}" <&0 >&3 2>/dev/null &
+exec "${copy[@]}" <&3 2>/dev/null
 '
 }
 
