@@ -1,7 +1,7 @@
 // The archive format: a tar file with a description, the files of a frozen lab, and their checksums, in that order.
 import * as z from 'zod';
 import { type Infer, matching, nodeName, parseJson, positiveInt, text, validate } from '../base/schema.ts';
-import { frozenFiles, type FrozenLab, frozenLabSchema } from '../copy/model.ts';
+import { frozenFiles, type FrozenLab, frozenLabSchema, type FrozenNode } from '../copy/model.ts';
 import { fail, failure, ok, type Result } from '../errors/result.ts';
 import { findLabProblem } from './lab-checks.ts';
 
@@ -14,15 +14,21 @@ export const maxTextBytes = 4 * 2 ** 20;
 /**
  * Increase the version with every change that an earlier release would refuse or misread, and keep reading the earlier
  * versions. Version 2 has other digests for `copy` steps, which Paddock 0.3 would take for edits. Version 3 lets a
- * node have its own `macSeed`, or be closed. Version 4 adds mount options and the default route.
+ * node have its own `macSeed`, or be closed. Version 4 adds mount options, the default route and SSH settings.
  */
 export const archiveFormat = { format: 'paddock-lab', version: 4 } as const;
 
 /** The oldest version that can describe the lab. */
 export function archiveVersionFor({ nodes }: FrozenLab): number {
-  if (nodes.some(({ applied }) => applied.spec.disks.some(({ options }) => options !== undefined))) return 4;
-  if (nodes.some(({ applied }) => applied.spec.defaultRoute !== undefined)) return 4;
+  if (nodes.some(needsVersion4)) return 4;
   return nodes.some(({ macSeed, applied }) => macSeed !== undefined || applied.spec.internet === false) ? 3 : 2;
+}
+
+function needsVersion4({ applied: { spec }, guestSshPorts }: FrozenNode): boolean {
+  const mountOptions = spec.disks.map(({ options }) => options);
+  return [...mountOptions, spec.defaultRoute, spec.sshPort, spec.rootLogin, guestSshPorts].some(
+    (value) => value !== undefined,
+  );
 }
 
 const headSchema = z.object({ format: z.literal(archiveFormat.format), version: positiveInt, writtenBy: text });

@@ -128,6 +128,15 @@ describe('an imported lab', () => {
     expect(archiveVersionFor(lab)).toBe(4);
   });
 
+  test.each([
+    ['a default route', ({ spec }) => Object.assign(spec, { defaultRoute: 'inventory' })],
+    ['an SSH port', ({ spec }) => Object.assign(spec, { sshPort: 2222 })],
+    ['an earlier SSH port', ({ node }) => Object.assign(node, { guestSshPorts: [22, 2222] })],
+    ['root logins', ({ spec }) => Object.assign(spec, { rootLogin: true })],
+  ])('needs version 4 for %s', (_, change) => {
+    expect(archiveVersionFor(fit(change).lab)).toBe(4);
+  });
+
   test('gets no share, public port, bridge or protection from the archive', () => {
     const { lab, db, changes } = fit(({ lab: archived, node, spec }) => {
       setPolicy(archived, 'runtime', { network: 'bridge' });
