@@ -119,7 +119,7 @@ async function controlPlaybook(
   const peers = findPeers(context, job);
   const facts = peers.length === 0 ? {} : { '.paddock-facts.yml': renderFactsPlaybook(peers) };
   const { stepArguments = [], ...settings } = playbookSettings(job.step);
-  const hosts = await ansibleHosts(context);
+  const hosts = await ansibleHosts(context, job.step);
   const hasInventory = addsInventory(stepArguments);
   const routesFrom = hasInventory ? site.address : null;
   const inventories = {
@@ -189,7 +189,7 @@ export async function runPlaybookOnHost(
 
   return ports.stepHost.runPlaybook({
     inventory: run.provisioning.inventory,
-    hosts: await ansibleHosts(context),
+    hosts: await ansibleHosts(context, step),
     blockedHosts: run.provisioning.blockedHosts,
     peers: findPeers(context, job),
     facts: { run: { digest: job.attempt.digest, at: ports.clock.now() }, nodes: factOwners(context, job) },
@@ -221,12 +221,13 @@ function findPeers({ run, state }: JobContext, { step, records }: NewJob): reado
   return peers.map(({ hostKey }) => hostKey);
 }
 
-function ansibleHosts(context: JobContext): Promise<readonly AnsibleHost[]> {
+function ansibleHosts(context: JobContext, step: ProvisionStep): Promise<readonly AnsibleHost[]> {
   const hosts = context.run.provisioning.nodes.map(async ({ name, hostKey, address }): Promise<AnsibleHost> => {
     const record = context.state.nodes[name];
     const target = record === undefined || record.phase === 'destroyed' ? null : guestTarget(record);
     if (record === undefined || target?.ok !== true) return { hostKey, address, connection: null };
-    const privateInterface = await findPrivateInterface(context, record, true);
+    // A silent node outside the step must not delay it.
+    const privateInterface = await findPrivateInterface(context, record, step.digests.has(name));
     return {
       hostKey,
       address,
