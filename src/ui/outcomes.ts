@@ -14,6 +14,7 @@ import {
 } from './errors.ts';
 import { operationJson, operationText } from './status.ts';
 import { suggestedByWarnings } from './warnings.ts';
+import { lockoutOf } from '../core/guest/lockout.ts';
 
 export interface Output {
   /** Printed for `--json` and `--yaml`. */
@@ -170,7 +171,7 @@ export function repeatedFlags(options: RetryOptions): readonly string[] {
 export function retryCommands(command: string, report: OperationReport, repeated: Repeated): readonly NextCommand[] {
   if (report.status === 'complete') return [];
   // Repeating the restore would undo the repair of a lock-out.
-  const isLockedOut = report.failures.some(({ failure: each }) => 'lockout' in each && each.lockout !== undefined);
+  const isLockedOut = lockoutOf(report.failures.map((each) => each.failure)) !== undefined;
   if (command === 'snapshot restore' && isLockedOut) return [];
   if (report.cache?.rebuildCommand !== undefined) return [report.cache.rebuildCommand];
   if (report.remainder === undefined) return [retryCommand(command, report, repeated)];

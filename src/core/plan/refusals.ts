@@ -5,6 +5,7 @@ import type { Failure } from '../errors/result.ts';
 import { hasChange } from './changes.ts';
 import type { LabPlan, PlanAction, PlannedCommand, PlanNode } from './model.ts';
 import { reloadOpens } from './next.ts';
+import { commandArguments } from './command.ts';
 
 /** Reason codes are a released interface, so they follow the outcome. */
 const reasonsByOutcome = {
@@ -84,7 +85,8 @@ function canReloadNow({ name, next, afterResume }: PlanNode): boolean {
 }
 
 function reloadCommand(nodes: readonly PlanNode[]): NextCommand {
-  return ['reload', ...(nodes.some((node) => hasChange(node, 'share')) ? ['--shares'] : []), ...namesOf(nodes)];
+  const shares = nodes.some((node) => hasChange(node, 'share'));
+  return commandArguments({ verb: 'reload', scope: namesOf(nodes), ...(shares && { shares }) });
 }
 
 function namesOf(nodes: readonly PlanNode[]): readonly NodeName[] {
