@@ -222,7 +222,7 @@ export interface Plan {
     /** The command that performs the action, or must precede it. Null if the node is settled or blocked. */
     readonly next?: string | null;
   }[];
-  /** The reasons why `up` would be refused. */
+  /** The reasons why `up` or another needed command would be refused. */
   readonly blocked?: readonly (Failure & { readonly next: readonly string[] })[];
   /** The commands that apply the plan, in the order to run them. */
   readonly next?: readonly string[];

@@ -365,7 +365,7 @@ export const variables = {
     details: [
       'The maximum is 24 hours. After import or recover --adopt, the defaults apply until the next up.',
       'Setup gets one more minute for each data disk, and three more with vm_user_data. If cloud-init is still running after two minutes, the node becomes ready with a warning.',
-      'Under TCG, systemd 256 and later wait five minutes instead of 90 s for the devices in /etc/fstab.',
+      'Under TCG, systemd waits five minutes instead of 90 s for the devices in /etc/fstab. At the first boot, that needs systemd 256 or later.',
     ],
     example: '30m',
     defaultHelp: '5m for the login and 1m for setup, or 20m and 3m under TCG',
