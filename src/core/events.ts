@@ -19,10 +19,16 @@ export type StepPhase =
   | 'unfinished'
   | 'pending';
 
+/** The options that select the lab of an event, if that is not the lab of the command. */
+interface OtherLab {
+  readonly lab: string | null;
+  readonly home: string | null;
+}
+
 /** Events are for display only and never affect what a command does. */
 export type Event =
   | { readonly kind: 'note'; readonly text: string }
-  | { readonly kind: 'warning'; readonly node: NodeName | null; readonly warning: Warning }
+  | { readonly kind: 'warning'; readonly node: NodeName | null; readonly warning: Warning; readonly about?: OtherLab }
   | { readonly kind: 'download'; readonly progress: DownloadProgress }
   /** Sent when a wait lasts longer than a second. */
   | { readonly kind: 'waiting'; readonly node: NodeName | null; readonly what: string; readonly timeoutMs: number }
@@ -71,12 +77,13 @@ export type Event =
       readonly step: string;
       readonly text: string;
     }
-  | { readonly kind: 'node_failed'; readonly node: NodeName; readonly failure: Failure }
+  | { readonly kind: 'node_failed'; readonly node: NodeName; readonly failure: Failure; readonly about?: OtherLab }
   | { readonly kind: 'operation_closed'; readonly operationId: Uuid; readonly status: string };
 
-/** An event as the user sees it: a warning has become text, with commands that select the user's lab. */
+/** An event as the user sees it: a warning or failure has become text, with commands that select the user's lab. */
 export type DisplayEvent =
-  | Exclude<Event, { readonly kind: 'warning' }>
+  | Exclude<Event, { readonly kind: 'warning' | 'node_failed' }>
+  | { readonly kind: 'node_failed'; readonly node: NodeName; readonly text: string }
   | {
       readonly kind: 'warning';
       readonly node: NodeName | null;

@@ -92,7 +92,7 @@ export function nextLiveModel(model: LiveModel, event: DisplayEvent, atMs: numbe
         model,
       );
     case 'node_failed':
-      return updateRow(model, { node: event.node, atMs, stage: describeFailure(event.failure).message, result: 'bad' });
+      return updateRow(model, { node: event.node, atMs, stage: event.text, result: 'bad' });
     case 'operation_closed':
       if (event.status !== 'complete') return model;
       // Some steps report no result of their own.
@@ -163,7 +163,7 @@ export function eventLine(event: DisplayEvent, verbose: boolean): string | null 
     case 'provision_output':
       return `${event.nodes.length === 1 ? event.nodes.join() : event.step} | ${plainOutput(event.text)}`;
     case 'node_failed':
-      return `${nodeLabel(event.node)}: error: ${describeFailure(event.failure).message}`;
+      return `${nodeLabel(event.node)}: error: ${event.text}`;
     case 'operation_closed':
       return verbose ? `operation ${event.operationId}: ${event.status}` : null;
     default:

@@ -2,7 +2,7 @@
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { DisplayEvent, Event } from '../core/events.ts';
 import { type DescribedWarning, describeWarning, type Warning } from '../core/warnings/catalog.ts';
-import { formatCommand, type InvocationOptions } from './errors.ts';
+import { failureJson, formatCommand, type InvocationOptions } from './errors.ts';
 
 function formatWarning(warning: Warning, options: InvocationOptions): DescribedWarning {
   return describeWarning(warning, (command) => formatCommand(command, options));
@@ -21,8 +21,11 @@ export function warningsJson(
   return { warnings: warningDetails.map(({ message }) => message), warningDetails };
 }
 
-export function toDisplayEvent(event: Event, options: InvocationOptions): DisplayEvent {
-  if (event.kind !== 'warning') return event;
+export function toDisplayEvent(event: Event, invocation: InvocationOptions): DisplayEvent {
+  if (event.kind !== 'warning' && event.kind !== 'node_failed') return event;
+  const options = event.about === undefined ? invocation : { file: null, ...event.about };
+  if (event.kind === 'node_failed')
+    return { kind: event.kind, node: event.node, text: failureJson(event.failure, options).message };
   const { reason, message, next } = formatWarning(event.warning, options);
   return { kind: 'warning', node: event.node, text: message, reason, next };
 }

@@ -31,7 +31,7 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
     const { cloneLab } = await import('../../engine/commands/copies/clone.ts');
     const fill = async (ports: LabPorts): Promise<Result<Cloned>> => {
       const isTemporary = 'sibling' in target ? target.isTemporary : 'home' in target;
-      const report = await cloneLab(source, ports, { ...options, isTemporary });
+      const report = await cloneLab(source, withOwnEvents(ports, target, context), { ...options, isTemporary });
       return report.ok ? ok({ report: report.value, scope: null, home: ports.layout.home }) : report;
     };
     if ('name' in target) {
@@ -43,6 +43,19 @@ export function clone(request: CloneRequest, context: OperationContext): Promise
     const ports = await context.contextOf(labAt(home)).ports();
     return ports.ok ? fill(ports.value) : ports;
   });
+}
+
+/** The commands in the clone's warnings and failures must not act on the source. */
+function withOwnEvents(ports: LabPorts, target: CloneRequest['target'], { env }: OperationContext): LabPorts {
+  // A server does not know the lab's name on the client.
+  if ('sibling' in target) return ports;
+  // PADDOCK_HOME overrides --lab.
+  const lab = 'name' in target && env['PADDOCK_HOME'] === undefined ? target.name : null;
+  const about = { lab, home: lab === null ? ports.layout.home : null };
+  const emit: LabPorts['events']['emit'] = (event) => {
+    ports.events.emit(event.kind === 'warning' || event.kind === 'node_failed' ? { ...event, about } : event);
+  };
+  return { ...ports, events: { emit } };
 }
 
 /** Removes what a failed clone or import has left, unless that is a usable lab. Returns true if nothing remains. */

@@ -4,6 +4,7 @@ import { failure } from '../../../src/core/errors/result.ts';
 import type { NodeName, Uuid } from '../../../src/core/base/primitives.ts';
 import { noNode } from '../../../src/core/plan/actions.ts';
 import { eventLine } from '../../../src/ui/progress.ts';
+import { toDisplayEvent } from '../../../src/ui/warnings.ts';
 
 const meta = 'meta' as NodeName;
 const step = { kind: 'step_changed', node: meta, action: 'create_root_disk', disk: null } as const;
@@ -71,13 +72,29 @@ describe('progress event lines', () => {
     expect(eventLine(event, true)).toEqual(verbose);
   });
 
+  it.each([
+    [undefined, 'source'],
+    [{ lab: 'copy', home: null }, 'copy'],
+  ])('selects the lab in the commands of a failure about %j', (about, lab) => {
+    const lockout = { cause: 'closed_port', user: 'dba', detail: '' };
+    const event = {
+      kind: 'node_failed',
+      node: meta,
+      failure: failure('guest_not_ready', { node: meta, lockout }),
+      about,
+    };
+    expect(eventLine(toDisplayEvent(event, { file: null, home: null, lab: 'source' }), false)).toContain(
+      `paddock --lab ${lab} console --root meta`,
+    );
+  });
+
   it('shows the message of a failure', () => {
     const event = {
       kind: 'node_failed',
       node: meta,
       failure: failure('port_taken', { port: 80, address: '127.0.0.1', holder: null }),
     } as const;
-    expect(eventLine(event, false)).toBe(
+    expect(eventLine(toDisplayEvent(event, { file: null, home: null }), false)).toBe(
       'meta: error: port 127.0.0.1:80 is in use by another program. Free the port and retry',
     );
   });
