@@ -103,7 +103,7 @@ export function openLab(options: LabOptions): Lab {
     const directory = defaults.env?.['PADDOCK_HOME'] ?? home;
     const withOptions = (more: CommandOptions) => labWith(mergeOptions(defaults, more));
     return {
-      ...{ folder, home: directory, cache, manifest, env: usual, enterNetwork, enterHost, uid },
+      ...{ folder, home: directory, cache, manifest, env: { ...usual, ...defaults.env }, enterNetwork, enterHost, uid },
       ...commandsOf(spawn, defaults, () => consoleTails(directory), checkUnits),
       with: withOptions,
       named: (name) => withOptions({ env: { PADDOCK_HOME: join(folder, '.paddock-labs', name) } }),
