@@ -51,6 +51,10 @@ case $(setting CACHE_PLUGIN ,) in
   *) export ANSIBLE_CACHE_PLUGIN=jsonfile ANSIBLE_CACHE_PLUGIN_CONNECTION="$paddock_facts" ANSIBLE_CACHE_PLUGIN_PREFIX='' ;;
 esac
 
+# A busy or emulated guest can need more than Ansible's 10 seconds for a login or for sudo.
+case $paddock_settings in *"
+DEFAULT_TIMEOUT(default)"*) export ANSIBLE_TIMEOUT=60 ;; esac
+
 # The last extra variables outrank all others. Old versions of reset_connection evaluate no templates, so the only
 # template is within one word.
 paddock_value=$(printf %s "$paddock_work/transport" | sed "s/'/''/g")

@@ -250,3 +250,13 @@ describe.each([
     expect([status, output]).toEqual([1, expect.stringContaining('gone.ini')]);
   });
 });
+
+fullTest.each([
+  ['', '60'],
+  ['timeout = 7', '7'],
+])('with "%s" in ansible.cfg, a login may take %s seconds', async (setting, seconds) => {
+  write('ansible.cfg', `[defaults]\n${setting}\n`);
+  const raw = `printf {{ lookup('config', 'DEFAULT_TIMEOUT') }} >${root}/result`;
+  await runStep('host', '', { hosts: 'a', tasks: [{ raw }] });
+  expect(result()).toBe(seconds);
+});
