@@ -5,10 +5,10 @@ const allowedImports = {
   engine: ['ports', 'core'],
   backends: ['ports', 'core'],
   host: ['ports', 'core'],
-  vagrant: ['core'],
+  convert: ['core'],
   ui: ['api', 'core'],
-  api: ['engine', 'backends', 'host', 'vagrant', 'ports', 'core'],
-  cli: ['api', 'ui', 'vagrant', 'ports', 'core'],
+  api: ['engine', 'backends', 'host', 'convert', 'ports', 'core'],
+  cli: ['api', 'ui', 'convert', 'ports', 'core'],
   worker: ['api', 'ui', 'ports', 'core'],
   library: ['api', 'ui', 'core'],
 };
@@ -53,10 +53,10 @@ module.exports = {
       to: { pathNot: '^(src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|fast-json-stable-stringify|ipaddr\\.js)/)' },
     },
     {
-      name: 'vagrant-is-pure',
+      name: 'convert-is-pure',
       severity: 'error',
-      comment: 'the translation of a Vagrantfile performs no I/O',
-      from: { path: '^src/vagrant/' },
+      comment: 'the translation of a Vagrantfile or an inventory performs no I/O',
+      from: { path: '^src/convert/' },
       to: { dependencyTypes: ['core'], pathNot: '^(node:)?path$' },
     },
     {

@@ -1,5 +1,5 @@
 # Evaluates a Vagrantfile against a stand-in for Vagrant, and prints its settings as JSON. The request arrives as JSON on
-# stdin. src/vagrant/recording.ts describes both. This code must run on Ruby 2.6, which macOS ships.
+# stdin. src/convert/vagrant/recording.ts describes both. This code must run on Ruby 2.6, which macOS ships.
 
 # Vagrant has loaded these by the time it reads a Vagrantfile, so files use them without `require`.
 %w[erb etc fileutils ipaddr json open3 pathname securerandom set shellwords socket stringio tempfile time uri yaml].each do |name|

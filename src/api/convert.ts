@@ -1,14 +1,14 @@
 // Evaluates a Vagrantfile and translates it. Nothing is written.
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { parseJson } from '../core/base/schema.ts';
 import { lastLine } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { maxManagedHosts } from '../core/manifest/validate.ts';
 import { needsHostIds } from '../core/spec/share-access.ts';
-import type { Overrides } from '../vagrant/project.ts';
-import { answerSchema, type Provider, type RecorderRequest, type Recording } from '../vagrant/recording.ts';
-import { withoutPrivateKeys } from '../vagrant/secrets.ts';
-import { translate, type Translation } from '../vagrant/translate.ts';
+import type { Overrides } from '../convert/vagrant/project.ts';
+import { answerSchema, type Provider, type RecorderRequest, type Recording } from '../convert/vagrant/recording.ts';
+import { withoutPrivateKeys } from '../convert/vagrant/secrets.ts';
+import { translate, type Translation } from '../convert/vagrant/translate.ts';
 import { inspectPath, listLinks, listNames, runRuby, withEmptyDirectory } from './adapters.ts';
 import { probeShareServer, userHome } from './compose.ts';
 import { type Environment, packageRoot } from './environment.ts';
@@ -60,6 +60,7 @@ export function convertVagrantfile(caller: Caller, request: ConversionRequest): 
     if (!recording.ok) return recording;
     const server = await probeShareServer(caller);
     const project = {
+      root: dirname(vagrantfile),
       vagrantfile,
       manifest,
       recordedHome: home,

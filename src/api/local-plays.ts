@@ -32,7 +32,7 @@ export async function checkLocalPlays(
 
 /** An inventory is a file, a directory or a list of hosts. Ansible reports one that cannot be read. */
 async function listHosts(manifests: ManifestFiles, source: string, directory: string | null): Promise<string[]> {
-  const { parseInventory } = await import('../vagrant/ansible-inventory.ts');
+  const { parseInventory } = await import('../convert/vagrant/ansible-inventory.ts');
   const hosts = source.includes(',') ? source.split(',').map((host) => host.trim()) : [];
   const path = await manifests.expandPath(source, directory);
   const paths = path === null ? [] : [path];

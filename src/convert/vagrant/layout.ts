@@ -1,7 +1,7 @@
 // Arranges translated machines as an inventory: common values in `all.vars`, and a group for each kind of machine.
 import type { Inventory } from './ansible-inventory.ts';
 import { writeProvision } from './blocks.ts';
-import type { Options } from './recording.ts';
+import type { Options } from '../values.ts';
 import { nameSteps, type Step } from './steps.ts';
 
 export interface Host {

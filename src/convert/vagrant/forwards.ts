@@ -1,6 +1,6 @@
 // Translates forwarded ports.
-import { managementAddress } from '../core/spec/spec.ts';
-import { notNeeded, reportUntranslated } from './findings.ts';
+import { managementAddress } from '../../core/spec/spec.ts';
+import { notNeeded, reportUntranslated } from './rules.ts';
 import type { MachineContext } from './project.ts';
 
 const firstUnprivilegedPort = 1024;

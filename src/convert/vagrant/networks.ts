@@ -1,13 +1,14 @@
 // Turns the private networks of all machines into inventory addresses and added NICs.
 import ipaddr from 'ipaddr.js';
-import { checkAddresses } from '../core/manifest/validate.ts';
-import { isWithin, parseInterfaceAddress, withoutPrefix } from '../core/spec/addresses.ts';
-import { inventoryNetwork } from '../core/spec/nics.ts';
-import { ipv4Octets, subnetOf } from '../core/spec/units.ts';
-import { notNeeded, reportUntranslated, type Rule } from './findings.ts';
+import { checkAddresses } from '../../core/manifest/validate.ts';
+import { isWithin, parseInterfaceAddress, withoutPrefix } from '../../core/spec/addresses.ts';
+import { inventoryNetwork } from '../../core/spec/nics.ts';
+import { ipv4Octets, subnetOf } from '../../core/spec/units.ts';
+import { notNeeded, reportUntranslated, type Rule } from './rules.ts';
 import type { Entry } from './machine.ts';
 import type { MachineContext } from './project.ts';
-import { type Location, textOf } from './recording.ts';
+import type { Location } from '../files.ts';
+import { textOf } from './recording.ts';
 import { mentions } from './search.ts';
 
 export interface Addressing {

@@ -1,6 +1,6 @@
 // Keeps keys out of the manifest. The recorder replaces a key file with a placeholder that holds its path.
 import { posix } from 'node:path';
-import { mapStrings } from '../core/base/text.ts';
+import { mapStrings } from '../../core/base/text.ts';
 import { type Project, resolveHostPath } from './project.ts';
 
 const placeholder = /\uE000([^\uE001]*)\uE001/gu;

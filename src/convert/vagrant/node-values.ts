@@ -1,6 +1,6 @@
 // Makes the steps of a loop equal, by moving the values that differ between machines into variables.
 import { posix } from 'node:path';
-import { shellQuote } from '../core/base/text.ts';
+import { shellQuote } from '../../core/base/text.ts';
 import { type Project, resolveHostPath } from './project.ts';
 import { listOf, textOf } from './recording.ts';
 import { type Replacement, withVariables } from './shell-text.ts';

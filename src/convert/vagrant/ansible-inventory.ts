@@ -1,7 +1,8 @@
 // Ansible groups and variables, from the options of a provisioner or from the project's own inventory file.
 import { parseDocument } from 'yaml';
-import { expandHostPattern } from '../core/manifest/inventory.ts';
-import { isMapping, listOf, type Options, textOf } from './recording.ts';
+import { expandHostPattern } from '../../core/manifest/inventory.ts';
+import { isMapping, type Options } from '../values.ts';
+import { listOf, textOf } from './recording.ts';
 
 /** Paddock sets these for each node. */
 export const connectionVariable = /^ansible_(?:ssh_)?(?:host|port|user|private_key_file)$/u;

@@ -1,5 +1,6 @@
 // Reports the settings that no part of the translation has taken, and what the file tried to do on the host.
-import { notNeeded, type Reporter, reportUntranslated, type Rule } from './findings.ts';
+import { notNeeded, reportUntranslated, type Rule } from './rules.ts';
+import type { Reporter } from '../findings.ts';
 import { type MachineContext, type Project, resolveHostPath } from './project.ts';
 import { hostsPluginNote } from './provisioners.ts';
 import type { HostEffect } from './recording.ts';

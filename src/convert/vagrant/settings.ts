@@ -1,5 +1,7 @@
 // A set of Vagrant options that remembers which of them the translation has used, so that none is dropped silently.
-import { type Call, isTruthy, type Location, type Options, textOf } from './recording.ts';
+import { type Call, isTruthy, textOf } from './recording.ts';
+import type { Location } from '../files.ts';
+import type { Options } from '../values.ts';
 
 export interface Setting {
   readonly name: string;

@@ -1,11 +1,12 @@
 // Searches the text that provisions a machine: its inline scripts, and every file that its provisioners lead to.
 import { posix } from 'node:path';
-import { pathsInArguments } from '../core/provision/playbook-arguments.ts';
+import { pathsInArguments } from '../../core/provision/playbook-arguments.ts';
 import { connectionVariable } from './ansible-inventory.ts';
 import type { Machine, Provisioner } from './machine.ts';
 import { below, type MachineContext, resolveHostPath } from './project.ts';
-import { isMapping, listOf, textOf } from './recording.ts';
-import { type Line, SourceReader } from './source-reader.ts';
+import { isMapping } from '../values.ts';
+import { listOf, textOf } from './recording.ts';
+import { type Line, SourceReader } from '../source-reader.ts';
 
 const searched = new WeakMap<Machine, readonly Line[]>();
 
@@ -30,7 +31,7 @@ export function searchedLines(context: MachineContext): readonly Line[] {
     else if (provisioner.type === 'ansible' || provisioner.type === 'ansible_local')
       readAnsible(context, provisioner, reader);
   }
-  const root = posix.dirname(project.vagrantfile);
+  const root = project.root;
   reader.user = 'person';
   for (const path of reader.readConfig(posix.join(root, 'ansible.cfg')).inventories) reader.readInventory(path);
   for (const name of project.list(root)) if (inventoryNames.test(name)) reader.readInventory(posix.join(root, name));

@@ -1,6 +1,6 @@
 // Turns the steps that Vagrant runs, machine by machine, into the short list that a person would write.
 import { formBlocks } from './blocks.ts';
-import type { Reporter } from './findings.ts';
+import type { Reporter } from '../findings.ts';
 import type { Lab } from './layout.ts';
 import { extractNodeValues } from './node-values.ts';
 import type { Project } from './project.ts';

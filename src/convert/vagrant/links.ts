@@ -1,9 +1,9 @@
 // Vagrant sends the target of a symbolic link, and a copy step sends the link.
 import { posix } from 'node:path';
-import type { FindingKind } from '../core/report/reports.ts';
+import type { FindingKind } from '../../core/report/reports.ts';
 import ignore from 'ignore';
 import type { HostPath, MachineContext } from './project.ts';
-import type { Location } from './recording.ts';
+import type { Location } from '../files.ts';
 
 interface Copy {
   readonly kind: FindingKind;

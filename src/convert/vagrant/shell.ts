@@ -1,12 +1,13 @@
 // Translates the shell and file provisioners.
 import { posix } from 'node:path';
-import { shellQuote } from '../core/base/text.ts';
-import { isSystemPath } from '../core/manifest/step-readers.ts';
+import { shellQuote } from '../../core/base/text.ts';
+import { isSystemPath } from '../../core/manifest/step-readers.ts';
 import { reportLeavingLinks } from './links.ts';
 import type { Provisioner } from './machine.ts';
 import { type HostPath, type MachineContext, resolveHostPath } from './project.ts';
 import { findReboots, rebootAdvice, withoutFinalReboot } from './reboots.ts';
-import { isMapping, type Options, textOf } from './recording.ts';
+import { isMapping, type Options } from '../values.ts';
+import { textOf } from './recording.ts';
 import { secretOf } from './secrets.ts';
 import { commandsOf, commentsOf, withVariables } from './shell-text.ts';
 import type { Step } from './steps.ts';

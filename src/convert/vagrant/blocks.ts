@@ -1,6 +1,6 @@
 // Folds the steps of consecutive machines into blocks, and writes the blocks with their defaults.
-import { isSystemPath } from '../core/manifest/step-readers.ts';
-import type { Options } from './recording.ts';
+import { isSystemPath } from '../../core/manifest/step-readers.ts';
+import type { Options } from '../values.ts';
 import { environmentOf, keyOf, type NamedStep, type Step } from './steps.ts';
 
 /**

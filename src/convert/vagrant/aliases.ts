@@ -1,10 +1,12 @@
 // Translates the names that hosts-file plugins add.
-import { shellQuote } from '../core/base/text.ts';
-import { isAlias } from '../core/manifest/value-readers.ts';
-import { ipv4Octets } from '../core/spec/units.ts';
+import { shellQuote } from '../../core/base/text.ts';
+import { isAlias } from '../../core/manifest/value-readers.ts';
+import { ipv4Octets } from '../../core/spec/units.ts';
 import type { NodeNames } from './identity.ts';
 import type { MachineContext } from './project.ts';
-import { isMapping, listOf, type Location, textOf } from './recording.ts';
+import { isMapping } from '../values.ts';
+import { listOf, textOf } from './recording.ts';
+import type { Location } from '../files.ts';
 import type { Step } from './steps.ts';
 
 interface Node {

@@ -1,29 +1,20 @@
 // The options of a conversion, and the project's files as the translation sees them.
 import { posix } from 'node:path';
-import type { Reporter } from './findings.ts';
+import type { Reporter } from '../findings.ts';
 import type { Machine } from './machine.ts';
 import type { Provider } from './recording.ts';
+import type { ProjectFile, ProjectFiles } from '../files.ts';
 
-/** `text` is empty for a binary or very large file. */
-export type ProjectFile =
-  | { readonly kind: 'directory'; readonly realPath: string }
-  | { readonly kind: 'file'; readonly text: string };
-
-export interface Project {
+export interface Project extends ProjectFiles {
   /** These paths are absolute. */
   readonly vagrantfile: string;
   readonly manifest: string;
   /** The empty home directory that the file saw. */
   readonly recordedHome: string;
-  readonly userHome: string;
   /** False if shares show the host's uids in the guest: with 9p, or with a virtiofsd that cannot map them. */
   readonly mapsShareOwners: boolean;
   /** True on a host that cannot get virtiofsd. */
   readonly hasOnly9p: boolean;
-  /** Null if nothing is at that absolute path. */
-  readonly inspect: (path: string) => ProjectFile | null;
-  /** The sorted names in a directory. Empty for any other path. */
-  readonly list: (path: string) => readonly string[];
   /** The symbolic links below a directory, by their relative names. */
   readonly listLinks: (
     directory: string,
@@ -59,7 +50,7 @@ export interface HostPath {
 /** Resolves a path as Vagrant does, from the directory of the Vagrantfile. */
 export function resolveHostPath(project: Project, path: string): HostPath {
   const inHome = /^~(?:\/|$)/u.test(path) ? path.slice(1) : below(project.recordedHome, path);
-  const root = posix.dirname(project.vagrantfile);
+  const root = project.root;
   const absolute = inHome === null ? posix.resolve(root, path) : posix.resolve(project.userHome, `.${inHome}`);
   const isPortable = !posix.isAbsolute(path) || below(root, absolute) !== null;
   const relative = isPortable ? posix.relative(posix.dirname(project.manifest), absolute) || '.' : absolute;
@@ -69,7 +60,7 @@ export function resolveHostPath(project: Project, path: string): HostPath {
 
 /** A link would be resolved in the guest, where its target does not exist. */
 export function followLinks(project: Project, path: HostPath): HostPath {
-  const root = posix.dirname(project.vagrantfile);
+  const root = project.root;
   const realRoot = project.inspect(root);
   if (path.file?.kind !== 'directory' || realRoot?.kind !== 'directory' || path.file.realPath === path.absolute)
     return path;

@@ -1,9 +1,9 @@
 // Translates the ansible and ansible_local provisioners.
 import { posix } from 'node:path';
 import { stringify } from 'yaml';
-import { shellQuote } from '../core/base/text.ts';
-import { extractLimit } from '../core/provision/playbook-arguments.ts';
-import type { FindingLevel } from '../core/report/reports.ts';
+import { shellQuote } from '../../core/base/text.ts';
+import { extractLimit } from '../../core/provision/playbook-arguments.ts';
+import type { FindingLevel } from '../../core/report/reports.ts';
 import {
   addGeneratedInventory,
   connectionVariable,
@@ -13,7 +13,8 @@ import {
 } from './ansible-inventory.ts';
 import type { Provisioner } from './machine.ts';
 import { type MachineContext, resolveHostPath } from './project.ts';
-import { isMapping, isTruthy, listOf, type Options, textOf } from './recording.ts';
+import { isMapping, type Options } from '../values.ts';
+import { isTruthy, listOf, textOf } from './recording.ts';
 import type { Settings } from './settings.ts';
 import { missingFile, type StepContent } from './shell.ts';
 
@@ -174,7 +175,7 @@ function playbookArguments(options: Settings, toPath: (path: string) => string):
 }
 
 function hostEnvironment({ project }: MachineContext, options: Settings): Record<string, string> {
-  const isElsewhere = posix.dirname(project.manifest) !== posix.dirname(project.vagrantfile);
+  const isElsewhere = posix.dirname(project.manifest) !== project.root;
   const hasDefault = isElsewhere && resolveHostPath(project, 'ansible.cfg').file !== null;
   const config = options.text('config_file') ?? (hasDefault ? 'ansible.cfg' : null);
   const rolesPath = options.text('galaxy_roles_path');

@@ -1,8 +1,7 @@
 // Reads scripts and Ansible's files, and follows their references to other files of the project.
 import { posix } from 'node:path';
 import { isPair, isScalar, parseDocument, visit } from 'yaml';
-import { type Project, resolveHostPath } from './project.ts';
-import type { Location } from './recording.ts';
+import type { Location, ProjectFiles } from './files.ts';
 
 export interface Line {
   readonly text: string;
@@ -33,14 +32,14 @@ export class SourceReader {
   /** The first file that a limit has kept out. */
   firstOmitted: string | null = null;
   readonly toHostPath: (guestPath: string) => string | null;
-  readonly #project: Project;
+  readonly #project: ProjectFiles;
   readonly #lines: Line[] = [];
   /** The variable that each line of a role's defaults belongs to. */
   readonly #defaults = new Map<Line, string>();
   readonly #seen = new Set<string>();
   readonly #used = { lookups: 0, characters: 0, depth: 0 };
 
-  constructor(project: Project, toHostPath: (guestPath: string) => string | null) {
+  constructor(project: ProjectFiles, toHostPath: (guestPath: string) => string | null) {
     this.#project = project;
     this.toHostPath = toHostPath;
   }
@@ -100,7 +99,7 @@ export class SourceReader {
   /** The lines of a called script take the place of the call. */
   #addCommand(text: string, at: Location): void {
     const code = this.#addLine(text, at)?.text ?? '';
-    const root = posix.dirname(this.#project.vagrantfile);
+    const root = this.#project.root;
     for (const { 0: word, index } of code.matchAll(scriptWord)) {
       const before = code.slice(Math.max(0, index - 500), index);
       const isForAnsible = before.includes('ansible-playbook');
@@ -200,8 +199,13 @@ export class SourceReader {
   #locate(directory: string, path: string): readonly string[] {
     if (!/^[/~]/u.test(path)) return [posix.join(directory, path)];
     const isOnHost = this.user === 'ansible' || this.user === 'person';
-    if (isOnHost || path.startsWith(`${posix.dirname(this.#project.vagrantfile)}/`))
-      return [resolveHostPath(this.#project, path).absolute];
+    if (isOnHost || path.startsWith(`${this.#project.root}/`))
+      return [
+        posix.resolve(
+          this.#project.root,
+          path.replace(/^~(?=\/|$)/u, () => this.#project.userHome),
+        ),
+      ];
     const mapped = this.toHostPath(path);
     return mapped === null ? [] : [mapped];
   }

@@ -1,13 +1,14 @@
 // Translates synced folders into shares, bind mounts and copies.
 import { posix } from 'node:path';
-import { shellQuote } from '../core/base/text.ts';
-import { lacksShareTransport } from '../core/image/catalog.ts';
-import { sharesLimit } from '../core/manifest/device-readers.ts';
-import { findReservedDirectory } from '../core/manifest/value-readers.ts';
-import { notNeeded, reportUntranslated, type Rule } from './findings.ts';
+import { shellQuote } from '../../core/base/text.ts';
+import { lacksShareTransport } from '../../core/image/catalog.ts';
+import { sharesLimit } from '../../core/manifest/device-readers.ts';
+import { findReservedDirectory } from '../../core/manifest/value-readers.ts';
+import { notNeeded, reportUntranslated, type Rule } from './rules.ts';
 import { reportLeavingLinks } from './links.ts';
 import { below, followLinks, type HostPath, type MachineContext, type Project, resolveHostPath } from './project.ts';
-import { listOf, type Location, textOf } from './recording.ts';
+import { listOf, textOf } from './recording.ts';
+import type { Location } from '../files.ts';
 import type { Settings } from './settings.ts';
 import type { Step } from './steps.ts';
 

@@ -1,5 +1,6 @@
 // Orders, merges and names the steps of all machines.
-import { isMapping, type Location, type Options } from './recording.ts';
+import { isMapping, type Options } from '../values.ts';
+import type { Location } from '../files.ts';
 
 export interface Step {
   /** The basis of the step's name. */

@@ -1,13 +1,7 @@
 // Merges the recorded layers of a machine by Vagrant's rules.
-import {
-  type Call,
-  isTruthy,
-  type Location,
-  type Options,
-  optionsOf,
-  type RecordedMachine,
-  textOf,
-} from './recording.ts';
+import { type Call, isTruthy, optionsOf, type RecordedMachine, textOf } from './recording.ts';
+import type { Location } from '../files.ts';
+import type { Options } from '../values.ts';
 import { Settings } from './settings.ts';
 
 export interface Machine {

@@ -1,5 +1,6 @@
 // The request to the recorder in vagrant/, its answer, and readers for the Ruby values in it.
 import * as z from 'zod';
+import { isMapping, type Options } from '../values.ts';
 
 export const providers = ['virtualbox', 'libvirt'] as const;
 export type Provider = (typeof providers)[number];
@@ -17,9 +18,7 @@ export interface RecorderRequest {
   readonly maxMachines: number;
 }
 
-/** Line 0 stands for the whole file. */
 const locationSchema = z.object({ file: z.string(), line: z.number() });
-export type Location = z.infer<typeof locationSchema>;
 
 const leafCallSchema = z.object({ name: z.string(), args: z.array(z.unknown()), at: locationSchema });
 
@@ -56,12 +55,6 @@ export const answerSchema = z.union([
   observationsSchema.extend({ error: z.object({ at: locationSchema, message: z.string() }) }),
   recordingSchema,
 ]);
-
-export type Options = Readonly<Record<string, unknown>>;
-
-export function isMapping(value: unknown): value is Options {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
 
 /** The hash that ends the arguments of a call. */
 export function optionsOf({ args }: Call): Options {

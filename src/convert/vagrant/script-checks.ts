@@ -1,9 +1,9 @@
 // Points out the parts of scripts and Ansible's files that depend on Vagrant, on VirtualBox or on a box.
-import type { FindingLevel } from '../core/report/reports.ts';
+import type { FindingLevel } from '../../core/report/reports.ts';
 import type { MachineContext } from './project.ts';
 import { isTruthy } from './recording.ts';
 import { searchedLines } from './search.ts';
-import type { Line } from './source-reader.ts';
+import type { Line } from '../source-reader.ts';
 import type { Step } from './steps.ts';
 
 /** The names that the manifest gives to the interfaces of the machine, and to those of all machines. */

@@ -1,11 +1,11 @@
 // Translates the provisioners of a machine into steps.
 import { posix } from 'node:path';
 import { type AnsibleLab, translateAnsible, translateAnsibleLocal } from './ansible.ts';
-import { notNeeded, reportUntranslated, type Rule, ruleFor } from './findings.ts';
+import { notNeeded, reportUntranslated, type Rule, ruleFor } from './rules.ts';
 import type { Provisioner } from './machine.ts';
 import type { MachineContext } from './project.ts';
 import { reportScriptReboots } from './reboots.ts';
-import { isMapping } from './recording.ts';
+import { isMapping } from '../values.ts';
 import { hasKey, withKeyVariables } from './secrets.ts';
 import { rebootStep, type StepContent, translateFile, translateShell } from './shell.ts';
 import type { Step } from './steps.ts';

@@ -1,11 +1,12 @@
 // Translates the box, the host name and the login user of machines.
-import { shellQuote } from '../core/base/text.ts';
-import { imageForBox } from '../core/image/boxes.ts';
-import { findCatalogImage } from '../core/image/catalog.ts';
-import { isNodeName } from '../core/manifest/value-readers.ts';
+import { shellQuote } from '../../core/base/text.ts';
+import { imageForBox } from '../../core/image/boxes.ts';
+import { findCatalogImage } from '../../core/image/catalog.ts';
+import { isNodeName } from '../../core/manifest/value-readers.ts';
 import type { MachineContext, Overrides } from './project.ts';
 import { mentions } from './search.ts';
 import type { Step } from './steps.ts';
+import { toLabel } from '../values.ts';
 
 const windowsBox = /(?<![a-z])win(?:dows|srv|server)?(?![a-z])[^/]*$/iu;
 
@@ -97,14 +98,6 @@ export function hostNameSteps(
     report.note('machine', `vm.hostname ${hostname}`, at, 'is in lower case in the node');
   }
   return suffix === '' ? [] : [step(`"$PADDOCK_NODE"${shellQuote([suffix])}`)];
-}
-
-function toLabel(text: string): string {
-  const ascii = text.normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase();
-  return ascii
-    .replace(/[^a-z0-9]+/gu, '-')
-    .slice(0, 63)
-    .replace(/^-|-$/gu, '');
 }
 
 /** A lab has one login user, which cannot be root. */

@@ -1,9 +1,10 @@
 // Translates the CPUs, memory and disks of a machine, from its provider blocks and its `disk` calls.
-import { bytesPerUnit, formatSize, parseSize, type SizeUnit } from '../core/spec/units.ts';
-import { notNeeded, reportUntranslated, type Rule, ruleFor } from './findings.ts';
+import { bytesPerUnit, formatSize, parseSize, type SizeUnit } from '../../core/spec/units.ts';
+import { notNeeded, reportUntranslated, type Rule, ruleFor } from './rules.ts';
 import { isRedHatFamily } from './identity.ts';
 import type { MachineContext, Overrides } from './project.ts';
-import { type Call, listOf, type Location, optionsOf, textOf } from './recording.ts';
+import { type Call, listOf, optionsOf, textOf } from './recording.ts';
+import type { Location } from '../files.ts';
 import { Settings } from './settings.ts';
 
 const { MiB, GiB } = bytesPerUnit;
