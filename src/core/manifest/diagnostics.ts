@@ -80,6 +80,7 @@ export type NoticeReason =
   | 'connection_differs'
   | 'decimal_size'
   | 'duplicate_key'
+  | 'foreign_host'
   | 'group_conflict'
   | 'ignored_key'
   | 'image_too_large'

@@ -6,6 +6,7 @@ import { failure, type Failure } from '../errors/result.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { ipv4Octets } from '../spec/units.ts';
 import type { Notify } from './diagnostics.ts';
+import { describeForeignHost } from './foreign-hosts.ts';
 import type { Assignment, AssignmentOf, ConnectionAssignment, Group, HostEntry, Manifest } from './inventory.ts';
 import { isNodeName, nodeNameRule, showText } from './value-readers.ts';
 import type { VariableName } from './variables.ts';
@@ -36,28 +37,60 @@ export function resolveHosts(
     const host = { hostKey, address: address ?? hostKey, at, vars };
     const skip = vars.get('vm_skip')?.value;
     const holder = byAddress.get(host.address)?.hostKey;
-    if (skip ?? isLocalMachine(hostKey, address, vars)) {
+    const hasOwnAddress = vars.get('vm_address') !== undefined;
+    if (skip ?? (!hasOwnAddress && isLocalMachine(hostKey, address, vars))) {
       skipped.push({ ...host, named: nameHost(host, vars, () => undefined) });
       const message = `skipped ${showText(hostKey)}: Ansible runs its tasks on this machine`;
       if (skip === undefined) notify({ level: 'note', reason: 'local_host_skipped', at, message });
     } else if (address === null) {
+      // An invalid vm_address has its own error.
+      if (hasOwnAddress) continue;
       report(failure('host_not_address', { at, host: showText(hostKey), hint: addressHint(hostKey, vars) }));
     } else if (holder !== undefined) {
       report(failure('duplicate_address', { at, host: showText(hostKey), address, holder }));
     } else byAddress.set(address, { ...host, named: nameHost(host, vars, report) });
   }
+  // Steps select and route a host by its key or its address, so the two must not name different nodes.
+  for (const { hostKey, address } of byAddress.values()) {
+    const other = byAddress.get(hostKey);
+    if (other !== undefined && hostKey !== address)
+      report(
+        failure('duplicate_address', {
+          at: other.at,
+          host: showText(other.hostKey),
+          address: hostKey,
+          holder: hostKey,
+        }),
+      );
+  }
   return { managed: [...byAddress.values()], skipped };
 }
 
-/** Warns when the inventory sends Ansible to another address or user than the node has. */
-export function checkConnection({ address, vars, named }: Host, user: string, notify: Notify): void {
+/** The addresses and names of the real server that a host with `vm_address` stands for. */
+export function realAddresses({ hostKey, vars }: Host): readonly string[] {
+  if (vars.get('vm_address') === undefined) return [];
+  return [hostKey, ansibleHost(vars)?.value ?? hostKey];
+}
+
+/** Warns when the inventory describes another kind of host, address or user than the node has. */
+export function checkConnection(host: Host, user: string, notify: Notify): void {
+  const { hostKey, address, vars, named } = host;
+  const foreign = describeForeignHost((name) => vars.connection(name)?.value);
+  if (foreign !== null) {
+    const message = `${named.name}: ${foreign}, but the node is a Linux VM with SSH. To leave the host out, set vm_skip: true`;
+    notify({ level: 'warning', reason: 'foreign_host', at: host.at, message });
+    return;
+  }
+  const isStandIn = vars.get('vm_address') !== undefined;
   const target = ansibleHost(vars);
   const login = vars.connection('ansible_ssh_user') ?? vars.connection('ansible_user');
-  const [toAddress, toUser] = [target?.value ?? address, login?.value ?? user];
-  const at = toAddress === address ? login?.at : target?.at;
+  const [toAddress, toUser] = [target?.value ?? (isStandIn ? hostKey : address), login?.value ?? user];
+  const at = isStandIn || toAddress === address ? login?.at : target?.at;
   const lacksRoot = toUser === 'root' && vars.get('vm_root_login')?.value !== true;
   const acceptsUser = toUser === 'root' ? !lacksRoot : toUser === user;
   if (at === undefined || (toAddress === address && acceptsUser)) return;
+  // vm_address states that the connection variables are those of a real server.
+  if (isStandIn && !lacksRoot) return;
   const rootHint = lacksRoot ? '. To let playbooks log in as root, set vm_root_login: true' : '';
   const message = `${named.name}: outside a step, Ansible connects to ${showText(toUser)}@${showText(toAddress)}, but the node is ${user}@${address}; paddock inventory prints the connection settings for the lab${rootHint}`;
   notify({ level: 'warning', reason: 'connection_differs', at, message });
@@ -78,6 +111,8 @@ function ansibleHost(vars: HostVariables): ConnectionAssignment | undefined {
 }
 
 function addressOf(hostKey: string, vars: HostVariables): string | null {
+  const own = vars.get('vm_address');
+  if (own !== undefined) return own.value ?? null;
   if (ipv4Octets(hostKey) !== null) return hostKey;
   const target = ansibleHost(vars);
   if (target?.value === undefined || ipv4Octets(target.value) === null) return null;
@@ -98,11 +133,11 @@ function addressHint(hostKey: string, vars: HostVariables): string {
   const unpadded = (target?.value ?? hostKey).replaceAll(/(?<=^|\.)0+(?=\d)/g, '');
   if (ipv4Octets(unpadded) !== null) return `some programs read leading zeros as octal, so write ${unpadded}`;
   if (target !== undefined) {
-    return `its ${target.name} is not one either. Write a literal address such as 10.10.10.10, or set vm_skip: true`;
+    return `its ${target.name} is not one either. Add an address such as vm_address: 10.10.10.10, or set vm_skip: true`;
   }
   return /^[\d.]+$|:/.test(hostKey)
     ? 'use an address such as 10.10.10.10'
-    : 'add an address such as ansible_host: 10.10.10.10, or set vm_skip: true';
+    : 'add an address such as vm_address: 10.10.10.10, or set vm_skip: true';
 }
 
 interface NamedHost {
@@ -159,7 +194,7 @@ export interface HostVariables {
   get<V extends VariableName>(name: V): AssignmentOf<V> | undefined;
   /** The winning assignment for each key of a variable that is inherited key by key. */
   entriesOf(name: 'vm_env'): readonly AssignmentOf<'vm_env'>[];
-  connection(name: ConnectionAssignment['name']): ConnectionAssignment | undefined;
+  connection(name: string): ConnectionAssignment | undefined;
   /** The depth of the winning assignment: 0 for `all`, infinite for the host, -1 when the variable is not set. */
   depthOf(name: VariableName): number;
   /** Reports assignments of equal rank that disagree: an error for `vm_` variables in the manifest, else a warning. */

@@ -71,6 +71,9 @@ const connectionVariables = [
   'ansible_user',
   'ansible_ssh_user',
   'ansible_connection',
+  'ansible_network_os',
+  'ansible_shell_type',
+  'ansible_become_method',
 ] as const;
 
 export interface ConnectionAssignment extends AssignmentSource {

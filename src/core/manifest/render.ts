@@ -57,8 +57,9 @@ function groupLines({ groups, nodes }: ResolvedLab): readonly string[] {
 }
 
 function hostLine(key: string, address: string, vars: object): string {
-  const written = ipv4Octets(key) === null ? JSON.stringify(key) : key;
-  return `${written}: ${toFlowYaml(key === address ? vars : { ansible_host: address, ...vars })}`;
+  // Earlier releases cannot read vm_address, so it is written only where ansible_host has no effect.
+  const [written, variable] = ipv4Octets(key) === null ? [JSON.stringify(key), 'ansible_host'] : [key, 'vm_address'];
+  return `${written}: ${toFlowYaml(key === address ? vars : { [variable]: address, ...vars })}`;
 }
 
 type Vars = Partial<Record<VariableName, unknown>>;

@@ -7,7 +7,14 @@ import { formatSize, subnetOf } from '../spec/units.ts';
 import type { Descriptor } from './descriptor.ts';
 import { collectErrors, collectNotices } from './diagnostics.ts';
 import { groupMembers } from './groups.ts';
-import { checkConnection, type Host, type HostVariables, isLocalMachine, resolveHosts } from './hosts.ts';
+import {
+  checkConnection,
+  type Host,
+  type HostVariables,
+  isLocalMachine,
+  realAddresses,
+  resolveHosts,
+} from './hosts.ts';
 import type { AssignmentOf, Manifest } from './inventory.ts';
 import { explainWithLookAlikes } from './look-alikes.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
@@ -241,7 +248,9 @@ function resolveAdminAddress(
   if (admin?.value === undefined) return null;
   const { value: address, at, shown } = admin;
   if (managed.some((host) => host.address === address)) return address;
-  const host = skipped.find((candidate) => candidate.address === address);
+  const standIn = managed.find((host) => realAddresses(host).includes(address));
+  if (standIn !== undefined) return standIn.address;
+  const host = skipped.find((candidate) => [candidate.address, ...realAddresses(candidate)].includes(address));
   if (host === undefined) {
     const example = managed[0] === undefined ? '' : `, for example ${managed[0].address}`;
     const rule = `must be the address of a managed host${example}`;

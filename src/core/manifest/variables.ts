@@ -448,6 +448,16 @@ export const variables = {
     field: 'rootLogin',
     omitDefault: true,
   }),
+  vm_address: variable(address, {
+    help: 'IPv4 address of the node, for a host whose key or ansible_host is that of a real server.',
+    details: [
+      'In a step and in the connection inventory, ansible_host is this address. inventory_hostname remains the host key.',
+      'admin_ip can name the node by either address.',
+    ],
+    example: '10.10.10.11',
+    defaultHelp: 'the host key if it is an address, else ansible_host',
+    change: 'recreate',
+  }),
 };
 
 type Variables = typeof variables;
