@@ -33,6 +33,7 @@ const suites = [
   { groups: ['cache'], measure: cacheRows, bootsGuests: true },
   { groups: ['node-cache', 'purge'], measure: cachedNodeRows, bootsGuests: true },
   { groups: ['rebuild-node'], measure: rebuiltNodeRows, bootsGuests: true },
+  { groups: ['molecule'], measure: moleculeRows, bootsGuests: true },
   { groups: ['remote'], measure: remoteRows, bootsGuests: true },
   { groups: ['network'], measure: networkRows, bootsGuests: true },
   { groups: ['gateway'], measure: gatewayRows, bootsGuests: true },
@@ -240,6 +241,18 @@ async function cachedNodeRows(groups) {
     purge: ratioRow('purge of a running node', { samples: purge, baseline: stopAndPurge, target: targets.purge }),
   };
   return groups.map((group) => rows[group]);
+}
+
+async function moleculeRows() {
+  if (spawnSync('micromamba', ['--version']).status !== 0) {
+    print('skipped Molecule: its installation needs micromamba');
+    return [];
+  }
+  const { first, cached, paddockAlone } = await runProgram('molecule', guestRounds);
+  return [
+    firstUpRow('molecule create after destroy', cached, [first], targets.moleculeCreate),
+    timeRow('the same up without Molecule', paddockAlone),
+  ];
 }
 
 async function remoteRows() {

@@ -27,6 +27,7 @@ export const targets = {
   firstCache: { goal: 1.05, limit: 1.25 },
   nodeCache: { goal: 0.05, limit: 0.12 },
   rebuiltNode: { goal: 0.08, limit: 0.2 },
+  moleculeCreate: { goal: 0.1, limit: 0.25 },
   purge: { goal: 0.2, limit: 0.5 },
   remoteStatus: { goal: 0.7, limit: 1.25 },
   spread: { goal: 100, limit: 200, unit: 'ms' },

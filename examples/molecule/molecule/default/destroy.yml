@@ -6,8 +6,3 @@
       ansible.builtin.command:
         argv: [paddock, purge, --yes]
       changed_when: true
-
-    - name: Delete the instance configuration
-      ansible.builtin.file:
-        path: "{{ molecule_instance_config }}"
-        state: absent

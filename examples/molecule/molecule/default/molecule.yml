@@ -1,4 +1,5 @@
 # Run `molecule test` in the role's directory, with paddock and paddock-inventory on PATH.
+# PADDOCK_IMAGE selects another system. `molecule converge` keeps existing nodes, so run `molecule destroy` before you change it.
 #
 # The scenario has its own lab directory, so `destroy` cannot delete another lab. It is beside Molecule's ephemeral
 # directory, because Molecule deletes the files inside. Its path includes the scenario's, because two checkouts with the
@@ -6,11 +7,14 @@
 driver:
   name: default
   options:
-    login_cmd_template: paddock --home "${MOLECULE_EPHEMERAL_DIRECTORY}.labs${MOLECULE_SCENARIO_DIRECTORY}" ssh {instance}
+    # The connection details come from inventory.sh.
+    managed: false
+    login_cmd_template: paddock --home "${MOLECULE_EPHEMERAL_DIRECTORY}.labs${MOLECULE_SCENARIO_DIRECTORY}" ssh ${LOGIN_NODE}
 
-# The nodes of paddock.yml.
+# The nodes are in paddock.yml. `molecule login` needs this entry, which is no host because it has no group.
+# To choose a node, run `LOGIN_NODE=web molecule login`.
 platforms:
-  - name: web
+  - { name: lab, groups: [] }
 
 ansible:
   env:
