@@ -2,6 +2,7 @@
 import { join, relative } from 'node:path';
 import { listVms } from '../backends/qemu/process/process-table.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { readImageOverride } from '../core/manifest/image-override.ts';
 import type { ShareServer } from '../core/spec/shares.ts';
 import type { SshConfigPorts } from '../engine/commands/guests/access.ts';
 import type { PlanCheckPorts } from '../engine/preflight/findings.ts';
@@ -153,10 +154,13 @@ export function composeState({
 }
 
 /** Falls back to the project's manifest if the working directory has none. */
-function withProjectManifest(files: ManifestFiles, { selected }: LabLocation): ManifestFiles {
+function withProjectManifest(files: ManifestFiles, { selected, env }: LabLocation): ManifestFiles {
+  // `chooseLab` reports an invalid override to the commands that need a manifest. It must not hinder the others.
+  const override = readImageOverride(env);
   const manifest = selected?.manifest ?? null;
   return {
     ...files,
+    ...(override.ok && override.value !== null && { imageOverride: override.value }),
     async read({ file, cwd }) {
       const read = await files.read({ file, cwd });
       if (read.ok || file !== null || manifest === null) return read;

@@ -87,7 +87,7 @@ async function readRemoteHosts(
   const inventory = own.ok ? await operations.inventory({ file }, context) : own;
   if (!inventory.ok) return blockAll(inventory.failures);
   const { hosts, ...files } = inventory.value;
-  const blocksOtherHosts = file === null && applied.value !== null && lab.manifest !== null;
+  const blocksOtherHosts = file === null && applied.value.file !== null && lab.manifest !== null;
   return { inventory: { lab: { hosts, files }, blocksOtherHosts }, failures: [] };
 }
 

@@ -1,6 +1,8 @@
 // Locates and loads the manifest, with the applied specs as a fallback.
 import { isAbsolute, resolve } from 'node:path';
 import { fail, failure, type Failure, ok, type Result, type Failed } from '../core/errors/result.ts';
+import { normalizeImage } from '../core/image/selector.ts';
+import { imageVariable } from '../core/manifest/image-override.ts';
 import { parseManifest } from '../core/manifest/inventory.ts';
 import type { LoadedManifest, ManifestLocation } from '../core/manifest/loaded.ts';
 import { type ResolvedLab, type ResolvedNode, withUserData } from '../core/manifest/model.ts';
@@ -40,7 +42,7 @@ export async function loadManifest(
 ): Promise<Result<LoadedManifest>> {
   if (client !== undefined) return client.loadManifest(location);
   const read = await manifests.read(location);
-  if (!read.ok) return read;
+  if (!read.ok) return fail(...read.failures.map((each) => withImageOverride(each, manifests)));
   const { file, path, folder, text, sha256 } = read.value;
   const parsed = parseManifest(text, file);
   if (!parsed.ok) return parsed;
@@ -48,7 +50,7 @@ export async function loadManifest(
   if (!varsFiles.ok) return varsFiles;
   const manifest = withVarsFiles(parsed.value, varsFiles.value);
   if (!manifest.ok) return manifest;
-  const resolved = resolveManifest(manifest.value);
+  const resolved = resolveManifest(manifest.value, manifests.imageOverride);
   if (!resolved.ok) return resolved;
   const userDataFiles = resolved.value.nodes.flatMap(({ spec, userDataFile, at }) =>
     userDataFile === null ? [] : [{ node: spec.name, path: userDataFile, at }],
@@ -82,8 +84,19 @@ export async function loadManifestOrApplied(
   const state = await ports.store.read();
   if (!state.ok) return state;
   if (!state.value?.lab) return desired;
+  const { image } = state.value.lab.envelope;
+  if (desired.failures.some((each) => 'imageOverride' in each && each.imageOverride !== image)) {
+    const problem = `no manifest found, so --image and ${imageVariable} cannot change the lab's image ${image}; pass -f FILE`;
+    return fail(failure('usage_error', { problem }));
+  }
   const groups = restrictGroups(recordedGroups(state.value), existingNodeNames(state.value));
   return ok({ desired: null, source: { kind: 'applied' }, groups, userData: new Map() });
+}
+
+/** Only the client of a remote lab knows the override, and the server decides whether the applied specs can serve. */
+function withImageOverride(each: Failure, { imageOverride }: ManifestFiles): Failure {
+  if (each.reason !== 'manifest_not_found' || imageOverride === undefined) return each;
+  return { ...each, imageOverride: normalizeImage(imageOverride, null) };
 }
 
 export function isAbsentManifest({ reason }: Failure): boolean {
@@ -148,7 +161,7 @@ export async function readExtraHosts(
 /** Finds the most recent operation that read a manifest. */
 export async function lastManifest(
   store: StateStore,
-): Promise<{ path: string; sha256: string; savedCopy: string | null } | null> {
+): Promise<{ path: string; sha256: string; image?: string; savedCopy: string | null } | null> {
   const { findOperations } = await import('../engine/commands/state/history.ts');
   const history = await findOperations({ store });
   for (const { operation, inputs } of history.ok ? history.value.operations : []) {

@@ -1,6 +1,7 @@
 // The table of operations. Every request and result is plain data that survives JSON; the rest is in the context.
 // The commands that change the lab registry or the host's network call functions that are not in this table.
 import type { Result } from '../core/errors/result.ts';
+import type { ManifestOptions } from '../core/manifest/loaded.ts';
 import type { CallName } from '../core/traits.ts';
 import type { OperationContext } from './context.ts';
 import * as access from './operations/access.ts';
@@ -138,8 +139,8 @@ export const operations = Object.fromEntries(
   ]),
 ) as Operations;
 
-/** Returns the manifest that a suggested command must name, or null if the default search finds it. */
-export async function suggestedManifest(context: OperationContext): Promise<string | null> {
+/** Returns the manifest and the image that a suggested command must name. */
+export async function suggestedManifest(context: OperationContext): Promise<ManifestOptions> {
   const path = await operations['manifest path']({}, context);
-  return path.ok ? path.value : null;
+  return path.ok ? path.value : { file: null };
 }

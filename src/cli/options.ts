@@ -38,6 +38,11 @@ export const fileOption: OptionSpec = {
   description: 'Manifest, or - for stdin (default: ./paddock.yml)',
 };
 
+export const imageOption: OptionSpec = {
+  flags: '--image <name>',
+  description: 'Replace the default vm_image (default: $PADDOCK_IMAGE)',
+};
+
 export const expectPlanOption: OptionSpec = {
   flags: '--expect-plan <hash>',
   description: 'Fail unless the plan has this hash',

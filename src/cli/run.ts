@@ -9,6 +9,7 @@ import { withVagrantfileHint } from '../api/selection/vagrantfile-hint.ts';
 import { oneLine } from '../core/base/text.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
+import { imageVariable, repeatedImage } from '../core/manifest/image-override.ts';
 import { type CallName, readsManifest, traits } from '../core/traits.ts';
 import { escapeForTerminal } from '../ui/format.ts';
 import { failureOptions, success, type Output } from '../ui/outcomes.ts';
@@ -53,6 +54,8 @@ interface Call {
 
 interface CliPresentation extends Presentation {
   readonly global: GlobalOptions;
+  /** The environment of the process, in which `--image` has replaced PADDOCK_IMAGE. */
+  readonly env: Invocation['env'];
 }
 
 interface Context {
@@ -99,7 +102,7 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
     const line = eventLine(toDisplayEvent(event, presentation.commandOptions), false);
     await writeAll(streams.stderr, `${oneLine(line ?? '')}\n`);
   };
-  const location = { ...processContext(host), home: global.home, lab: global.lab ?? null };
+  const location = { ...processContext(host, presentation), home: global.home, lab: global.lab ?? null };
   const { input, lab } = await splitQualifiedNode(command, typed, location);
   const isDryRun = flag(input, 'dryRun');
   const choice = await chooseLab({
@@ -207,11 +210,17 @@ function createPresentation(line: CommandLine, argv: readonly string[], host: Cl
   const global = line.kind === 'run' ? line.global : scanGlobalOptions(argv);
   const file = line.kind === 'run' ? line.input.options['file'] : undefined;
   const name = line.kind === 'run' ? line.command.name : line.kind === 'invalid' ? line.commandName : null;
+  // The `--image` of `init` has another meaning.
+  const takesOverride = line.kind === 'run' && readsManifest(line.command.name);
+  const option = takesOverride ? textOption(line.input, 'image') : null;
+  const env = option === null ? host.process.env : { ...host.process.env, [imageVariable]: option };
+  const image = takesOverride ? repeatedImage(env) : undefined;
   return {
     global,
+    env,
     format: global.format,
     streams: host.process,
-    commandOptions: { file: typeof file === 'string' ? file : null, home: global.home },
+    commandOptions: { file: typeof file === 'string' ? file : null, image, home: global.home },
     color: supportsColor(host),
     failureExit: commands.find((command) => command.name === name)?.failureExit ?? null,
   };
@@ -240,10 +249,10 @@ function createInvocation(
   const { color, global, streams } = presentation;
   // Suggested commands repeat `--remote` until the lab remembers its server.
   const remote = choice.ok && choice.value.lab.remote?.isRecorded !== true ? (global.remote ?? null) : null;
-  const otherProject = choice.ok ? otherProjectOf(choice.value, presentation.commandOptions.file) : undefined;
+  const otherProject = choice.ok ? otherProjectOf(choice.value, presentation.commandOptions) : undefined;
   const lab = choice.ok ? choice.value.labOption : null;
   const commandOptions = { ...presentation.commandOptions, lab, remote, otherProject };
-  const shared = processContext(host);
+  const shared = processContext(host, presentation);
   const environment: Environment = {
     ...shared,
     streams,
@@ -273,8 +282,8 @@ function createInvocation(
   };
 }
 
-function processContext(host: CliHost): Pick<Environment, 'env' | 'cwd' | 'signal'> {
-  return { env: host.process.env, cwd: workingDirectory(host), signal: host.signal };
+function processContext(host: CliHost, { env }: CliPresentation): Pick<Environment, 'env' | 'cwd' | 'signal'> {
+  return { env, cwd: workingDirectory(host), signal: host.signal };
 }
 
 /** Returns null if the directory has been deleted. Most commands work without it. */

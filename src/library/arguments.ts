@@ -31,6 +31,7 @@ const rules = {
   force: flag,
   guestPort: ['a port number or a string such as 5353/udp', (value) => typeof value === 'number' || isText(value)],
   home: text,
+  image: text,
   input: ['a string or a Uint8Array', (value) => typeof value === 'string' || types.isUint8Array(value)],
   keepClock: flag,
   lab: text,

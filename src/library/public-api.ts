@@ -29,6 +29,8 @@ export interface OpenOptions {
   readonly file?: string | undefined;
   /** The manifest itself, as YAML text or an object. */
   readonly manifest?: string | object | undefined;
+  /** Replaces the manifest's default `vm_image`. Defaults to PADDOCK_IMAGE. */
+  readonly image?: string | undefined;
   /** The name of the lab. */
   readonly lab?: string | undefined;
   /** The lab directory. */

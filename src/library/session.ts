@@ -49,14 +49,15 @@ export async function openSession(options: OpenOptions): Promise<Session> {
 }
 
 async function readSettings(options: OpenOptions): Promise<Settings> {
-  checkOptions('openLab', options, ['file', 'manifest', 'lab', 'home', 'remote', 'temporary', 'cwd', 'env']);
+  checkOptions('openLab', options, ['file', 'manifest', 'image', 'lab', 'home', 'remote', 'temporary', 'cwd', 'env']);
   const { file, manifest, lab = null, home = null, remote = null, temporary, onEvent } = options;
   if (file !== undefined && manifest !== undefined)
     throw localError('usage_error', 'openLab takes file or manifest, not both');
   if ([lab, home, temporary].filter(Boolean).length > 1)
     throw localError('usage_error', 'openLab takes only one of lab, home and temporary');
+  const image = options.image !== undefined && { PADDOCK_IMAGE: options.image };
   // The caller's loaders and debugger flags are not meant for the worker.
-  const env = { ...process.env, NODE_OPTIONS: undefined, ...options.env };
+  const env = { ...process.env, NODE_OPTIONS: undefined, ...options.env, ...image };
   const cwd = await attempt('working_directory_gone', 'cannot read the working directory', () =>
     resolve(options.cwd ?? '.'),
   );

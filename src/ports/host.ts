@@ -7,6 +7,7 @@ import type { PortHolder } from '../core/errors/hints.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
 import type { UserData } from '../core/guest/cloud-init.ts';
+import type { ImageSelector } from '../core/image/selector.ts';
 import type { VarsFile, VarsOwners } from '../core/manifest/vars-files.ts';
 import type { StepFile } from '../core/provision/prepare.ts';
 import type { FileTree } from '../core/provision/trees.ts';
@@ -89,6 +90,8 @@ export interface AttachRequest {
 
 /** The manifest and the files it names, read-only. */
 export interface ManifestFiles {
+  /** Replaces the default image of every manifest. */
+  readonly imageOverride?: ImageSelector | undefined;
   /**
    * Reads `file` (`-` for stdin) or, if it is null, the first default manifest name that exists in `cwd`. Accepts only
    * regular UTF-8 files of up to 4 MiB. Fails with `manifest_not_found`, or with `working_directory_gone` if `cwd` is

@@ -32,6 +32,8 @@ export interface CommandFailureJson extends FailureJson {
 export interface InvocationOptions {
   /** Value of `-f`, `-` for stdin, or null. */
   readonly file: string | null;
+  /** Value of `--image` or PADDOCK_IMAGE. */
+  readonly image?: string | undefined;
   /** Value of `--home`, or null. */
   readonly home: string | null;
   /** Value of `--lab`, if the working directory might select another lab. */
@@ -133,7 +135,7 @@ export function formatSuggestion(next: NextCommand, options: InvocationOptions):
   return changesLab && otherProject?.isForeign === true ? otherProject.remedy : formatCommand(next, options);
 }
 
-/** Formats a suggested command for pasting into a shell, with the current `--home`, `--lab` and `-f` options. */
+/** Formats a suggested command for pasting into a shell, with the current `--home`, `--lab`, `-f` and `--image`. */
 export function formatCommand(next: NextCommand, options: InvocationOptions): string {
   const nameLength = commandOf(next)?.split(' ').length ?? 1;
   // A command that names its own lab needs no other.
@@ -144,6 +146,8 @@ export function formatCommand(next: NextCommand, options: InvocationOptions): st
   // Stdin cannot be read twice, so show a placeholder.
   if (options.file !== null && takesManifest(next) && !next.includes('-f'))
     argv.push('-f', options.file === '-' ? 'FILE' : options.file);
+  if (options.image !== undefined && takesManifest(next) && !next.includes('--image'))
+    argv.push('--image', options.image);
   return shellQuote([...argv, ...next.slice(nameLength)]);
 }
 

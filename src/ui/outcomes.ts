@@ -15,6 +15,7 @@ import {
 import { operationJson, operationText } from './status.ts';
 import { suggestedByWarnings } from './warnings.ts';
 import { lockoutOf } from '../core/guest/lockout.ts';
+import type { ManifestOptions } from '../core/manifest/loaded.ts';
 
 export interface Output {
   /** Printed for `--json` and `--yaml`. */
@@ -51,7 +52,7 @@ export interface FailedOutcome {
 export interface SuggestionContext {
   readonly commandOptions: InvocationOptions;
   /** Finds the lab's manifest. Called only if a suggested command reads a manifest. */
-  readonly findManifest: () => Promise<string | null>;
+  readonly findManifest: () => Promise<ManifestOptions>;
 }
 
 /** The parts of a request that a retry repeats. */
@@ -212,7 +213,7 @@ export async function suggestionOptions(
   // The manifest of this lab is wrong for a command that creates another.
   if (!suggestions.some((next) => next !== null && takesManifest(next) && !next.includes('--lab')))
     return commandOptions;
-  return { ...commandOptions, file: await findManifest() };
+  return { ...commandOptions, ...(await findManifest()) };
 }
 
 /** Returns the options for the commands that failures suggest. */

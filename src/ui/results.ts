@@ -6,7 +6,7 @@ import type { ChangeResult } from '../api/operations/changes.ts';
 import type { Cloned } from '../api/operations/clone.ts';
 import { formatNotice, type Notice } from '../core/manifest/diagnostics.ts';
 import type { StatusReport } from '../core/report/reports.ts';
-import { formatCommand, type OtherProject } from './errors.ts';
+import { formatCommand, type InvocationOptions, type OtherProject } from './errors.ts';
 import {
   operationOutcome,
   type FinalOutcome,
@@ -24,9 +24,9 @@ interface PlanContext extends Pick<SuggestionContext, 'commandOptions'> {
   readonly color: boolean;
 }
 
-export function otherProjectOf({ conflict }: LabChoice, file: string | null): OtherProject | undefined {
+export function otherProjectOf({ conflict }: LabChoice, { file, image }: InvocationOptions): OtherProject | undefined {
   if (conflict === null) return undefined;
-  return { ...conflict, remedy: formatCommand(conflict.separateLab, { file, home: null }) };
+  return { ...conflict, remedy: formatCommand(conflict.separateLab, { file, image, home: null }) };
 }
 
 export function planOutcome(planned: Planned, { commandOptions, color }: PlanContext): FinalOutcome {

@@ -15,6 +15,7 @@ import type {
 } from '../api/worker-protocol.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
+import { repeatedImage } from '../core/manifest/image-override.ts';
 import { readsManifest } from '../core/traits.ts';
 import type { Answer, Confirmation } from '../ports/host.ts';
 import { commandFailureJson, type InvocationOptions } from '../ui/errors.ts';
@@ -72,8 +73,9 @@ async function run(call: OperationCall, request: WorkerRequest, signal: AbortSig
   const { home, lab, remote, cwd, file = null } = request;
   const command = call.operation;
   const needsManifest = readsManifest(command);
+  const repeated = { file, home, image: needsManifest ? repeatedImage(process.env) : undefined };
   const location = { env: process.env, cwd, home, signal, streams: process };
-  const notify = (event: Event): Promise<void> => sendEvent(event, { file, home });
+  const notify = (event: Event): Promise<void> => sendEvent(event, repeated);
   const choice = await chooseLab({
     ...location,
     command,
@@ -85,10 +87,10 @@ async function run(call: OperationCall, request: WorkerRequest, signal: AbortSig
     interactive: false,
     notify,
   });
-  if (!choice.ok) return { kind: 'failed', error: commandFailureJson(choice.failures, { file, home }) };
+  if (!choice.ok) return { kind: 'failed', error: commandFailureJson(choice.failures, repeated) };
 
-  const otherProject = otherProjectOf(choice.value, file);
-  const commandOptions = { file, home, lab: choice.value.labOption, otherProject };
+  const otherProject = otherProjectOf(choice.value, repeated);
+  const commandOptions = { ...repeated, lab: choice.value.labOption, otherProject };
   const selected = choice.value.lab;
   const environment: Environment = {
     ...location,

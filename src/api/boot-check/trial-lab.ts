@@ -7,6 +7,7 @@ import { describeFailure, plainCommand } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { endStartup, withoutStartupOutput } from '../../core/guest/startup-files.ts';
 import type { Event } from '../../core/events.ts';
+import { imageVariable } from '../../core/manifest/image-override.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { describeWarning } from '../../core/warnings/catalog.ts';
 import type { EventSink } from '../../ports/host.ts';
@@ -63,6 +64,8 @@ export class TrialLab {
 
   #open(lab: LabName, signal: AbortSignal): OperationContext {
     return this.#caller.contextOf(labAt(this.home(lab)), {
+      // The check has already chosen its image.
+      env: { ...this.#caller.env, [imageVariable]: undefined },
       signal,
       openEvents: () =>
         Promise.resolve({

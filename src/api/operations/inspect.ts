@@ -1,6 +1,6 @@
 // Operations that read a lab: its status, history, logs, snapshots and disks.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import type { ManifestLocation } from '../../core/manifest/loaded.ts';
+import type { ManifestLocation, ManifestOptions } from '../../core/manifest/loaded.ts';
 import type { NetworkStatus } from '../../core/network/bridge.ts';
 import type { LabStatus, StatusReport } from '../../core/report/reports.ts';
 import type { SnapshotListReport } from '../../core/report/snapshots.ts';
@@ -10,7 +10,7 @@ import type * as Disks from '../../engine/commands/disks/read.ts';
 import type * as History from '../../engine/commands/state/history.ts';
 import { labRegistry } from '../compose.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../context.ts';
-import { lastManifestPath } from '../manifest.ts';
+import { lastManifest, lastManifestPath } from '../manifest.ts';
 import {
   type EmptyRequest,
   groupMembers,
@@ -89,9 +89,11 @@ export async function networkStatus(
 export async function findManifestPath(
   _request: EmptyRequest,
   context: OperationContext,
-): Promise<Result<string | null>> {
+): Promise<Result<ManifestOptions>> {
   const ports = context.readOnlyPorts();
-  return ports.ok ? ok(await lastManifestPath(ports.value, context.cwd)) : ports;
+  if (!ports.ok) return ports;
+  const image = (await lastManifest(ports.value.store))?.image;
+  return ok({ file: await lastManifestPath(ports.value, context.cwd), ...(image !== undefined && { image }) });
 }
 
 export async function history(_request: EmptyRequest, context: OperationContext): ReturnType<typeof History.history> {

@@ -70,7 +70,7 @@ async function run<Name extends OperationName>(
 ): Promise<Result<ResultOf<Name> | null>> {
   if (traits[name].runsOn === 'client') return localOperations[name](request, context);
   // A suggestion is not worth another attempt to connect.
-  if (name === 'manifest path' && lab.connection.hasFailed) return ok(null);
+  if (name === 'manifest path' && lab.connection.hasFailed) return ok({ file: null });
   const own = await requireOwnLab(lab, name);
   if (!own.ok) return own;
   const onClient: ClientOperation<Name> | undefined = clientOperations[name];

@@ -56,10 +56,14 @@ export function serveProject(call: ProjectCall): { functions: ProjectFunctions; 
     async loadManifest({ file, savedText, serverHome }) {
       const isRequested = file === (request.file ?? null);
       if (file === '-' && !isRequested) refuse('the standard input');
+      const { imageOverride } = ports.manifests;
       const source =
         savedText === null
           ? { file, manifests: ports.manifests }
-          : { file: '-', manifests: createManifestFiles(Readable.from([Buffer.from(savedText)])) };
+          : {
+              file: '-',
+              manifests: { ...createManifestFiles(Readable.from([Buffer.from(savedText)])), imageOverride },
+            };
       const server = { name: lab.record.server, home: serverHome };
       const loaded = await loadManifest(source, { file: source.file, cwd }, server);
       if (!loaded.ok) return loaded;

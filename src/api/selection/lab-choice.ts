@@ -3,6 +3,7 @@ import { dirname } from 'node:path';
 import { plainCommand } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Event } from '../../core/events.ts';
+import { readImageOverride } from '../../core/manifest/image-override.ts';
 import { defaultLabName } from '../../core/state/paths.ts';
 import { type CallName, traits } from '../../core/traits.ts';
 import { warning } from '../../core/warnings/catalog.ts';
@@ -49,6 +50,8 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   const { command, env, cwd, file, needsManifest, home } = request;
   const server = requestedServer(request.remote, env);
   if (!server.ok) return server;
+  const override = readImageOverride(env);
+  if (needsManifest && !override.ok) return override;
   // The server may have a lab that this machine does not know.
   const allowNew = traits[command].lab !== 'required' || (server.value ?? noServer) !== noServer;
   const query = { env, cwd, file, allowNew, needsManifest, home, lab: request.lab };

@@ -14,6 +14,7 @@ import {
   expectPlanOption,
   fileOption,
   flag,
+  imageOption,
   nodesArgument,
   noWaitOption,
   selectedNodes,
@@ -39,7 +40,7 @@ export const validateCommand: Command = {
   name: 'validate',
   summary: 'Check the manifest and show the resolved nodes',
   arguments: [],
-  options: [fileOption],
+  options: [fileOption, imageOption],
   examples: ['paddock validate', 'paddock validate -f lab.yml --json'],
   async run(invocation) {
     const validated = await operations.validate({ file: textOption(invocation, 'file') }, invocation);
@@ -56,6 +57,7 @@ export const planCommand: Command = {
   arguments: [nodesArgument],
   options: [
     fileOption,
+    imageOption,
     { flags: '--cache', description: 'Show which steps up or recreate would take from the cache' },
     noCacheOption,
     { flags: '--exit-code', description: 'Exit with status 10 if changes are pending' },
@@ -81,6 +83,7 @@ export const upCommand: Command = {
   arguments: [nodesArgument],
   options: [
     fileOption,
+    imageOption,
     expectPlanOption,
     noWaitOption,
     noProvisionOption,
@@ -108,6 +111,7 @@ export const resizeCommand: Command = {
     { flags: '--all', description: 'Resize every node whose size differs from the manifest' },
     { flags: '--restart', description: 'Restart the nodes even if a live resize is possible' },
     fileOption,
+    imageOption,
     expectPlanOption,
     stepParallelOption,
   ],
@@ -131,6 +135,7 @@ export const recreateCommand: Command = {
   arguments: [nodesArgument],
   options: [
     fileOption,
+    imageOption,
     yesOption,
     dryRunOption,
     expectPlanOption,
@@ -165,6 +170,7 @@ export const reloadCommand: Command = {
   options: [
     { flags: '--shares', description: 'Also apply changes to vm_shares, keeping the disks' },
     fileOption,
+    imageOption,
     expectPlanOption,
     noWaitOption,
     noProvisionOption,

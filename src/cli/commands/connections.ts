@@ -10,7 +10,7 @@ import type { SshNameConflict } from '../../ports/host.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { success, type Output } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, type Invocation, usageError } from '../command.ts';
-import { fileOption, nodeArgument, resolvePath, textOption } from '../options.ts';
+import { fileOption, imageOption, nodeArgument, resolvePath, textOption } from '../options.ts';
 
 interface ConfigTarget {
   readonly path: string;
@@ -58,7 +58,10 @@ export const inventoryCommand: Command = {
   summary: 'Print an Ansible inventory with connection variables',
   details: 'Saved output goes stale. For ansible.cfg, use the dynamic inventory paddock-inventory instead.',
   arguments: [],
-  options: [{ ...fileOption, description: 'Manifest, or - for stdin (default: the last applied manifest)' }],
+  options: [
+    { ...fileOption, description: 'Manifest, or - for stdin (default: the last applied manifest)' },
+    imageOption,
+  ],
   examples: ['paddock inventory', 'paddock inventory -f pigsty.yml'],
   run: buildInventory,
 };

@@ -11,6 +11,7 @@ import { type Command, type CommandResult, type Invocation, type OptionSpec, usa
 import {
   fileOption,
   flag,
+  imageOption,
   manifestLocation,
   nodeArgument,
   nodesArgument,
@@ -114,7 +115,7 @@ const networkStatusCommand: Command = {
   name: 'network status',
   summary: "Show the lab's networks, its switch or bridge, and active faults",
   arguments: [],
-  options: [fileOption, userOption],
+  options: [fileOption, imageOption, userOption],
   examples: ['paddock network status', 'paddock network status --json'],
   async run(invocation) {
     const { networkStatusOutput } = await import('../../ui/network.ts');
@@ -153,7 +154,7 @@ export const hostNetworkCommands: readonly Command[] = [
     name: 'network install',
     summary: 'Create the bridge and tap devices for vm_network: bridge',
     details: 'Run it again after adding nodes or rebooting the host.',
-    options: [fileOption],
+    options: [fileOption, imageOption],
     planner: 'planBridgeInstall',
     heading: 'commands to run as root:',
   }),
@@ -172,7 +173,10 @@ export const hostsFileCommands: readonly Command[] = [
     name: 'hosts install',
     summary: "Add or update the lab's block in /etc/hosts",
     details: 'Run it again after changing nodes or their names.',
-    options: [{ ...fileOption, description: 'Manifest to read vm_hosts from (default: the last applied manifest)' }],
+    options: [
+      { ...fileOption, description: 'Manifest to read vm_hosts from (default: the last applied manifest)' },
+      imageOption,
+    ],
     planner: 'planHostsInstall',
     heading: 'changes to /etc/hosts:',
   }),

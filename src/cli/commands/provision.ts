@@ -9,6 +9,7 @@ import { type Command, type CommandResult, type Invocation, suggestionContext, u
 import {
   fileOption,
   flag,
+  imageOption,
   nodesArgument,
   parallelLimit,
   parallelOption,
@@ -28,6 +29,7 @@ export const provisionCommand: Command = {
   arguments: [nodesArgument],
   options: [
     fileOption,
+    imageOption,
     { flags: '--step <name>', description: 'Run only this step, even if it has run before' },
     { flags: '--mark-done', description: 'With --step, record the step as done without running it' },
     { flags: '--script <file>', description: 'Script, or - for stdin; its shebang line selects the interpreter' },

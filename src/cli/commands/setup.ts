@@ -8,7 +8,16 @@ import { formatCommand } from '../../ui/errors.ts';
 import { doctorJson, doctorText } from '../../ui/listings.ts';
 import { success } from '../../ui/outcomes.ts';
 import { type Command, type CommandResult, usageError } from '../command.ts';
-import { fileOption, flag, requestedArch, resolvePath, textOption, yesOption, timeoutOption } from '../options.ts';
+import {
+  fileOption,
+  flag,
+  imageOption,
+  requestedArch,
+  resolvePath,
+  textOption,
+  yesOption,
+  timeoutOption,
+} from '../options.ts';
 
 const defaultFile = 'paddock.yml';
 
@@ -148,6 +157,7 @@ export const setupCommand: Command = {
   arguments: [],
   options: [
     fileOption,
+    imageOption,
     yesOption,
     { flags: '--dry-run', description: 'Show the missing tools and the install command' },
     {

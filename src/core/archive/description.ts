@@ -14,7 +14,8 @@ export const maxTextBytes = 4 * 2 ** 20;
 /**
  * Increase the version with every change that an earlier release would refuse or misread, and keep reading the earlier
  * versions. Version 2 has other digests for `copy` steps, which Paddock 0.3 would take for edits. Version 3 lets a
- * node have its own `macSeed`, or be closed. Version 4 adds mount options, the default route and SSH settings.
+ * node have its own `macSeed`, or be closed. Version 4 adds mount options, the default route, SSH settings
+ * and the mark of `--image`.
  */
 export const archiveFormat = { format: 'paddock-lab', version: 4 } as const;
 
@@ -24,9 +25,9 @@ export function archiveVersionFor({ nodes }: FrozenLab): number {
   return nodes.some(({ macSeed, applied }) => macSeed !== undefined || applied.spec.internet === false) ? 3 : 2;
 }
 
-function needsVersion4({ applied: { spec }, guestSshPorts }: FrozenNode): boolean {
+function needsVersion4({ applied: { spec }, guestSshPorts, hasImageOverride }: FrozenNode): boolean {
   const mountOptions = spec.disks.map(({ options }) => options);
-  return [...mountOptions, spec.defaultRoute, spec.sshPort, spec.rootLogin, guestSshPorts].some(
+  return [...mountOptions, spec.defaultRoute, spec.sshPort, spec.rootLogin, guestSshPorts, hasImageOverride].some(
     (value) => value !== undefined,
   );
 }

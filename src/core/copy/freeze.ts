@@ -76,6 +76,7 @@ export function describeFrozenNode(inputs: FreezeInputs, saved: SavedNode): Froz
     loginUid: record.seed.outputs.loginUid ?? null,
     firstShareTag: record.firstShareTag ?? 0,
     ...(provisioning && { provisioning }),
+    ...(record.hasImageOverride && { hasImageOverride: true }),
     ...(record.bootTimeoutSeconds !== undefined && { bootTimeoutSeconds: record.bootTimeoutSeconds }),
     ...(record.guestSshPorts && { guestSshPorts: record.guestSshPorts }),
   };

@@ -34,6 +34,7 @@ const frozenNodeSchema = inheritanceSchema.extend({
   macSeed: uuid.exactOptional(),
   provisioning: nodeProvisioningSchema.exactOptional(),
   bootTimeoutSeconds: positiveInt.exactOptional(),
+  hasImageOverride: z.literal(true).exactOptional(),
   guestSshPorts: z.array(positiveInt).exactOptional(),
 });
 

@@ -40,6 +40,7 @@ export function copiedNodeRecord(node: FrozenNode, { newUuid, macSeed, imagePath
     macSeed: node.macSeed ?? macSeed,
     ...(firstShareTag > 0 && { firstShareTag }),
     ...(provisioning && { provisioning }),
+    ...(node.hasImageOverride && { hasImageOverride: true }),
     ...(bootTimeoutSeconds !== undefined && { bootTimeoutSeconds }),
     ...(node.guestSshPorts && { guestSshPorts: node.guestSshPorts }),
   };

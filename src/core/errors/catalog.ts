@@ -69,11 +69,17 @@ export function describeFailure(failure: Failure, format: CommandFormatter = pla
   const text = failureTexts[failure.reason] as FailureText<Failure>;
   const start = 'start' in failure ? [failure.start] : [];
   const startAdvice = start.length === 0 ? '' : '. To start the stopped nodes unchanged, run start';
+  const overrides = 'overrides' in failure ? failure.overrides : [];
+  const overrideAdvice = overrides.map(({ nodes, image }) =>
+    oneLine(
+      `${nodes.join(', ')}: created with --image ${image}. To keep the data, repeat that option or set PADDOCK_IMAGE=${image}`,
+    ),
+  );
   return {
     class: text.class,
     reason: failure.reason,
-    message: text.message(sanitize(failure) as Failure, format) + startAdvice,
-    next: [...(text.next?.(failure) ?? []), ...start],
+    message: [...overrideAdvice, text.message(sanitize(failure) as Failure, format)].join('. ') + startAdvice,
+    next: [...overrides.map(({ next }) => next), ...(text.next?.(failure) ?? []), ...start],
     left: failure.left ?? text.left,
   };
 }

@@ -23,7 +23,9 @@ export function orderSuggestions(suggestions: readonly NextCommand[]): readonly 
 }
 
 /** A command with a lower rank runs earlier. */
-export function suggestionRank([command = '']: NextCommand): number {
+export function suggestionRank([command = '', option]: NextCommand): number {
+  // Repeating the lab's `--image` keeps the data that the other commands would erase.
+  if (option === '--image') return 0;
   return commandRanks.get(command) ?? 0;
 }
 

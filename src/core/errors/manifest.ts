@@ -21,7 +21,12 @@ export interface ManifestFailures
 
 interface ManifestFileFailures {
   /** Lists the paths that were tried, and whether the user specified the path. */
-  manifest_not_found: NearVagrantfile & { readonly searchedPaths: readonly string[]; readonly isExplicit: boolean };
+  manifest_not_found: NearVagrantfile & {
+    readonly searchedPaths: readonly string[];
+    readonly isExplicit: boolean;
+    /** The normalized value of `--image`. */
+    readonly imageOverride?: string;
+  };
   manifest_not_regular: { readonly path: string; readonly kind: string };
   manifest_too_large: { readonly path: string; readonly bytes: number | null; readonly limit: number };
   manifest_unreadable: { readonly path: string; readonly code: string };

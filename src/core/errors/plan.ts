@@ -7,11 +7,19 @@ import type { HeldName, TakenAddress } from '../plan/conflicts.ts';
 import type { FailureTexts, NextCommand } from './classes.ts';
 import { describeFieldChange } from './hints.ts';
 
+/** Nodes that were created with an `--image` which the command does not repeat. */
+export interface OmittedOverride {
+  readonly image: string;
+  readonly nodes: readonly NodeName[];
+  readonly next: NextCommand;
+}
+
 interface RefusedNodes {
   readonly nodes: readonly NodeName[];
   readonly next: readonly NextCommand[];
   /** The `start` command that runs the stopped nodes without applying the manifest. */
   readonly start?: NextCommand;
+  readonly overrides?: readonly OmittedOverride[];
 }
 
 type RefusalCause = Pick<PlanNode, 'name' | 'action' | 'changes'> & { readonly isBlocked: boolean };

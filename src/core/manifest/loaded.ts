@@ -11,6 +11,13 @@ export interface ManifestLocation {
   readonly cwd: string | null;
 }
 
+/** The values of `-f` and `--image` that give the lab's last manifest again. */
+export interface ManifestOptions {
+  /** Null if the default search finds it. */
+  readonly file: string | null;
+  readonly image?: string;
+}
+
 export interface LoadedManifest {
   readonly desired: ResolvedLab;
   readonly source: PlanSource;

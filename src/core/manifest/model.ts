@@ -22,6 +22,8 @@ export interface ResolvedLab {
   readonly steps?: readonly ResolvedStep[];
   /** `vm_cache`. Never hashed. */
   readonly cache?: true;
+  /** The normalized value of `--image`, which has replaced the default image. */
+  readonly imageOverride?: string;
   /** Never hashed. Absent if no `vm_image` has a URL. */
   readonly imageUrls?: ImageUrls;
   /** Hosts that get no node. The key stands in for a missing address or an invalid name. */

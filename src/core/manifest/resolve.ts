@@ -1,7 +1,7 @@
 // Turns a parsed inventory into the desired lab: applies defaults, builds node specs and checks lab-wide settings.
 import type { NodeName } from '../base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
-import { collectImageUrls, normalizeImage } from '../image/selector.ts';
+import { collectImageUrls, type ImageSelector, normalizeImage } from '../image/selector.ts';
 import { canonicalJson, type NodeSpec } from '../spec/spec.ts';
 import { formatSize, subnetOf } from '../spec/units.ts';
 import type { Descriptor } from './descriptor.ts';
@@ -15,6 +15,7 @@ import {
   realAddresses,
   resolveHosts,
 } from './hosts.ts';
+import { checkOverrideUsed, overrideImage } from './image-override.ts';
 import type { AssignmentOf, Manifest } from './inventory.ts';
 import { explainWithLookAlikes } from './look-alikes.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
@@ -37,8 +38,9 @@ import {
 type Report = (failure: Failure) => void;
 
 /** Returns the desired lab, or all errors sorted by position. `userDataSha256` is null until withUserData sets it. */
-export function resolveManifest(manifest: Manifest): Result<ResolvedLab> {
-  const { value, errors } = collectErrors(manifest.errors, (report) => resolveLab(manifest, report));
+export function resolveManifest(manifest: Manifest, imageOverride?: ImageSelector): Result<ResolvedLab> {
+  const override = imageOverride && normalizeImage(imageOverride, null);
+  const { value, errors } = collectErrors(manifest.errors, (report) => resolveLab(manifest, override, report));
   // Invalid hosts have their own errors, so `no_managed_hosts` would only mislead.
   if (errors.length > 0) return fail(...explainWithLookAlikes(errors, manifest.lookAlikes));
   if (value !== null) return ok(value);
@@ -48,10 +50,13 @@ export function resolveManifest(manifest: Manifest): Result<ResolvedLab> {
 }
 
 /** Returns null if no host is managed. The result is valid only if no error was reported. */
-function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
+function resolveLab(manifest: Manifest, imageOverride: string | undefined, report: Report): ResolvedLab | null {
   const { notify, notices } = collectNotices(manifest.notices);
   const { managed, skipped } = resolveHosts(manifest, report, notify);
-  const resolved = managed.map((host) => ({ ...host, node: resolveNode(host, report) }));
+  const resolved = managed.map((host) => ({
+    ...host,
+    node: overrideImage(resolveNode(host, report), host, imageOverride),
+  }));
   for (const error of [...checkAddresses(managed), ...checkUnique(resolved), ...checkNics(managed)]) report(error);
   for (const error of checkClosedProxies(resolved)) report(error);
   const adminAddress = resolveAdminAddress(manifest, managed, skipped, report);
@@ -68,6 +73,7 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
     checkRootDiskSize(host, notify);
   }
   const nodes = resolved.map(({ node }) => node);
+  checkOverrideUsed(nodes, imageOverride, notify);
   const members = {
     nodes,
     groups: groupMembers(manifest, nodes),
@@ -85,8 +91,9 @@ function resolveLab(manifest: Manifest, report: Report): ResolvedLab | null {
       user,
       ...(uid !== null && !isDefaultUserId(user, uid) && { uid }),
       arch,
-      image: defaultImage(manifest),
+      image: imageOverride ?? defaultImage(manifest),
     },
+    ...(imageOverride !== undefined && { imageOverride }),
     runtime: { accel, network },
     adminAddress,
     ...members,

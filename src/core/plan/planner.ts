@@ -28,6 +28,7 @@ import {
 import { compareExisting, type Drift, type ExistingNode, existingNodes, findDrift } from './diff.ts';
 import { type EffectContext, predictEffects } from './effects.ts';
 import { planHash } from './hash.ts';
+import { findOmittedOverrides } from './image-override.ts';
 import type { LabPlan, NodeDiff, PendingWork, Plan, PlanAction, PlanSource, PredictedRefusal } from './model.ts';
 import { releasedView } from './released.ts';
 
@@ -114,6 +115,7 @@ function planLab(request: PlanRequest, compared: Comparison): LabPlan {
     takenAddresses: taken.filter(({ node }) => inScope.some(({ name }) => name === node)),
     renames: taken.filter(({ isRename }) => isRename === true),
     ...driftGroup,
+    ...findOmittedOverrides(state, request.desired),
   };
 }
 
@@ -222,8 +224,13 @@ function findKeyRecipient({ desired, scope }: Comparison, state: LabState | null
 /** Converts a failure to a predicted refusal. */
 export function blockedBy(each: Failure): PredictedRefusal {
   const { reason, message, next } = describeFailure(each);
-  // Do not suggest `plan` in its own output.
-  return { reason, nodes: nodesOf(each), message, next: next.filter(([verb]) => verb !== 'plan') };
+  // Do not suggest `plan` in its own output, unless that gives another plan.
+  return {
+    reason,
+    nodes: nodesOf(each),
+    message,
+    next: next.filter(([verb, option]) => verb !== 'plan' || option === '--image'),
+  };
 }
 
 function predictRefusals(plan: LabPlan): readonly PredictedRefusal[] {

@@ -6,6 +6,7 @@ import { hasChange } from './changes.ts';
 import type { LabPlan, PlanAction, PlannedCommand, PlanNode } from './model.ts';
 import { reloadOpens } from './next.ts';
 import { commandArguments } from './command.ts';
+import { adviseOverrides } from './image-override.ts';
 
 /** Reason codes are a released interface, so they follow the outcome. */
 const reasonsByOutcome = {
@@ -28,8 +29,11 @@ export function explainRefusals(refused: readonly PlanNode[], command: PlannedCo
     const group = refused.filter((node) => reasonFor(node) === reason);
     const nodes = namesOf(group);
     if (nodes.length === 0) return [];
+    const overrides = adviseOverrides(nodes, command, plan);
     if (reason === 'envelope_changed')
-      return [driftFailure(command === 'recreate' ? 'whole_recreate_required' : reason, nodes, plan)];
+      return [
+        { ...driftFailure(command === 'recreate' ? 'whole_recreate_required' : reason, nodes, plan), ...overrides },
+      ];
     const opened = group.filter(reloadOpens);
     const opening = opened.length > 0 && { opening: { nodes: namesOf(opened), command: reloadCommand(opened) } };
     const renames = plan.renames.filter(({ holder }) => nodes.includes(holder));
@@ -39,7 +43,7 @@ export function explainRefusals(refused: readonly PlanNode[], command: PlannedCo
       changes,
       isBlocked: next === null,
     }));
-    const fields = { nodes, causes, renames, ...opening, next: suggestActions(group) };
+    const fields = { nodes, causes, renames, ...opening, ...overrides, next: suggestActions(group) };
     return [{ reason, ...fields }];
   });
 }

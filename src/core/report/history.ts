@@ -203,6 +203,7 @@ function repeatCommand({ operation, inputs }: ArchivedOperation): readonly strin
   if (traits[command].history.omits !== null) return null;
   if (command === 'purge') return scope.length === 0 ? null : [command];
   const manifestArgs = readsManifest(command) && inputs !== null ? ['-f', inputs] : [];
+  if (operation.manifest?.image !== undefined) manifestArgs.push('--image', operation.manifest.image);
   // A scoped recreate is refused if lab-wide settings changed.
   const isWhole = command === 'recreate' && operation.asked?.whole === true;
   return [...originalCommand(operation, isWhole ? [] : scope), ...manifestArgs];

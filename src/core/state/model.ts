@@ -115,7 +115,8 @@ export const operationSchema = z.strictObject({
   /** The command-line arguments. */
   asked: commandArgumentsSchema.exactOptional(),
   startedAt: instant,
-  manifest: z.strictObject({ path: text, sha256: text }).nullable(),
+  /** `image` is the value of `--image`. */
+  manifest: z.strictObject({ path: text, sha256: text, image: text.exactOptional() }).nullable(),
   /** Where a command that applies a manifest was run. Absent if that was the manifest's directory. */
   workingDirectory: text.exactOptional(),
   /** Hash of the authorized plan, if the command has one. */
@@ -211,6 +212,8 @@ export interface NodeRecord extends NodeResources {
   readonly macSeed?: Uuid;
   /** The `vm_boot_timeout` of the last manifest. Absent for the default limits. */
   readonly bootTimeoutSeconds?: number;
+  /** The image came from `--image` instead of the manifest. */
+  readonly hasImageOverride?: true;
   /** Set once `vm_ssh_port` has changed. Read it with `guestSshPorts`. */
   readonly guestSshPorts?: readonly number[];
 }

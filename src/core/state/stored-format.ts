@@ -91,6 +91,7 @@ export const storedNodeSchema = z.strictObject({
   origin: originSchema.exactOptional(),
   macSeed: uuid.exactOptional(),
   bootTimeoutSeconds: positiveInt.exactOptional(),
+  hasImageOverride: z.literal(true).exactOptional(),
   guestSshPorts: z.array(positiveInt).exactOptional(),
 });
 

@@ -3,6 +3,7 @@ import type { NodeName } from '../../../core/base/primitives.ts';
 import type { FrozenLab } from '../../../core/copy/model.ts';
 import { markNothingChanged } from '../../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../../core/errors/result.ts';
+import { imageArgument } from '../../../core/manifest/image-override.ts';
 import { defaultRouteWarnings } from '../../../core/network/internet.ts';
 import type { ActionKind } from '../../../core/plan/actions.ts';
 import { authorize } from '../../../core/plan/authorize.ts';
@@ -14,6 +15,7 @@ import { unusedDiskWarnings } from '../../../core/plan/effects.ts';
 import { mustResume } from '../../../core/plan/refusals.ts';
 import { affectedByPlan } from '../../../core/plan/discarded-data.ts';
 import type { CurrentPlan } from '../../../core/plan/hash.ts';
+import { recordImageOverride } from '../../../core/plan/image-override.ts';
 import type { Plan, PlannedCommand } from '../../../core/plan/model.ts';
 import { makePlan, type PlanRequest } from '../../../core/plan/planner.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
@@ -276,6 +278,8 @@ async function execute(
   for (const ignored of defaultRouteWarnings(prepared.plan))
     ports.events.emit({ kind: 'warning', node: null, warning: ignored });
   const { source, planHash } = prepared.plan;
+  const override = request.desired?.imageOverride;
+  const image = override !== undefined && { image: imageArgument(override) };
   const result = await executeAssessment(ports, session, prepared, {
     ...request,
     template: template.value,
@@ -283,7 +287,9 @@ async function execute(
       command: request.command,
       asked: requestedOptions(request),
       manifest:
-        source.kind === 'applied' ? null : { path: source.kind === 'file' ? source.path : '-', sha256: source.sha256 },
+        source.kind === 'applied'
+          ? null
+          : { path: source.kind === 'file' ? source.path : '-', sha256: source.sha256, ...image },
       planHash: request.expectPlan ?? planHash,
       ...(request.workingDirectory !== undefined && { workingDirectory: request.workingDirectory }),
     },
@@ -391,7 +397,8 @@ function initialUpdate(
     for (const { name, need, desired: node } of needs) {
       if (node !== null && need !== 'resize') next = updateNode(name, (record) => withSshPort(record, node.spec))(next);
     }
-    return recordBootTimeouts(next, desired);
+    const names = needs.map(({ name }) => name);
+    return recordBootTimeouts(recordImageOverride(next, desired, names), desired);
   };
 }
 

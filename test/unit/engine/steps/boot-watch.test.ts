@@ -48,7 +48,7 @@ function booting({ ports }: Lab, { output, loginAt, timeoutAt = 1200 }: Boot) {
 
 async function errorOf(command: string, report) {
   const commandOptions = { file: null, home: null };
-  const context = { commandOptions, findManifest: () => Promise.resolve(null), arguments: [], options: {} };
+  const context = { commandOptions, findManifest: () => Promise.resolve({ file: null }), arguments: [], options: {} };
   return failedOutcomeJson(await operationOutcome(command, report, context), commandOptions);
 }
 
