@@ -1,5 +1,6 @@
 """The vars plugin of a playbook step. It covers the routes that extra variables cannot pin."""
 import os
+import re
 
 from ansible import constants, context
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
@@ -15,10 +16,18 @@ from ansible.vars.manager import VariableManager
 WORK = __file__.rpartition('/ansible_collections/')[0]
 # As extra variables, these would also apply to local tasks and to hosts without a node.
 NODE_VARIABLES = ('ansible_host', 'ansible_user', 'ansible_connection', 'ansible_control_path')
+# With vm_address, the project's values are those of a real server.
+CREDENTIALS = ('ansible_ssh_pass', 'ansible_ssh_password', 'ansible_ssh_private_key_file')
 # These speak SSH without the ssh program.
 SSH_LIBRARIES = ('paramiko', 'libssh', 'network_cli', 'netconf')
+# A lookup can run a program or ask a real service.
+LOOKUP = re.compile(r'\b(lookup|query|q)\s*\(')
 
 recorded = set()
+# By host name: the values of ansible_ssh_user in the inventories and their vars files.
+project_users = {}
+# By host: the addresses that are templates or encrypted.
+pending_addresses = {}
 
 
 class VarsModule(BaseVarsPlugin):
@@ -29,11 +38,12 @@ class VarsModule(BaseVarsPlugin):
         for entity in entities if isinstance(entities, list) else [entities]:
             if isinstance(entity, Host):
                 if node_address(entity.vars):
-                    variables.update((name, entity.vars[name]) for name in NODE_VARIABLES if name in entity.vars)
+                    names = NODE_VARIABLES + (CREDENTIALS if 'vm_address' in entity.vars else ())
+                    variables.update((name, entity.vars[name]) for name in names if name in entity.vars)
                 if entity.vars.get('paddock_root_login'):
                     variables.pop('ansible_user', None)
             elif entity.name == 'all':
-                record_names(loader, path, entity.get_hosts())
+                record_servers(loader, path, entity.get_hosts())
         return variables
 
 
@@ -42,26 +52,54 @@ def node_address(variables):
     return None if route == 'none' else route
 
 
-def record_names(loader, path, hosts):
-    """Lists the names and addresses of the inventory's hosts, which ssh.sh refuses unless they are a node's."""
-    names = set()
+def record_servers(loader, path, hosts):
+    """Collects the addresses and accounts that the project gives its hosts, whichever value takes precedence."""
+    hosts = [host for host in hosts if (path, host.name) not in recorded]
+    groups = {group for host in hosts for group in host.get_groups()}
+    by_group = {group: [group.vars, read_vars_files(loader, path, group)] for group in groups}
+    names = []
     for host in hosts:
-        if (path, host.name) in recorded:
-            continue
         recorded.add((path, host.name))
-        names.add(host.name)
-        for variables in (host.vars, read_host_vars(loader, path, host)):
-            names.update(variables[name] for name in ('ansible_host', 'ansible_ssh_host')
-                         if isinstance(variables.get(name), str))
-    names.difference_update(constants.LOCALHOST, [''])
+        names.append(host.name)
+        sources = [host.vars, read_vars_files(loader, path, host)] + getattr(host, 'paddock_replaced', [])
+        for group in host.get_groups():
+            sources += by_group[group]
+        project_users.setdefault(host.name, []).extend(values_of(sources, 'ansible_ssh_user'))
+        for value in values_of(sources, 'ansible_host') + values_of(sources, 'ansible_ssh_host'):
+            if is_literal(value):
+                names.append(value)
+            elif not (isinstance(value, str) and LOOKUP.search(value)):
+                pending_addresses.setdefault(host, []).append(value)
+    refuse_names(names)
+
+
+def values_of(sources, name):
+    return [variables[name] for variables in sources if variables.get(name) is not None]
+
+
+def record_pending_addresses(manager):
+    while pending_addresses:
+        host, values = pending_addresses.popitem()
+        try:
+            variables = original_get_variables(manager, host=host)
+            addresses = [evaluate(manager._loader, variables, value) for value in values]
+            refuse_names(u'%s' % (address,) for address in addresses if address is not None)
+        except AnsibleError:
+            # No task can read this address either.
+            continue
+
+
+def refuse_names(names):
+    """ssh.sh refuses these names and addresses unless they are a node's."""
+    names = set(names).difference(constants.LOCALHOST, [''])
     if names:
         with open(os.path.join(WORK, 'inventory-names'), 'ab') as listing:
             listing.write(''.join(name + '\n' for name in names).encode('utf-8'))
 
 
-def read_host_vars(loader, path, host):
+def read_vars_files(loader, path, entity):
     try:
-        return VarsFiles().get_vars(loader, path, [host])
+        return VarsFiles().get_vars(loader, path, [entity])
     except AnsibleError:
         # A host outside the limit may have a vault that the step cannot open.
         return {}
@@ -69,10 +107,13 @@ def read_host_vars(loader, path, host):
 
 def get_variables(manager, play=None, host=None, task=None, *args, **options):
     variables = original_get_variables(manager, play, host, task, *args, **options)
+    record_pending_addresses(manager)
     if host and node_address(variables):
         if task:
             keyword = task.remote_user or (play and play.remote_user) or context.CLIARGS.get('remote_user')
             choose_account(manager._loader, variables, keyword)
+            if 'vm_address' in host.vars:
+                replace_project_user(manager._loader, host, variables)
         elif 'paddock_login_user' in variables:
             variables.setdefault('ansible_user', variables['paddock_login_user'])
     return variables
@@ -99,9 +140,23 @@ def choose_account(loader, variables, keyword):
                               'Set vm_root_login: true in the manifest, and run paddock up')
 
 
+def replace_project_user(loader, host, variables):
+    """A node lacks the accounts of the real server. A play can still choose an account that it has created."""
+    user = variables.get('ansible_ssh_user')
+    login_user = host.vars.get('paddock_login_user') or host.vars.get('ansible_user')
+    if not login_user or user not in project_users.get(host.name, ()):
+        return
+    if not (variables.get('paddock_root_login') and evaluate(loader, variables, user) == 'root'):
+        variables.update(ansible_user=login_user, ansible_ssh_user=login_user)
+
+
+def is_literal(value):
+    return isinstance(value, str) and '{' not in value
+
+
 def evaluate(loader, variables, value):
     """None for a template that only the task can evaluate, as in a loop."""
-    if isinstance(value, str) and '{' not in value:
+    if is_literal(value):
         return value
     try:
         return Templar(loader=loader, variables=variables).template(value)

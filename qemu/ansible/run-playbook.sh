@@ -15,12 +15,13 @@ case $paddock_work in *:*)
 esac
 
 # Links also work where temporary files cannot be executed.
-paddock_plugins=$paddock_work/ansible_collections/paddock/lab/plugins/vars
-mkdir -p "$paddock_work/transport" "$paddock_work/commands" "$paddock_plugins"
+paddock_plugins=$paddock_work/ansible_collections/paddock/lab/plugins
+mkdir -p "$paddock_work/transport" "$paddock_work/commands" "$paddock_plugins/vars" "$paddock_plugins/inventory"
 for paddock_link in transport/ssh transport/scp transport/sftp commands/ssh commands/scp commands/sftp; do
   ln -s "${0%/*}/ssh.sh" "$paddock_work/$paddock_link"
 done
-ln -s "${0%/*}/paddock_step.py" "$paddock_plugins/"
+ln -s "${0%/*}/paddock_step.py" "$paddock_plugins/vars/"
+ln -s "${0%/*}/paddock_history.py" "$paddock_plugins/inventory/"
 printf '%s\n' "$PATH" >"$paddock_work/path"
 : >"$paddock_work/inventory-names"
 
@@ -44,7 +45,7 @@ export ANSIBLE_VARS_ENABLED="${paddock_value:-host_group_vars},paddock.lab.paddo
 paddock_value=$(setting INVENTORY_ENABLED ,)
 case ,${paddock_value:=host_list,script,auto,yaml,ini,toml}, in *[,.]yaml,*) ;; *) paddock_value=yaml,$paddock_value ;; esac
 case ,$paddock_value, in *[,.]auto,*) ;; *) paddock_value=$paddock_value,ansible.builtin.constructed ;; esac
-export ANSIBLE_INVENTORY_ENABLED="$paddock_value"
+export ANSIBLE_INVENTORY_ENABLED="$paddock_value,paddock.lab.paddock_history"
 
 case $(setting CACHE_PLUGIN ,) in
   memory | ansible.builtin.memory | ansible.legacy.memory) ;;

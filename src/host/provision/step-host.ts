@@ -22,6 +22,7 @@ import { loadFacts } from './fact-cache.ts';
 import { checkSize, pack, readRegularFile } from './files.ts';
 
 const ansible = { executable: 'ansible-playbook', packages: 'ansible-core' } as const;
+const scriptNames = ['run-playbook.sh', 'ssh.sh', 'paddock_step.py', 'paddock_history.py'];
 /** All variables of a step reach the guest in one environment variable, which Linux limits to 128 KiB. */
 const maxSecretBytes = 32 * 1024;
 
@@ -42,7 +43,7 @@ export function createStepHost(programs: Programs, env: HostEnvironment, layout:
         name,
         await readFile(join(scripts, name), 'utf8'),
       ];
-      return Object.fromEntries(await Promise.all(['run-playbook.sh', 'ssh.sh', 'paddock_step.py'].map(read)));
+      return Object.fromEntries(await Promise.all(scriptNames.map(read)));
     },
     appendLog,
   };

@@ -1,29 +1,13 @@
-// The options of a playbook step, from the manifest to real Ansible. A stand-in for ssh runs each command here
-// unless its route has a proxy, and a local shell stands in for the control node.
-import { spawnSync } from 'node:child_process';
+// The options of a playbook step, from the manifest to real Ansible.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { loadManifest } from '../../../../src/api/manifest.ts';
-import { readProvisioning } from '../../../../src/api/provisioning.ts';
-import { buildLaunch, runPlaybookOnHost } from '../../../../src/engine/provision/launch.ts';
-import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
-import { createStepHost } from '../../../../src/host/provision/step-host.ts';
-import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
-import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { packRole } from '../../../fakes/galaxy-role.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { fullTest } from '../../../setup/tiers.ts';
-import { ansibleScripts, writeProject } from '../../../lab/ansible-project.ts';
-import { valueOf } from '../../../unit/engine/lab.ts';
+import { writeProject } from '../../../lab/ansible-project.ts';
+import { runPlaybookStep } from './playbook-step.ts';
 
-// With -G, OpenSSH prints its effective configuration and does not connect.
-const ssh = `#!/bin/sh
-config=$(PATH=\${PATH#*:} ssh -G -F /dev/null "$@") || exit 255
-case $config in *proxycommand* | *proxyjump*) exit 255 ;; esac
-for command; do :; done
-ROUTE=$(echo "$config" | sed -nE 's/^(user|hostname|port) //p; s,^identityfile .*/,,p' | xargs) exec sh -c "$command"
-`;
 const inventory = `
 [web]
 a ansible_host=old.invalid ansible_port=2222 ansible_user=old ansible_private_key_file=old color=red
@@ -67,54 +51,7 @@ async function runStep(runOn: string, options: string, ...plays: object[]) {
         ${options}
 `,
   );
-  const env = {
-    PATH: `${root}:${process.env.PATH}`,
-    HOME: root,
-    TMPDIR: join(root, 'tmp'),
-  };
-  const layout = { home: join(root, 'lab'), cache: join(root, 'cache'), absolute: (path) => join(root, 'lab', path) };
-  const stepHost = createStepHost(createPrograms(), env, layout, ansibleScripts);
-  const ports = {
-    layout,
-    stepHost,
-    guest: { awaitReady: async () => ({ ok: true, value: { info: {} } }) },
-    clock: { now: () => new Date().toISOString() },
-    manifests: createManifestFiles(process.stdin),
-    identifiers: createIdentifiers(),
-  };
-  const manifest = valueOf(await loadManifest(ports, { file: null, cwd: join(root, 'project') }));
-  const provisioning = valueOf(await readProvisioning(ports, manifest, {}));
-  const [a, b] = ['a', 'b'].map((name, index) => ({
-    ...{
-      name,
-      uuid: `${name}${generation}`,
-      address: `10.10.10.1${index}`,
-      provisioning: { results },
-      phase: 'committed',
-      spec: { name, aliases: [`${name}-alias`] },
-      vm: { state: 'complete', outputs: {} },
-      sshPort: 2200 + index,
-      labSettings: { envelope: { user: 'dba' } },
-    },
-    guestSetup: { outputs: { privateInterface: 'eth1' } },
-  }));
-  const secrets = { byStep: new Map(), inherited: new Map() };
-  const run = { provisioning, secrets, signal: new AbortController().signal };
-  const context = { ports, run, state: { lab: { id: 'lab', applied: {} }, nodes: { a, b } }, payloads: new Map() };
-  const job = { step: provisioning.steps[1], records: [a], attempt: { digest: 'digest' } };
-  if (runOn === 'host') {
-    let output = '';
-    const end = await runPlaybookOnHost(context, job, { add: (text) => (output += text) });
-    return { status: valueOf(end).status, output };
-  }
-  const { command, payload, variables } = valueOf(await buildLaunch(context, job, a));
-  writeFileSync(join(root, 'payload'), payload);
-  const shell = spawnSync('sh', ['-c', command, 'paddock', join(root, 'payload'), '\n'], {
-    cwd: root,
-    env: { ...env, ...variables },
-    encoding: 'utf8',
-  });
-  return { status: shell.status, output: shell.stdout + shell.stderr };
+  return runPlaybookStep(root, { generation, results });
 }
 
 beforeEach(() => {
@@ -122,7 +59,6 @@ beforeEach(() => {
   writeProject(root, { 'lab/keys/login': '' });
   results = [];
   for (const name of ['project', 'tmp']) mkdirSync(join(root, name));
-  writeFileSync(join(root, 'ssh'), ssh, { mode: 0o755 });
 });
 
 describe.each([
