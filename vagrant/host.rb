@@ -6,9 +6,6 @@ module Recorder
     MAX_MEMORY_BYTES = 2 << 30
     CPU_COUNT_QUERY = /\bnproc\b|_NPROCESSORS_|hw\.(ncpu|logicalcpu|physicalcpu)|processor.*cpuinfo|cpuinfo.*processor/.freeze
     UNAME_QUERY = %r{\A(?:/usr)?(?:/bin/)?(arch|uname(?: -[ms])?)(?: 2>\S+)?\z}.freeze
-    # Files skip the creation of a disk that an earlier `vagrant up` has left.
-    VAGRANT_STATE = %r{\.(vdi|vmdk|vhd)\z|/\.vagrant/machines/}.freeze
-    WRITE_FLAGS = File::WRONLY | File::RDWR | File::CREAT | File::TRUNC
 
     @effects = Set.new
     @variables = {}
@@ -23,7 +20,10 @@ module Recorder
         collect_output
         intercept_commands
         intercept_writes
+        intercept_copies
+        intercept_opens
         intercept_reads
+        intercept_loads
       end
 
       def report(kind, subject)
@@ -31,7 +31,7 @@ module Recorder
       end
 
       def effects
-        @effects.to_a
+        (@effects + Overlay.effects).to_a
       end
 
       def variables
@@ -44,12 +44,13 @@ module Recorder
 
       private
 
-      # Replaces a method of a class or an object. The block receives a proc that calls the original.
+      # Replaces a method of a class or an object. The block receives the arguments, a proc that calls the original, the
+      # method's name, its block and its receiver.
       def replace(owner, names, &handler)
         owner.prepend(Module.new do
           names.each do |name|
             define_method(name) do |*args, &block|
-              handler.call(args, ->(with = args) { super(*with, &block) }, name, block)
+              handler.call(args, ->(with = args) { super(*with, &block) }, name, block, self)
             end
             ruby2_keywords(name) if respond_to?(:ruby2_keywords, true)
             private(name) if owner == Object
@@ -130,82 +131,6 @@ module Recorder
 
       def stream(text, block)
         block ? block.call(StringIO.new(text)) : StringIO.new(text)
-      end
-
-      def intercept_writes
-        replace(File.singleton_class, %i[delete unlink rename truncate mkfifo]) { |args| skip_write(args.first) }
-        replace(File.singleton_class, %i[link symlink chmod lchmod chown lchown utime]) { |args| skip_write(args.last) }
-        replace(Dir.singleton_class, %i[mkdir rmdir delete unlink]) { |args| skip_write(args.first) }
-        replace(IO.singleton_class, %i[write binwrite]) { |args| skip_write(args.first) }
-        replace(IO.singleton_class, %i[copy_stream]) { |args, original| path?(args[1]) ? skip_write(args[1]) : original.call }
-        replace(FileUtils.singleton_class, %i[cp copy cp_r copy_file copy_entry install mv move]) { |args| skip_write(args[1]) }
-        replace(File, %i[initialize]) do |args, original|
-          next original.call unless path?(args.first) && writes?(args)
-
-          skip_write(args.first)
-          original.call([File::NULL, 'r+'])
-        end
-        replace(File, %i[chmod chown truncate]) { 0 }
-        replace_kernel(%i[open]) do |args, original, _, block|
-          next original.call unless path?(args.first) && !args.first.to_s.match?(%r{\A\w+://})
-          next stream(output_of([args.first.to_s[1..]]), block) if args.first.to_s.start_with?('|')
-
-          options = args.last.is_a?(Hash) ? args.pop : {}
-          options.empty? ? File.open(*args, &block) : File.open(*args, **options, &block)
-        end
-      end
-
-      def skip_write(path)
-        report('write', File.expand_path(path.to_s)) unless path.to_s == File::NULL
-        0
-      end
-
-      def writes?(args)
-        mode = args[1].is_a?(Hash) ? args[1][:mode] : args[1]
-        mode.is_a?(Integer) ? mode & WRITE_FLAGS != 0 : mode.to_s.match?(/\A[^:]*[wa+]/)
-      end
-
-      def path?(value)
-        value.is_a?(String) || value.is_a?(Pathname)
-      end
-
-      def intercept_reads
-        @read_start = IO.method(:binread)
-        @is_file = File.method(:file?)
-        [File, FileTest, Dir].each do |type|
-          replace(type.singleton_class, %i[exist? file? directory? readable?].select { |name| type.respond_to?(name) }) do |args, original|
-            path = path?(args.first) ? File.expand_path(args.first) : ''
-            home = Recorder.request['env']['HOME']
-            # Files check for a key before they use it. Its contents stay masked.
-            next original.call([Recorder.request['userHome'] + path.delete_prefix(home)]) if "#{path}/".start_with?("#{home}/.ssh/")
-
-            report('home_lookup', path) if path.start_with?("#{home}/")
-            !path.match?(VAGRANT_STATE) && original.call
-          end
-        end
-        replace(IO.singleton_class, %i[read binread readlines]) do |args, original, name|
-          text = key_placeholder(args.first)
-          text.nil? ? original.call : (name == :readlines ? [text] : text)
-        end
-        replace(File.singleton_class, %i[open]) do |args, original, _, block|
-          text = writes?(args) ? nil : key_placeholder(args.first)
-          text.nil? ? original.call : stream(text, block)
-        end
-      end
-
-      # Stands for a private key, or for a file in ~/.ssh. The translation turns it into a secret.
-      def key_placeholder(file)
-        return nil unless path?(file)
-
-        path = File.expand_path(file)
-        return nil unless path.start_with?("#{Recorder.request['env']['HOME']}/.ssh/") || private_key?(path)
-
-        report('key_read', path)
-        "\u{E000}#{path}\u{E001}"
-      end
-
-      def private_key?(path)
-        @is_file.call(path) && @read_start.call(path, 64).to_s.match?(/\A\s*(-----BEGIN [A-Z ]*PRIVATE KEY|PuTTY-User-Key-File)/n)
       end
     end
   end

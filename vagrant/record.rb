@@ -10,6 +10,8 @@ end
 
 require_relative 'config'
 require_relative 'host'
+require_relative 'host_files'
+require_relative 'overlay'
 require_relative 'stand_in'
 
 module Recorder

@@ -63,6 +63,16 @@ module Vagrant
   end
 
   module Util
+    module DeepMerge
+      def self.deep_merge(base, other, &block)
+        base.merge(other) do |key, old, new|
+          next deep_merge(old, new, &block) if old.is_a?(Hash) && new.is_a?(Hash)
+
+          block ? block.call(key, old, new) : new
+        end
+      end
+    end
+
     module Platform
       class << self
         def platform
@@ -82,10 +92,28 @@ module Vagrant
   end
 end
 
-# Files ask whether a provider is usable, and reopen its classes to change what Vagrant does.
+Gem.loaded_specs['vagrant'] = Gem::Specification.new('vagrant', Vagrant::VERSION) if defined?(Gem)
+
+# Files ask whether a provider is usable and which version it has, and reopen its classes to change what Vagrant does.
 module VagrantPlugins
+  class VirtualBoxDriver
+    def initialize(*) end
+
+    def version
+      '7.1.0'
+    end
+    alias read_version version
+
+    def execute(*args)
+      Recorder::Host.report('query', ['VBoxManage', *args].join(' '))
+      +''
+    end
+  end
+
   module Namespace
     def const_missing(name)
+      return const_set(name, Class.new(VirtualBoxDriver)) if self.name.end_with?('VirtualBox::Driver')
+
       const_set(name, name == :Provider ? provider_class : Module.new.extend(Namespace))
     end
 

@@ -49,14 +49,17 @@ export function pathExists(path: string): boolean {
 export function convertVagrantfile(caller: Caller, request: ConversionRequest): Promise<Result<Conversion>> {
   const { vagrantfile, manifest, provider, env, timeoutSeconds = defaultTimeoutSeconds } = request;
   return withEmptyDirectory(async (home) => {
-    const recording = await record(caller, {
-      file: vagrantfile,
-      provider,
-      env: { ...env, HOME: home },
-      userHome: userHome(caller.env),
-      timeoutSeconds,
-      maxMachines: maxManagedHosts,
-    });
+    const recording = await withEmptyDirectory((scratchDirectory) =>
+      record(caller, {
+        file: vagrantfile,
+        provider,
+        env: { ...env, HOME: home },
+        userHome: userHome(caller.env),
+        timeoutSeconds,
+        maxMachines: maxManagedHosts,
+        scratchDirectory,
+      }),
+    );
     if (!recording.ok) return recording;
     const server = await probeShareServer(caller);
     const project = {
@@ -65,8 +68,9 @@ export function convertVagrantfile(caller: Caller, request: ConversionRequest): 
       manifest,
       recordedHome: home,
       userHome: userHome(caller.env),
-      mapsShareOwners: server.ok ? !needsHostIds(server.value) : process.platform !== 'darwin',
+      mapsShareOwners: server.ok && !needsHostIds(server.value),
       hasOnly9p: !server.ok && process.platform === 'darwin',
+      hasUnsetVariables: recording.value.variables.some(({ name }) => !Object.hasOwn(env, name)),
       inspect: inspectPath,
       list: listNames,
       listLinks,

@@ -3,8 +3,9 @@ import { bytesPerUnit, formatSize, parseSize, type SizeUnit } from '../../core/s
 import { notNeeded, reportUntranslated, type Rule, ruleFor } from './rules.ts';
 import { isRedHatFamily } from './identity.ts';
 import type { MachineContext, Overrides } from './project.ts';
-import { type Call, listOf, optionsOf, textOf } from './recording.ts';
+import { type Call, isTruthy, listOf, optionsOf, textOf } from './recording.ts';
 import type { Location } from '../files.ts';
+import { mentions } from './search.ts';
 import { Settings } from './settings.ts';
 
 const { MiB, GiB } = bytesPerUnit;
@@ -24,10 +25,11 @@ const nestedRule: Rule = [
 
 const providerRules: readonly Rule[] = [
   nestedRule,
+  [/^gui$/u, 'note', 'nodes have no screen. Use paddock ssh or paddock console'],
   [/^watchdog$/u, 'behavior', 'nodes have no watchdog device. Load the softdog module in a step'],
   [/^(?:boot|--boot\d|--nicbootprio\d+)$/u, 'behavior', 'nodes always boot from their root disk'],
   [
-    /^(?:name|gui|title|description|linked_clone\w*|check_guest_additions|functional_vboxsf|auto_nat_dns_proxy|default_nic_type|destroy_unused\w+|default_prefix|driver|uri|host|username|connect_via_ssh|qemu_use_\w+|\w*pool_name|volume_cache|disk_(?:bus|driver)|nic_model_type|nic_adapter_count|(?:graphics|video|sound|management_network)_\w+|keymap|cpu_(?:mode|model|fallback)|machine_type|loader|nvram|random\w*|suspend_mode|autostart|input|channel|memorybacking)$/u,
+    /^(?:name|title|description|linked_clone\w*|check_guest_additions|functional_vboxsf|auto_nat_dns_proxy|default_nic_type|destroy_unused\w+|default_prefix|driver|uri|host|username|connect_via_ssh|qemu_use_\w+|\w*pool_name|volume_cache|disk_(?:bus|driver)|nic_model_type|nic_adapter_count|(?:graphics|video|sound|management_network)_\w+|keymap|cpu_(?:mode|model|fallback)|machine_type|loader|nvram|random\w*|suspend_mode|autostart|input|channel|memorybacking)$/u,
     'note',
     notNeeded,
   ],
@@ -37,6 +39,10 @@ const providerRules: readonly Rule[] = [
     notNeeded,
   ],
 ];
+
+/** The packages, groups and units of desktops, display managers and X servers. */
+const desktopSoftware =
+  /\b(?:xfce4?|lxde|lxqt|cinnamon|gnome(?:-(?:core|shell|session))?(?!-)|kde|(?:\w*ubuntu|gnome|mate|plasma|budgie)-desktop|[xl]ubuntu-core|openbox|fluxbox|icewm|i3-wm|lightdm|gdm3?|sddm|xserver-xorg|xorg(?!-)|xinit|startx|graphical\.target|server with gui|x window system|workstation-product)\b/iu;
 
 interface Disk {
   readonly name: string | null;
@@ -56,6 +62,7 @@ export function translateHardware(
   const memoryMiB = readNumber(context, settings, 'memory');
   const rootDiskBytes = readRootDisk(context, settings);
   const disks = [...readDiskCalls(context), ...attached];
+  reportDesktop(context, settings);
   reportUntranslated(report, settings, { kind: 'setting', prefix: `${provider} `, rules: providerRules });
   reportOtherProviders(context);
   const memoryBytes = Math.ceil((memoryMiB ?? 2048) / 2) * 2 * MiB;
@@ -76,6 +83,17 @@ export function translateHardware(
   };
 }
 
+/** Many files open a window only to watch the boot, so a screen matters only to a machine with a desktop. */
+function reportDesktop(context: MachineContext, settings: Settings): void {
+  const { machine, provider, report } = context;
+  const name = provider === 'virtualbox' ? 'gui' : 'graphics_type';
+  if (!isTruthy(settings.peek(name)) || settings.peek(name) === 'none') return;
+  if (!/desktop/iu.test(machine.settings.text('vm.box') ?? '') && !mentions([context], desktopSoftware)) return;
+  settings.take(name);
+  const message = 'nodes have no screen. To see the desktop, install a VNC or RDP server, and add its port to vm_ports';
+  report.behavior('setting', `${provider} ${name}`, settings.locate(name), message);
+}
+
 function readVirtualBox({ machine, report }: MachineContext, settings: Settings): readonly Disk[] {
   const sizes = new Map<string, number | null>();
   const attached = new Map<string, Location>();
@@ -92,8 +110,10 @@ function readVirtualBox({ machine, report }: MachineContext, settings: Settings)
       settings.addOptions({ ...others, ...(cpus && { cpus }), ...(memory && { memory }) }, call.at);
     } else if (/^create(?:hd|medium|vdi)$/u.test(command)) {
       sizes.set(flags['--filename'] ?? '', sizeOf(flags['--size'], 'MiB') ?? sizeOf(flags['--sizebyte'], 'B'));
+    } else if (command === 'storageattach' && /^(?:none|emptydrive|additions)$/u.test(medium)) {
+      report.note('disk', 'virtualbox storageattach', call.at, notNeeded);
     } else if (command === 'storageattach' && flags['--type'] !== 'dvddrive') {
-      if (medium !== 'none') attached.set(medium, call.at);
+      attached.set(medium, call.at);
     } else if (words.includes('shareable')) {
       report.behavior('disk', 'shareable', call.at, unshared);
     } else if (flags['--resize'] === undefined) {

@@ -1,44 +1,12 @@
-// Translates the box, the host name and the login user of machines.
+// Translates the host name, the time zone and the login user of machines.
 import { shellQuote } from '../../core/base/text.ts';
 import { imageForBox } from '../../core/image/boxes.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import { isNodeName } from '../../core/manifest/value-readers.ts';
-import type { MachineContext, Overrides } from './project.ts';
+import type { MachineContext } from './project.ts';
 import { mentions } from './search.ts';
 import type { Step } from './steps.ts';
 import { toLabel } from '../values.ts';
-
-const windowsBox = /(?<![a-z])win(?:dows|srv|server)?(?![a-z])[^/]*$/iu;
-
-/** Null if the box is unknown and the user has named no image for it. */
-export function chooseImage({ machine, report }: MachineContext, { images }: Overrides): string | null {
-  const box = machine.settings.text('vm.box') ?? '';
-  const [setting, at] = [`vm.box ${box}`.trim(), machine.settings.locate('vm.box')];
-  const requested = images.get(box) ?? images.get(null);
-  if (requested !== undefined && windowsBox.test(box)) {
-    report.behavior('box', setting, at, `is Windows, and was replaced by ${requested}. Rewrite its steps for Linux`);
-    return requested;
-  }
-  if (requested !== undefined) {
-    report.note(
-      'box',
-      setting,
-      at,
-      `was replaced by ${requested}, as requested. Software of the box must be in that image`,
-    );
-    return requested;
-  }
-  const found = imageForBox(box);
-  if (found === null) {
-    report.behavior('box', setting, at, 'has no matching image. Set vm_image');
-  } else if (found.match !== 'same') {
-    const difference = found.match === 'other_release' ? 'the nearest release' : 'a compatible distribution';
-    report.behavior('box', setting, at, `became ${found.image}, ${difference}. Check package names and repositories`);
-  }
-  if (found !== null && findCatalogImage(found.image)?.family.outOfSupport === true)
-    report.note('box', setting, at, `${found.image} is out of support, and gets no security updates`);
-  return found?.image ?? null;
-}
 
 export function isRedHatFamily(image: string | null): boolean {
   const names = image === null ? [] : (findCatalogImage(image)?.family.publisher.names ?? []);
@@ -113,4 +81,10 @@ export function chooseUser(contexts: readonly MachineContext[]): string {
     report.behavior('machine', 'ssh.username', machine.settings.locate('ssh.username'), message);
   }
   return user;
+}
+
+/** Returns manifest variables. The plugin's `:host` depends on who starts the lab, so it remains a finding. */
+export function translateTimezone({ machine: { settings } }: MachineContext): Record<string, string> {
+  const zone = settings.peek('timezone.value') === 'host' ? null : settings.text('timezone.value');
+  return zone === null ? {} : { vm_timezone: zone };
 }

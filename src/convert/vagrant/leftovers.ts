@@ -53,8 +53,6 @@ export function reportLeftovers({ machine, report }: MachineContext): void {
   reportUntranslated(report, settings, { kind: 'setting', prefix: '', rules: settingRules });
   for (const { name, at } of machine.triggers)
     report.behavior('setting', name, at, 'Paddock has no triggers. Use a step, or a script around the paddock command');
-  if (!machine.autostart)
-    report.note('machine', 'autostart', machine.at, 'the host has vm_skip. Remove that to create the node');
 }
 
 export function reportEffects(report: Reporter, project: Project, effects: readonly HostEffect[]): void {

@@ -15,6 +15,8 @@ export interface Project extends ProjectFiles {
   readonly mapsShareOwners: boolean;
   /** True on a host that cannot get virtiofsd. */
   readonly hasOnly9p: boolean;
+  /** Whether the file read an environment variable that it did not get. */
+  readonly hasUnsetVariables: boolean;
   /** The symbolic links below a directory, by their relative names. */
   readonly listLinks: (
     directory: string,

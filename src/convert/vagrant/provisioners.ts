@@ -6,7 +6,8 @@ import type { Provisioner } from './machine.ts';
 import type { MachineContext } from './project.ts';
 import { reportScriptReboots } from './reboots.ts';
 import { isMapping } from '../values.ts';
-import { hasKey, withKeyVariables } from './secrets.ts';
+import { textOf } from './recording.ts';
+import { expandsKeys, hasKey, withKeyVariables } from './secrets.ts';
 import { rebootStep, type StepContent, translateFile, translateShell } from './shell.ts';
 import type { Step } from './steps.ts';
 
@@ -80,7 +81,14 @@ function withSecrets(
   if (!hasKey(fields)) return fields;
   const refer = (name: string): string => (type === 'ansible' ? `{{ lookup('env', '${name}') }}` : `\${${name}}`);
   const { data, env } = withKeyVariables(project, fields, refer);
-  const message = `the step gets the key as the secret ${Object.keys(env).join(', ')}, so that it stays out of the manifest. Provide it, and check that the quotes let the variable expand`;
-  report.behavior('secret', type, options.at, message);
+  // Ansible evaluates the lookups in extra_vars.
+  const expands = expandsKeys(textOf(fields['run'])) && !hasKey({ ...fields, run: null, extra_vars: null });
+  const unset = Object.values(env).flatMap((source) => ('from_env' in source ? source.from_env : []));
+  const remedies = [
+    ...(unset.length > 0 ? [`Set ${unset.join(', ')} in your environment`] : []),
+    ...(expands ? [] : ['Check that the quotes let the variable expand']),
+  ];
+  const message = `the step gets the key as the secret ${Object.keys(env).join(', ')}, so that it stays out of the manifest`;
+  report[remedies.length > 0 ? 'behavior' : 'note']('secret', type, options.at, [message, ...remedies].join('. '));
   return { ...data, env: { ...(isMapping(data['env']) && data['env']), ...env } };
 }

@@ -14,6 +14,8 @@ export interface RecorderRequest {
   readonly env: Readonly<Record<string, string>>;
   /** The real home directory. The file learns only which files exist in its `.ssh`. */
   readonly userHome: string;
+  /** An empty directory that receives the file's writes. */
+  readonly scratchDirectory: string;
   readonly timeoutSeconds: number;
   readonly maxMachines: number;
 }

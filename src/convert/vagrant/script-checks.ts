@@ -33,9 +33,12 @@ const checks: readonly (readonly [RegExp, (match: Match) => Verdict])[] = [
   [/\bgit@[\w.-]+|\bssh:\/\/|\bssh-add -[lL]\b/gu, explainAgent],
 ];
 
-export function checkScripts(context: MachineContext, interfaces: Interfaces): void {
+/** Each of the `stepFiles` is checked only for the machines whose steps use it. */
+export function checkScripts(context: MachineContext, interfaces: Interfaces, stepFiles: ReadonlySet<string>): void {
   for (const [pattern, explain] of checks) {
-    const lines = searchedLines(context).filter(({ user }) => user !== 'person' || explain === explainLogin);
+    const lines = searchedLines(context).filter(
+      ({ user, at }) => user !== 'person' || (explain === explainLogin && !stepFiles.has(at.file)),
+    );
     const words = lines.flatMap((line) => Array.from(line.text.matchAll(pattern), ([word]) => ({ line, word })));
     for (const { line, word } of words) {
       const verdict = explain({ context, interfaces, line, word });
@@ -69,12 +72,16 @@ function explainInterface({ interfaces, line, word }: Match): Verdict {
   ];
 }
 
-function explainLogin({ line: { user, text } }: Match): Verdict {
+/** The text before a path that Ansible uses only for its own logins. */
+const loginKeySetting =
+  /(?:\bansible_(?:ssh_)?private_key_file["']?\s*[=:]|^private_key_file\s*=|^--private-key[= ])\s*(?:\{\{[^}]{0,80}\}\}|[^\s{])*$/u;
+
+function explainLogin({ line: { user, text }, word }: Match): Verdict {
+  const remedy = 'For your own Ansible runs, add paddock-inventory as a second inventory';
+  if (user === 'ansible' && loginKeySetting.test(text.slice(0, text.lastIndexOf(word))))
+    return ['note', `the step logs in with the lab's key instead. ${remedy}`];
   if (user === 'ansible' || user === 'person')
-    return [
-      'behavior',
-      "Vagrant's keys and inventory do not reach the nodes. For your own Ansible runs, add paddock-inventory as a second inventory",
-    ];
+    return ['behavior', `Vagrant's keys and inventory do not reach the nodes. ${remedy}`];
   // OpenSSH skips a missing key, and goes on to the key of the control node.
   const level = user === 'ansible_local' && text.includes('private_key_file') ? 'note' : 'behavior';
   return [level, 'nodes have no Vagrant key. The control node logs in to the others without one'];
@@ -87,8 +94,7 @@ function explainSynchronize({ line }: Match): Verdict {
 
 /** The setting is not taken here, so that it still gets its own note. */
 function explainAgent({ context: { machine } }: Match): Verdict {
-  if (!machine.settings.untranslated().some(({ name, value }) => name === 'ssh.forward_agent' && isTruthy(value)))
-    return null;
+  if (!isTruthy(machine.settings.peek('ssh.forward_agent'))) return null;
   return ['behavior', 'steps get no forwarded SSH agent. Use HTTPS, or pass a key as a secret with from_file'];
 }
 
@@ -109,6 +115,15 @@ printf 'Match Address *,!10.0.2.0/24\\n  PasswordAuthentication yes\\nMatch all\
 systemctl try-reload-or-restart ssh 2>/dev/null || systemctl try-reload-or-restart sshd
 `;
   return { label: 'password logins', fields: { run, sudo: true }, machines: [], scope: 'local', at: use.at };
+}
+
+/** For a lab without the password step. These tools suggest that its user logs in with a password later. */
+export function reportMissingPassword(context: MachineContext): void {
+  const use = searchedLines(context).find(({ text }) => /\b(?:sshpass|ssh-copy-id)\b/u.test(text));
+  if (use === undefined) return;
+  const message =
+    'the login user no longer has the password vagrant. The control node logs in to the others with a key. If your own scripts need the password, add a step that sets it and allows password logins';
+  context.report.note('script', 'password login', use.at, message);
 }
 
 const aptInstall = /\bapt(?:-get)?(?:\s+-\S+)*\s+install\b|^[ \t-]{0,80}(?:ansible\.\w{1,10}\.)?(?:apt|package):/u;

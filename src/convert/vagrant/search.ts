@@ -20,6 +20,14 @@ export function mentions(contexts: readonly MachineContext[], pattern: RegExp): 
   );
 }
 
+/** The files that the provisioners of any of these machines use. */
+export function filesOfSteps(contexts: readonly MachineContext[]): ReadonlySet<string> {
+  const files = new Set<string>();
+  for (const context of contexts)
+    for (const { user, at } of searchedLines(context)) if (user !== 'person') files.add(at.file);
+  return files;
+}
+
 /** In the order of the provisioners, and without comments. */
 export function searchedLines(context: MachineContext): readonly Line[] {
   const { machine, project, report } = context;

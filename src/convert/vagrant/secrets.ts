@@ -2,6 +2,7 @@
 import { posix } from 'node:path';
 import { mapStrings } from '../../core/base/text.ts';
 import { type Project, resolveHostPath } from './project.ts';
+import { expandsAt } from './shell-text.ts';
 
 const placeholder = /\uE000([^\uE001]*)\uE001/gu;
 const privateKey =
@@ -28,6 +29,11 @@ export function secretOf(project: Project, value: string): SecretSource | null {
 
 export function hasKey(data: unknown): boolean {
   return JSON.stringify(data).includes('\uE000');
+}
+
+/** Whether a variable can stand for each key in a script. */
+export function expandsKeys(script: string): boolean {
+  return expandsAt(script.replace(placeholder, '\uE000'), '\uE000');
 }
 
 /** Writes each key as a variable, and returns the `env` entries that give the variables their values. */

@@ -45,6 +45,11 @@ export class Settings {
     return names.map((name) => this.#entries.get(name)?.value).find((value) => value !== undefined && value !== null);
   }
 
+  /** Does not mark the option as translated, so it is still reported. */
+  peek(name: string): unknown {
+    return this.#entries.get(name)?.value;
+  }
+
   /** Null for a missing, false or empty value. */
   text(...names: readonly string[]): string | null {
     const value = this.take(...names);

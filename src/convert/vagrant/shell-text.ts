@@ -60,6 +60,14 @@ export function withVariables(text: string, replacements: readonly Replacement[]
   return result;
 }
 
+/** Whether the shell would expand a variable in each place of this character, other than in comments. */
+export function expandsAt(text: string, marker: string): boolean {
+  return (
+    isShellText(text) &&
+    scan(text).every((kind, index) => text[index] !== marker || (kind !== 'single' && kind !== 'fixed'))
+  );
+}
+
 /** The quoting of each UTF-16 unit. */
 function scan(text: string): readonly Quoting[] {
   const quoting: Quoting[] = [];

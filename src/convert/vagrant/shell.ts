@@ -90,7 +90,10 @@ function translateEnvironment(
     const tell = (message: string): void => {
       report.behavior('provisioner', `shell env ${name}`, options.locate('env'), message);
     };
-    if (given === null) tell('had no value, and is empty. To read it from your environment, write { from_env: NAME }');
+    if (given === null && project.hasUnsetVariables)
+      tell('had no value, and is empty. To read it from your environment, write { from_env: NAME }');
+    else if (given === null)
+      report.note('provisioner', `shell env ${name}`, options.locate('env'), 'is empty, as in Vagrant');
     if (expansion.test(value) && canExport) {
       exports.push(`export ${name}=${doubleQuote(value)}`);
       continue;
@@ -117,12 +120,17 @@ export const missingFile = 'was left out, because the file does not exist. Creat
 
 export const rebootStep: StepContent = { label: 'reboot', scope: 'ordered', fields: { run: 'true', reboot: true } };
 
-function translateArguments({ report }: MachineContext, options: Provisioner['options']): string | readonly string[] {
+function translateArguments(
+  { project, report }: MachineContext,
+  options: Provisioner['options'],
+): string | readonly string[] {
   const args = options.take('args');
   if (!Array.isArray(args)) return textOf(args).trim();
-  if (args.includes(null)) {
+  if (args.includes(null) && project.hasUnsetVariables) {
     const message = 'an argument had no value, and is empty. If a variable holds it, convert with --env NAME';
     report.behavior('provisioner', 'shell args', options.locate('args'), message);
+  } else if (args.includes(null)) {
+    report.note('provisioner', 'shell args', options.locate('args'), 'an argument is empty, as in Vagrant');
   }
   const words = args.map(textOf);
   return words.some((word) => expansion.test(word)) ? words.map(doubleQuote).join(' ') : words;

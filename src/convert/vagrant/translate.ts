@@ -1,7 +1,7 @@
 // Translates the recording of a Vagrantfile into a manifest. It performs no I/O of its own.
 import { posix } from 'node:path';
 import { describeFailure } from '../../core/errors/catalog.ts';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
 import { lacksShareTransport } from '../../core/image/catalog.ts';
 import { parseManifest } from '../../core/manifest/inventory.ts';
 import { resolveManifest } from '../../core/manifest/resolve.ts';
@@ -9,11 +9,12 @@ import { ipv4Octets } from '../../core/spec/units.ts';
 import { translateAliases } from './aliases.ts';
 import { type AnsibleLab, newAnsibleLab } from './ansible.ts';
 import { arrangeSteps } from './arrange.ts';
+import { chooseImages } from './boxes.ts';
 import { type Finding, Findings } from '../findings.ts';
 import { readFolders, translateFolders } from './folders.ts';
 import { translateForwards } from './forwards.ts';
 import { translateHardware } from './hardware.ts';
-import { chooseImage, chooseUser, hostNameSteps, isRedHatFamily, nameNodes, type NodeNames } from './identity.ts';
+import { chooseUser, hostNameSteps, isRedHatFamily, nameNodes, type NodeNames, translateTimezone } from './identity.ts';
 import { type Host, type Lab, layOut } from './layout.ts';
 import { reportEffects, reportLeftovers } from './leftovers.ts';
 import { type Machine, mergeMachine } from './machine.ts';
@@ -22,7 +23,8 @@ import type { MachineContext, Overrides, Project } from './project.ts';
 import { translateProvisioners } from './provisioners.ts';
 import type { Recording } from './recording.ts';
 import { renderHeader, renderInventory } from '../render.ts';
-import { checkScripts, packageListSteps, passwordLoginStep } from './script-checks.ts';
+import { checkScripts, packageListSteps, passwordLoginStep, reportMissingPassword } from './script-checks.ts';
+import { filesOfSteps } from './search.ts';
 import { withKeyVariables, withoutPrivateKeys } from './secrets.ts';
 import type { Step } from './steps.ts';
 
@@ -36,18 +38,16 @@ export interface Translation {
 export function translate(recorded: Recording, project: Project, overrides: Overrides): Result<Translation> {
   const recording = withoutPrivateKeys(recorded);
   const findings = new Findings();
-  const machines = withStartedMachine(recording.machines.map(mergeMachine), findings);
-  const contexts = machines.map((machine) => ({
+  const images = chooseImages(recording.machines.map(mergeMachine), overrides, findings);
+  if (!images.ok) return images;
+  const contexts = [...images.value.keys()].map((machine) => ({
     machine,
     provider: recording.provider,
     project,
     report: findings.about(machine),
   }));
-  const images = new Map(contexts.map((context) => [context, chooseImage(context, overrides)]));
-  const unknown = contexts.filter((context) => context.machine.autostart && images.get(context) === null);
-  if (unknown.length > 0) return unknownBoxes(unknown);
 
-  const lab = arrangeSteps(translateMachines(contexts, images, overrides), project, findings.about(null));
+  const lab = arrangeSteps(translateMachines(contexts, images.value, overrides), project, findings.about(null));
   contexts.forEach(reportLeftovers);
   reportEffects(findings.about(null), project, recording.effects);
   // A path that the file built from its empty home directory means the user's own.
@@ -71,26 +71,9 @@ export function translate(recorded: Recording, project: Project, overrides: Over
   });
 }
 
-/** A manifest needs a node. */
-function withStartedMachine(machines: readonly Machine[], findings: Findings): readonly Machine[] {
-  const first = machines.find(({ isPrimary }) => isPrimary) ?? machines[0];
-  if (first === undefined || machines.some(({ autostart }) => autostart)) return machines;
-  const message = `no machine starts by itself, but a lab needs a node, so up starts ${first.name}. Choose the nodes with vm_skip`;
-  findings.about(null)[machines.length > 1 ? 'behavior' : 'note']('machine', 'autostart', first.at, message);
-  return machines.map((machine) => (machine === first ? { ...machine, autostart: true } : machine));
-}
-
-function unknownBoxes(contexts: readonly MachineContext[]): Result<never> {
-  const byBox = new Map(contexts.toReversed().map(({ machine }) => [machine.settings.text('vm.box'), machine]));
-  const failures = [...byBox].map(([box, { name, settings }]) =>
-    failure('box_unknown', { ...settings.locate('vm.box'), box, machine: name }),
-  );
-  return fail(...failures.reverse());
-}
-
 function translateMachines(
   contexts: readonly MachineContext[],
-  images: ReadonlyMap<MachineContext, string | null>,
+  images: ReadonlyMap<Machine, string | null>,
   overrides: Overrides,
 ): Lab {
   const user = chooseUser(contexts);
@@ -99,7 +82,7 @@ function translateMachines(
     const [own, network] = [names.get(context), addressing.get(context)];
     return own === undefined || network === undefined
       ? []
-      : { context, names: own, network, folders: readFolders(context, user, images.get(context) ?? null) };
+      : { context, names: own, network, folders: readFolders(context, user, images.get(context.machine) ?? null) };
   });
   const aliases = parts.map(({ context: { machine }, names: { node }, network }) => {
     return [machine.name, [node, machine.settings.text('vm.hostname') ?? node, ...network.addresses]] as const;
@@ -107,19 +90,25 @@ function translateMachines(
   const ansible = newAnsibleLab(new Map(aliases));
   const allFolders = parts.flatMap(({ context, folders }) => (context.machine.autostart ? folders : []));
   const otherNames = translateAliases(parts.map((part) => ({ ...part, address: part.network.address })));
+  const stepFiles = filesOfSteps(contexts);
   const hostPorts = new Set<string>();
   const translated = parts.map((part) => {
     const { context, network } = part;
     const { shares, steps: folderSteps } = translateFolders(context, part.folders, allFolders);
     const steps = translateProvisioners(context, ansible);
     const ports = translateForwards(context, hostPorts);
-    const image = images.get(context) ?? null;
-    checkScripts(context, { own: network.interfaces, lab: parts.flatMap((each) => each.network.interfaces) });
+    const image = images.get(context.machine) ?? null;
+    checkScripts(
+      context,
+      { own: network.interfaces, lab: parts.flatMap((each) => each.network.interfaces) },
+      stepFiles,
+    );
     const variables = {
       ...(!context.machine.autostart && { vm_skip: true }),
       ...(image !== null && { vm_image: image }),
       ...translateHardware(context, image, overrides),
       ...(part.names.domain !== null && { vm_domain: part.names.domain }),
+      ...translateTimezone(context),
       ...otherNames.get(context)?.variables,
       ...network.variables,
       ...(ports.length > 0 && { vm_ports: ports }),
@@ -133,17 +122,18 @@ function translateMachines(
   });
   const started = translated.filter(({ context }) => context.machine.autostart);
   const passwords = started.flatMap(({ context }) => passwordLoginStep(context) ?? []).slice(0, 1);
+  if (passwords.length === 0) for (const { context } of started) reportMissingPassword(context);
   const control = started.find(({ context }) => ansible.controllers.has(context.machine.name));
   const needsHostUid = started.some(
     ({ context, variables }) =>
       'vm_shares' in variables &&
-      (!context.project.mapsShareOwners || lacksShareTransport(images.get(context) ?? null, 'virtiofs')),
+      (!context.project.mapsShareOwners || lacksShareTransport(images.get(context.machine) ?? null, 'virtiofs')),
   );
   const sequence: readonly Step[] = [
     ...passwords.map((step) => ({ ...step, machines: contexts.map(({ machine }) => machine.name) })),
     ...translated.flatMap(({ setupSteps }) => setupSteps),
     ...packageListSteps(
-      contexts.filter((context) => !isRedHatFamily(images.get(context) ?? null)),
+      contexts.filter((context) => !isRedHatFamily(images.get(context.machine) ?? null)),
       contexts,
     ),
     ...translated.flatMap(({ steps }) => steps),

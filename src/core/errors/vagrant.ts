@@ -16,7 +16,12 @@ export interface VagrantFailures {
     /** The host commands and writes that it attempted. */
     readonly skipped: readonly string[];
   };
-  box_unknown: SourceLine & { readonly box: string | null; readonly machine: string };
+  box_unknown: SourceLine & {
+    readonly box: string | null;
+    readonly machine: string;
+    /** The operating system, if it is known not to be Linux. */
+    readonly system: string | null;
+  };
 }
 
 function locate({ file, line }: SourceLine): string {
@@ -49,6 +54,8 @@ export const vagrantTexts = {
       'The limits are 10 seconds, 1 MiB of output and 200 machines.',
       "A host command's output is empty, except for the number of CPUs and uname.",
       'The file can check whether a file in your ~/.ssh exists, but such a file never reaches the manifest.',
+      'The file can read back the files that it writes or copies, up to 64 MiB. They are discarded afterward.',
+      'Vagrant appears to be version 2.4.9, and VirtualBox 7.1.0.',
       'Every plugin appears to be installed. Disk files and machine IDs of an earlier vagrant up appear to be absent.',
       'Without --provider, the virtualbox blocks are read, unless the file has only libvirt blocks or sets VAGRANT_DEFAULT_PROVIDER.',
     ],
@@ -56,11 +63,14 @@ export const vagrantTexts = {
   box_unknown: {
     class: 'usage',
     left: 'nothing',
-    message: (f) =>
-      f.box === null
+    message: (f) => {
+      if (f.system !== null)
+        return `${locate(f)}: machine ${f.machine} runs ${f.system}, and Paddock runs only Linux guests. Keep this machine in Vagrant`;
+      return f.box === null
         ? `${locate(f)}: machine ${f.machine} has no box. Choose an image with --image`
-        : `${locate(f)}: no image matches the box ${f.box}. Choose one with --image ${f.box}=IMAGE, or for all machines with --image IMAGE`,
-    next: () => [['image', 'list']],
+        : `${locate(f)}: no image matches the box ${f.box}. Choose one with --image ${f.box}=IMAGE, or for all machines with --image IMAGE`;
+    },
+    next: (f) => (f.system === null ? [['image', 'list']] : []),
     explanation: 'The name of the box is not a distribution and release of the catalog. Choose an image with --image.',
     commands: ['image list'],
   },

@@ -22,6 +22,31 @@ export function imageForBox(box: string): BoxImage | null {
   return system === null ? null : chooseImage(system);
 }
 
+/** The same for the URL of a box in a registry, or of a box file, whose name may end in a build number. */
+export function imageForBoxUrl(url: string): BoxImage | null {
+  const path = url
+    .trim()
+    .toLowerCase()
+    .replace(/[?#].*/su, '');
+  const listed = /\/([\w-]+)\/boxes\/([\w.-]+?)(?<!\.box)(?:\/versions\/.*|\/)?$/u.exec(path);
+  if (listed !== null) return imageForBox(listed.slice(1).join('/'));
+  const name = path.replace(/.*\//su, '').replaceAll(neutralWords, '');
+  const words = (name.match(/[a-z\d]+(?:\.\d+)*/gu) ?? []).filter(
+    (word) => !/^(?:cloudimg|disk1|latest|json)$/u.test(word),
+  );
+  for (;;) {
+    const system = parseSystem(words.join('-'));
+    if (system !== null) return chooseImage(system);
+    if (!/^[\d.]+$/u.test(words.pop() ?? '')) return null;
+  }
+}
+
+/** For the name of a box, of its file or of its architecture. In Fedora's names, 32 is a release. */
+export function is32BitBox(name: string): boolean {
+  if (/(?<![a-z\d])(?:[xa]32|i[3-6]86|x86(?![-_]64)|armhf|32-?bit)(?![a-z\d])/iu.test(name)) return true;
+  return /[a-z_-]32(?:\.box)?$/iu.test(name) && !/fedora|^fc?32/iu.test(name);
+}
+
 /** Whether a path or a URL names a `.box` file. */
 export function isBoxFile(text: string): boolean {
   const path = text.includes('://') ? text.replaceAll(/^[^/]*\/\/[^/]*|[?#].*/gsu, '') : text;
@@ -47,7 +72,7 @@ export function boxAdvice(text: string): string | null {
 
 /** Words that say nothing about the system: the architecture, the provider or a basic edition. */
 const neutralWords =
-  /(?<=^|[-_.])(?:x86[-_]64|amd64|arm64|aarch64|arm|x64|i386|64|32|(?:64|32)-?bit|lts|server|cloud|base|minimal|vanilla|contrib|nocm|u?efi|libvirt|kvm|qemu|virtualbox|vbox|vagrant|box|linux)(?=$|[-_.])/gu;
+  /(?<=^|[-_.])(?:x86[-_]64|amd64|arm64|aarch64|arm|x64|x32|i[3-6]86|64|32|(?:64|32)-?bit|lts|server|cloud|base|minimal|vanilla|contrib|nocm|u?efi|libvirt|kvm|qemu|virtualbox|vbox|vagrant|box|linux)(?=$|[-_.])/gu;
 
 /** Rebuilds of Red Hat Enterprise Linux, and the original, that have no image of their own. */
 const rockyStandIns = ['rhel', 'redhat', 'oracle', 'oraclelinux', 'ol', 'oel', 'scientific', 'eurolinux', 'springdale'];

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { convert, evaluate, vagrantfile } from './convert.ts';
+import { convert, vagrantfile } from './convert.ts';
 
 const define = (name: string, ...lines: string[]) => `config.vm.define("${name}") { |m| ${lines.join('; ')} }`;
 const network = (options: string) => `m.vm.network "private_network", ${options}`;
@@ -168,10 +168,8 @@ test('a value that the manifest refuses is a difference', async () => {
   });
 });
 
-test('an unknown box needs an image', async () => {
+test('an unknown box takes the requested image', async () => {
   const body = [define('a'), define('b', 'm.vm.box = "acme/router"')].join('\n');
-  const { result } = await evaluate({ Vagrantfile: vagrantfile(body) });
-  expect(result.failures).toMatchObject([{ reason: 'box_unknown', box: 'acme/router', line: 4 }]);
   const overrides = { images: new Map([['acme/router', 'u24']]), cpus: null, memoryBytes: null, network: null };
   expect(await convert(body, {}, { overrides })).toMatchObject({
     vars: { vm_image: 'd12' },

@@ -93,7 +93,7 @@ test.each([
   });
   expect(text + JSON.stringify(findings)).not.toContain(keyBody);
   expect(steps).toMatchObject([{ env, run: expect.stringContaining(`\${${Object.keys(env)[0]}}`) }]);
-  expect(differences).toContain('shell:4');
+  expect(differences.includes('shell:4')).toBe('KEY_1' in env);
 });
 
 test('a key that is the whole value of a variable needs no edit', async () => {
@@ -118,4 +118,62 @@ test('CRLF, a byte order mark, quotes, templates and non-ASCII text survive', as
     { name: 'größe', run: `#!/bin/bash\n${script}`, args: ['no', '0755', 'a: b', 'é {{ x }}'] },
   ]);
   expect(text.match(/!unsafe/gu)).toHaveLength(2);
+});
+
+test.each([
+  ['VagrantPlugins::ProviderVirtualBox::Driver::Meta.new.version', '7.1.0'],
+  ['abort "no Vagrant" unless Gem.loaded_specs["vagrant"]; Gem.loaded_specs["vagrant"].version', '2.4.9'],
+  ['require "vagrant/util/deep_merge"; Vagrant::Util::DeepMerge.deep_merge({a: "x"}, {b: 2})', { a: 'x', b: 2 }],
+  ['Vagrant::Util::DeepMerge.deep_merge({a: {b: 1, c: [1]}}, {a: {c: [2]}})', { a: { b: 1, c: [2] } }],
+  ['require "open-uri"; require "net/http"; require "csv"; CSV.parse_line("a,b")', ['a', 'b']],
+])('%s gives %j', async (code, expected) => {
+  const { steps, differences } = await convert(passValue(code));
+  expect([JSON.parse(steps[0].env.VALUE), differences]).toEqual([expected, []]);
+});
+
+function passValue(code) {
+  return `config.vm.provision "shell", inline: "true", env: { VALUE: (${code}).to_json }`;
+}
+
+test.each([
+  ['File.write("peers.txt", "a\\n")', []],
+  ['File.open("peers.txt", "w").puts "a"', []],
+  ['File.write("peers.txt", ""); File.write("peers.txt", "a\\n", mode: "a")', []],
+  ['FileUtils.cp("same.txt", "peers.txt")', []],
+  ['File.write("peers.txt", "b\\n")', ['peers.txt:3']],
+  ['File.write("peers.txt", "a\\n", mode: "a")', ['peers.txt:3']],
+  ['File.open("peers.txt", "a") { |file| file << "x" * (65 << 20) }', ['peers.txt:3']],
+])('%s differs only if it changes the contents', async (body, expected) => {
+  const { root, differences } = await convert(body, { 'peers.txt': 'a\n', 'same.txt': 'a\n' });
+  expect([differences, readFileSync(join(root, 'peers.txt'), 'utf8')]).toEqual([expected, 'a\n']);
+});
+
+const copy = 'require "fileutils"; FileUtils.cp("default.yml", "local.yml")';
+
+test.each([
+  [`${copy}; File.read("local.yml")`, 'a: 1'],
+  [
+    `${copy}; [YAML.load_file("local.yml"), File.exist?("./local.yml"), Pathname.new("local.yml").read]`,
+    [{ a: 1 }, true, 'a: 1'],
+  ],
+  [
+    `${copy}; open("local.yml", "a") { |f| f << 2 }; [*File.foreach("local.yml"), IO.read("default.yml")]`,
+    ['a: 12', 'a: 1'],
+  ],
+  [`${copy}; File.delete("local.yml"); File.exist?("local.yml")`, false],
+  ['File.write("new", "x"); File.rename("new", "local.yml"); File.read("local.yml")', 'x'],
+  ['File.open("local.yml", "w", &:path)', 'local.yml'],
+  ['File.write("local.rb", "$n = $n.to_i + 1"); load "local.rb"; require_relative "local"; require "./local"; $n', 2],
+])('later reads see the write in %s', async (code, expected) => {
+  const { root, steps, differences } = await convert(passValue(code), { 'default.yml': 'a: 1' });
+  expect(JSON.parse(steps[0].env.VALUE)).toEqual(expected);
+  expect(differences).toContainEqual(expect.stringMatching(/^local\.\w+:3$/u));
+  expect(readdirSync(root)).toEqual(['Vagrantfile', 'default.yml']);
+  expect(readFileSync(join(root, 'default.yml'), 'utf8')).toBe('a: 1');
+});
+
+test('the copy of a key stays masked', async () => {
+  const body =
+    'FileUtils.cp("key", "copy"); config.vm.provision "shell", inline: "true", env: { K: File.read("copy") }';
+  expect((await convert(body, { key: privateKey })).steps[0].env).toEqual({ K: { from_file: 'key' } });
 });

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
+import * as compose from '../../../src/api/compose.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { convert } from './convert.ts';
 
@@ -19,4 +20,13 @@ it.each([
   vi.stubEnv('PATH', `${directory}:${process.env.PATH}`);
   vi.spyOn(process, 'getuid').mockReturnValue(1700);
   expect((await convert('')).vars.node_admin_uid).toBe(uid);
+});
+
+it.each([
+  ['', 'host'],
+  ['config.vm.synced_folder ".", "/vagrant", disabled: true', 1000],
+])('without a usable virtiofsd, %j gives the login user the uid %s', async (body, uid) => {
+  vi.spyOn(compose, 'probeShareServer').mockResolvedValue({ ok: false, failures: [] });
+  const { vars, differences } = await convert(`config.vm.box = "ubuntu/jammy64"; ${body}`);
+  expect([vars.node_admin_uid, differences]).toEqual([uid, []]);
 });
