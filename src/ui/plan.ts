@@ -6,6 +6,7 @@ import { describeFieldChange } from '../core/errors/hints.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
 import { type Change, hasChange } from '../core/plan/changes.ts';
 import { planCommands } from '../core/plan/command-order.ts';
+import { adviseOverrides } from '../core/plan/image-override.ts';
 import { destructionLines, type LastWritten } from '../core/plan/describe.ts';
 import type { Destruction, AffectedDisk } from '../core/plan/destroy.ts';
 import { hasOpenSteps } from '../core/provision/status.ts';
@@ -61,7 +62,11 @@ export function planText(plan: Plan, view: PlanView & { readonly color: boolean 
       plan.blocked.map(({ reason, message }) => `  ${reason}: ${message}`),
     ),
     planNotes(plan, view),
-    [...openingNote(plan), ...nextCommands(plan, view).map((command) => `next: ${command}`)],
+    [
+      ...openingNote(plan),
+      ...overrideNotes(plan, view),
+      ...nextCommands(plan, view).map((command) => `next: ${command}`),
+    ],
     [colorize(`Plan: ${summarize(plan.nodes, stepCount)}`, 'bold', color)],
   ]
     .filter((lines) => lines.length > 0)
@@ -77,6 +82,15 @@ function openingNote({ nodes }: Plan): readonly string[] {
     .join(', ');
   if (names === '') return [];
   return [`warning: this plan gives ${names} internet access. To keep ${names} closed, set vm_internet: false`];
+}
+
+/** The commands of such a plan would erase the nodes, so the alternative stands directly above them. */
+function overrideNotes(plan: Plan, { commandOptions }: PlanView): readonly string[] {
+  const names = plan.nodes.map(({ name }) => name);
+  const { overrides = [] } = adviseOverrides(names, 'up', plan);
+  return overrides.map(
+    ({ nodes, next }) => `note: to keep ${nodes.join(', ')}, run ${formatCommand(next, commandOptions)}`,
+  );
 }
 
 function nextCommands(plan: Plan, view: PlanView): readonly string[] {

@@ -29,5 +29,5 @@ export function openMoleculeExample() {
     const { stdout, stderr } = checkExit(argv, await command.finished);
     return stdout + stderr;
   }
-  return { lab, role, cache, run, close: () => lab.close(() => rmSync(cache, { recursive: true, force: true })) };
+  return { lab, role, run, close: () => lab.close(() => rmSync(cache, { recursive: true, force: true })) };
 }

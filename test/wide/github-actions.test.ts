@@ -23,6 +23,13 @@ test("actionlint accepts the workflows, the action's inputs and the manual's exa
   expect(await execa(actionlint, args, { ...options, input })).toMatchObject({ all: '', exitCode: 0 });
 });
 
+test("each job of the manual's matrix caches the catalog image that it tests", () => {
+  const { strategy, env, steps } = parse(/```yaml\n(.*?)```/su.exec(read('docs/github-actions.md'))[1]).jobs.test;
+  expect(imageFamilies.map(({ name }) => name)).toEqual(expect.arrayContaining(strategy.matrix.image));
+  expect(env.PADDOCK_IMAGE).toContain('matrix.image');
+  expect(steps[1].with.images).toBe(env.PADDOCK_IMAGE);
+});
+
 test('the action saves the cache right after its downloads, in steps that actionlint accepts', async () => {
   const { steps } = parse(read('action.yml')).runs;
   expect(steps.slice(1)).toMatchObject([
