@@ -6,6 +6,7 @@ import { imageVariable } from '../core/manifest/image-override.ts';
 import { parseManifest } from '../core/manifest/inventory.ts';
 import type { LoadedManifest, ManifestLocation } from '../core/manifest/loaded.ts';
 import { type ResolvedLab, type ResolvedNode, withUserData } from '../core/manifest/model.ts';
+import { suggestConversion } from '../core/manifest/real-inventory.ts';
 import { resolveManifest } from '../core/manifest/resolve.ts';
 import { isFilePath } from '../core/manifest/value-readers.ts';
 import { varsOwners, withVarsFiles } from '../core/manifest/vars-files.ts';
@@ -45,13 +46,13 @@ export async function loadManifest(
   if (!read.ok) return fail(...read.failures.map((each) => withImageOverride(each, manifests)));
   const { file, path, folder, text, sha256 } = read.value;
   const parsed = parseManifest(text, file);
-  if (!parsed.ok) return parsed;
+  if (!parsed.ok) return suggestConversion(parsed, read.value);
   const varsFiles = await manifests.readVarsFiles(read.value, varsOwners(parsed.value));
   if (!varsFiles.ok) return varsFiles;
   const manifest = withVarsFiles(parsed.value, varsFiles.value);
   if (!manifest.ok) return manifest;
   const resolved = resolveManifest(manifest.value, manifests.imageOverride);
-  if (!resolved.ok) return resolved;
+  if (!resolved.ok) return suggestConversion(resolved, read.value, parsed.value);
   const userDataFiles = resolved.value.nodes.flatMap(({ spec, userDataFile, at }) =>
     userDataFile === null ? [] : [{ node: spec.name, path: userDataFile, at }],
   );

@@ -5,7 +5,7 @@ import { chooseLab, type LabChoice, withUnknownLab } from '../api/selection/lab-
 import { describeException, finishCall, openContext } from '../api/open-context.ts';
 import { selectLab } from '../api/selection/select-lab.ts';
 import { rejectOnStall } from '../api/stall.ts';
-import { withVagrantfileHint } from '../api/selection/vagrantfile-hint.ts';
+import { withConversionHint } from '../api/selection/conversion-hint.ts';
 import { oneLine } from '../core/base/text.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
@@ -129,7 +129,7 @@ async function execute(command: Command, typed: CommandInput, context: Omit<Cont
 /** Adds the facts about the working directory and the list of labs that decide the suggestions of a failure. */
 async function withAdvice(outcome: CommandOutcome, invocation: Invocation): Promise<CommandOutcome> {
   if (outcome.kind !== 'failed') return outcome;
-  const failures = await withUnknownLab(await withVagrantfileHint(outcome.failures, invocation), invocation);
+  const failures = await withUnknownLab(await withConversionHint(outcome.failures, invocation), invocation);
   if (!failures.some((each) => 'unknownLab' in each)) return { ...outcome, failures };
   return { ...outcome, failures, commandOptions: { ...invocation.commandOptions, lab: null } };
 }

@@ -8,7 +8,7 @@ import { type OperationContext, withPorts } from '../context.ts';
 import { defaultImage } from '../default-image.ts';
 import type { LabPorts } from '../environment.ts';
 import { isAbsentManifest, loadManifest } from '../manifest.ts';
-import { vagrantfileNameIn } from '../selection/vagrantfile-hint.ts';
+import { vagrantfileNameIn } from '../selection/conversion-hint.ts';
 import type { EmptyRequest } from './nodes.ts';
 
 interface SetupRequest {

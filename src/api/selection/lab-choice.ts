@@ -19,7 +19,7 @@ import {
 import { claimLab, findClaim, preserveProject, recordMove } from './projects.ts';
 import { locateLab, requestedServer, noServer } from '../remote/locate.ts';
 import { type LabQuery, nearestLab, ownershipOf, selectLab } from './select-lab.ts';
-import { vagrantfileNameIn } from './vagrantfile-hint.ts';
+import { conversionSourceIn } from './conversion-hint.ts';
 
 interface LabRequest extends Pick<Environment, 'env' | 'cwd' | 'signal' | 'streams' | 'home'> {
   readonly command: CallName;
@@ -174,11 +174,11 @@ async function warnOutsideProject(lab: SelectedLab, request: LabRequest): Promis
   const { cwd, file } = request;
   if (name === null || project === null || manifest !== null || file !== null || cwd === null) return;
   if ((await ownershipOf(lab, request, { cwd, manifest })).kind === 'owner') return;
-  const vagrantfile = vagrantfileNameIn(cwd) ?? null;
+  const convertFrom = conversionSourceIn(cwd) ?? null;
   await request.notify({
     kind: 'warning',
     node: null,
-    warning: warning('outside_project', { lab: name, owner: project, vagrantfile }),
+    warning: warning('outside_project', { lab: name, owner: project, convertFrom }),
   });
 }
 

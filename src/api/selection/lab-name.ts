@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { basename, join } from 'node:path';
 import type { NextCommand } from '../../core/errors/classes.ts';
 import type { RegisteredLab } from '../../ports/labs.ts';
-import { vagrantfileNameIn } from './vagrantfile-hint.ts';
+import { conversionSourceIn } from './conversion-hint.ts';
 
 export function unusedLabName(directory: string, labs: readonly Pick<RegisteredLab, 'name'>[]): string {
   const words = basename(directory)
@@ -31,7 +31,7 @@ export function separateLabCommand(
   name: string,
 ): NextCommand {
   if (manifest !== null) return ['up', '-f', manifest, '--lab', name];
-  const vagrantfile = vagrantfileNameIn(directory);
-  const source = vagrantfile === undefined ? [] : ['--from', join(directory, vagrantfile)];
+  const convertFrom = conversionSourceIn(directory);
+  const source = convertFrom === undefined ? [] : ['--from', join(directory, convertFrom)];
   return ['init', ...source, '-f', join(directory, 'paddock.yml'), '--lab', name];
 }

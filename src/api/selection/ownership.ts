@@ -7,7 +7,7 @@ import type { LabState, Operation } from '../../core/state/model.ts';
 import { defaultLabName } from '../../core/state/paths.ts';
 import type { Directories, RegisteredLab } from '../../ports/labs.ts';
 import type { StateStore } from '../../ports/state.ts';
-import { vagrantfileNameIn } from './vagrantfile-hint.ts';
+import { vagrantfileNameIn } from './conversion-hint.ts';
 
 /** The recorded project of a lab. */
 export interface Owner extends Pick<RegisteredLab, 'name' | 'identity'> {

@@ -75,11 +75,16 @@ export function describeFailure(failure: Failure, format: CommandFormatter = pla
       `${nodes.join(', ')}: created with --image ${image}. To keep the data, repeat that option or set PADDOCK_IMAGE=${image}`,
     ),
   );
+  // A mistyped lab name is no reason to create a project.
+  const source = 'unknownLab' in failure ? undefined : failure.convertFrom;
   return {
     class: text.class,
     reason: failure.reason,
     message: [...overrideAdvice, text.message(sanitize(failure) as Failure, format)].join('. ') + startAdvice,
-    next: [...overrides.map(({ next }) => next), ...(text.next?.(failure) ?? []), ...start],
+    next:
+      source !== undefined
+        ? [['init', '--from', source]]
+        : [...overrides.map(({ next }) => next), ...(text.next?.(failure) ?? []), ...start],
     left: failure.left ?? text.left,
   };
 }

@@ -6,7 +6,6 @@ import type { RegistrationStatus } from '../state/model.ts';
 import type { FailureTexts, CommandFormatter } from './classes.ts';
 import { exportCommand, retainedExportCommand } from './disk.ts';
 import { archOption, type ForeignArch } from './image.ts';
-import { initCommand, type NearVagrantfile } from './manifest.ts';
 import { applicableSuggestions, unfinishedOperationClause, commandToResume, registrationClause } from './hints.ts';
 
 /** A `remedy` field selects the remedy to suggest. It is null if no command applies. */
@@ -65,8 +64,8 @@ export interface EngineFailures {
     readonly registration: RegistrationStatus;
   };
   /** `unknownLab` is the selected name, if no lab has it. */
-  no_deployment: NearVagrantfile & { readonly command: string; readonly unknownLab?: string };
-  nothing_desired: NearVagrantfile & { readonly command: string };
+  no_deployment: { readonly command: string; readonly unknownLab?: string };
+  nothing_desired: { readonly command: string };
   image_too_large: {
     readonly node: NodeName;
     readonly image: string;
@@ -196,7 +195,7 @@ export const engineTexts = {
     next: (f) => {
       if (f.unknownLab !== undefined) return [['list']];
       // A user who runs stop does not want a new lab, and may have meant another lab directory.
-      return [f.vagrantfile === undefined ? [f.command === 'stop' ? 'status' : 'up'] : initCommand(f)];
+      return [[f.command === 'stop' ? 'status' : 'up']];
     },
     explanation: 'The lab directory has no lab. Check the working directory, --lab and --home, or create the lab.',
     commands: ['up'],
@@ -205,7 +204,7 @@ export const engineTexts = {
     class: 'usage',
     left: 'nothing',
     message: (f) => `${f.command}: no manifest found, and none has been applied before`,
-    next: (f) => [initCommand(f)],
+    next: () => [['init']],
     explanation: 'No manifest was found, and none has been applied before. Select one with -f, or create one.',
     commands: ['init'],
   },

@@ -1,17 +1,7 @@
 // Errors in a manifest, in four groups: the file, its YAML syntax, the inventory structure and variable values.
 import { formatPosition, type Position } from '../base/primitives.ts';
-import type { FailureText, FailureTexts, NextCommand } from './classes.ts';
+import type { FailureText, FailureTexts } from './classes.ts';
 import { didYouMean } from './hints.ts';
-
-export interface NearVagrantfile {
-  /** The name of the Vagrantfile in the working directory, if that has no manifest. */
-  readonly vagrantfile?: string;
-}
-
-/** The command that writes the first manifest. */
-export function initCommand({ vagrantfile }: NearVagrantfile): NextCommand {
-  return vagrantfile === undefined ? ['init'] : ['init', '--from', vagrantfile];
-}
 
 export interface ManifestFailures
   extends ManifestFileFailures,
@@ -21,7 +11,7 @@ export interface ManifestFailures
 
 interface ManifestFileFailures {
   /** Lists the paths that were tried, and whether the user specified the path. */
-  manifest_not_found: NearVagrantfile & {
+  manifest_not_found: {
     readonly searchedPaths: readonly string[];
     readonly isExplicit: boolean;
     /** The normalized value of `--image`. */
@@ -85,7 +75,9 @@ interface InventoryFailures {
     readonly address: string;
     readonly holder: string;
   };
-  not_a_mapping: { readonly at: Position; readonly what: string; readonly shown: string; readonly example: string };
+  not_a_mapping:
+    | { readonly at: Position; readonly what: string; readonly shown: string; readonly example: string }
+    | { readonly at: Position; readonly isEncrypted: true };
   unknown_group_key: { readonly at: Position; readonly group: string; readonly key: string; readonly hint: string };
   group_cycle: { readonly at: Position; readonly groups: readonly string[] };
   host_range: { readonly at: Position; readonly host: string; readonly examples: readonly string[] };
@@ -221,7 +213,7 @@ const manifestFileTexts = {
         ? `${f.searchedPaths.join()}: file not found`
         : `no manifest found: looked for ${f.searchedPaths.join(', ')}`,
     // `init` would not create the file that the user specified.
-    next: (f) => (f.isExplicit ? [] : [initCommand(f)]),
+    next: (f) => (f.isExplicit ? [] : [['init']]),
     explanation:
       'There is no manifest at the given path or in the default locations. Select one with -f, or create one.',
     commands: ['init'],
@@ -346,6 +338,8 @@ const manifestYamlTexts = {
   },
 } satisfies FailureTexts<ManifestYamlFailures>;
 
+const addressAdvice = '. If the host is a real server, give its node a vm_address';
+
 const inventoryTexts = {
   manifest_empty: {
     ...positionedError(() => 'the manifest is empty. Add all: with at least one host'),
@@ -353,26 +347,31 @@ const inventoryTexts = {
   },
   manifest_is_ini: {
     ...positionedError(
-      () =>
-        'this is an INI inventory, and Paddock reads YAML. List its hosts in paddock.yml, as in all: { hosts: { web: { ansible_host: 10.10.10.10 } } }. A playbook step can still read this file with args: [-i, FILE]',
+      ({ at }) =>
+        `this is ${at.file.endsWith('.cfg') ? 'an Ansible configuration' : 'an INI inventory'}, but a manifest is YAML, as in all: { hosts: { web: { vm_address: 10.10.10.10 } } }`,
     ),
-    explanation: 'The file is an INI inventory. List its hosts in a YAML manifest.',
+    explanation: 'The file is an INI inventory or an ansible.cfg. Convert it to a manifest once, with init --from.',
+    commands: ['init --from FILE'],
   },
   manifest_is_vagrantfile: {
     ...positionedError(() => 'this is a Vagrantfile, and Paddock reads YAML. Convert it to a manifest first'),
-    next: ({ at }) => [initCommand({ vagrantfile: at.file === '<stdin>' ? 'FILE' : at.file })],
+    next: ({ at }) => [['init', '--from', at.file === '<stdin>' ? 'FILE' : at.file]],
     explanation: 'The file is a Vagrantfile. Convert it to a manifest once, with init --from.',
     commands: ['init --from Vagrantfile'],
   },
   duplicate_address: {
     ...positionedError(
       (f) =>
-        `host ${f.host}: ${f.holder} also has the address ${f.address}; change one address, or set vm_skip: true on one host`,
+        `host ${f.host}: ${f.holder} also has the address ${f.address}; give one host another vm_address, or set vm_skip: true on one host`,
     ),
     explanation: 'Two hosts have the same address. Change one, or set vm_skip: true on it.',
   },
   not_a_mapping: {
-    ...positionedError((f) => `${f.what} = ${f.shown}: expected a mapping, for example ${f.example}`),
+    ...positionedError((f) =>
+      'isEncrypted' in f
+        ? 'this file is encrypted with Ansible Vault, and Paddock decrypts nothing. List its hosts in paddock.yml, each with a vm_address. A playbook step can still read this file with args: [-i, FILE]'
+        : `${f.what} = ${f.shown}: expected a mapping, for example ${f.example}`,
+    ),
     explanation: 'A part of the inventory must be a mapping but has another type. Check its colons and indentation.',
   },
   unknown_group_key: {
@@ -396,33 +395,34 @@ const inventoryTexts = {
   },
   host_not_address: {
     ...positionedError((f) => `host ${f.host}: not an IPv4 address; ${f.hint}`),
-    explanation: 'A host has no IPv4 address. Use an address as its key or in ansible_host, or set vm_skip: true.',
+    explanation:
+      'A host has no IPv4 address. Use an address as its key, in ansible_host or in vm_address, or set vm_skip: true.',
     details: [
       'Paddock does not look up host names in DNS, and does not evaluate Jinja or decrypt a value in ansible_host.',
     ],
   },
   address_reserved: {
-    ...positionedError((f) => `host ${f.address}: ${f.why}. Use an address from .2 to .254`),
+    ...positionedError((f) => `host ${f.address}: ${f.why}. Use an address from .2 to .254${addressAdvice}`),
     explanation: 'A host has a reserved address. Use an address from .2 to .254.',
   },
   address_not_private: {
     ...positionedError(
       (f) =>
-        `host ${f.address}: not a private address. Use 10.x.x.x, 172.16–31.x.x or 192.168.x.x, for example 10.10.10.10`,
+        `host ${f.address}: not a private address. Use 10.x.x.x, 172.16–31.x.x or 192.168.x.x, for example 10.10.10.10${addressAdvice}`,
     ),
     explanation: 'A host address must be in 10.0.0.0/8, 172.16.0.0/12 or 192.168.0.0/16.',
   },
   subnet_taken_by_qemu: {
     ...positionedError(
       (f) =>
-        `host ${f.address}: 10.0.2.0/24 belongs to QEMU's user network. Use another /24, for example 10.10.10.0/24`,
+        `host ${f.address}: 10.0.2.0/24 belongs to QEMU's user network. Use another /24, for example 10.10.10.0/24${addressAdvice}`,
     ),
     explanation: 'QEMU uses 10.0.2.0/24 for its own network. Choose another subnet.',
   },
   subnet_mixed: {
     ...positionedError(
       (f) =>
-        `host ${f.address}: outside ${f.subnet}, the subnet of the first host (line ${f.firstLine}). All nodes must be in one /24`,
+        `host ${f.address}: outside ${f.subnet}, the subnet of the first host (line ${f.firstLine}). All nodes must be in one /24${addressAdvice}`,
     ),
     explanation: 'The nodes are in different subnets. Put them all in one /24.',
   },

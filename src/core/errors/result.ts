@@ -86,7 +86,12 @@ interface LeftOverride {
   readonly left?: 'nothing' | 'known' | 'unknown';
 }
 
-export type Failure = { readonly [R in Reason]: FailureOf<R> & LeftOverride }[Reason];
+interface Convertible {
+  /** A Vagrantfile or an inventory. Its conversion replaces the commands that the reason suggests. */
+  readonly convertFrom?: string;
+}
+
+export type Failure = { readonly [R in Reason]: FailureOf<R> & LeftOverride & Convertible }[Reason];
 
 /** Creates a failure. The compiler checks the fields against the reason. */
 export function failure<R extends Reason>(reason: R, fields: FailureFields[R]): FailureOf<R> {

@@ -84,6 +84,7 @@ export type NoticeReason =
   | 'image_override_unused'
   | 'group_conflict'
   | 'ignored_key'
+  | 'ignored_value'
   | 'image_too_large'
   | 'local_host_skipped'
   | 'look_alike_character'

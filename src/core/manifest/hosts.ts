@@ -176,6 +176,8 @@ function nameHost(
   if (cluster.value === null || seq.value === null) return { name: fallback, isValid: true, at: host.at };
   const derived = `${cluster.value ?? ''}-${seq.value ?? ''}`;
   if (isNodeName(derived) && !derived.endsWith('-')) return { name: derived, isValid: true, at: seq.at };
+  // The project of a real server may compute these variables.
+  if (vars.get('vm_address') !== undefined) return { name: fallback, isValid: true, at: host.at };
   const rule = `this is the default node name, but ${nodeNameRule(derived)}; set nodename`;
   report(
     failure('bad_node_name', {

@@ -99,6 +99,8 @@ interface AssignmentSource {
 export function parseManifest(text: string, file: string): Result<Manifest> {
   const { notify, notices } = collectNotices();
   const start = { file, line: 1, column: 1 };
+  if (text.trimStart().startsWith('$ANSIBLE_VAULT;'))
+    return fail(failure('not_a_mapping', { at: start, isEncrypted: true }));
   const yaml = readYaml(text, file, notify);
   const isMapping = yaml.ok && yaml.value.root?.kind === 'map';
   if (!isMapping && looksLikeVagrantfile(text, file)) return fail(failure('manifest_is_vagrantfile', { at: start }));

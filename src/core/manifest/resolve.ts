@@ -20,6 +20,7 @@ import type { AssignmentOf, Manifest } from './inventory.ts';
 import { explainWithLookAlikes } from './look-alikes.ts';
 import type { ResolvedLab, ResolvedNode } from './model.ts';
 import { resolveEnvironment, resolveSteps, resolveSettings } from './provisioning.ts';
+import { ignoredValue, standsInForServers } from './real-inventory.ts';
 import { checkAddresses, checkMounts, checkRootDiskSize, checkUnique } from './validate.ts';
 import { checkNics } from './validate-nics.ts';
 import { checkClosedProxies } from './validate-proxy.ts';
@@ -59,7 +60,12 @@ function resolveLab(manifest: Manifest, imageOverride: string | undefined, repor
   }));
   for (const error of [...checkAddresses(managed), ...checkUnique(resolved), ...checkNics(managed)]) report(error);
   for (const error of checkClosedProxies(resolved)) report(error);
-  const adminAddress = resolveAdminAddress(manifest, managed, skipped, report);
+  const adminAddress = resolveAdminAddress(manifest, managed, skipped, (error) => {
+    // Other projects have an admin_ip too, for example in firewall rules.
+    const isForeign = globalAssignment(manifest, 'admin_ip')?.isVarsFile === true && standsInForServers(manifest);
+    if (isForeign && 'at' in error) notify(ignoredValue(error));
+    else report(error);
+  });
   const [first] = managed;
   if (first === undefined) return null;
   const user = labWideValue('node_admin_username', variables.node_admin_username.default, managed, report);

@@ -453,6 +453,8 @@ export const variables = {
     details: [
       'In a step and in the connection inventory, ansible_host is this address. inventory_hostname remains the host key.',
       'admin_ip can name the node by either address.',
+      "A host entry with vm_address outranks host_vars for Paddock's variables. Invalid values in the vars files beside such a manifest are only warnings.",
+      "Steps ignore the SSH password and key in the host's inventories and vars files. They also ignore its account there, except root with vm_root_login.",
     ],
     example: '10.10.10.11',
     defaultHelp: 'the host key if it is an address, else ansible_host',

@@ -1,8 +1,10 @@
 // Merges Ansible's `group_vars/` and `host_vars/` files into a parsed inventory.
-import { fail, failure, ok, type Result } from '../errors/result.ts';
+import { fail, failure, type Failure, ok, type Result } from '../errors/result.ts';
 import { collectErrors, collectNotices } from './diagnostics.ts';
 import { type Assignment, type FileContext, type Manifest, readVars } from './inventory.ts';
 import type { LookAlike } from './look-alikes.ts';
+import { ignoredValue, standsInForServers } from './real-inventory.ts';
+import { isVariableName } from './variables.ts';
 import { readYaml } from './yaml.ts';
 import { mergedEntries } from './yaml-tree.ts';
 
@@ -32,9 +34,15 @@ export function withVarsFiles(manifest: Manifest, files: readonly VarsFile[]): R
     const groups = new Map(manifest.groups);
     const hosts = [...manifest.hosts];
     const lookAlikes = [...manifest.lookAlikes];
+    const isForServers = standsInForServers(manifest);
+    const warn = (error: Failure): void => {
+      if ('at' in error) notify(ignoredValue(error));
+      else report(error);
+    };
     for (const source of files) {
       const { directory, owner, file } = source;
-      const vars = parseVarsFile(source, { report, notify }, lookAlikes);
+      const read = parseVarsFile(source, { report: isForServers ? warn : report, notify }, lookAlikes);
+      const vars = isForServers ? usableInLab(read, source, manifest) : read;
       const group = groups.get(owner);
       if (directory === 'host_vars') hosts.push({ key: owner, group: 'all', at: { file, line: 1, column: 1 }, vars });
       else if (group !== undefined) groups.set(owner, { ...group, vars: [...group.vars, ...vars] });
@@ -42,6 +50,18 @@ export function withVarsFiles(manifest: Manifest, files: readonly VarsFile[]): R
     return { groups, hosts, lookAlikes };
   });
   return value === null ? fail(...errors) : ok({ ...manifest, ...value, errors, notices: notices() });
+}
+
+/** Drops the invalid values, and those that the host's entry sets, so that the project's files never need an edit. */
+function usableInLab(
+  vars: readonly Assignment[],
+  { directory, owner }: VarsFile,
+  { hosts }: Manifest,
+): readonly Assignment[] {
+  const entries = directory === 'host_vars' ? hosts.filter(({ key }) => key === owner) : [];
+  const own = new Set(entries.flatMap((entry) => entry.vars.map(({ name }) => name)));
+  if (!own.has('vm_address')) own.clear();
+  return vars.filter(({ name, value }) => !isVariableName(name) || (value !== undefined && !own.has(name)));
 }
 
 /** Adds the look-alike characters of the file to `lookAlikes`. */

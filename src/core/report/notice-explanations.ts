@@ -17,6 +17,8 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
     "Groups of equal rank, or two entries of one host, give a variable different values, and Ansible's choice wins. To choose yourself, set the variable once on the host.",
   ignored_key:
     "A key is neither a group nor one of a group's sections, and has no effect. Check its spelling and indentation.",
+  ignored_value:
+    'Paddock cannot use a value in group_vars or host_vars. The manifest sets vm_address, so the value probably describes a real server, and the lab ignores it.',
   image_too_large:
     'The value of vm_disk is smaller than the last known size of the image, so creating the node will probably fail. Raise vm_disk.',
   local_host_skipped:

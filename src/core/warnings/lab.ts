@@ -11,8 +11,8 @@ export const labWarningTexts = {
     `ignoring --lab ${f.lab}, because --home or PADDOCK_HOME selects ${f.home}`,
   lab_of_other_project: (f: { lab: string; owner: string; separateLab: readonly string[] }, run: CommandFormatter) =>
     `lab ${f.lab} belongs to ${f.owner}. For a separate lab, run: ${run(f.separateLab)}`,
-  outside_project: (f: { lab: string; owner: string; vagrantfile: string | null }, run: CommandFormatter) =>
-    `this directory has no manifest, so the command uses lab ${f.lab} of ${f.owner}${f.vagrantfile === null ? '' : `. For a lab from this Vagrantfile, run: ${run(['init', '--from', f.vagrantfile])}`}`,
+  outside_project: (f: { lab: string; owner: string; convertFrom: string | null }, run: CommandFormatter) =>
+    `this directory has no manifest, so the command uses lab ${f.lab} of ${f.owner}${f.convertFrom === null ? '' : `. For a lab from this project, run: ${run(['init', '--from', f.convertFrom])}`}`,
   ssh_config_not_updated: (f: Caused) => `ssh configuration: ${describeCauses(f)}`,
 
   state_not_durable: describeCauses,
