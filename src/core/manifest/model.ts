@@ -44,6 +44,8 @@ export interface ResolvedNode {
   readonly spec: Omit<NodeSpec, 'control'>;
   /** Unhashed: the host's name in the inventory (Ansible's `inventory_hostname`), with ranges expanded. */
   readonly hostKey: string;
+  /** Unhashed: the host has `vm_address`, so steps ignore the logins of its real server. */
+  readonly isStandIn?: true;
   /** Unhashed: `vm_protect` restricts commands and does not affect the guest. */
   readonly protect: boolean;
   /** True for an explicit `vm_protect: false`. Omitting the variable does not unprotect a disk. */

@@ -57,7 +57,7 @@ function groupLines({ groups, nodes }: ResolvedLab): readonly string[] {
 }
 
 function hostLine(key: string, address: string, vars: object): string {
-  // Earlier releases cannot read vm_address, so it is written only where ansible_host has no effect.
+  // A key that is an address outranks ansible_host.
   const [written, variable] = ipv4Octets(key) === null ? [JSON.stringify(key), 'ansible_host'] : [key, 'vm_address'];
   return `${written}: ${toFlowYaml(key === address ? vars : { [variable]: address, ...vars })}`;
 }
@@ -83,6 +83,7 @@ function nodeVars(node: ResolvedNode, { imageUrls }: ResolvedLab): Vars {
       const inputs = node.shareInputs?.[share.guest];
       return inputs === undefined ? share : { ...share, inputs };
     }),
+    ...(node.isStandIn && { vm_address: spec.address }),
     vm_ports: ports.map(formatForward),
     ...(extraHosts === undefined ? {} : { vm_hosts: extraHosts }),
     ...(bootTimeoutSeconds !== undefined && { vm_boot_timeout: bootTimeoutSeconds }),

@@ -134,6 +134,7 @@ function resolveNode({ named, hostKey, address, at, vars }: Host, report: Report
       ...(domain !== null && { domain }),
     },
     hostKey,
+    ...(vars.get('vm_address') && { isStandIn: true }),
     protect: vars.get('vm_protect')?.value ?? variables.vm_protect.default,
     removesProtection: vars.get('vm_protect')?.value === false,
     ports: vars.get('vm_ports')?.value ?? variables.vm_ports.default,

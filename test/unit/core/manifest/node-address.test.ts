@@ -14,7 +14,7 @@ const manifest = `all:
     builder: { vm_address: 10.1.1.12, ansible_connection: local }
     192.0.2.9: { vm_address: 10.1.1.13, vm_skip: true }
 `;
-const nodesOf = ({ nodes }) => nodes.map(({ hostKey, spec }) => ({ hostKey, spec }));
+const nodesOf = ({ nodes }) => nodes.map(({ hostKey, spec, isStandIn }) => ({ hostKey, spec, isStandIn }));
 
 function withFile(file: string, text: string) {
   const [directory, owner] = file.split('/');
