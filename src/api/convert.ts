@@ -1,5 +1,5 @@
 // Evaluates a Vagrantfile and translates it. Nothing is written.
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { parseJson } from '../core/base/schema.ts';
 import { lastLine } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
@@ -36,10 +36,21 @@ export interface Conversion extends Translation {
 
 type Caller = Pick<Environment, 'env' | 'signal'>;
 
-/** As in Vagrant, a directory stands for the file in it. Null if there is no readable file. */
+/** As in Vagrant, a directory stands for the file in it. Null if there is no readable file, or it is an inventory. */
 export function findVagrantfile(path: string): string | null {
-  const candidates = [path, join(path, 'Vagrantfile'), join(path, 'vagrantfile')];
-  return candidates.find((candidate) => inspectPath(candidate)?.kind === 'file') ?? null;
+  return (
+    [path, join(path, 'Vagrantfile'), join(path, 'vagrantfile')].find((candidate) => {
+      const file = inspectPath(candidate);
+      return file?.kind === 'file' && !isInventory(basename(candidate), file.text);
+    }) ?? null
+  );
+}
+
+/** A file runs as Ruby only if its name or its text says so. An inventory script can be written in Ruby too. */
+function isInventory(name: string, text: string): boolean {
+  if (/\.(?:ini|ya?ml|json|cfg)$/u.test(name)) return true;
+  if (/vagrantfile/iu.test(name) || /^[^#;\n]*\bVagrant(?:\.configure|::Config\.run)\b/mu.test(text)) return false;
+  return text.startsWith('#!') || !/^\s*(?:load|eval|require_relative)[ (]+(?:['"]|File\b)/mu.test(text);
 }
 
 export function pathExists(path: string): boolean {

@@ -4,7 +4,7 @@ import { miniImage } from '../core/manifest/presets.ts';
 import { isInstalled } from './compose.ts';
 import type { LabLocation, ReadOnlyPorts } from './environment.ts';
 
-const downloadedImage = 'u24';
+export const downloadedImage = 'u24';
 
 /** Prefers mini if the host can build it or has it cached. */
 export async function defaultImage(

@@ -1,14 +1,9 @@
 // Warns about playbook steps in which `hosts: all` includes the machine that runs Ansible.
-import { readdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { localNames } from '../convert/inventory/model.ts';
 import type { Notice } from '../core/manifest/diagnostics.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
 import { inventoriesInArguments } from '../core/provision/playbook-arguments.ts';
 import type { ManifestFiles } from '../ports/host.ts';
-
-/** The `localhost` in the limit of a step matches each of these. */
-const localNames: readonly string[] = ['localhost', '127.0.0.1', '::1'];
-const maxInventoryFiles = 100;
 
 /** `directory` is the base of the paths in `args`. Dynamic inventories are not run. */
 export async function checkLocalPlays(
@@ -32,16 +27,12 @@ export async function checkLocalPlays(
 
 /** An inventory is a file, a directory or a list of hosts. Ansible reports one that cannot be read. */
 async function listHosts(manifests: ManifestFiles, source: string, directory: string | null): Promise<string[]> {
-  const { parseInventory } = await import('../convert/vagrant/ansible-inventory.ts');
-  const hosts = source.includes(',') ? source.split(',').map((host) => host.trim()) : [];
+  const [{ readInventories }, { inspectPath, listNames }] = await Promise.all([
+    import('../convert/inventory/sources.ts'),
+    import('./adapters.ts'),
+  ]);
+  const listed = source.includes(',') ? source.split(',').map((host) => host.trim()) : [];
   const path = await manifests.expandPath(source, directory);
-  const paths = path === null ? [] : [path];
-  for (const [index, file] of paths.entries()) {
-    if (index === maxInventoryFiles) break;
-    const read = await manifests.read({ file, cwd: null });
-    if (read.ok) hosts.push(...parseInventory(read.value.text).hosts.keys());
-    for (const name of await readdir(file).catch(() => []))
-      if (!/^\.|^(?:group|host)_vars$|(?:~|\.(?:bak|cfg|md|orig|retry|txt))$/u.test(name)) paths.push(join(file, name));
-  }
-  return hosts;
+  const { inventory } = readInventories({ inspect: inspectPath, list: listNames }, path === null ? [] : [path]);
+  return [...listed, ...inventory.hosts.keys()];
 }

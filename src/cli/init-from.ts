@@ -4,12 +4,12 @@ import { oneLine } from '../core/base/text.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { boxFileRefusal, isBoxFile } from '../core/image/boxes.ts';
-import type { FindingLevel } from '../core/report/reports.ts';
-import { describeFindings } from '../convert/findings.ts';
+import { findingLines, findingsJson } from '../convert/findings.ts';
 import { providers } from '../convert/vagrant/recording.ts';
 import { type Invocation, usageError } from './command.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
 import { listOption, resolvePath, textOption } from './options.ts';
+import { manifestOfInventory } from './init-inventory.ts';
 
 /** `manifest` is an absolute path. */
 export async function convertedManifest(
@@ -21,8 +21,14 @@ export async function convertedManifest(
   const path = resolvePath(invocation, from);
   if (!path.ok) return path;
   const vagrantfile = findVagrantfile(path.value);
-  if (vagrantfile === null)
-    return usageError(`--from ${from}: expected a readable Vagrantfile, or a directory with one`);
+  if (!pathExists(path.value))
+    return usageError(
+      `--from ${from}: expected a readable inventory, ansible.cfg or Vagrantfile, or a directory with one`,
+    );
+  const isForInventory = ['limit', 'playbook'].some((option) => invocation.options[option] !== undefined);
+  if (isForInventory && vagrantfile === path.value)
+    return usageError('--limit and --playbook apply only to an inventory');
+  if (vagrantfile === null || isForInventory) return manifestOfInventory(invocation, { from: path.value, manifest });
   // The file must not run if its result cannot be written.
   if (pathExists(manifest)) return fail(failure('manifest_exists', { path: manifest }));
   const requested = textOption(invocation, 'provider')?.toLowerCase() ?? null;
@@ -76,11 +82,8 @@ function describe(conversion: Conversion, vagrantfile: string, suggestsCommands:
   const { text, provider, machines, findings, variables } = conversion;
   const suggested = findings.filter(({ level, next }) => suggestsCommands && level === 'note' && next !== undefined);
   const commands = suggested.flatMap(({ next }) => (next === undefined ? [] : [[next.join(' '), next] as const]));
-  const linesOf = (level: FindingLevel, prefix: string): readonly string[] =>
-    describeFindings(findings.filter((finding) => finding.level === level && !suggested.includes(finding))).map(
-      (line) => `${prefix}: ${oneLine(line)}`,
-    );
-  const differences = linesOf('behavior', 'differs');
+  const shown = findings.filter((finding) => !suggested.includes(finding));
+  const differences = findingLines(shown, 'behavior');
   const names = (passed: boolean): string =>
     oneLine(variables.flatMap((variable) => (variable.passed === passed ? variable.name : [])).join(', '));
   const nodes = machines.filter(({ skipped }) => !skipped).length;
@@ -94,11 +97,11 @@ function describe(conversion: Conversion, vagrantfile: string, suggestsCommands:
       complete: differences.length === 0,
       machines,
       variables,
-      findings: findings.map(({ at, next: _, ...finding }) => ({ ...finding, file: at.file, line: at.line || null })),
+      findings: findingsJson(findings),
     },
     afterUp: [...new Map(commands).values()],
     lines: [
-      ...linesOf('note', 'note'),
+      ...findingLines(shown, 'note'),
       ...(names(true) === '' ? [] : [`note: the file read ${names(true)}; the values may now be in the manifest`]),
       ...(names(false) === '' ? [] : [`note: the file read ${names(false)}, and got no value. To pass one, use --env`]),
       ...differences,

@@ -17,7 +17,8 @@ const miniImageNote = `note: the image ${miniImage} has no package manager or Py
 
 /** A manifest that `init` is about to write, with its part of the result. */
 export interface NewManifest {
-  readonly text: string;
+  /** Null if the manifest exists, and stays as it is. */
+  readonly text: string | null;
   readonly origin: string;
   readonly exit: number;
   readonly json: object;
@@ -32,7 +33,7 @@ export async function manifestOfPreset(invocation: Invocation): Promise<Result<N
   const name = presetNames.find((each) => each === preset);
   if (name === undefined)
     return usageError(`unknown preset ${JSON.stringify(preset)}; expected one of ${presetNames.join(', ')}`);
-  const misplaced = ['provider', 'env'].find((option) => invocation.options[option] !== undefined);
+  const misplaced = ['provider', 'env', 'limit', 'playbook'].find((option) => invocation.options[option] !== undefined);
   if (misplaced !== undefined) return usageError(`--${misplaced} needs --from`);
   const requested = listOption(invocation, 'image').at(-1) ?? null;
   const selected = requested === null ? await defaultImage(invocation.env, invocation.readOnlyPorts) : ok(requested);

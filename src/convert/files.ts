@@ -1,9 +1,12 @@
 // A project's files as a conversion sees them.
+import { posix } from 'node:path';
 
-/** `text` is empty for a binary or very large file. */
+const maxVarsFiles = 1000;
+
+/** The text of a special or very large file is omitted, and then empty. */
 export type ProjectFile =
   | { readonly kind: 'directory'; readonly realPath: string }
-  | { readonly kind: 'file'; readonly text: string };
+  | { readonly kind: 'file'; readonly text: string; readonly isOmitted?: true };
 
 export interface ProjectFiles {
   /** The absolute path of the project's directory. */
@@ -19,4 +22,45 @@ export interface ProjectFiles {
 export interface Location {
   readonly file: string;
   readonly line: number;
+}
+
+/** The first files below a directory in name order, or any other path itself. */
+export function listFiles(
+  project: Pick<ProjectFiles, 'inspect' | 'list'>,
+  root: string,
+  isIgnored: (name: string) => boolean,
+  limit: number,
+): readonly string[] {
+  const files: string[] = [];
+  // A link can lead back to a directory that is being read.
+  const seen = new Set<string>();
+  const visit = (path: string): void => {
+    const found = project.inspect(path);
+    if (found?.kind !== 'directory') files.push(path);
+    else if (!seen.has(found.realPath)) {
+      seen.add(found.realPath);
+      for (const name of project.list(path))
+        if (!isIgnored(name) && files.length < limit) visit(posix.join(path, name));
+    }
+  };
+  visit(root);
+  return files;
+}
+
+/** The files of a group or host in a group_vars or host_vars directory, in the order in which Ansible reads them. */
+export function findVarsFiles(
+  project: ProjectFiles,
+  directory: string,
+  owner: string,
+): readonly Readonly<Record<'file' | 'text', string>>[] {
+  if (owner.includes('/') || owner.startsWith('.') || project.inspect(directory) === null) return [];
+  const endings = ['', '.yml', '.yaml', '.json'];
+  const path = endings
+    .map((ending) => posix.join(directory, owner + ending))
+    .find((each) => project.inspect(each) !== null);
+  const isIgnored = (name: string): boolean => /^\.|~$/u.test(name) || !endings.includes(posix.extname(name));
+  return (path === undefined ? [] : listFiles(project, path, isIgnored, maxVarsFiles)).flatMap((file) => {
+    const found = project.inspect(file);
+    return found?.kind === 'file' ? { file, text: found.text } : [];
+  });
 }

@@ -1,5 +1,5 @@
 // Collects what the conversion could not keep, and what the user should know about the result.
-import { compareText } from '../core/base/text.ts';
+import { compareText, oneLine } from '../core/base/text.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { FindingKind, FindingLevel } from '../core/report/reports.ts';
 import type { Location } from './files.ts';
@@ -46,6 +46,16 @@ export class Findings {
       (a, b) => compareText(a.level, b.level) || compareText(a.at.file, b.at.file) || a.at.line - b.at.line,
     );
   }
+}
+
+/** The findings of one level, as `init` prints them. */
+export function findingLines(findings: readonly Finding[], level: FindingLevel): readonly string[] {
+  const lines = describeFindings(findings.filter((finding) => finding.level === level));
+  return lines.map((line) => `${level === 'note' ? 'note' : 'differs'}: ${oneLine(line)}`);
+}
+
+export function findingsJson(findings: readonly Finding[]): readonly object[] {
+  return findings.map(({ at, next: _, ...finding }) => ({ ...finding, file: at.file, line: at.line || null }));
 }
 
 /** One line for each message in a file: `FILE:LINES: SETTING: MESSAGE`, or `FILE: SETTING (LINES), …: MESSAGE`. */

@@ -6,7 +6,7 @@ import { describeFindings, type Finding } from './findings.ts';
 const maxInlineLength = 100;
 const commentWidth = 116;
 
-export function renderInventory(inventory: object, rewrite: (text: string) => string): string {
+export function renderInventory(inventory: object, rewrite = (text: string): string => text): string {
   const document = new Document(inventory, { compat: 'yaml-1.1', aliasDuplicateObjects: false });
   const scripts = new Map<string, Scalar>();
   visit(document, {
@@ -56,12 +56,15 @@ function fitsOnOneLine(collection: Node): boolean {
 }
 
 /** Notes need no action, so only the command prints them. */
-export function renderHeader(source: string, findings: readonly Finding[]): string {
+export function renderHeader(source: string, findings: readonly Finding[], limit = Infinity): string {
   const differences = describeFindings(findings.filter(({ level }) => level === 'behavior'));
   const lines = [
     `Converted from ${oneLine(source)}. After a change, run: paddock plan`,
     ...(differences.length === 0 ? [] : ['', 'These differences change the behavior of the lab:']),
-    ...differences.flatMap((line) => wrap(`- ${oneLine(line)}`)),
+    ...differences.slice(0, limit).flatMap((line) => wrap(`- ${oneLine(line)}`)),
+    ...(differences.length > limit
+      ? [`- ${differences.length - limit} more, which the same init command lists again`]
+      : []),
   ];
   return `${lines.map((line) => `# ${line}`.trimEnd()).join('\n')}\n`;
 }

@@ -2,6 +2,7 @@
 import { posix } from 'node:path';
 import { isPair, isScalar, parseDocument, visit } from 'yaml';
 import type { Location, ProjectFiles } from './files.ts';
+import { readAnsibleConfig } from './inventory/config.ts';
 
 export interface Line {
   readonly text: string;
@@ -31,6 +32,8 @@ export class SourceReader {
   user: Line['user'] = 'shell';
   /** The first file that a limit has kept out. */
   firstOmitted: string | null = null;
+  /** The roles that were not found, each with a file that uses it. */
+  readonly missingRoles = new Map<string, string>();
   readonly toHostPath: (guestPath: string) => string | null;
   readonly #project: ProjectFiles;
   readonly #lines: Line[] = [];
@@ -69,15 +72,7 @@ export class SourceReader {
   /** Returns the paths that an `ansible.cfg` names. */
   readConfig(path: string): { readonly inventories: readonly string[]; readonly rolePaths: readonly string[] } {
     this.#open(path, (text) => this.#addFile(path, text.replace(iniComment, '')));
-    const file = this.#project.inspect(path);
-    const paths = (setting: RegExp): readonly string[] =>
-      (setting.exec(file?.kind === 'file' ? file.text : '')?.[1] ?? '')
-        .split(/[,:]/u)
-        .flatMap((each) => (each.trim() === '' ? [] : this.#locate(posix.dirname(path), each.trim())));
-    return {
-      inventories: paths(/^(?:inventory|hostfile)[ \t]*[=:]([^;\n]*)/mu),
-      rolePaths: paths(/^roles_path[ \t]*[=:]([^;\n]*)/mu),
-    };
+    return readAnsibleConfig(this.#project, path, (directory, name) => this.#locate(directory, name));
   }
 
   /** A file or a directory, with the variable files beside it. */
@@ -136,7 +131,7 @@ export class SourceReader {
       const isArgument = (module: RegExp, argument: RegExp): boolean =>
         module.test(key) || (module.test(parent) && argument.test(key));
       if (isArgument(/^(?:roles|dependencies|(?:include|import)_role)$/u, /^(?:role|name)$/u))
-        this.#readRole(value.replace(/^name=(\S+).*/su, '$1'), scope);
+        this.#readRole(value.replace(/^name=(\S+).*/su, '$1'), path, scope);
       else if (key === 'import_playbook')
         for (const each of this.#find(value, path, scope)) this.readPlaybook(each, scope.rolePaths);
       else if (isArgument(includeKey, /^(?:file|files|dir)$/u))
@@ -151,7 +146,7 @@ export class SourceReader {
     }
   }
 
-  #readRole(name: string, scope: Scope): void {
+  #readRole(name: string, from: string, scope: Scope): void {
     const { playbookDirectory, rolePaths, role: caller } = scope;
     const parents = [
       posix.join(playbookDirectory, 'roles'),
@@ -163,7 +158,10 @@ export class SourceReader {
       .filter((parent) => posix.isAbsolute(parent))
       .flatMap((parent) => this.#locate(parent, name.replace(/^\{\{\s*playbook_dir\s*\}\}/u, playbookDirectory)))
       .find((path) => this.#project.inspect(path)?.kind === 'directory');
-    if (role === undefined) return;
+    if (role === undefined) {
+      this.missingRoles.set(name, from);
+      return;
+    }
     for (const part of ['meta', 'defaults', 'vars', 'tasks', 'handlers'])
       this.#openTree(posix.join(role, part), (file, text) => {
         if (/(?:\.ya?ml|\.json|\/main)$/u.test(file) && !file.includes('/meta/argument_specs.'))

@@ -25,9 +25,9 @@ const shells = ['bash', 'zsh', 'fish'] as const;
 
 export const initCommand: Command = {
   name: 'init',
-  summary: 'Create a manifest from a preset or a Vagrantfile',
+  summary: 'Create a manifest from a preset, an inventory or a Vagrantfile',
   details:
-    'The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites an existing file. Creates a separate lab if the default lab belongs to another project. --from needs Ruby, which setup installs in a directory with a Vagrantfile. It runs the Vagrantfile as a program with your rights, lists the settings that it could not keep, and exits with 5 if the manifest behaves differently.',
+    'The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites an existing file. Creates a separate lab if the default lab belongs to another project. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read, and a second run prints the hosts that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
   arguments: [
     {
       name: 'preset',
@@ -42,7 +42,7 @@ export const initCommand: Command = {
     {
       flags: '--image <name>',
       description:
-        'Base image, such as d13 (default: local-mini, or u24 on a host without apt). With --from, it replaces every box, and BOX=IMAGE replaces one',
+        'Base image, such as d13 (default: local-mini, or u24 for an inventory or on a host without apt). For a Vagrantfile, it replaces every box, and BOX=IMAGE replaces one',
       repeatable: true,
     },
     { flags: '--cpu <count>', description: 'CPUs per node (default: 2, or 1 for local-mini)' },
@@ -50,9 +50,15 @@ export const initCommand: Command = {
     {
       flags: '--cidr <network>',
       description:
-        'Private /24 network for the addresses that Paddock chooses (default: 10.10.10.0/24, or 192.168.56.0/24 with --from)',
+        'Private /24 network for the addresses that Paddock chooses (default: 10.10.10.0/24, or 192.168.56.0/24 for a Vagrantfile). An inventory keeps its own if it can',
     },
-    { flags: '--from <path>', description: 'Convert this Vagrantfile' },
+    { flags: '--from <path>', description: 'Convert this inventory, ansible.cfg, Vagrantfile or directory' },
+    {
+      flags: '--limit <pattern>',
+      description: 'Hosts or groups of the inventory that get a node, as in Ansible',
+      repeatable: true,
+    },
+    { flags: '--playbook <path>', description: 'Playbook that becomes a manual step (default: site.yml)' },
     { flags: '--provider <name>', description: 'Provider whose settings are converted: virtualbox or libvirt' },
     {
       flags: '--env <variable>',
@@ -65,6 +71,7 @@ export const initCommand: Command = {
     'paddock init dual',
     'paddock init --image u24 --cpu 4 --mem 8G',
     'paddock init trio -f lab.yml',
+    'paddock init --from inventories/production --image d13',
     'paddock init --from Vagrantfile',
   ],
   async run(invocation) {
@@ -79,6 +86,15 @@ export const initCommand: Command = {
         : await (await import('../init-from.ts')).convertedManifest(invocation, { from, manifest: path.value });
     if (!manifest.ok) return manifest;
     const { text, origin, exit, json, lines, afterUp = [] } = manifest.value;
+    if (text === null) {
+      const summary = `left ${file} unchanged (${origin})`;
+      return {
+        kind: 'result',
+        exit,
+        json: { file: path.value, ...json, next: [] },
+        text: [summary, ...lines].join('\n'),
+      };
+    }
     const location = {
       env: invocation.env,
       cwd: invocation.cwd,

@@ -4,13 +4,10 @@ import { stringify } from 'yaml';
 import { shellQuote } from '../../core/base/text.ts';
 import { extractLimit } from '../../core/provision/playbook-arguments.ts';
 import type { FindingLevel } from '../../core/report/reports.ts';
-import {
-  addGeneratedInventory,
-  connectionVariable,
-  Inventory,
-  localNames,
-  parseInventory,
-} from './ansible-inventory.ts';
+import { Inventory, localNames } from '../inventory/model.ts';
+import { selectByPattern } from '../inventory/patterns.ts';
+import { readInventories } from '../inventory/sources.ts';
+import { addGeneratedInventory, connectionVariable } from './ansible-inventory.ts';
 import type { Provisioner } from './machine.ts';
 import { type MachineContext, resolveHostPath } from './project.ts';
 import { isMapping, type Options } from '../values.ts';
@@ -106,7 +103,7 @@ function selectHosts(
   const isGenerated = options.text('inventory_path') === null;
   const inventory = isGenerated ? lab.inventory : (readOwnInventory(context, options, lab) ?? new Inventory());
   if (limit === null) return { machines: [machine.name], hasLocalhost: false };
-  const selected = inventory.select(limit);
+  const selected = selectByPattern(inventory, limit);
   const names = [...lab.aliases.keys()];
   const keyOf = (name: string): string => (isGenerated ? name : (lab.hostKeys.get(name) ?? name));
   const machines = names.filter((name) => selected.includes(keyOf(name)));
@@ -130,16 +127,16 @@ function isLocalhost(host: string, vars: Options): boolean {
 
 /** The file stays in use. The manifest must list each node under the name that it has there. */
 function readOwnInventory({ project, report }: MachineContext, options: Settings, lab: AnsibleLab): Inventory | null {
-  const { file } = resolveHostPath(project, options.text('inventory_path') ?? '');
+  const { absolute } = resolveHostPath(project, options.text('inventory_path') ?? '');
   const tell = (message: string): void => {
     report.behavior('provisioner', 'ansible inventory_path', options.locate('inventory_path'), message);
   };
   options.take('groups', 'host_vars');
-  if (file?.kind !== 'file' || file.text.startsWith('#!')) {
-    tell('is not a static inventory file. Give the hosts of the manifest the names that this inventory uses');
-    return null;
+  const { inventory, problems } = readInventories(project, [absolute]);
+  if (problems.length > 0) {
+    tell('is not a valid static inventory. Give the hosts of the manifest the names that this inventory uses');
+    if (inventory.hosts.size === 0) return null;
   }
-  const inventory = parseInventory(file.text);
   const others: string[] = [];
   for (const [host, vars] of inventory.hosts) {
     const names = [host, textOf(vars['ansible_host'] ?? vars['ansible_ssh_host'])];

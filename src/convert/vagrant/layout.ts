@@ -1,5 +1,5 @@
 // Arranges translated machines as an inventory: common values in `all.vars`, and a group for each kind of machine.
-import type { Inventory } from './ansible-inventory.ts';
+import type { Inventory } from '../inventory/model.ts';
 import { writeProvision } from './blocks.ts';
 import type { Options } from '../values.ts';
 import { nameSteps, type Step } from './steps.ts';

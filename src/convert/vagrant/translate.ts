@@ -1,10 +1,7 @@
 // Translates the recording of a Vagrantfile into a manifest. It performs no I/O of its own.
 import { posix } from 'node:path';
-import { describeFailure } from '../../core/errors/catalog.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { lacksShareTransport } from '../../core/image/catalog.ts';
-import { parseManifest } from '../../core/manifest/inventory.ts';
-import { resolveManifest } from '../../core/manifest/resolve.ts';
 import { ipv4Octets } from '../../core/spec/units.ts';
 import { translateAliases } from './aliases.ts';
 import { type AnsibleLab, newAnsibleLab } from './ansible.ts';
@@ -27,6 +24,7 @@ import { checkScripts, packageListSteps, passwordLoginStep, reportMissingPasswor
 import { filesOfSteps } from './search.ts';
 import { withKeyVariables, withoutPrivateKeys } from './secrets.ts';
 import type { Step } from './steps.ts';
+import { describeManifestErrors } from '../check.ts';
 
 export interface Translation {
   readonly text: string;
@@ -53,7 +51,10 @@ export function translate(recorded: Recording, project: Project, overrides: Over
   // A path that the file built from its empty home directory means the user's own.
   const inventory = layOut(withInertKeys(project, lab, findings));
   const body = renderInventory(inventory, (text) => text.replaceAll(project.recordedHome, () => project.userHome));
-  reportManifestErrors(project, body, findings);
+  for (const message of describeManifestErrors(project, project.manifest, body))
+    findings
+      .about(null)
+      .behavior('manifest', posix.basename(project.manifest), { file: project.vagrantfile, line: 0 }, message);
   const directory = posix.dirname(project.manifest);
   const listed = withKeyVariables(project, findings.list(), (name) => name).data.map((finding) => ({
     ...finding,
@@ -193,15 +194,4 @@ function withInertKeys(project: Project, lab: Lab, findings: Findings): Lab {
   };
   for (const group of lab.inventory.groups.values()) Object.assign(group.vars, inert(group.vars));
   return { ...lab, hosts: lab.hosts.map((host) => ({ ...host, own: inert(host.own) })) };
-}
-
-/** The manifest's own rules find whatever the translation passed through unchecked. */
-function reportManifestErrors({ manifest, vagrantfile }: Project, body: string, findings: Findings): void {
-  const parsed = parseManifest(body, manifest);
-  const resolved = parsed.ok ? resolveManifest(parsed.value) : parsed;
-  for (const error of resolved.ok ? [] : resolved.failures) {
-    const message = describeFailure(error).message.replace(/^.*?:\d+:\d+: /u, '');
-    const setting = posix.basename(manifest);
-    findings.about(null).behavior('manifest', setting, { file: vagrantfile, line: 0 }, `needs an edit: ${message}`);
-  }
 }

@@ -1,4 +1,4 @@
-// Errors of `init --from`, which converts a Vagrantfile.
+// Errors of `init --from`, which converts a Vagrantfile or an inventory.
 import type { FailureTexts } from './classes.ts';
 
 /** Line 0 stands for the whole file. */
@@ -8,6 +8,7 @@ interface SourceLine {
 }
 
 export interface VagrantFailures {
+  inventory_refused: SourceLine & { readonly problem: string };
   ruby_missing: object;
   vagrantfile_failed: SourceLine & {
     readonly problem: string;
@@ -34,6 +35,17 @@ function listIfAny(introduction: string, items: readonly string[]): string {
 }
 
 export const vagrantTexts = {
+  inventory_refused: {
+    class: 'usage',
+    left: 'nothing',
+    message: (f) => `${locate(f)}: ${f.problem}`,
+    explanation:
+      'The inventory is invalid, dynamic or encrypted, or has no Linux server or too many. Nothing was written.',
+    details: [
+      'The limits are 4 MiB for a file, 1000 files in a directory, 4096 hosts in a range and 200 nodes.',
+      'If other files of the inventory have hosts, a file that cannot be used is only left out, with a finding.',
+    ],
+  },
   ruby_missing: {
     class: 'capability',
     left: 'nothing',

@@ -151,7 +151,7 @@ type Entries = ReadonlyMap<string, YamlEntry>;
 const sections = ['hosts', 'vars', 'children'];
 
 /** Ranges are not expanded beyond this many host entries in one inventory. */
-const hostEntryLimit = 100_000;
+export const hostEntryLimit = 100_000;
 
 /** Reads the groups and hosts of a YAML inventory. Every top-level group is a child of `all`. */
 function readInventory(root: YamlNode, file: FileContext): Pick<Manifest, 'groups' | 'hosts'> {

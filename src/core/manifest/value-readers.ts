@@ -314,11 +314,13 @@ export function nodeNameRule(text: string): string {
 }
 
 /** Rejects `root`, because guests keep that account locked. */
+export const userNamePattern = /^(?!root$)[a-z_][a-z0-9_-]{0,31}$/;
+
 export function readUserName(node: YamlNode, context: ReadContext): string | undefined {
   const rule =
     'a user name must have 1–32 characters (a-z, 0-9, _, -), start with a letter or _, and not be root, for example dba';
   return readMatching(node, context, {
-    pattern: /^(?!root$)[a-z_][a-z0-9_-]{0,31}$/,
+    pattern: userNamePattern,
     toFailure: (about) => failure('bad_user_name', { ...about, rule }),
   });
 }
@@ -363,7 +365,7 @@ function readExtraHost(node: YamlNode, context: ReadContext): ExtraHost | undefi
 }
 
 /** The last label needs a letter, because resolvers treat a numeric name as an address. */
-const aliasPattern =
+export const aliasPattern =
   /^(?=.{1,253}$)(?!localhost$)(?=[^]*[a-z][a-z0-9-]*$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
 export function isAlias(text: string): boolean {

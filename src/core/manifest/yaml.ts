@@ -39,6 +39,14 @@ interface YamlFile {
 
 /** Reads a YAML file into a tree with positions and resolved aliases. */
 export function readYaml(source: string, file: string, notify: Notify): Result<YamlFile> {
+  const tree = readYamlTree(source, file, notify);
+  if (!tree.ok || tree.value.root === null) return tree;
+  const repeated = checkKeys(tree.value.root, tree.value.locate, notify);
+  return repeated.length > 0 ? fail(...repeated) : tree;
+}
+
+/** Like `readYaml`, but allows repeated keys. */
+export function readYamlTree(source: string, file: string, notify: Notify): Result<YamlFile> {
   const text = source.replace(/^\uFEFF/, '').replaceAll(/\r(?!\n)/g, '\n');
   const locate = lineIndex(text, file);
   const textErrors = checkText(text, locate);
@@ -54,9 +62,7 @@ export function readYaml(source: string, file: string, notify: Notify): Result<Y
   }
   const root = document.value === null ? ok(null) : convert(document.value, locate);
   if (!root.ok) return fail(...explainWithLookAlikes(root.failures, lookAlikes));
-  if (root.value === null || isNull(root.value)) return ok({ root: null, locate, lookAlikes });
-  const repeated = checkKeys(root.value, locate, notify);
-  return repeated.length > 0 ? fail(...repeated) : ok({ root: root.value, locate, lookAlikes });
+  return ok({ root: root.value === null || isNull(root.value) ? null : root.value, locate, lookAlikes });
 }
 
 /** Finds control characters and merge conflict markers before parsing. */

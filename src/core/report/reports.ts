@@ -423,7 +423,7 @@ export interface AdoptReport {
   readonly leftAlone: readonly { readonly path: string; readonly problem: string }[];
 }
 
-/** With a `behavior` finding, the lab differs from the one that Vagrant builds. */
+/** With a `behavior` finding, the lab differs from the Vagrant lab or the real servers. */
 export type FindingLevel = 'behavior' | 'note';
 
 /** The subject of a finding of `init --from`. */
@@ -434,6 +434,9 @@ export type FindingKind =
   | 'forward'
   | 'host_command'
   | 'host_file'
+  | 'inventory'
+  | 'local_task'
+  | 'real_address'
   | 'manifest'
   | 'machine'
   | 'network'

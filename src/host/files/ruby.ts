@@ -44,11 +44,12 @@ export async function withEmptyDirectory<T>(use: (path: string) => Promise<T>): 
 /** Null if the path cannot be read. The text of a large or special file is left out. */
 export function inspectPath(
   path: string,
-): { kind: 'directory'; realPath: string } | { kind: 'file'; text: string } | null {
+): { kind: 'directory'; realPath: string } | { kind: 'file'; text: string; isOmitted?: true } | null {
   try {
     const facts = statSync(path);
     if (facts.isDirectory()) return { kind: 'directory', realPath: realpathSync(path) };
-    return { kind: 'file', text: facts.isFile() && facts.size <= maxInspectedBytes ? readFileSync(path, 'utf8') : '' };
+    if (!facts.isFile() || facts.size > maxInspectedBytes) return { kind: 'file', text: '', isOmitted: true };
+    return { kind: 'file', text: readFileSync(path, 'utf8') };
   } catch {
     return null;
   }

@@ -1,4 +1,4 @@
-// The labels of findings about a manifest or a Vagrantfile.
+// The labels of findings about a manifest, or about the source of a conversion.
 import type { Notice } from '../../manifest/diagnostics.ts';
 import type { FindingKind, FindingLevel } from '../reports.ts';
 import type { LabelSet } from './label-set.ts';
@@ -10,14 +10,14 @@ const levels: LabelSet<Notice['level'] | FindingLevel | 'differs'> = {
     warning: 'The command continues, but the finding is probably a mistake. Check the line that it names.',
     note: 'The finding is for your information, and needs no action.',
     differs:
-      "The converted lab behaves differently from Vagrant's, so init exits with 5. Follow the advice in that line.",
+      'The converted lab behaves differently from its source, so init exits with 5. Follow the advice in that line.',
     behavior:
-      "The converted lab behaves differently from Vagrant's, which the text output marks with differs. Follow the advice in the message.",
+      'The converted lab behaves differently from its source, which the text output marks with differs. Follow the advice in the message.',
   },
 };
 
 const findingKinds: LabelSet<FindingKind> = {
-  title: 'Vagrantfile finding',
+  title: 'conversion finding',
   shownIn: 'the JSON key findings of init --from',
   labels: {
     box: 'The box has no matching image, or became another release or one that is out of support. Check vm_image, and the package names in the steps.',
@@ -29,6 +29,11 @@ const findingKinds: LabelSet<FindingKind> = {
       'The Vagrantfile runs a command on the host, and the conversion did not run it. Check the values that depend on its output.',
     host_file:
       'The Vagrantfile writes or looks for a file on the host. If the lab needs that file, create it yourself, or copy it with a step.',
+    inventory:
+      'A part of the inventory was left out, or Ansible reads it differently. Check whether the lab needs its hosts.',
+    local_task: 'A play or a task acts on your computer instead of a node. Read it before you run the step.',
+    real_address:
+      "A file has an address that leads out of the lab. Override its variable in the step's extra_vars, or set vm_internet: false.",
     machine: "A machine's name, size, login user or autostart was changed or left out. Check its host in the manifest.",
     manifest: 'The generated manifest is not valid yet. Make the edit in the message, then run paddock validate.',
     network: "A network or an address was changed or left out. Check the host's address and vm_nics.",

@@ -1,0 +1,27 @@
+// Reads an Ansible project and translates its inventory. Nothing is written.
+import { availableParallelism } from 'node:os';
+import {
+  type InventoryConversion,
+  type InventoryConversionRequest,
+  translateInventory,
+} from '../convert/inventory/translate.ts';
+import { fail, failure, type Result } from '../core/errors/result.ts';
+import { inspectPath, listNames } from './adapters.ts';
+import { userHome } from './compose.ts';
+import type { Environment, ReadOnlyPorts } from './environment.ts';
+import { loadManifest } from './manifest.ts';
+
+export async function convertInventory(
+  { env, cwd, ports }: Pick<Environment, 'env'> & { readonly cwd: string; readonly ports: ReadOnlyPorts },
+  request: Omit<InventoryConversionRequest, 'machine'>,
+): Promise<Result<InventoryConversion>> {
+  const { manifest, playbook } = request;
+  if (playbook !== undefined && inspectPath(playbook)?.kind !== 'file')
+    return fail(failure('usage_error', { problem: `--playbook ${playbook}: expected a readable file` }));
+  const existing = inspectPath(manifest) === null ? null : await loadManifest(ports, { file: manifest, cwd });
+  if (existing?.ok === false) return fail(failure('manifest_exists', { path: manifest }));
+  const { resources } = await ports.inspection();
+  const machine = { cpus: availableParallelism(), memoryBytes: resources.memory().totalBytes };
+  const files = { root: cwd, userHome: userHome(env), inspect: inspectPath, list: listNames };
+  return translateInventory(files, { ...request, machine }, existing?.value.desired ?? null);
+}

@@ -1,0 +1,53 @@
+// Gives each server an address in the lab's one subnet.
+import { checkAddresses } from '../../core/manifest/validate.ts';
+import { mostCommon } from '../values.ts';
+import { addressesOf, type RealHost } from './servers.ts';
+
+const defaultNetwork = '10.10.10';
+/** Low addresses often belong to routers, so they come last. */
+const lastOctets = Array.from({ length: 253 }, (_, index) => ((index + 8) % 253) + 2);
+
+/** The first three octets. */
+export function networkOf(address: string): string {
+  return address.slice(0, address.lastIndexOf('.'));
+}
+
+/** The network in which the most servers can keep their address. */
+export function chooseNetwork(servers: readonly RealHost[]): string {
+  return mostCommon(servers.flatMap(usableAddresses).map(networkOf)) ?? defaultNetwork;
+}
+
+interface AddressSpace {
+  readonly network: string;
+  /** The addresses of existing nodes. */
+  readonly taken: readonly string[];
+  /** Addresses that mean something else in the project. They are used only if no other is left. */
+  readonly mentioned: ReadonlySet<string>;
+}
+
+/** The lab must be within its limit of nodes, which is below the size of the network. */
+export function assignAddresses(
+  servers: readonly RealHost[],
+  { network, taken, mentioned }: AddressSpace,
+): ReadonlyMap<RealHost, string> {
+  const free = new Set(lastOctets.map((octet) => `${network}.${octet}`).filter((address) => !taken.includes(address)));
+  const isOtherKey = (address: string, { key }: RealHost): boolean =>
+    address !== key && servers.some((other) => other.key === address);
+  const kept = servers.map((server) =>
+    addressesOf(server).find((address) => !isOtherKey(address, server) && free.delete(address)),
+  );
+  const spare = [...free].sort((a, b) => Number(mentioned.has(a)) - Number(mentioned.has(b)));
+  return new Map(
+    servers.map((server, index) => {
+      const address = kept[index] ?? spare.shift();
+      if (address === undefined) throw new Error('the network has no free address');
+      return [server, address];
+    }),
+  );
+}
+
+function usableAddresses(server: RealHost): readonly string[] {
+  return addressesOf(server).filter(
+    (address) => checkAddresses([{ address, at: { ...server.at, column: 1 } }]).length === 0,
+  );
+}

@@ -1,0 +1,58 @@
+// Chooses the lab's login user, and the SSH settings of each node.
+import { userNamePattern } from '../../core/manifest/value-readers.ts';
+import { variables } from '../../core/manifest/variables.ts';
+import { standardSshPort } from '../../core/state/ssh-ports.ts';
+import type { Reporter } from '../findings.ts';
+import { mostCommon, type Options } from '../values.ts';
+import { localNames } from './model.ts';
+import type { RealHost } from './servers.ts';
+
+/** `remoteUsers` are those of the plays and of ansible.cfg, which apply to a host without a user of its own. */
+function usersOf({ variable }: RealHost, remoteUsers: readonly string[]): readonly (string | null)[] {
+  const user = variable('ansible_ssh_user', 'ansible_user');
+  return user === undefined ? remoteUsers : [user];
+}
+
+export function chooseLoginUser(
+  servers: readonly RealHost[],
+  remoteUsers: readonly string[],
+  report: Reporter,
+): string {
+  const wanted = servers.flatMap((server) => usersOf(server, remoteUsers)).filter((user) => user !== null);
+  const user = mostCommon(wanted.filter((each) => userNamePattern.test(each))) ?? variables.node_admin_username.default;
+  for (const server of servers) {
+    const { key, at } = server;
+    const users = usersOf(server, remoteUsers);
+    if (users.includes('root')) report.note('machine', key, at, 'playbooks log in as root, which vm_root_login allows');
+    if (users.includes(null))
+      report.behavior(
+        'machine',
+        key,
+        at,
+        `only Ansible can evaluate its user, so the login user is ${user}. Set node_admin_username or vm_root_login`,
+      );
+    else if (users.some((each) => each !== user && each !== 'root'))
+      report.behavior(
+        'machine',
+        key,
+        at,
+        `has another user, but the lab's one login user is ${user}. Check the tasks that name that account`,
+      );
+  }
+  return user;
+}
+
+export function loginVariables(server: RealHost, remoteUsers: readonly string[]): Options {
+  const { port, target } = server;
+  // The playbook may be what moves the server there. A port on this computer is only a forward.
+  const isMoved =
+    Number.isInteger(port) &&
+    port > 0 &&
+    port < 2 ** 16 &&
+    port !== standardSshPort &&
+    !localNames.includes(target ?? '');
+  return {
+    ...(usersOf(server, remoteUsers).includes('root') && { vm_root_login: true }),
+    ...(isMoved && { vm_ssh_port: port }),
+  };
+}

@@ -1,0 +1,69 @@
+// Finds the plays and tasks of a playbook that concern this computer, and the users that they log in as.
+import type { YamlNode } from '../../core/manifest/yaml-tree.ts';
+import type { ProjectFiles } from '../files.ts';
+import type { Reporter } from '../findings.ts';
+import type { Line } from '../source-reader.ts';
+import { localNames } from './model.ts';
+import { YamlSource } from './yaml.ts';
+
+const taskLists = ['pre_tasks', 'roles', 'tasks', 'post_tasks', 'handlers', 'block', 'rescue', 'always'];
+/** These change only Ansible's own state, wherever they run. */
+const inertModule = /^(?:add_host|assert|debug|fail|group_by|include_vars|meta|pause|set_fact)$/u;
+const commandLookup =
+  /\b(?:lookup|query|q)\(\s*\\?['"](?:ansible\.builtin\.)?(?:pipe|lines)\\?['"]|^\s*with_(?:pipe|lines):/u;
+const runsLocally = 'runs on this computer, with your files, network and logins. Read it before you run the step';
+
+/** `lines` are those of the playbook and the files that it uses. Returns the literal values of `remote_user`. */
+export function checkPlays(project: ProjectFiles, lines: readonly Line[], report: Reporter): readonly string[] {
+  for (const { text, at } of lines)
+    if (commandLookup.test(text)) report.behavior('local_task', 'a lookup of a command', at, runsLocally);
+  const users: string[] = [];
+  for (const file of new Set(lines.map(({ at }) => at.file))) {
+    const found = /\.ya?ml$|\/[^./]+$/u.test(file) ? project.inspect(file) : null;
+    if (found?.kind !== 'file') continue;
+    const yaml = new YamlSource(found.text, file);
+    users.push(...checkList(yaml, yaml.root, report));
+  }
+  return users;
+}
+
+function* checkList(yaml: YamlSource, list: YamlNode | null | undefined, report: Reporter): Generator<string> {
+  for (const item of list?.kind === 'list' ? list.items : []) {
+    const [entries, keywords] = [yaml.entries(item), yaml.variables(item)];
+    const text = (name: string): string => (typeof keywords[name] === 'string' ? keywords[name] : '');
+    const kind = entries.has('hosts') ? 'play' : 'task';
+    const tell = (message: string): void => {
+      report.behavior(
+        'local_task',
+        text('name') === '' ? kind : `${kind} "${text('name').trim()}"`,
+        yaml.locate(item),
+        message,
+      );
+    };
+    const hosts = wordsOf(entries.get('hosts')?.value);
+    if (hosts.some((host) => localNames.includes(host))) {
+      tell('is meant for this computer, and is skipped there. To run it, remove localhost: false from the step');
+      if (hosts.length === 1) continue;
+    }
+    const modules = [...entries.keys()].map((key) => key.replace(/^ansible\.\w+\./u, ''));
+    const isInert = modules.some((name) => inertModule.test(name));
+    const connection = yaml.variables(entries.get('vars')?.value)['ansible_connection'];
+    const isLocal =
+      entries.has('local_action') || connection === 'local' || /\blocalhost\b|127\.0\.0\.1/u.test(text('delegate_to'));
+    if (isLocal && !isInert) tell(runsLocally);
+    else if (text('connection') === 'local' && !isInert)
+      tell(
+        'has connection: local, but a step runs it in the node. If it needs this computer, use delegate_to: localhost',
+      );
+    else if (modules.includes('fetch'))
+      tell("writes a node's file on this computer. Check that it replaces no file of a real server");
+    const user = text('remote_user') || (kind === 'play' ? text('user') : '');
+    if (/^[^{]+$/u.test(user)) yield user;
+    for (const name of taskLists) yield* checkList(yaml, entries.get(name)?.value, report);
+  }
+}
+
+function wordsOf(node: YamlNode | undefined): readonly string[] {
+  if (node?.kind === 'list') return node.items.flatMap(wordsOf);
+  return node?.kind === 'scalar' ? node.text.trim().split(/\s*[,:]\s*/u) : [];
+}

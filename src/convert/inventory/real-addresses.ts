@@ -1,0 +1,71 @@
+// Finds the addresses in a project's files that still lead to real servers from inside the lab.
+import { ipv4Octets } from '../../core/spec/units.ts';
+import type { Reporter } from '../findings.ts';
+import type { Line } from '../source-reader.ts';
+import { networkOf } from './addresses.ts';
+import type { NamedServer } from './names.ts';
+import { addressesOf, type RealHost } from './servers.ts';
+
+const addressWord = /(?<![\w.]|[a-z]-)\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\w)/giu;
+/** Loopback, link-local and multicast addresses, masks and networks. */
+const notServer = /^(?:0|127|169\.254|22[4-9]|2[3-5]\d)\.|\.(?:0|255)$/u;
+const publicResolver = /^(?:1\.1\.1\.1|1\.0\.0\.1|8\.8\.8\.8|8\.8\.4\.4|9\.9\.9\.9|208\.67\.22[02]\.22[02])$/u;
+/** A step replaces these variables. */
+const connectionSetting = /\bansible_(?:(?:ssh_)?host|ssh_\w*args)["']?\s*[=:]\s*(?:'[^']*'|"[^"]*"|\S+)/gu;
+
+export function addressesIn(text: string): readonly string[] {
+  return (text.match(addressWord) ?? []).filter((address) => ipv4Octets(address) !== null && !notServer.test(address));
+}
+
+interface Renumbering {
+  readonly hosts: readonly RealHost[];
+  readonly nodes: readonly NamedServer[];
+  readonly network: string;
+  readonly isInventoryFile: (path: string) => boolean;
+}
+
+export function checkRealAddresses(
+  lines: readonly Line[],
+  { hosts, nodes, network, isInventoryFile }: Renumbering,
+  report: Reporter,
+): void {
+  const messages = new Map<string, string>();
+  for (const host of hosts)
+    for (const real of addressesOf(host)) messages.set(real, `is the real address of ${host.key}, which has no node`);
+  for (const { server, address, node } of nodes) {
+    for (const real of addressesOf(server))
+      messages.set(
+        real,
+        `is the real server, but node ${node} has ${address}. Use ansible_host, or override the value in the step's extra_vars`,
+      );
+    if (server.key !== address && addressesOf(server).includes(server.key))
+      report.behavior(
+        'real_address',
+        server.key,
+        server.at,
+        'the node has a new address, but inventory_hostname and groups still give the real one. Check the tasks that use them',
+      );
+  }
+  for (const { address } of nodes) messages.delete(address);
+  const keys = new Set(hosts.map(({ key }) => key));
+  for (const { text, at } of lines) {
+    const values = text.replaceAll(connectionSetting, '');
+    const withoutKeys = values.replaceAll(
+      /^\s*(?:-? ?hosts: *)?["']?([\d.]+)|["']([\d.]+)["']:|([\d.]+):(?=\s|$)/gu,
+      (whole: string, ...names: readonly unknown[]) =>
+        names.slice(0, 3).some((name) => typeof name === 'string' && keys.has(name)) ? '' : whole,
+    );
+    for (const address of addressesIn(isInventoryFile(at.file) || /^[\s-]*hosts:/u.test(text) ? withoutKeys : values)) {
+      // A role is full of examples, so only the inventory's own addresses count there.
+      const isOutside =
+        networkOf(address) !== network &&
+        !publicResolver.test(address) &&
+        !at.file.includes('/roles/') &&
+        !/version|pass|secret|token/iu.test(text.split(/[=:]/u)[0] ?? '');
+      const message =
+        messages.get(address) ??
+        (isOutside ? 'is outside the lab, so a node that uses it reaches your real network' : null);
+      if (message !== null) report.behavior('real_address', address, at, message);
+    }
+  }
+}

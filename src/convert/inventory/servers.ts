@@ -1,0 +1,79 @@
+// Decides which hosts of an inventory are Linux servers that need a node.
+import { describeForeignHost } from '../../core/manifest/foreign-hosts.ts';
+import { ipv4Octets } from '../../core/spec/units.ts';
+import type { Location } from '../files.ts';
+import type { Reporter } from '../findings.ts';
+import { type Inventory, localNames } from './model.ts';
+import type { VariableLookup } from './variables.ts';
+
+export interface RealHost {
+  /** Ansible's `inventory_hostname`. */
+  readonly key: string;
+  readonly at: Location;
+  /** The address or name that Ansible dials. Null if that is a template or is encrypted. */
+  readonly target: string | null;
+  /** NaN if it is a template or is encrypted. */
+  readonly port: number;
+  readonly variable: VariableLookup;
+}
+
+/** In the order of `groups.all`. */
+export function listRealHosts(
+  inventory: Inventory,
+  variablesOf: (host: string) => VariableLookup,
+): readonly RealHost[] {
+  return inventory.members('all').map((key) => {
+    const variable = variablesOf(key);
+    const [target = key, port = '22'] = [
+      variable('ansible_ssh_host', 'ansible_host'),
+      variable('ansible_ssh_port', 'ansible_port'),
+    ];
+    const at = inventory.locations.get(key) ?? { file: '', line: 0 };
+    return { key, at, target: target?.toLowerCase() ?? null, port: Number(port ?? Number.NaN), variable };
+  });
+}
+
+export function findServers(hosts: readonly RealHost[], report: Reporter): readonly RealHost[] {
+  const servers = new Map<string, RealHost>();
+  for (const host of hosts) {
+    const { key, at, target, port, variable } = host;
+    const foreign = describeForeignHost((name) => variable(name) ?? undefined);
+    const endpoint =
+      target === null || isPlaceholder(target) || Number.isNaN(port) ? `host ${key}` : `${target}:${port}`;
+    const first = servers.get(endpoint);
+    if (isController(host))
+      report[localNames.includes(key) ? 'note' : 'behavior'](
+        'machine',
+        key,
+        at,
+        'is this computer, so it gets no node and its plays do not run',
+      );
+    else if (foreign !== null)
+      report.behavior('machine', key, at, `gets no node and its plays do not run, because ${foreign}`);
+    else if (first === undefined) servers.set(endpoint, host);
+    else
+      report.behavior(
+        'machine',
+        key,
+        at,
+        `is the same server as ${first.key}, and plays reach the node only under that name`,
+      );
+  }
+  return [...servers.values()];
+}
+
+/** With another port, a local name stands for a machine behind a forward. */
+function isController({ key, target, port, variable }: RealHost): boolean {
+  if (/(?:^|\.)local$/u.test(variable('ansible_connection') ?? '')) return true;
+  return localNames.includes(key) && (target === null || localNames.includes(target)) && port === 22;
+}
+
+/** A sample inventory gives all of its hosts a value such as x.x.x.x or <address>. */
+export function isPlaceholder(target: string): boolean {
+  return /[^a-z\d.:-]|(?:^|\.)x+$|^0\.0\.0\.0$/u.test(target);
+}
+
+/** The host's IPv4 addresses, with the one that Ansible dials first. */
+export function addressesOf({ key, target }: RealHost): readonly string[] {
+  return [...new Set([target ?? '', key])].filter((each) => ipv4Octets(each) !== null);
+}

@@ -1,0 +1,118 @@
+// Reads an Ansible project: its hosts, the servers among them that need a node, and the files of its playbook.
+import { posix } from 'node:path';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { ProjectFiles } from '../files.ts';
+import type { Reporter } from '../findings.ts';
+import { type Line, SourceReader } from '../source-reader.ts';
+import { findUnknownTerm, selectByPattern } from './patterns.ts';
+import { checkPlays } from './plays.ts';
+import { type AnsibleProject, locateProject } from './project.ts';
+import { findServers, listRealHosts, type RealHost } from './servers.ts';
+import { readInventories, type StaticInventory } from './sources.ts';
+import { createVariableLookup } from './variables.ts';
+
+/** The paths are absolute. */
+export interface SurveyRequest {
+  readonly from: string;
+  readonly playbook: string | undefined;
+  /** A host pattern, or empty for all hosts. */
+  readonly limit: string;
+}
+
+export interface ProjectSurvey extends AnsibleProject, StaticInventory {
+  readonly hosts: readonly RealHost[];
+  readonly servers: readonly RealHost[];
+  readonly lines: readonly Line[];
+  readonly remoteUsers: readonly string[];
+}
+
+export function surveyProject(
+  files: ProjectFiles,
+  { from, playbook, limit }: SurveyRequest,
+  report: Reporter,
+): Result<ProjectSurvey> {
+  const whole = { file: from, line: 0 };
+  const refuse = (problem: string): Result<never> => fail(failure('inventory_refused', { ...whole, problem }));
+  const located = locateProject(files, from, playbook);
+  if (!located.ok) return located;
+  const project = { ...located.value, ...readInventories(files, located.value.inventories, located.value.config) };
+  const { inventory, problems, sources, config } = project;
+  if (inventory.hosts.size === 0)
+    return problems.length === 0
+      ? refuse('the inventory has no hosts')
+      : fail(...problems.slice(0, 10).map((each) => failure('inventory_refused', each)));
+  for (const { problem, ...at } of problems) report.behavior('inventory', 'left out', at, problem);
+  const unknown = findUnknownTerm(inventory, limit);
+  if (unknown !== undefined) return refuse(`--limit ${unknown} matches no host or group`);
+
+  const directories = [...sources, project.playbook ?? posix.join(files.root, 'site.yml')].map((path) =>
+    files.inspect(path)?.kind === 'directory' ? path : posix.dirname(path),
+  );
+  const hosts = listRealHosts(inventory, createVariableLookup(files, inventory, [...new Set(directories)]));
+  const selected = new Set(selectByPattern(inventory, limit));
+  const servers = findServers(
+    hosts.filter(({ key }) => selected.has(key)),
+    report,
+  );
+  if (servers.length === 0) return refuse(`no ${limit === '' ? '' : 'selected '}host is a Linux server with SSH`);
+  if (hosts.some(({ key }) => !selected.has(key)))
+    report.note(
+      'inventory',
+      '--limit',
+      whole,
+      'the other hosts stay in the groups of a play, and a node that uses their names or addresses can reach them',
+    );
+
+  const lines = readLines(files, project, report);
+  const remoteUsers = [
+    ...checkPlays(files, lines, report),
+    ...(config.remoteUser === undefined ? [] : [config.remoteUser]),
+  ];
+  return ok({ ...project, hosts, servers, lines, remoteUsers });
+}
+
+function readLines(
+  files: ProjectFiles,
+  { inventory, sources, playbook, config }: AnsibleProject & StaticInventory,
+  report: Reporter,
+): readonly Line[] {
+  const reader = new SourceReader(files, () => null);
+  reader.user = 'ansible';
+  for (const source of sources) reader.readInventory(source);
+  if (playbook !== undefined)
+    reader.readPlaybook(playbook, [...config.rolePaths, posix.join(files.userHome, '.ansible/roles')]);
+  const unsearched = 'searched for local tasks and real addresses';
+  if (reader.firstOmitted !== null)
+    report.behavior(
+      'script',
+      'search',
+      { file: reader.firstOmitted, line: 0 },
+      `the project has too much text, so this and other files were not ${unsearched}`,
+    );
+  for (const [role, file] of reader.missingRoles)
+    report.note(
+      'script',
+      `role ${role}`,
+      { file, line: 0 },
+      `is not among the project's roles, so it was not ${unsearched}`,
+    );
+  const isUsed = ({ at }: Line): boolean => {
+    const owner = /\/(?:group|host)_vars\/([^/]+?)(?:\.ya?ml|\.json)?(?:\/|$)/u.exec(at.file)?.[1];
+    return owner === undefined || inventory.hasGroup(owner) || inventory.hosts.has(owner);
+  };
+  const lines = reader.lines().filter(isUsed);
+  const vault = lines.find(({ text }) => text.includes('$ANSIBLE_VAULT;'));
+  const password = config.hasVaultPassword ? '' : '. For the step, set ANSIBLE_VAULT_PASSWORD_FILE';
+  if (vault !== undefined) report.note('secret', 'vault', vault.at, `encrypted values were not read${password}`);
+  for (const file of new Set([...inventory.locations.values()].map((at) => at.file))) {
+    const found = files.inspect(file);
+    if (found?.kind === 'file' && found.text.startsWith('\uFEFF') && !/\.(?:ya?ml|json)$/u.test(file))
+      report.note(
+        'inventory',
+        'byte order mark',
+        { file, line: 1 },
+        'Ansible misreads an INI file that has one. Remove it before you run a playbook',
+      );
+  }
+  return lines;
+}

@@ -1,0 +1,100 @@
+import { spawnSync } from 'node:child_process';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { program } from '../../lab/checkout.ts';
+import { writeProject } from '../vagrant/convert.ts';
+import { convert, translate } from './convert.ts';
+
+test('only the static files of a directory are read and passed to Ansible', () => {
+  const files = { 'site.yml': '[]', 'inv/hosts': 'a', 'inv/README.md': 'b', 'inv/group_vars/all': 'c: { hosts: d }' };
+  const step = { name: 'site', playbook: 'site.yml', manual: true, localhost: false };
+  expect(convert(files, { from: 'inv' }).vars.vm_provision).toEqual([{ ...step, args: ['-i', 'inv'] }]);
+  const dynamic = { 'inv/aws.yml': 'plugin: aws_ec2', 'inv/bad': 'e\nf g', 'inv/cloud': '#!/bin/sh\nhostname' };
+  expect(convert({ ...files, ...dynamic }, { from: 'inv' })).toMatchObject({
+    nodes: 'a 10.10.10.10',
+    vars: { vm_provision: [{ args: ['-i', 'inv/hosts'] }] },
+    differences: ['inv/aws.yml:0 left out', 'inv/bad:2 left out', 'inv/cloud:0 left out'],
+  });
+});
+
+test.each(['ops', 'ops/ansible.cfg', 'ops/live/hosts.ini'])('%s leads to the whole project', (from) => {
+  const files = { 'ops/ansible.cfg': '[defaults]\ninventory = live', 'ops/live/hosts.ini': 'a', 'ops/site.yml': '[]' };
+  expect(convert(files, { from }).vars.vm_provision).toMatchObject([
+    { playbook: 'ops/site.yml', args: ['-i', 'ops/live/hosts.ini'], env: { ANSIBLE_CONFIG: 'ops/ansible.cfg' } },
+  ]);
+});
+
+test('no manifest is written into the directory of the real inventory', () => {
+  expect(translate('a', { from: '.' }).failures).toMatchObject([{ reason: 'inventory_refused' }]);
+});
+
+test('findings name local tasks and real addresses, and only in the files that the playbook uses', () => {
+  const { differences, notes } = convert({
+    hosts: 'a ansible_host=10.1.1.5\nb ansible_host=203.0.113.5 ip=203.0.113.5',
+    'group_vars/all.yml':
+      'peer: 10.1.1.5\ndb: 198.51.100.7\ndns: 8.8.8.8\npods: 10.42.0.0/16\napp_version: 1.2.3.4\n# 203.0.113.5',
+    'group_vars/staging.yml': 'db: 198.51.100.8',
+    'site.yml': '- { hosts: localhost, tasks: [{ local_action: ping }] }\n- { hosts: all, roles: [web, absent] }',
+    'roles/web/tasks/main.yml': `- { name: Drain it, uri: {}, delegate_to: localhost }
+- block: [{ local_action: command true }]
+- { set_fact: { a: 1 }, delegate_to: localhost }
+- { template: { src: a.j2 }, delegate_to: b }
+- { name: Get, ansible.builtin.fetch: {} }
+- debug: { msg: "{{ lookup('pipe', 'id') }}" }`,
+    'roles/web/templates/a.j2': 'server 203.0.113.5:80\nserver 203.0.113.50',
+    'roles/unused/tasks/main.yml': '- local_action: ping',
+  });
+  expect(differences).toEqual([
+    'group_vars/all.yml:2 198.51.100.7',
+    'hosts:2 203.0.113.5',
+    'roles/web/tasks/main.yml:1 task "Drain it"',
+    'roles/web/tasks/main.yml:2 task',
+    'roles/web/tasks/main.yml:5 task "Get"',
+    'roles/web/tasks/main.yml:6 a lookup of a command',
+    'roles/web/templates/a.j2:1 203.0.113.5',
+    'site.yml:1 play',
+  ]);
+  expect(notes).toEqual(['site.yml:0 role absent']);
+});
+
+/** The commands find no other program. */
+function openProject(files) {
+  const { root, home } = writeProject(files);
+  const run = (line) => {
+    const options = { cwd: root, env: { PATH: home, HOME: home }, encoding: 'utf8' };
+    const { status, stdout } = spawnSync(process.execPath, [program, ...line.split(' '), '--json'], options);
+    return { ...JSON.parse(stdout), status };
+  };
+  return { root, run };
+}
+
+test('a second run changes nothing, and prints the lines of a new host', () => {
+  const { root, run } = openProject({ hosts: '[web]\nw[1:2].example.com', 'deploy.yml': '[]' });
+  const init = 'init --from hosts --image d13 --playbook deploy.yml';
+  expect(run(init)).toMatchObject({
+    status: 0,
+    written: true,
+    next: ['paddock plan', 'paddock up', 'paddock provision --step deploy'],
+  });
+  expect(run('validate').status).toBe(0);
+  const before = readFileSync(join(root, 'paddock.yml'), 'utf8');
+  expect(run(init)).toMatchObject({ status: 0, written: false, additions: '' });
+  writeFileSync(join(root, 'hosts'), '[web]\nw[0:2].example.com');
+  const { status, additions } = run(init);
+  expect(status).toBe(5);
+  expect(parse(additions).all).toEqual({
+    hosts: { 'w0.example.com': { vm_address: '10.10.10.12', vm_domain: 'example.com' } },
+    children: { web: { hosts: { 'w0.example.com': null } } },
+  });
+  writeFileSync(join(root, 'hosts'), 'other');
+  expect(run(init).reason).toBe('manifest_exists');
+  expect(readFileSync(join(root, 'paddock.yml'), 'utf8')).toBe(before);
+});
+
+test('an inventory script in Ruby is not run, and a refusal writes nothing', () => {
+  const { root, run } = openProject({ 'hosts.rb': '#!/usr/bin/ruby\nrequire_relative "cloud"' });
+  expect(run('init --from hosts.rb')).toMatchObject({ status: 2, reason: 'inventory_refused' });
+  expect(readdirSync(root)).toEqual(['hosts.rb']);
+});
