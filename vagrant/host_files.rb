@@ -5,6 +5,8 @@ module Recorder
     VAGRANT_STATE = %r{\.(vdi|vmdk|vhd)\z|/\.vagrant/machines/}.freeze
     WRITE_FLAGS = File::WRONLY | File::RDWR | File::CREAT | File::TRUNC
 
+    @new_directories = Set.new
+
     class << self
       private
 
@@ -16,7 +18,11 @@ module Recorder
         end
         replace(File.singleton_class, %i[truncate mkfifo]) { |args| skip_write(args.first) }
         replace(File.singleton_class, %i[link symlink chmod lchmod chown lchown utime]) { |args| skip_write(args.last) }
-        replace(Dir.singleton_class, %i[mkdir rmdir delete unlink]) { |args| skip_write(args.first) }
+        replace(Dir.singleton_class, %i[mkdir]) do |args|
+          @new_directories << File.expand_path(args.first)
+          skip_write(args.first)
+        end
+        replace(Dir.singleton_class, %i[rmdir delete unlink]) { |args| skip_write(args.first) }
         replace(IO.singleton_class, %i[write binwrite]) do |args, original|
           next original.call unless overlaid?(args.first)
 
@@ -34,8 +40,9 @@ module Recorder
           path?(args.first) && args.size == 2 ? copy(*args) : skip_write(args[1])
         end
         replace(FileUtils.singleton_class, %i[cp copy cp_r copy_file copy_entry install mv move]) do |(sources, target), _, name|
+          is_directory = File.directory?(target) || @new_directories.include?(File.expand_path(target))
           [sources].flatten.each do |source|
-            path = sources.is_a?(Array) || File.directory?(target) ? File.join(target, File.basename(source)) : target
+            path = is_directory ? File.join(target, File.basename(source)) : target
             copy(source, path)
             # These do more than set the contents.
             skip_write(path) if %i[install mv move].include?(name)

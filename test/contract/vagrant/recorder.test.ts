@@ -162,6 +162,7 @@ test.each([
   ],
   [`${copy}; File.delete("local.yml"); File.exist?("local.yml")`, false],
   ['File.write("new", "x"); File.rename("new", "local.yml"); File.read("local.yml")', 'x'],
+  ['FileUtils.mkdir_p("local.d"); FileUtils.cp("default.yml", "local.d"); File.read("local.d/default.yml")', 'a: 1'],
   ['File.open("local.yml", "w", &:path)', 'local.yml'],
   ['File.write("local.rb", "$n = $n.to_i + 1"); load "local.rb"; require_relative "local"; require "./local"; $n', 2],
 ])('later reads see the write in %s', async (code, expected) => {
