@@ -22,7 +22,7 @@ export class YamlSource {
   constructor(text: string, file: string) {
     const tree = readYamlTree(text, file, () => undefined);
     const [error] = tree.ok ? [] : tree.failures;
-    const line = error !== undefined && 'at' in error && typeof error.at === 'object' ? (error.at?.line ?? 0) : 0;
+    const line = error !== undefined && 'at' in error && typeof error.at === 'object' ? error.at.line : 0;
     this.root = tree.ok ? tree.value.root : null;
     this.syntaxError = tree.ok
       ? null
