@@ -1,8 +1,8 @@
 // Finds the inventory of an Ansible project, so that a command can suggest its conversion.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { manifestNames, maxManifestBytes } from '../../host/files/inputs.ts';
 
+const maxConfigBytes = 1024 * 1024;
 const staticName = /^[^.]+(?:\.(?:ini|ya?ml|json))?$/u;
 
 /** Returns a path relative to the project's directory, or undefined if there is no inventory. */
@@ -17,21 +17,17 @@ export function inventoryNameIn(directory: string): string | undefined {
 
 /** Returns `path` if that directory has inventory files, or else the first environment in it, such as `path/production`. */
 export function inventoryDirectory(path: string, base: string): string | undefined {
-  const hasFiles = (candidate: string): boolean => {
-    const names = listNames(resolve(base, candidate));
-    return (
-      !manifestNames.some((name) => names.includes(name)) &&
-      names.some((name) => isFile(resolve(base, candidate, name)))
-    );
-  };
-  if (manifestNames.some((name) => existsSync(resolve(base, path, name)))) return undefined;
-  return [path, ...listNames(resolve(base, path)).map((name) => join(path, name))].find(hasFiles);
+  for (const candidate of [path, ...listNames(resolve(base, path)).map((name) => join(path, name))]) {
+    const files = listNames(resolve(base, candidate)).filter((name) => isFile(resolve(base, candidate, name)));
+    if (files.length > 0) return files.some((name) => /^paddock\.ya?ml$/u.test(name)) ? undefined : candidate;
+  }
+  return undefined;
 }
 
 function configuresInventory(directory: string): boolean {
   const path = join(directory, 'ansible.cfg');
   try {
-    if (!isFile(path) || statSync(path).size > maxManifestBytes) return false;
+    if (!isFile(path) || statSync(path).size > maxConfigBytes) return false;
     const sources = /^[ \t]*inventory[ \t]*[=:]([^;\n]*)/mu.exec(readFileSync(path, 'utf8'))?.[1]?.split(',') ?? [];
     return (
       sources.length > 0 && sources.every((each) => each.trim() !== '' && existsSync(resolve(directory, each.trim())))

@@ -48,6 +48,10 @@ test.each([
       reason,
       next: [`paddock init --from ${source}`],
     });
+  // Only the user can choose among too many hosts.
+  const limit = reason === 'too_many_hosts' ? ' --limit 10.1.1.2' : '';
+  const converted = await run(`init --from ${source}${limit}`);
+  expect(await run('validate'), converted.message).toMatchObject({ exit: 0 });
 });
 
 test.each([
@@ -75,4 +79,6 @@ test.each([
 ])('without a manifest, the next command is %s', async (command, files) => {
   const run = openProject(files);
   for (const line of ['validate', 'plan', 'up']) expect((await run(line)).next).toEqual([`paddock ${command}`]);
+  const converted = await run(command);
+  expect(await run('validate'), converted.message).toMatchObject({ exit: 0 });
 });
