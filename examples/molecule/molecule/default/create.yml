@@ -2,7 +2,7 @@
   hosts: localhost
   gather_facts: false
   tasks:
+    # Unlike `command`, `raw` packs no Python module, which saves about a second.
     - name: Start the nodes
-      ansible.builtin.command:
-        argv: [paddock, up, --file, "{{ playbook_dir }}/paddock.yml"]
+      ansible.builtin.raw: paddock up --file {{ playbook_dir | quote }}/paddock.yml
       changed_when: true
