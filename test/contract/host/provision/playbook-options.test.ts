@@ -187,12 +187,13 @@ describe.each([
   });
 });
 
-fullTest.each([
+for (const [setting, seconds] of [
   ['', '60'],
   ['timeout = 7', '7'],
-])('with "%s" in ansible.cfg, a login may take %s seconds', async (setting, seconds) => {
-  write('ansible.cfg', `[defaults]\n${setting}\n`);
-  const raw = `printf {{ lookup('config', 'DEFAULT_TIMEOUT') }} >${root}/result`;
-  await runStep('host', '', { hosts: 'a', tasks: [{ raw }] });
-  expect(result()).toBe(seconds);
-});
+])
+  fullTest(`with "${setting}" in ansible.cfg, a login may take ${seconds} seconds`, async () => {
+    write('ansible.cfg', `[defaults]\n${setting}\n`);
+    const raw = `printf {{ lookup('config', 'DEFAULT_TIMEOUT') }} >${root}/result`;
+    await runStep('host', '', { hosts: 'a', tasks: [{ raw }] });
+    expect(result()).toBe(seconds);
+  });
