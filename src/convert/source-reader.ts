@@ -130,8 +130,7 @@ export class SourceReader {
       const [key = '', parent = ''] = keys;
       const isArgument = (module: RegExp, argument: RegExp): boolean =>
         module.test(key) || (module.test(parent) && argument.test(key));
-      if (isArgument(/^(?:roles|dependencies|(?:include|import)_role)$/u, /^(?:role|name)$/u))
-        this.#readRole(value.replace(/^name=(\S+).*/su, '$1'), path, scope);
+      if (namesRole(keys, path)) this.#readRole(value.replace(/^name=(\S+).*/su, '$1'), path, scope);
       else if (key === 'import_playbook')
         for (const each of this.#find(value, path, scope)) this.readPlaybook(each, scope.rolePaths);
       else if (isArgument(includeKey, /^(?:file|files|dir)$/u))
@@ -154,9 +153,15 @@ export class SourceReader {
       posix.dirname(caller ?? ''),
       playbookDirectory,
     ];
+    const inCollection = name.replace(/^(\w+)\.(\w+)\.(?=\w+$)/u, 'collections/ansible_collections/$1/$2/roles/');
+    const vendored =
+      inCollection === name
+        ? []
+        : [playbookDirectory, this.#project.root].map((base) => posix.join(base, inCollection));
     const role = parents
       .filter((parent) => posix.isAbsolute(parent))
       .flatMap((parent) => this.#locate(parent, name.replace(/^\{\{\s*playbook_dir\s*\}\}/u, playbookDirectory)))
+      .concat(vendored)
       .find((path) => this.#project.inspect(path)?.kind === 'directory');
     if (role === undefined) {
       this.missingRoles.set(name, from);
@@ -241,14 +246,14 @@ export class SourceReader {
     this.#seen.add(`${this.user} ${path}`).add(`person ${path}`);
     used.lookups += 1;
     const file = used.lookups > limits.lookups ? undefined : this.#project.inspect(path);
-    if (file === null) return;
+    if (file === null || (file?.kind === 'file' && file.text.includes('\0'))) return;
     const length = file?.kind === 'file' ? file.text.length : 0;
     if (file === undefined || used.characters + length > limits.characters || used.depth >= limits.depth) {
       this.firstOmitted ??= path;
       return;
     }
     used.depth += 1;
-    if (file.kind === 'file' && !file.text.includes('\0')) {
+    if (file.kind === 'file') {
       used.characters += length;
       onFile(file.text);
     } else if (file.kind === 'directory' && onDirectory !== undefined) {
@@ -273,6 +278,16 @@ function scalarsOf(text: string): readonly { readonly keys: readonly string[]; r
     },
   });
   return scalars;
+}
+
+/** Variables and the arguments of modules can also be called `roles`. */
+function namesRole(keys: readonly string[], path: string): boolean {
+  const [key = '', ...outer] = /^(?:role|name)$/u.test(keys[0] ?? '') ? keys.slice(1) : keys;
+  if (/^(?:include|import)_role$/u.test(key)) return true;
+  return (
+    outer.length === 0 &&
+    (key === 'dependencies' ? path.includes('/meta/') : key === 'roles' && !/\/(?:vars|defaults)\//u.test(path))
+  );
 }
 
 function variableDirectories(directory: string): readonly string[] {

@@ -4,7 +4,7 @@ import { miniImage, settingsFor } from '../../core/manifest/presets.ts';
 import { variables } from '../../core/manifest/variables.ts';
 import { bytesPerUnit, formatSize } from '../../core/spec/units.ts';
 import { isImplicitGroup } from '../../core/state/groups.ts';
-import { type Options, toLabel } from '../values.ts';
+import type { Options } from '../values.ts';
 import type { Inventory } from './model.ts';
 import type { NamedServer } from './names.ts';
 import type { AnsibleProject } from './project.ts';
@@ -48,9 +48,8 @@ export function playbookStep(
 ): (Options & { readonly name: string }) | undefined {
   if (playbook === undefined) return undefined;
   const relative = (path: string): string => posix.relative(directory, path).replace(/^[~-]/u, './$&');
-  const name = toLabel(posix.parse(playbook).name);
   return {
-    name: /^[a-z].{0,31}$/u.test(name) ? name : 'site',
+    name: 'site',
     playbook: relative(playbook),
     args: sources.flatMap((source) => ['-i', relative(source)]),
     ...(configFile !== undefined &&

@@ -8,28 +8,30 @@ import { localNames } from './model.ts';
 import type { RealHost } from './servers.ts';
 
 /** `remoteUsers` are those of the plays and of ansible.cfg, which apply to a host without a user of its own. */
-function usersOf({ variable }: RealHost, remoteUsers: readonly string[]): readonly (string | null)[] {
+function usersOf({ variable }: RealHost, remoteUsers: readonly (string | null)[]): readonly (string | null)[] {
   const user = variable('ansible_ssh_user', 'ansible_user');
   return user === undefined ? remoteUsers : [user];
 }
 
 export function chooseLoginUser(
   servers: readonly RealHost[],
-  remoteUsers: readonly string[],
+  remoteUsers: readonly (string | null)[],
   report: Reporter,
 ): string {
   const wanted = servers.flatMap((server) => usersOf(server, remoteUsers)).filter((user) => user !== null);
   const user = mostCommon(wanted.filter((each) => userNamePattern.test(each))) ?? variables.node_admin_username.default;
+  const root = servers.find((server) => usersOf(server, remoteUsers).includes('root'));
+  if (root !== undefined)
+    report.note('machine', 'root', root.at, 'the hosts on which playbooks log in as root get vm_root_login');
   for (const server of servers) {
     const { key, at } = server;
     const users = usersOf(server, remoteUsers);
-    if (users.includes('root')) report.note('machine', key, at, 'playbooks log in as root, which vm_root_login allows');
     if (users.includes(null))
       report.behavior(
         'machine',
         key,
         at,
-        `only Ansible can evaluate its user, so the login user is ${user}. Set node_admin_username or vm_root_login`,
+        `only Ansible can evaluate its user. If that is neither root nor ${user}, set node_admin_username`,
       );
     else if (users.some((each) => each !== user && each !== 'root'))
       report.behavior(
@@ -42,7 +44,7 @@ export function chooseLoginUser(
   return user;
 }
 
-export function loginVariables(server: RealHost, remoteUsers: readonly string[]): Options {
+export function loginVariables(server: RealHost, remoteUsers: readonly (string | null)[]): Options {
   const { port, target } = server;
   // The playbook may be what moves the server there. A port on this computer is only a forward.
   const isMoved =
@@ -52,7 +54,8 @@ export function loginVariables(server: RealHost, remoteUsers: readonly string[])
     port !== standardSshPort &&
     !localNames.includes(target ?? '');
   return {
-    ...(usersOf(server, remoteUsers).includes('root') && { vm_root_login: true }),
+    // A template may evaluate to root.
+    ...(usersOf(server, remoteUsers).some((user) => user === 'root' || user === null) && { vm_root_login: true }),
     ...(isMoved && { vm_ssh_port: port }),
   };
 }

@@ -13,11 +13,15 @@ const commandLookup =
   /\b(?:lookup|query|q)\(\s*\\?['"](?:ansible\.builtin\.)?(?:pipe|lines)\\?['"]|^\s*with_(?:pipe|lines):/u;
 const runsLocally = 'runs on this computer, with your files, network and logins. Read it before you run the step';
 
-/** `lines` are those of the playbook and the files that it uses. Returns the literal values of `remote_user`. */
-export function checkPlays(project: ProjectFiles, lines: readonly Line[], report: Reporter): readonly string[] {
+/** `lines` are those of the playbook and the files that it uses. Returns each `remote_user`, or null for a template. */
+export function checkPlays(
+  project: ProjectFiles,
+  lines: readonly Line[],
+  report: Reporter,
+): readonly (string | null)[] {
   for (const { text, at } of lines)
     if (commandLookup.test(text)) report.behavior('local_task', 'a lookup of a command', at, runsLocally);
-  const users: string[] = [];
+  const users: (string | null)[] = [];
   for (const file of new Set(lines.map(({ at }) => at.file))) {
     const found = /\.ya?ml$|\/[^./]+$/u.test(file) ? project.inspect(file) : null;
     if (found?.kind !== 'file') continue;
@@ -27,7 +31,7 @@ export function checkPlays(project: ProjectFiles, lines: readonly Line[], report
   return users;
 }
 
-function* checkList(yaml: YamlSource, list: YamlNode | null | undefined, report: Reporter): Generator<string> {
+function* checkList(yaml: YamlSource, list: YamlNode | null | undefined, report: Reporter): Generator<string | null> {
   for (const item of list?.kind === 'list' ? list.items : []) {
     const [entries, keywords] = [yaml.entries(item), yaml.variables(item)];
     const text = (name: string): string => (typeof keywords[name] === 'string' ? keywords[name] : '');
@@ -45,6 +49,18 @@ function* checkList(yaml: YamlSource, list: YamlNode | null | undefined, report:
       tell('is meant for this computer, and is skipped there. To run it, remove localhost: false from the step');
       if (hosts.length === 1) continue;
     }
+    const variable = /\{\{\s*(\w+)\s*\}\}/u.exec(text('hosts'))?.[1];
+    if (
+      variable !== undefined &&
+      !entries.has('vars_prompt') &&
+      !yaml.entries(entries.get('vars')?.value).has(variable)
+    )
+      report.note(
+        'provisioner',
+        variable,
+        yaml.locate(item),
+        "selects the hosts of a play. If you pass it with -e, add it to the step's extra_vars",
+      );
     const modules = [...entries.keys()].map((key) => key.replace(/^ansible\.\w+\./u, ''));
     const isInert = modules.some((name) => inertModule.test(name));
     const connection = yaml.variables(entries.get('vars')?.value)['ansible_connection'];
@@ -58,7 +74,7 @@ function* checkList(yaml: YamlSource, list: YamlNode | null | undefined, report:
     else if (modules.includes('fetch'))
       tell("writes a node's file on this computer. Check that it replaces no file of a real server");
     const user = text('remote_user') || (kind === 'play' ? text('user') : '');
-    if (/^[^{]+$/u.test(user)) yield user;
+    if (user !== '') yield user.includes('{') ? null : user;
     for (const name of taskLists) yield* checkList(yaml, entries.get(name)?.value, report);
   }
 }

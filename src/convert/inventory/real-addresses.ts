@@ -1,4 +1,4 @@
-// Finds the addresses in a project's files that still lead to real servers from inside the lab.
+// Finds the addresses and interfaces in a project's files that still belong to the real servers.
 import { ipv4Octets } from '../../core/spec/units.ts';
 import type { Reporter } from '../findings.ts';
 import type { Line } from '../source-reader.ts';
@@ -10,6 +10,7 @@ const addressWord = /(?<![\w.]|[a-z]-)\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\w)/giu;
 /** Loopback, link-local and multicast addresses, masks and networks. */
 const notServer = /^(?:0|127|169\.254|22[4-9]|2[3-5]\d)\.|\.(?:0|255)$/u;
 const publicResolver = /^(?:1\.1\.1\.1|1\.0\.0\.1|8\.8\.8\.8|8\.8\.4\.4|9\.9\.9\.9|208\.67\.22[02]\.22[02])$/u;
+const interfaceSetting = /(?:iface|interface)(?:_name)?\s*[=:]\s*["']?((?:eth|en[ops])\d\w*)/u;
 /** A step replaces these variables. */
 const connectionSetting = /\bansible_(?:(?:ssh_)?host|ssh_\w*args)["']?\s*[=:]\s*(?:'[^']*'|"[^"]*"|\S+)/gu;
 
@@ -49,6 +50,14 @@ export function checkRealAddresses(
   for (const { address } of nodes) messages.delete(address);
   const keys = new Set(hosts.map(({ key }) => key));
   for (const { text, at } of lines) {
+    const device = interfaceSetting.exec(text)?.[1];
+    if (device !== undefined)
+      report.behavior(
+        'network',
+        device,
+        at,
+        "is an interface of the real server. In the step's extra_vars, use the value of paddock_private_interface",
+      );
     const values = text.replaceAll(connectionSetting, '');
     const withoutKeys = values.replaceAll(
       /^\s*(?:-? ?hosts: *)?["']?([\d.]+)|["']([\d.]+)["']:|([\d.]+):(?=\s|$)/gu,
@@ -56,15 +65,12 @@ export function checkRealAddresses(
         names.slice(0, 3).some((name) => typeof name === 'string' && keys.has(name)) ? '' : whole,
     );
     for (const address of addressesIn(isInventoryFile(at.file) || /^[\s-]*hosts:/u.test(text) ? withoutKeys : values)) {
-      // A role is full of examples, so only the inventory's own addresses count there.
       const isOutside =
         networkOf(address) !== network &&
         !publicResolver.test(address) &&
-        !at.file.includes('/roles/') &&
         !/version|pass|secret|token/iu.test(text.split(/[=:]/u)[0] ?? '');
       const message =
-        messages.get(address) ??
-        (isOutside ? 'is outside the lab, so a node that uses it reaches your real network' : null);
+        messages.get(address) ?? (isOutside ? "is outside the lab's subnet, so it can lead to a real machine" : null);
       if (message !== null) report.behavior('real_address', address, at, message);
     }
   }

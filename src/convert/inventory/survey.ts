@@ -23,7 +23,7 @@ export interface ProjectSurvey extends AnsibleProject, StaticInventory {
   readonly hosts: readonly RealHost[];
   readonly servers: readonly RealHost[];
   readonly lines: readonly Line[];
-  readonly remoteUsers: readonly string[];
+  readonly remoteUsers: readonly (string | null)[];
 }
 
 export function surveyProject(
@@ -63,7 +63,7 @@ export function surveyProject(
       'the other hosts stay in the groups of a play, and a node that uses their names or addresses can reach them',
     );
 
-  const lines = readLines(files, project, report);
+  const lines = readLines(files, { ...project, servers }, report);
   const remoteUsers = [
     ...checkPlays(files, lines, report),
     ...(config.remoteUser === undefined ? [] : [config.remoteUser]),
@@ -73,14 +73,18 @@ export function surveyProject(
 
 function readLines(
   files: ProjectFiles,
-  { inventory, sources, playbook, config }: AnsibleProject & StaticInventory,
+  { inventory, sources, playbook, config, servers }: AnsibleProject & StaticInventory & Pick<ProjectSurvey, 'servers'>,
   report: Reporter,
 ): readonly Line[] {
   const reader = new SourceReader(files, () => null);
   reader.user = 'ansible';
   for (const source of sources) reader.readInventory(source);
   if (playbook !== undefined)
-    reader.readPlaybook(playbook, [...config.rolePaths, posix.join(files.userHome, '.ansible/roles')]);
+    reader.readPlaybook(playbook, [
+      ...config.rolePaths,
+      posix.join(files.root, 'roles'),
+      posix.join(files.userHome, '.ansible/roles'),
+    ]);
   const unsearched = 'searched for local tasks and real addresses';
   if (reader.firstOmitted !== null)
     report.behavior(
@@ -96,9 +100,13 @@ function readLines(
       { file, line: 0 },
       `is not among the project's roles, so it was not ${unsearched}`,
     );
+  const keys = new Set(servers.map(({ key }) => key));
+  const groups = ['all', 'ungrouped', ...inventory.groups.keys()].filter((name) =>
+    inventory.members(name).some((host) => keys.has(host)),
+  );
   const isUsed = ({ at }: Line): boolean => {
     const owner = /\/(?:group|host)_vars\/([^/]+?)(?:\.ya?ml|\.json)?(?:\/|$)/u.exec(at.file)?.[1];
-    return owner === undefined || inventory.hasGroup(owner) || inventory.hosts.has(owner);
+    return owner === undefined ? !at.file.endsWith('.md') : groups.includes(owner) || keys.has(owner);
   };
   const lines = reader.lines().filter(isUsed);
   const vault = lines.find(({ text }) => text.includes('$ANSIBLE_VAULT;'));

@@ -63,7 +63,7 @@ test.each([
   [{ hosts: 'a', 'site.yml': '- { hosts: all, remote_user: root }' }, 'dba', true],
 ])('%j logs in as %s, with root logins: %s', (files, user, root) => {
   const { vars, lab, notes } = convert(files);
-  expect([vars.node_admin_username, lab.nodes[0].spec.rootLogin, notes.includes('hosts:1 a')]).toEqual([
+  expect([vars.node_admin_username, lab.nodes[0].spec.rootLogin, notes.includes('hosts:1 root')]).toEqual([
     user,
     root,
     root === true,

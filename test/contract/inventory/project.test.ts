@@ -54,9 +54,27 @@ test('findings name local tasks and real addresses, and only in the files that t
     'roles/web/tasks/main.yml:5 task "Get"',
     'roles/web/tasks/main.yml:6 a lookup of a command',
     'roles/web/templates/a.j2:1 203.0.113.5',
+    'roles/web/templates/a.j2:2 203.0.113.50',
     'site.yml:1 play',
   ]);
   expect(notes).toEqual(['site.yml:0 role absent']);
+});
+
+test('the search covers vendored roles and the selected hosts, and takes no variable for a role', () => {
+  const role = 'collections/ansible_collections/acme/db/roles/pg';
+  const files = {
+    hosts: 'a ansible_user="{{ user }}"\n[other]\nb',
+    'group_vars/other': 'db: 198.51.100.8',
+    'playbooks/site.yml': '- { hosts: "{{ target }}", roles: [web, acme.db.pg] }',
+    'roles/web/tasks/main.yml': '- copy: { src: logo.png }\n- postgresql_privs: { roles: reader }',
+    'roles/web/files/logo.png': '\0'.repeat(4 << 20),
+    [`${role}/defaults/main.yml`]: 'nfs: 192.168.1.119\nvrrp_interface: eth0\nroles: [reader]',
+  };
+  expect(convert(files, { limit: 'a' })).toMatchObject({
+    hosts: { a: { vm_root_login: true } },
+    differences: [`${role}/defaults/main.yml:1 192.168.1.119`, `${role}/defaults/main.yml:2 eth0`, 'hosts:1 a'],
+    notes: ['hosts:0 --limit', 'playbooks/site.yml:1 target'],
+  });
 });
 
 /** The commands find no other program. */
@@ -76,7 +94,7 @@ test('a second run changes nothing, and prints the lines of a new host', () => {
   expect(run(init)).toMatchObject({
     status: 0,
     written: true,
-    next: ['paddock plan', 'paddock up', 'paddock provision --step deploy'],
+    next: ['paddock plan', 'paddock up', 'paddock provision --step site'],
   });
   expect(run('validate').status).toBe(0);
   const before = readFileSync(join(root, 'paddock.yml'), 'utf8');
