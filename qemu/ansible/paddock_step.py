@@ -54,6 +54,8 @@ def node_address(variables):
 
 def record_servers(loader, path, hosts):
     """Collects the addresses and accounts that the project gives its hosts, whichever value takes precedence."""
+    if not recorded:
+        warn_about_differences(hosts)
     hosts = [host for host in hosts if (path, host.name) not in recorded]
     groups = {group for host in hosts for group in host.get_groups()}
     by_group = {group: [group.vars, read_vars_files(loader, path, group)] for group in groups}
@@ -71,6 +73,19 @@ def record_servers(loader, path, hosts):
             elif not (isinstance(value, str) and LOOKUP.search(value)):
                 pending_addresses.setdefault(host, []).append(value)
     refuse_names(names)
+
+
+def warn_about_differences(hosts):
+    """The project's inventory can change after its conversion."""
+    converted = [host for host in hosts if hasattr(host, 'paddock_project_groups')]
+    missing = [host.name for host in hosts if host.vars.get('paddock_route') == 'none'
+               and host.name not in constants.LOCALHOST and 'vm_skip' not in host.vars]
+    if converted and missing:
+        Display().warning('paddock: these hosts have no node, so plays see their real addresses: %s. To add them, '
+                          'repeat paddock init --from' % ', '.join(missing[:10] + ['...'] * (len(missing) > 10)))
+    for host in converted:
+        for group in sorted(host.paddock_manifest_groups - host.paddock_project_groups):
+            Display().warning('paddock: only the manifest puts %s in the group %s' % (host.name, group))
 
 
 def values_of(sources, name):

@@ -43,7 +43,11 @@ describe.each([
       'a.invalid': { vm_address: '10.10.10.10', ansible_host: '192.0.2.4' },
       '192.0.2.2': { vm_address: '10.10.10.11', nodename: 'b' },
     };
-    const children = { web: { hosts: 'a.invalid' }, db: { hosts: { '192.0.2.2': {}, 'a.invalid': {} } } };
+    const children = {
+      old: { hosts: 'a.invalid' },
+      web: { hosts: 'a.invalid' },
+      db: { hosts: { '192.0.2.2': {}, 'a.invalid': {} } },
+    };
     writeProject(root, {
       'lab/keys/login': '',
       'tmp/.keep': '',
@@ -68,6 +72,11 @@ describe.each([
     const { status, output } = await runPlaybookStep(root, { onBoth: true, path });
     expect(status, output).toBe(0);
     expect(output).not.toContain('paddock_history');
+    const warnings = output.replaceAll(/\s+/gu, ' ');
+    expect(warnings).toContain('real addresses: other.');
+    expect(warnings.match(/manifest puts \S+ in the group \w+/gu)).toEqual([
+      'manifest puts a.invalid in the group old',
+    ]);
     return readFileSync(join(root, 'result'), 'utf8')
       .replaceAll(/ (?:login|paddock_control|id_\w+)/gu, '')
       .trim()
@@ -92,6 +101,15 @@ describe.each([
     },
     180_000,
   );
+
+  fullTest("a play sees the file and the ports of the project's inventory", async () => {
+    const text =
+      '{{ inventory_dir | basename }} {{ inventory_file | basename }} {{ hostvars[inventory_hostname].ansible_port | default(22) }} {{ ansible_port | default(22) }} $ROUTE';
+    expect(await run({ hosts: 'all', tasks: [record(text)] })).toEqual([
+      `production hosts 22 22 dba ${toA}`,
+      `production hosts 2222 2222 dba ${toB}`,
+    ]);
+  });
 
   for (const rootLogin of [false, true])
     fullTest(
