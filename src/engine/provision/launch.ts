@@ -60,7 +60,7 @@ export async function buildLaunch(context: JobContext, job: NewJob, site: NodeRe
     sudo,
     ...(step.login && { login: step.login }),
     variables: {
-      ...labVariables(provisioning, site.name),
+      ...labVariables({ ...provisioning, nodes: actualNodes(context) }, site.name),
       PADDOCK_STEP: step.name,
       PADDOCK_INTERFACE: (await findPrivateInterface(context, site, readsInterface)) ?? '',
       ...variables,
@@ -221,8 +221,16 @@ function findPeers({ run, state }: JobContext, { step, records }: NewJob): reado
   return peers.map(({ hostKey }) => hostKey);
 }
 
+/** An edited address takes effect only with a recreate. */
+function actualNodes({ run, state }: JobContext): JobContext['run']['provisioning']['nodes'] {
+  return run.provisioning.nodes.map((node) => {
+    const record = state.nodes[node.name];
+    return record === undefined || record.phase === 'destroyed' ? node : { ...node, address: record.address };
+  });
+}
+
 function ansibleHosts(context: JobContext, step: ProvisionStep): Promise<readonly AnsibleHost[]> {
-  const hosts = context.run.provisioning.nodes.map(async ({ name, hostKey, address }): Promise<AnsibleHost> => {
+  const hosts = actualNodes(context).map(async ({ name, hostKey, address }): Promise<AnsibleHost> => {
     const record = context.state.nodes[name];
     const target = record === undefined || record.phase === 'destroyed' ? null : guestTarget(record);
     if (record === undefined || target?.ok !== true) return { hostKey, address, connection: null };
