@@ -9,6 +9,7 @@ import { ok, type Result } from '../core/errors/result.ts';
 import { type Invocation, usageError } from './command.ts';
 import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
 import { listOption, resolvePath, textOption } from './options.ts';
+import { repeatedImage } from '../core/manifest/image-override.ts';
 
 /** The paths are absolute. */
 export async function manifestOfInventory(
@@ -17,7 +18,7 @@ export async function manifestOfInventory(
 ): Promise<Result<NewManifest>> {
   const misplaced = ['provider', 'env'].find((option) => invocation.options[option] !== undefined);
   if (misplaced !== undefined) return usageError(`--${misplaced} applies only to a Vagrantfile`);
-  const requested = listOption(invocation, 'image').at(-1)?.toLowerCase();
+  const requested = listOption(invocation, 'image').at(-1)?.toLowerCase() ?? repeatedImage(invocation.env);
   const image = requested ?? downloadedImage;
   const named = textOption(invocation, 'playbook');
   const playbook = named === null ? ok(undefined) : resolvePath(invocation, named);
@@ -55,7 +56,7 @@ function describe(
   notes: readonly string[],
 ): NewManifest {
   const differences = findingLines(findings, 'behavior');
-  const complete = differences.length === 0 && !(exists && machines.length > 0);
+  const complete = differences.length === 0 && !(exists && text !== '');
   const nodes = `${machines.length} ${machines.length === 1 ? 'node' : 'nodes'}`;
   const exit = complete ? 0 : exitCodes.partial;
   const json = { from, complete, written: !exists, machines, findings: findingsJson(findings) };
@@ -68,8 +69,7 @@ function describe(
     const afterUp = step === undefined ? [] : [['provision', '--step', step]];
     return { text, origin: `${nodes}, from the inventory`, exit, json, lines: [...notes, ...lines], afterUp };
   }
-  if (machines.length > 0)
-    lines.push('Add these hosts to the same sections of the manifest:', ...text.trimEnd().split('\n'));
+  if (text !== '') lines.push('Add these lines to the same sections of the manifest:', ...text.trimEnd().split('\n'));
   return {
     text: null,
     origin: machines.length === 0 ? 'no new hosts' : `it lacks ${nodes}`,

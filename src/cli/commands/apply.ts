@@ -1,7 +1,6 @@
 // Commands that check or apply a manifest: `validate`, `plan`, `up`, `resize`, `recreate` and `reload`.
 import { operations } from '../../api/operations.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
-import type { OperationReport } from '../../core/report/reports.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { success } from '../../ui/outcomes.ts';
 import { validateJson, validateText } from '../../ui/plan.ts';
@@ -22,6 +21,7 @@ import {
   textOption,
   yesOption,
 } from '../options.ts';
+import type { Applied } from '../../api/operations/apply.ts';
 
 /** The exit status of `plan --exit-code` when the lab differs from the manifest. */
 const changesPendingExit = 10;
@@ -201,14 +201,12 @@ async function runApply(invocation: Invocation, command: PlannedCommand): Promis
   const outcome = await changeOutcome(command, request, applied.value, suggestionContext(invocation));
   const createsNodes = command === 'up' || command === 'recreate';
   if (!createsNodes || outcome.kind !== 'result') return outcome;
-  const { report, source } = applied.value;
-  return { ...outcome, text: [outcome.text, ...accessHints(report, source, invocation)].join('\n') };
+  return { ...outcome, text: [outcome.text, ...accessHints(applied.value, invocation)].join('\n') };
 }
 
 /** The commands that open a shell and run Ansible. */
 function accessHints(
-  { nodes }: OperationReport,
-  source: PlanSource,
+  { report: { nodes }, source, inventoryStep }: Applied,
   { commandOptions, cwd, env, remote }: Invocation,
 ): readonly string[] {
   const node = nodes.find(({ state }) => state === 'running');
@@ -217,5 +215,9 @@ function accessHints(
   if (remote !== undefined && nodes.some(({ ports }) => ports !== undefined))
     shell.push(`Ports:    ${formatCommand(['tunnel'], commandOptions)}`);
   if (source.kind !== 'file') return shell;
-  return [...shell, `Ansible:  ${playbookCommand(source.path, { commandOptions, cwd, env })}`];
+  const command =
+    inventoryStep === undefined
+      ? playbookCommand(source.path, { commandOptions, cwd, env })
+      : formatCommand(['provision', '--step', inventoryStep], commandOptions);
+  return [...shell, `Ansible:  ${command}`];
 }

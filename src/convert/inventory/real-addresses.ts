@@ -9,7 +9,8 @@ import { addressesOf, type RealHost } from './servers.ts';
 const addressWord = /(?<![\w.]|[a-z]-)\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\w)/giu;
 /** Loopback, link-local and multicast addresses, masks and networks. */
 const notServer = /^(?:0|127|169\.254|22[4-9]|2[3-5]\d)\.|\.(?:0|255)$/u;
-const publicResolver = /^(?:1\.1\.1\.1|1\.0\.0\.1|8\.8\.8\.8|8\.8\.4\.4|9\.9\.9\.9|208\.67\.22[02]\.22[02])$/u;
+const publicResolver =
+  /^(?:1\.1\.1\.1|1\.0\.0\.1|8\.8\.8\.8|8\.8\.4\.4|9\.9\.9\.9|149(?:\.112){3}|114(?:\.114){3}|208\.67\.22[02]\.22[02])$/u;
 const interfaceSetting = /(?:iface|interface)(?:_name)?\s*[=:]\s*["']?((?:eth|en[ops])\d\w*)/u;
 /** A step replaces these variables. */
 const connectionSetting = /\bansible_(?:(?:ssh_)?host|ssh_\w*args)["']?\s*[=:]\s*(?:'[^']*'|"[^"]*"|\S+)/gu;
@@ -50,6 +51,7 @@ export function checkRealAddresses(
   for (const { address } of nodes) messages.delete(address);
   const keys = new Set(hosts.map(({ key }) => key));
   for (const { text, at } of lines) {
+    if (/^\s*(?:;|\/\/)/u.test(text)) continue;
     const device = interfaceSetting.exec(text)?.[1];
     if (device !== undefined)
       report.behavior(

@@ -6,7 +6,7 @@ import { maxManagedHosts } from '../../core/manifest/validate.ts';
 import { fullName } from '../../core/spec/spec.ts';
 import { describeManifestErrors } from '../check.ts';
 import type { ProjectFiles } from '../files.ts';
-import { type Finding, Findings } from '../findings.ts';
+import { type Finding, Findings, type Reporter } from '../findings.ts';
 import { renderHeader, renderInventory } from '../render.ts';
 import { assignAddresses, chooseNetwork, networkOf } from './addresses.ts';
 import { layOutHosts, machineVariables, nodeMemoryBytes, playbookStep, type Sizing } from './layout.ts';
@@ -26,7 +26,7 @@ export interface InventoryConversionRequest extends SurveyRequest, Sizing {
 }
 
 export interface InventoryConversion {
-  /** With an existing manifest, `text` and `machines` have only the hosts that it lacks. */
+  /** With an existing manifest, `text` and `machines` have only the hosts and the step that it lacks. */
   readonly exists: boolean;
   readonly text: string;
   readonly machines: readonly { readonly name: string; readonly node: string; readonly address: string }[];
@@ -64,16 +64,14 @@ export function translateInventory(
       .map((each) => ({ ...each, at: { ...each.at, file: posix.relative(directory, each.at.file) || '.' } }));
   const machines = added.map(({ server, node, address }) => ({ name: server.key, node, address }));
   const hosts = layOutHosts(project.inventory, added);
-  if (existing !== null)
-    return ok({
-      exists: true,
-      text: added.length === 0 ? '' : renderInventory({ all: hosts }),
-      machines,
-      step: undefined,
-      findings: list(),
-    });
-
   const step = playbookStep(project, project.sources, directory);
+  if (existing !== null) {
+    reportMovedHosts(project, existing, present, report);
+    const lacksStep = step !== undefined && existing.steps?.some(({ action }) => action.kind === 'playbook') !== true;
+    const all = { ...(lacksStep && { vars: { vm_provision: [step] } }), ...(added.length > 0 && hosts) };
+    const text = Object.keys(all).length === 0 ? '' : renderInventory({ all });
+    return ok({ exists: true, text, machines, step: undefined, findings: list() });
+  }
   if (step === undefined)
     report.note(
       'provisioner',
@@ -140,6 +138,29 @@ function placeNodes(
     variables: { ...node.variables, ...loginVariables(node.server, remoteUsers) },
   }));
   return ok({ added, present });
+}
+
+/** Ansible merges the groups of both files, so a node would stay in a group that its host has left. */
+function reportMovedHosts(
+  { inventory }: ProjectSurvey,
+  { groups }: ResolvedLab,
+  present: readonly NamedServer[],
+  report: Reporter,
+): void {
+  for (const group of inventory.groups.keys()) {
+    const members = inventory.members(group);
+    const nodes: readonly string[] = groups.get(group) ?? [];
+    for (const { server, node } of group === 'ungrouped' ? [] : present) {
+      const isMember = members.includes(server.key);
+      if (isMember === nodes.includes(node)) continue;
+      report.behavior(
+        'inventory',
+        server.key,
+        server.at,
+        `has ${isMember ? 'joined' : 'left'} the group ${group}. Edit the manifest to match`,
+      );
+    }
+  }
 }
 
 function isWithin(paths: readonly string[], file: string): boolean {

@@ -78,10 +78,10 @@ test('the search covers vendored roles and the selected hosts, and takes no vari
 });
 
 /** The commands find no other program. */
-function openProject(files) {
+function openProject(files, env = {}) {
   const { root, home } = writeProject(files);
   const run = (line) => {
-    const options = { cwd: root, env: { PATH: home, HOME: home }, encoding: 'utf8' };
+    const options = { cwd: root, env: { PATH: home, HOME: home, ...env }, encoding: 'utf8' };
     const { status, stdout } = spawnSync(process.execPath, [program, ...line.split(' '), '--json'], options);
     return { ...JSON.parse(stdout), status };
   };
@@ -106,9 +106,22 @@ test('a second run changes nothing, and prints the lines of a new host', () => {
     hosts: { 'w0.example.com': { vm_address: '10.10.10.12', vm_domain: 'example.com' } },
     children: { web: { hosts: { 'w0.example.com': null } } },
   });
+  writeFileSync(join(root, 'hosts'), '[web]\nw1.example.com\n[db]\nw2.example.com');
+  expect(run(init).findings.map(({ message }) => message.split('.')[0])).toEqual([
+    'has left the group web',
+    'has joined the group db',
+  ]);
   writeFileSync(join(root, 'hosts'), 'other');
   expect(run(init).reason).toBe('manifest_exists');
   expect(readFileSync(join(root, 'paddock.yml'), 'utf8')).toBe(before);
+});
+
+test('PADDOCK_IMAGE gives the image, and a second run prints the step that the manifest lacks', () => {
+  const { root, run } = openProject({ hosts: 'a', 'deploy.yml': '[]' }, { PADDOCK_IMAGE: 'el9' });
+  expect(run('init --from hosts').status).toBe(0);
+  expect(readFileSync(join(root, 'paddock.yml'), 'utf8')).toContain('vm_image: el9');
+  const { additions } = run('init --from hosts --playbook deploy.yml');
+  expect(parse(additions).all.vars.vm_provision).toMatchObject([{ playbook: 'deploy.yml' }]);
 });
 
 test('an inventory script in Ruby is not run, and a refusal writes nothing', () => {
