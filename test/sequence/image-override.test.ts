@@ -51,6 +51,15 @@ test.each(['', 'two words', 'generic/debian12', 'https://me:secret@images.invali
   },
 );
 
+test('an override that the lab was made without is named before a recreate', async () => {
+  const { world, run, attempt } = await openWorld();
+  await run('up');
+  world.variables.PADDOCK_IMAGE = 'local-other';
+  const { message, next } = await attempt('up');
+  expect(message).toContain('unset PADDOCK_IMAGE');
+  expect((await run(next[0])).operationId).toBeNull();
+});
+
 test('a command without the override suggests it before a recreate', async () => {
   const { world, run, attempt } = await openWorld();
   expect((await run('plan --image local-other')).next).toEqual(['paddock up --image local-other']);

@@ -70,9 +70,11 @@ export function describeFailure(failure: Failure, format: CommandFormatter = pla
   const start = 'start' in failure ? [failure.start] : [];
   const startAdvice = start.length === 0 ? '' : '. To start the stopped nodes unchanged, run start';
   const overrides = 'overrides' in failure ? failure.overrides : [];
-  const overrideAdvice = overrides.map(({ nodes, image }) =>
+  const overrideAdvice = overrides.map(({ nodes, image, isFromManifest }) =>
     oneLine(
-      `${nodes.join(', ')}: created with --image ${image}. To keep the data, repeat that option or set PADDOCK_IMAGE=${image}`,
+      isFromManifest
+        ? `${nodes.join(', ')}: created with the image ${image}. To keep the data, omit --image and unset PADDOCK_IMAGE`
+        : `${nodes.join(', ')}: created with --image ${image}. To keep the data, repeat that option or set PADDOCK_IMAGE=${image}`,
     ),
   );
   // A mistyped lab name is no reason to create a project.

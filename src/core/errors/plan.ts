@@ -9,6 +9,8 @@ import { describeFieldChange } from './hints.ts';
 
 /** Nodes that were created with an `--image` which the command does not repeat. */
 export interface OmittedOverride {
+  /** The nodes had no override, and the command has one. */
+  readonly isFromManifest: boolean;
   readonly image: string;
   readonly nodes: readonly NodeName[];
   readonly next: NextCommand;

@@ -29,19 +29,21 @@ export function recordImageOverride(
   return next;
 }
 
-/** Pairs each such node with its override. A node that now has its own `vm_image` is beyond the reach of `--image`. */
+/** Finds the nodes whose image differs because of an omitted or added override, which spares a node's own `vm_image`. */
 export function findOmittedOverrides(
   state: LabState | null,
   manifest: ResolvedLab | null,
 ): Pick<LabPlan, 'omittedOverrides'> {
-  const omittedOverrides: [NodeName, string][] = [];
+  const omittedOverrides: [NodeName, string, boolean][] = [];
   for (const { spec, ownImage } of manifest?.nodes ?? []) {
     const record = state?.nodes[spec.name];
-    if (record?.hasImageOverride !== true || record.phase === 'destroyed' || record.phase === 'destroying') continue;
+    if (record === undefined || record.phase === 'destroyed' || record.phase === 'destroying') continue;
+    const isFromManifest = record.hasImageOverride !== true;
+    if (isFromManifest && manifest?.imageOverride === undefined) continue;
     // A node that sets only `vm_version` still inherits the image.
     const inheritsImage = !ownImage || spec.image.startsWith(`${manifest?.envelope.image.split('~')[0] ?? ''}~`);
     if (inheritsImage && record.spec.image !== spec.image)
-      omittedOverrides.push([spec.name, imageArgument(record.spec.image)]);
+      omittedOverrides.push([spec.name, imageArgument(record.spec.image), isFromManifest]);
   }
   return omittedOverrides.length === 0 ? {} : { omittedOverrides };
 }
@@ -58,7 +60,8 @@ export function adviseOverrides(
     const fits = (node: PlanNode): boolean =>
       nodes.includes(node.name) ? needsOnlyImage(node) : isUnaffected(node, plan);
     const verb = command === 'up' && plan.nodes.every(fits) ? 'up' : 'plan';
-    return { image, nodes, next: [verb, '--image', image, ...(plan.scope ?? [])] };
+    const isFromManifest = omitted.every((each) => each[1] !== image || each[2]);
+    return { image, nodes, isFromManifest, next: [verb, '--image', image, ...(plan.scope ?? [])] };
   });
   return overrides.length === 0 ? {} : { overrides };
 }

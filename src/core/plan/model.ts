@@ -153,8 +153,8 @@ export interface LabPlan {
   /** The renames among the taken addresses, regardless of scope. */
   readonly renames: readonly TakenAddress[];
   readonly heldNames: readonly HeldName[];
-  /** The nodes that were created with an `--image` which this command does not repeat. Not hashed. */
-  readonly omittedOverrides?: readonly (readonly [node: NodeName, image: string])[];
+  /** The nodes that were created with another `--image` than this command has, or with none. Not hashed. */
+  readonly omittedOverrides?: readonly (readonly [node: NodeName, image: string, isFromManifest: boolean])[];
   /**
    * Nodes that must be recreated together to resolve drift, regardless of scope: those with outdated settings and the
    * holders of their new addresses. Empty if no node or every node is outdated.
