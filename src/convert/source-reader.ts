@@ -256,7 +256,7 @@ export class SourceReader {
     if (file.kind === 'file') {
       used.characters += length;
       onFile(file.text);
-    } else if (file.kind === 'directory' && onDirectory !== undefined) {
+    } else if (onDirectory !== undefined) {
       // A link can lead back to a directory that is being read.
       const key = `${this.user} directory ${file.realPath}`;
       const isNew = !this.#seen.has(key);

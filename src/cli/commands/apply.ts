@@ -1,6 +1,6 @@
 // Commands that check or apply a manifest: `validate`, `plan`, `up`, `resize`, `recreate` and `reload`.
 import { operations } from '../../api/operations.ts';
-import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
+import type { PlannedCommand } from '../../core/plan/model.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { success } from '../../ui/outcomes.ts';
 import { validateJson, validateText } from '../../ui/plan.ts';

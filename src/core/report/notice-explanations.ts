@@ -10,7 +10,7 @@ export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
   decimal_size: 'A size in a decimal unit, such as 4GB, was rounded up. For the binary size, write 4GiB.',
   duplicate_key: 'A key is repeated, and the last value wins. Remove one of the two.',
   image_override_unused:
-    '--image and PADDOCK_IMAGE replace only the default image, which no node uses. Move vm_image from the hosts or groups to all.vars.',
+    'PADDOCK_IMAGE and --image replace only the default image, which no node uses. Move vm_image from the hosts or groups to all.vars.',
   foreign_host:
     'The connection variables describe a Windows host, a network device or a container, but every node is a Linux VM with SSH. To leave the host out, set vm_skip: true.',
   group_conflict:

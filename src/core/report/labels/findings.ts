@@ -16,8 +16,22 @@ const levels: LabelSet<Notice['level'] | FindingLevel | 'differs'> = {
   },
 };
 
-const findingKinds: LabelSet<FindingKind> = {
-  title: 'conversion finding',
+type InventoryFindingKind = 'inventory' | 'local_task' | 'real_address';
+
+const inventoryKinds: LabelSet<InventoryFindingKind> = {
+  title: 'inventory finding',
+  shownIn: 'the JSON key findings of init --from',
+  labels: {
+    inventory:
+      'A part of the inventory was left out, or Ansible reads it differently. Check whether the lab needs its hosts.',
+    local_task: 'A play or a task acts on your computer instead of a node. Read it before you run the step.',
+    real_address:
+      "A file has an address that leads out of the lab. Override its variable in the step's extra_vars, or set vm_internet: false.",
+  },
+};
+
+const findingKinds: LabelSet<Exclude<FindingKind, InventoryFindingKind>> = {
+  title: 'Vagrantfile finding',
   shownIn: 'the JSON key findings of init --from',
   labels: {
     box: 'The box has no matching image, or became another release or one that is out of support. Check vm_image, and the package names in the steps.',
@@ -29,11 +43,6 @@ const findingKinds: LabelSet<FindingKind> = {
       'The Vagrantfile runs a command on the host, and the conversion did not run it. Check the values that depend on its output.',
     host_file:
       'The Vagrantfile writes or looks for a file on the host. If the lab needs that file, create it yourself, or copy it with a step.',
-    inventory:
-      'A part of the inventory was left out, or Ansible reads it differently. Check whether the lab needs its hosts.',
-    local_task: 'A play or a task acts on your computer instead of a node. Read it before you run the step.',
-    real_address:
-      "A file has an address that leads out of the lab. Override its variable in the step's extra_vars, or set vm_internet: false.",
     machine: "A machine's name, size, login user or autostart was changed or left out. Check its host in the manifest.",
     manifest: 'The generated manifest is not valid yet. Make the edit in the message, then run paddock validate.',
     network: "A network or an address was changed or left out. Check the host's address and vm_nics.",
@@ -46,4 +55,4 @@ const findingKinds: LabelSet<FindingKind> = {
   },
 };
 
-export const findingLabels: readonly LabelSet[] = [levels, findingKinds];
+export const findingLabels: readonly LabelSet[] = [levels, findingKinds, inventoryKinds];

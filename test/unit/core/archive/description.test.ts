@@ -54,7 +54,7 @@ describe('an untrusted description', () => {
     ['a repeated node', 'meta', ({ spec }) => (spec.name = 'meta')],
     ['a repeated address', '10.10.10.10', ({ spec }) => (spec.address = '10.10.10.10')],
     ['a public address', '203.0.113.7', ({ spec }) => (spec.address = '203.0.113.7')],
-    ['text after an address', 'ansible_host', ({ spec }) => (spec.address += ' x')],
+    ['text after an address', 'not an IPv4 address', ({ spec }) => (spec.address += ' x')],
     ['another subnet', 'subnet', ({ lab }) => setPolicy(lab, 'envelope', { subnet: '10.0.0.0/8' })],
     ['an option as the user', 'node_admin_username', ({ lab }) => setPolicy(lab, 'envelope', { user: '-oX=y' })],
     ['a user of its own in a node', 'node_admin_username', ({ node }) => (node.labSettings.envelope.user = 'other')],
