@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { ansibleEnvironment, writeProject } from '../../../lab/ansible-project.ts';
+import { isFull } from '../../../setup/sampling.ts';
 import { fullTest } from '../../../setup/tiers.ts';
 import { runPlaybookStep } from './playbook-step.ts';
 
@@ -26,12 +27,14 @@ const credentials = {
 };
 const record = (text) => ({ raw: `echo ${text} >>{{ result }}` });
 
-describe.each([
-  ['host', 'installed', test],
-  ['control', 'installed', fullTest],
-  ['host', 'current', fullTest],
-  ['control', 'current', fullTest],
-])('with run_on: %s and the %s Ansible', (runOn, version, tierTest) => {
+describe.each(
+  [
+    ['host', 'installed'],
+    ['control', 'installed'],
+    ['host', 'current'],
+    ['control', 'current'],
+  ].slice(0, isFull ? undefined : 1),
+)('with run_on: %s and the %s Ansible', (runOn, version) => {
   const [toA, toB] = runOn === 'host' ? ['127.0.0.1 2200', '127.0.0.1 2201'] : ['10.10.10.10 22', '10.10.10.11 22'];
 
   async function run(play, vars = {}) {
@@ -83,24 +86,20 @@ describe.each([
       .split('\n');
   }
 
-  tierTest(
-    'a real address leads to its node or is refused',
-    async () => {
-      const refused = ['192.0.2.1', '192.0.2.3', '192.0.2.4', '192.0.2.5', '192.0.2.6', 'other.invalid'];
-      const targets = [...refused, 'a.invalid', '192.0.2.2', 'git@outside.invalid'];
-      const raw = `for to in ${targets.join(' ')}; do ssh $to 'echo $ROUTE' || echo refused $to; done >{{ result }}`;
-      const delegated = ['192.0.2.1', '192.0.2.2'].map((name) => ({
-        ...record('$ROUTE'),
-        delegate_to: name,
-        ignore_unreachable: true,
-      }));
-      expect(await run({ hosts: 'web', tasks: [{ raw, delegate_to: 'localhost' }, ...delegated] })).toEqual([
-        ...refused.map((name) => `refused ${name}`),
-        ...[`dba ${toA}`, `dba ${toB}`, 'git outside.invalid 22', `dba ${toB}`],
-      ]);
-    },
-    180_000,
-  );
+  test('a real address leads to its node or is refused', async () => {
+    const refused = ['192.0.2.1', '192.0.2.3', '192.0.2.4', '192.0.2.5', '192.0.2.6', 'other.invalid'];
+    const targets = [...refused, 'a.invalid', '192.0.2.2', 'git@outside.invalid'];
+    const raw = `for to in ${targets.join(' ')}; do ssh $to 'echo $ROUTE' || echo refused $to; done >{{ result }}`;
+    const delegated = ['192.0.2.1', '192.0.2.2'].map((name) => ({
+      ...record('$ROUTE'),
+      delegate_to: name,
+      ignore_unreachable: true,
+    }));
+    expect(await run({ hosts: 'web', tasks: [{ raw, delegate_to: 'localhost' }, ...delegated] })).toEqual([
+      ...refused.map((name) => `refused ${name}`),
+      ...[`dba ${toA}`, `dba ${toB}`, 'git outside.invalid 22', `dba ${toB}`],
+    ]);
+  }, 180_000);
 
   fullTest("a play sees the file and the ports of the project's inventory", async () => {
     const text =
