@@ -42,11 +42,17 @@ export const initCommand: Command = {
     {
       flags: '--image <name>',
       description:
-        'Base image, such as d13 (default: local-mini, or u24 for an inventory or on a host without apt). For a Vagrantfile, it replaces every box, and BOX=IMAGE replaces one',
+        'Base image, such as d13 (default: local-mini, or u24 on a host without apt; for an inventory, $PADDOCK_IMAGE or u24). For a Vagrantfile, it replaces every box, and BOX=IMAGE replaces one',
       repeatable: true,
     },
-    { flags: '--cpu <count>', description: 'CPUs per node (default: 2, or 1 for local-mini)' },
-    { flags: '--mem <size>', description: 'Memory per node (default: 2GiB, or 256MiB for local-mini)' },
+    {
+      flags: '--cpu <count>',
+      description: 'CPUs per node (default: 2, or 1 for local-mini). A large inventory gets 1',
+    },
+    {
+      flags: '--mem <size>',
+      description: 'Memory per node (default: 2GiB, or 256MiB for local-mini). A large inventory gets less',
+    },
     {
       flags: '--cidr <network>',
       description:
