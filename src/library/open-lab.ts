@@ -41,7 +41,7 @@ const commands = {
   'snapshot delete': { accepts: ['yes', 'approve', 'parallel'] },
   // The lock of the source is held only until its files are linked, so clones start side by side.
   clone: { accepts: ['snapshot', 'diskOnly', 'keepClock', 'writableShares', 'parallel'], concurrent: true },
-  'network partition': { accepts: ['network', 'linkDown'] },
+  'network partition': { accepts: ['network', 'linkDown', 'from', 'oneWay'] },
   'network delay': { accepts: ['lossPercent', 'network'] },
   'network heal': { accepts: ['nodes', 'network'] },
 } satisfies { [Name in WorkerOperation]: ManifestUse<Name> & Pick<Call, 'concurrent'> & { accepts: ArgumentName[] } };

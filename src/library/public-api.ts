@@ -166,7 +166,14 @@ export interface Lab extends AsyncDisposable {
     /** Cuts the nodes off from the rest of the lab. `exec` still reaches them. With `linkDown`, their NICs lose the carrier. */
     partition(
       nodes: readonly string[],
-      options?: CallOptions & NetworkOptions & { readonly linkDown?: boolean },
+      options?: CallOptions &
+        NetworkOptions & {
+          readonly linkDown?: boolean;
+          /** Cuts the nodes off only from these nodes or groups. */
+          readonly from?: readonly string[] | undefined;
+          /** With `from`, drops only the packets that `nodes` send. */
+          readonly oneWay?: boolean | undefined;
+        },
     ): Promise<readonly NetworkFault[]>;
     /** Delays or drops the packets that the node sends. */
     delay(
@@ -359,6 +366,9 @@ export type NetworkFault =
       readonly nodes: readonly string[];
       readonly network?: string;
       readonly linkDown?: true;
+      /** Absent if the nodes are cut off from all others. */
+      readonly from?: readonly string[];
+      readonly oneWay?: true;
     }
   | {
       readonly kind: 'delay';

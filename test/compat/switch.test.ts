@@ -36,7 +36,7 @@ test('the switch keeps its command line and its messages', async () => {
   await json('network', 'heal');
 });
 
-test('commands configure a released switch without replacing it', async () => {
+test('commands configure a released switch, and replace it only for a cut', async () => {
   const bundle = () => readFileSync(join(packageRoot, 'dist', 'switch.cjs'), 'utf8');
   for (const { text } of await fixtures('switch.cjs.txt', bundle)) {
     const ports = await request({});
@@ -54,6 +54,11 @@ test('commands configure a released switch without replacing it', async () => {
     await json('network', 'heal');
     expect(await switchStatus()).toMatchObject({ state: 'running', pid: released.pid, pending: [] });
     expect(portLines(await request({}))).toContain('db: delayMs = 0');
+
+    await json('network', 'partition', 'db', '--from', 'meta');
+    expect((await switchStatus()).pid).not.toBe(released.pid);
+    expect(portLines(await request({}))).toContain('meta: cutFrom = ["db"]');
+    await json('network', 'heal');
   }
 });
 

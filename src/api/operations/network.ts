@@ -1,5 +1,5 @@
 // Operations on the networks of a lab.
-import type { Result } from '../../core/errors/result.ts';
+import { fail, failure, type Result } from '../../core/errors/result.ts';
 import type { NetworkFault } from '../../core/state/network-faults.ts';
 import type { CaptureReport } from '../../engine/commands/network/capture.ts';
 import type { FaultChange } from '../../engine/commands/network/faults.ts';
@@ -12,6 +12,14 @@ interface NetworkRequest {
   readonly network?: string | undefined;
 }
 
+interface PartitionRequest extends NetworkRequest {
+  readonly nodes: readonly string[];
+  /** Absent for all other nodes. */
+  readonly from?: readonly string[] | undefined;
+  readonly oneWay?: boolean | undefined;
+  readonly linkDown?: boolean | undefined;
+}
+
 interface DelayRequest extends NetworkRequest {
   readonly node: string;
   readonly delayMs: number;
@@ -22,14 +30,18 @@ interface Faults {
   readonly faults: readonly NetworkFault[];
 }
 
-export async function partition(
-  request: NetworkRequest & { readonly nodes: readonly string[]; readonly linkDown?: boolean | undefined },
-  context: OperationContext,
-): Promise<Result<Faults>> {
+export async function partition(request: PartitionRequest, context: OperationContext): Promise<Result<Faults>> {
+  const { network, from = null, oneWay = false, linkDown = false } = request;
+  if (oneWay && from === null)
+    return fail(failure('usage_error', { problem: '--one-way needs --from; for every other node, use --from all' }));
+  if (linkDown && from !== null)
+    return fail(failure('usage_error', { problem: '--link-down disconnects every peer; omit either it or --from' }));
   const scope = await selectNodes(request, context);
   if (!scope.ok) return scope;
-  const { network, linkDown = false } = request;
-  return changeFaults({ kind: 'partition', nodes: scope.value ?? request.nodes, network, linkDown }, context);
+  const peers = await selectNodes({ nodes: from }, context);
+  if (!peers.ok) return peers;
+  const nodes = scope.value ?? request.nodes;
+  return changeFaults({ kind: 'partition', nodes, from: peers.value, oneWay, network, linkDown }, context);
 }
 
 export async function delay(request: DelayRequest, context: OperationContext): Promise<Result<Faults>> {

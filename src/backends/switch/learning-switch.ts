@@ -1,14 +1,12 @@
 // Forwards Ethernet frames between the ports of each network, learning which port each MAC address is on.
 import type { Capture } from './capture.ts';
+import { framesAcrossCut, isCut, vlanTagBytes, vlanTypes } from './cuts.ts';
 import { isAnnouncement, isForGateway, refusalOf } from './gateway-frames.ts';
 import { Port, prefixBytes } from './port.ts';
 import type { PortConfig } from './protocol.ts';
 
 const macBytes = 6;
 const ethernetHeaderBytes = 14;
-const vlanTagBytes = 4;
-/** The EtherTypes of 802.1Q and 802.1ad. */
-const vlanTypes = [0x81_00, 0x88_a8];
 const maxAddresses = 8192;
 
 type Route = Port | 'flood' | 'drop';
@@ -83,8 +81,8 @@ export class LearningSwitch {
     segment.learn(vlan, frames.readUIntBE(header + macBytes, macBytes), from);
     const isGroupAddress = (frames.readUInt8(header) & 1) === 1;
     const to = isGroupAddress ? undefined : segment.find(vlan, frames.readUIntBE(header, macBytes));
-    // An address in another partition counts as unknown: with VRRP, both sides can use the same virtual MAC.
-    if (to?.config.partition !== partition) return 'flood';
+    // An address behind a partition or a cut counts as unknown: with VRRP, both sides can use the same virtual MAC.
+    if (to?.config.partition !== partition || isCut(from.config, to.config)) return 'flood';
     return to === from ? 'drop' : to;
   }
 
@@ -103,7 +101,9 @@ export class LearningSwitch {
     for (const port of route === 'flood' ? this.#segmentOf(from).ports : [route]) {
       const isReachable =
         port.config.partition === from.config.partition || from === this.#gateway || port === this.#gateway;
-      if (port !== from && isReachable) this.#send(port, frames);
+      if (port === from || !isReachable) continue;
+      if (!isCut(from.config, port.config)) this.#send(port, frames);
+      else for (const frame of framesAcrossCut(from.config, port.config, frames)) this.#send(port, frame);
     }
   }
 

@@ -7,9 +7,9 @@ export const controlFlag = '--paddock-switch';
 
 /**
  * Level 1, which a reply does not name, knows only the inventory network. Level 2 adds the other networks, the
- * host's port and captures. Level 3 adds the gateway.
+ * host's port and captures. Level 3 adds the gateway, and level 4 the cuts between pairs of nodes.
  */
-export const featureLevel = 3;
+export const featureLevel = 4;
 export const captureLevel = 2;
 
 export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
@@ -17,7 +17,7 @@ export interface PortConfig extends Omit<LinkConditions, 'carrier'> {
   readonly socket: string;
   /** Absent for the inventory network. */
   readonly network?: string;
-  /** Only selects the port for a capture. A released command does not send it. */
+  /** Selects the port for a capture or a cut. A command of level 1 does not send it. */
   readonly node?: string;
   /** Marks an uplink, which does not keep the switch alive. The switch ends the link through this monitor. */
   readonly hostMonitor?: string;
@@ -43,6 +43,7 @@ export interface Message {
 
 /** A switch ignores the fields of a higher level, and would join all networks. */
 export function requiredLevel(ports: readonly PortConfig[]): number {
+  if (ports.some(({ cutFrom, cutOneWayFrom }) => cutFrom !== undefined || cutOneWayFrom !== undefined)) return 4;
   if (ports.some(({ gateway }) => gateway !== undefined)) return 3;
   return ports.some(({ network, hostMonitor }) => network !== undefined || hostMonitor !== undefined) ? 2 : 1;
 }
@@ -66,6 +67,8 @@ function isPortConfig(value: unknown): value is PortConfig {
     socket,
     network = '',
     hostMonitor = '',
+    cutFrom = [],
+    cutOneWayFrom = [],
     partition,
     delayMs,
     lossPercent,
@@ -74,6 +77,7 @@ function isPortConfig(value: unknown): value is PortConfig {
     typeof socket === 'string' &&
     socket.startsWith('/') &&
     [network, hostMonitor].every((each) => typeof each === 'string') &&
+    [cutFrom, cutOneWayFrom].every((each) => Array.isArray(each)) &&
     [partition, delayMs, lossPercent].every(Number.isFinite)
   );
 }

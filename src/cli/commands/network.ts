@@ -12,6 +12,7 @@ import {
   fileOption,
   flag,
   imageOption,
+  listOption,
   manifestLocation,
   nodeArgument,
   nodesArgument,
@@ -32,18 +33,32 @@ function selectedNetwork(invocation: Invocation): { readonly network?: string } 
 
 const partitionCommand: Command = {
   name: 'network partition',
-  summary: 'Cut nodes off from the rest of the lab',
-  details: 'The named nodes still reach each other, unless their links are down. SSH from the host keeps working.',
+  summary: 'Cut nodes off from the rest of the lab, or from some nodes',
+  details:
+    'The named nodes still reach each other, unless their links are down or --from names them too. SSH from the host keeps working.',
   arguments: [{ ...nodesArgument, required: true, description: 'Node or group names' }],
-  options: [networkOption, { flags: '--link-down', description: "Also take the carrier of the nodes' NICs down" }],
-  examples: ['paddock network partition node-1 node-2', 'paddock network partition node-1 --network dmz --link-down'],
-  run: async (invocation) =>
-    faultsOutcome(
-      await operations['network partition'](
-        { nodes: invocation.arguments, linkDown: flag(invocation, 'linkDown'), ...selectedNetwork(invocation) },
-        invocation,
-      ),
-    ),
+  options: [
+    { flags: '--from <nodes...>', description: 'Cut them off only from these nodes or groups', repeatable: true },
+    { flags: '--one-way', description: 'With --from, drop only the packets that the named nodes send' },
+    networkOption,
+    { flags: '--link-down', description: "Also take the carrier of the nodes' NICs down" },
+  ],
+  examples: [
+    'paddock network partition node-1 node-2',
+    'paddock network partition node-1 --from meta --one-way',
+    'paddock network partition node-1 --network dmz --link-down',
+  ],
+  async run(invocation) {
+    const from = listOption(invocation, 'from').flatMap((names) => names.split(','));
+    const request = {
+      nodes: invocation.arguments,
+      ...(from.length > 0 && { from }),
+      oneWay: flag(invocation, 'oneWay'),
+      linkDown: flag(invocation, 'linkDown'),
+      ...selectedNetwork(invocation),
+    };
+    return faultsOutcome(await operations['network partition'](request, invocation));
+  },
 };
 
 const delayCommand: Command = {

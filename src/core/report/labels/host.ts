@@ -107,7 +107,8 @@ const faults: LabelSet<NetworkFault['kind']> = {
   title: 'network fault',
   shownIn: 'the faults that status and network status list',
   labels: {
-    partition: 'The listed nodes are cut off from the other nodes. To remove the fault, run paddock network heal.',
+    partition:
+      'The listed nodes are cut off from all other nodes, or from the nodes that --from named. To remove the fault, run paddock network heal.',
     delay: 'The frames that the node sends are delayed or dropped. To remove the fault, run paddock network heal.',
   },
 };

@@ -24,7 +24,14 @@ import type { EnginePorts } from '../../runtime/ports.ts';
 
 /** Without `network`, the change affects all networks. */
 export type FaultChange = { readonly network?: string | undefined } & (
-  | { readonly kind: 'partition'; readonly nodes: readonly string[]; readonly linkDown: boolean }
+  | {
+      readonly kind: 'partition';
+      readonly nodes: readonly string[];
+      readonly linkDown: boolean;
+      /** Null separates the nodes from all others. */
+      readonly from: readonly string[] | null;
+      readonly oneWay: boolean;
+    }
   | {
       readonly kind: 'delay';
       readonly nodes: readonly string[];
@@ -81,8 +88,21 @@ function planFaults(ports: EnginePorts, state: LabState | null, change: FaultCha
   const where = network === undefined ? 'the lab' : `network ${network}`;
   // A group may have members that are not on the network.
   const nodes = names.filter((node) => attached.includes(node));
-  if (nodes.length === 0) return invalid(`${names.join(', ')}: no NIC on ${where}, which has ${attached.join(', ')}`);
+  const notAttached = (given: readonly string[]): Failed =>
+    invalid(`${given.join(', ')}: no NIC on ${where}, which has ${attached.join(', ')}`);
+  if (nodes.length === 0) return notAttached(names);
   const scope = network === undefined ? {} : { network };
+  if (change.kind === 'partition' && change.from !== null) {
+    const peers = selectNodes(change.from, { nodes: existing, skipped: [] });
+    if (!peers.ok) return peers;
+    const from = (peers.value ?? []).filter((node) => attached.includes(node));
+    if (from.length === 0) return notAttached(change.from);
+    if (new Set([...nodes, ...from]).size === 1)
+      return invalid(`${nodes.join(', ')} cannot be cut off from itself; name another node of ${where} in --from`);
+    return ok(
+      addFault(faults, { kind: 'partition', nodes, ...scope, from, ...(change.oneWay && { oneWay: true }) }, members),
+    );
+  }
   if (change.kind === 'partition') {
     // Links that are down also separate the named nodes from each other, so these may be all nodes.
     if (change.linkDown) return ok(addFault(faults, { kind: 'partition', nodes, ...scope, linkDown: true }, members));

@@ -124,6 +124,36 @@ test('answers a closed node that the network is unreachable, and ignores its tru
   );
 });
 
+test('a cut drops unicast, broadcasts and ARP for that peer alone', async () => {
+  const { a, b, c, configure } = await openSwitch();
+  configure({ node: 'a', cutFrom: ['b'] }, { node: 'b' }, { node: 'c' });
+  const frames = [frame(macA, macB), frame(macA, broadcast), arpFor('0a0a0a0b'), frame(macA, macC)];
+  send(a, ...frames);
+  await expectFrames(c, ...frames);
+  send(c, frame(macC, macB));
+  await expectFrames(b, frame(macC, macB));
+});
+
+test('only address resolution crosses a one-way cut', async () => {
+  const { a, b, configure } = await openSwitch();
+  configure({ node: 'a', cutOneWayFrom: ['b'] }, { node: 'b' });
+  const toB = (payload) => fromHex(`040000000000 ${hexA} ${payload}`);
+  const ipv6 = (protocol, type) => toB(`86dd 60000000 0001 ${protocol} ff ${'00'.repeat(32)} ${type}`);
+  const dropped = [
+    toB(`0800 ${datagram}`),
+    frame(macA, broadcast),
+    ipv6('3a', '80'),
+    ipv6('11', '87'),
+    toB('8100'),
+    toB('86dd'),
+  ];
+  const crossing = [arpFor('0a0a0a0b'), toB('88a8 0001 8100 0002 0806'), ipv6('3a', '87'), ipv6('3a', '88')];
+  send(a, ...crossing.flatMap((each) => [...dropped, each]));
+  await expectFrames(b, ...crossing);
+  send(b, frame(macB, macA));
+  await expectFrames(a, frame(macB, macA));
+});
+
 test('networks are isolated, and each learns an address on its own port', async () => {
   const { a, b, c, configure } = await openSwitch();
   configure({ network: 'dmz' }, { network: 'dmz' });

@@ -37,6 +37,10 @@ test('a fault lasts until its node is destroyed', async () => {
 
 test.each([
   ['partition absent', 'unknown_node'],
+  ['partition meta --from absent', 'unknown_node'],
+  ['partition meta --from meta', 'usage_error'],
+  ['partition meta --one-way', 'usage_error'],
+  ['partition meta --from node-1 --link-down', 'usage_error'],
   ['heal absent', 'unknown_node'],
   ['partition meta node-1 node-2', 'usage_error'],
   ['delay meta 100', 'usage_error'],
@@ -124,6 +128,7 @@ test.each([
   ['partition a --network absent', 'unknown_network'],
   ['heal --network absent', 'unknown_network'],
   ['partition a b --network dmz', 'usage_error'],
+  ['partition a --from d --network dmz', 'usage_error'],
   ['delay d 5ms --network dmz', 'usage_error'],
 ])('network %s fails with %s', async (line, reason) => {
   const { cli, change } = await labWithNetworks();
@@ -140,4 +145,43 @@ test('--link-down follows its nodes through later faults, and may name every nod
   expect(await change('heal b --network dmz')).toEqual([down(on('dmz', 'a')), down(on('inventory', 'b'))]);
   expect(await change('partition a')).toEqual([down(on('inventory', 'b')), partition('a')]);
   expect((await cli.run('status')).answer.network.faults).toEqual([down(on('inventory', 'b')), partition('a')]);
+});
+
+const cut = (nodes: string, from: string, rest = {}) => ({
+  ...partition(...nodes.split(' ')),
+  from: from.split(' '),
+  ...rest,
+});
+
+test('--from takes a list in any spelling, and groups that contain the node', async () => {
+  const { change } = await labWithNetworks();
+  for (const from of ['b c d', 'b,c,d', 'b --from c d', 'all'])
+    expect(await change(`partition a --from ${from}`), from).toEqual([cut('a', 'b c d')]);
+  expect(await change('partition all --from a')).toEqual([cut('b c d', 'a')]);
+});
+
+test('a cut replaces only the cuts between the same pairs on its network', async () => {
+  const { change } = await labWithNetworks();
+  await change('partition a d --from b c');
+  await change('partition a');
+  expect(await change('partition b --from a --one-way --network dmz')).toEqual([
+    cut('a d', 'b c', { network: 'inventory' }),
+    cut('a', 'c', { network: 'back' }),
+    partition('a'),
+    cut('b', 'a', { network: 'dmz', oneWay: true }),
+  ]);
+  expect(await change('partition a --from b c')).toEqual([
+    cut('d', 'b c', { network: 'inventory' }),
+    partition('a'),
+    cut('a', 'b c'),
+  ]);
+});
+
+test('a pair stays cut until either node is healed or destroyed', async () => {
+  const { cli, change } = await labWithNetworks();
+  await change('partition a b --from c d');
+  expect(await change('heal b')).toEqual([cut('a', 'c d')]);
+  for (const line of ['recreate c --yes', 'destroy d --yes']) expect(await cli.run(line)).toMatchObject({ exit: 0 });
+  expect(await change('heal c --network inventory')).toEqual([cut('a', 'c', { network: 'back' })]);
+  expect(await change('heal c')).toEqual([]);
 });
