@@ -1,5 +1,6 @@
 // Connects the CLI to the signals and streams of the process.
 import { setMaxListeners } from 'node:events';
+import type { ReapRequest } from './api/worker-protocol.ts';
 import { runCli } from './cli/run.ts';
 
 /** Runs a command line in this process and returns its exit status. This is the entry point of dist/program.cjs. */
@@ -7,8 +8,13 @@ export function runProgram(argv: readonly string[]): Promise<number> {
   return runCli(argv, { process, signal: handleSignals().signal });
 }
 
-/** Serves one library call over the IPC channel of this process. */
+/** Serves the library over the IPC channel of this process, or purges the lab that the argument describes. */
 export async function runWorker(): Promise<void> {
+  const [argument] = process.argv.slice(2);
+  if (argument !== undefined) {
+    const { reapLab } = await import('./worker/reap.ts');
+    return reapLab(JSON.parse(argument) as ReapRequest, handleSignals().signal);
+  }
   const { serveCall } = await import('./worker/serve.ts');
   await serveCall(handleSignals());
 }

@@ -8,7 +8,7 @@ const replicas = ['db-1', 'db-2', 'db-3'];
 let source: Lab;
 
 beforeAll(async () => {
-  source = await openLab({ cwd: import.meta.dirname, file: 'paddock.yml', temporary: true });
+  source = await openLab({ cwd: import.meta.dirname, file: 'paddock.yml', temporary: true, disposeOnExit: true });
   await source.up();
   for (const name of replicas) {
     await source.node(name).upload('register.sh', '/tmp/register.sh');

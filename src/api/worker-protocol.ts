@@ -19,6 +19,7 @@ export type WorkerOperation =
   | 'destroy'
   | 'purge'
   | 'exec'
+  | 'node log'
   | 'cp'
   | 'port'
   | 'inventory'
@@ -44,6 +45,14 @@ export interface WorkerRequest {
   readonly labInferred?: boolean;
   /** True if the caller answers `confirm` messages. */
   readonly canApprove: boolean;
+  /** The lab is purged if the caller exits. */
+  readonly disposeOnExit?: boolean;
+}
+
+/** The argument of a worker that purges a temporary lab after its parent has exited. */
+export interface ReapRequest extends Pick<WorkerRequest, 'cwd' | 'remote'> {
+  readonly home: string;
+  readonly ownerPid: number;
 }
 
 export type CallerMessage =

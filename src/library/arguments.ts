@@ -22,6 +22,7 @@ const rules = {
   delayMs: amount,
   deletePersistent: flag,
   diskOnly: flag,
+  disposeOnExit: flag,
   env: [
     'an object with string values',
     (value) => isRecord(value) && Object.values(value).every((each) => each === undefined || isText(each)),
@@ -36,6 +37,10 @@ const rules = {
   input: ['a string or a Uint8Array', (value) => typeof value === 'string' || types.isUint8Array(value)],
   keepClock: flag,
   lab: text,
+  lines: [
+    'a whole number up to 100000',
+    (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 100_000,
+  ],
   linkDown: flag,
   lossPercent: amount,
   manifest: ['YAML text or an object', (value) => typeof value === 'string' || isRecord(value)],
@@ -59,8 +64,14 @@ const rules = {
   shares: flag,
   signal: ['an AbortSignal', (value) => isRecord(value) && 'aborted' in value && 'addEventListener' in value],
   snapshot: text,
+  source: ['serial, qemu or provision', (value) => value === 'serial' || value === 'qemu' || value === 'provision'],
   step: text,
+  sudo: flag,
   temporary: flag,
+  variable: [
+    'a name of letters, digits and underscores that starts with no digit',
+    (value) => isText(value) && /^[A-Za-z_]\w*$/u.test(value),
+  ],
   wait: flag,
   writableShares: flag,
   yes: flag,

@@ -13,6 +13,8 @@ import type * as Public from './public-api.ts';
 
 export { PaddockError } from './error.ts';
 
+const defaultLogLines = 100;
+
 const commands = {
   plan: { accepts: ['nodes', 'cache'], readsManifest: true, concurrent: true },
   status: { accepts: ['nodes'], concurrent: true },
@@ -31,7 +33,8 @@ const commands = {
   resume: { accepts: ['nodes', 'keepClock', 'setClock', 'wait', 'parallel'] },
   destroy: { accepts: ['nodes', 'yes', 'approve', 'parallel'] },
   purge: { accepts: ['yes', 'approve', 'parallel'] },
-  exec: { accepts: ['input'], concurrent: true },
+  exec: { accepts: ['input', 'env', 'cwd', 'sudo'], concurrent: true },
+  'node log': { accepts: ['source', 'lines'], concurrent: true },
   cp: { accepts: ['recursive', 'preserve'], concurrent: true },
   port: { accepts: ['protocol'], concurrent: true },
   inventory: { accepts: [], readsManifest: true, concurrent: true },
@@ -40,7 +43,10 @@ const commands = {
   'snapshot restore': { accepts: ['nodes', 'yes', 'approve', 'diskOnly', 'keepClock', 'wait', 'parallel'] },
   'snapshot delete': { accepts: ['yes', 'approve', 'parallel'] },
   // The lock of the source is held only until its files are linked, so clones start side by side.
-  clone: { accepts: ['snapshot', 'diskOnly', 'keepClock', 'writableShares', 'parallel'], concurrent: true },
+  clone: {
+    accepts: ['snapshot', 'diskOnly', 'keepClock', 'writableShares', 'disposeOnExit', 'parallel'],
+    concurrent: true,
+  },
   'network partition': { accepts: ['network', 'linkDown', 'from', 'oneWay'] },
   'network delay': { accepts: ['lossPercent', 'network'] },
   'network heal': { accepts: ['nodes', 'network'] },
@@ -99,10 +105,13 @@ function labMethods(session: Session): Public.Lab {
   };
 }
 
-async function cloneLab(session: Session, options?: ContextOptions): Promise<Public.Lab> {
-  const clone = await session.openTemporary();
+async function cloneLab(session: Session, options: Public.CloneOptions = {}): Promise<Public.Lab> {
+  checkOptions('clone', options, commands.clone.accepts);
+  const { disposeOnExit, signal, onEvent, ...fields } = options;
+  const clone = await session.openTemporary({ disposeOnExit });
   try {
-    await run(session, 'clone', options, { target: { home: clone.home } });
+    const request = { ...fields, target: { home: clone.home } };
+    await session.call({ ...commands.clone, operation: 'clone', request, signal, onEvent, target: clone });
     return labMethods(clone);
   } catch (error) {
     await clone.dispose().catch(() => undefined);
@@ -120,8 +129,13 @@ function nodeMethods(session: Session, node: string): Public.LabNode {
       const { exitStatus, stdout, stderr, truncated } = await run(session, 'exec', options, {
         node,
         argv: checked('argv', argv),
+        env: guestVariables(options?.env ?? {}),
       });
       return { exitCode: exitStatus, stdout, stderr, truncated };
+    },
+    async logs(options) {
+      const request = { node, source: options?.source ?? 'serial', lines: options?.lines ?? defaultLogLines };
+      return (await run(session, 'node log', options, request)).text;
     },
     async port(guestPort, options) {
       const request = { node, guestPort: String(checked('guestPort', guestPort)) };
@@ -130,6 +144,12 @@ function nodeMethods(session: Session, node: string): Public.LabNode {
     upload: (hostPath, guestPath, options) => copy('to_node', hostPath, guestPath, options),
     download: (guestPath, hostPath, options) => copy('from_node', guestPath, hostPath, options),
   };
+}
+
+/** JSON would drop an undefined value. */
+function guestVariables(env: NonNullable<Public.ExecOptions['env']>): RequestOf<'exec'>['env'] {
+  const entries = Object.entries(checked('env', env));
+  return Object.fromEntries(entries.map(([name, value]) => [checked('variable', name), value ?? null]));
 }
 
 function snapshotMethods(session: Session): Public.Lab['snapshots'] {

@@ -39,6 +39,8 @@ export interface OpenOptions {
   readonly remote?: string | undefined;
   /** Uses a new lab directory, which `dispose` purges. */
   readonly temporary?: boolean | undefined;
+  /** Purges the temporary lab and its clones when this process ends, even by SIGKILL. */
+  readonly disposeOnExit?: boolean | undefined;
   /** The base of relative paths. Defaults to the working directory at the time of `openLab`. */
   readonly cwd?: string | undefined;
   /** Overrides environment variables for this lab. An undefined value unsets the variable. */
@@ -123,6 +125,8 @@ export interface CloneOptions extends CallOptions, ParallelOptions, ClockOptions
   readonly diskOnly?: boolean | undefined;
   /** Lets the clone write to the source's shared directories. */
   readonly writableShares?: boolean | undefined;
+  /** Purges the clone when this process ends. Defaults to the setting of the source. */
+  readonly disposeOnExit?: boolean | undefined;
 }
 
 export interface Lab extends AsyncDisposable {
@@ -189,7 +193,9 @@ export interface Lab extends AsyncDisposable {
 
 export interface LabNode {
   /** Runs a program with exactly these arguments. A nonzero exit code is not an error. */
-  exec(argv: readonly string[], options?: CallOptions & { readonly input?: string | Uint8Array }): Promise<ExecResult>;
+  exec(argv: readonly string[], options?: ExecOptions): Promise<ExecResult>;
+  /** The end of a log that the host keeps, so the guest need not answer. */
+  logs(options?: LogOptions): Promise<string>;
   /** The host port that is forwarded to a guest port, such as `5432` or `'5353/udp'`. */
   port(
     guestPort: number | string,
@@ -197,6 +203,23 @@ export interface LabNode {
   ): Promise<number>;
   upload(hostPath: string, guestPath: string, options?: CopyOptions): Promise<void>;
   download(guestPath: string, hostPath: string, options?: CopyOptions): Promise<void>;
+}
+
+export interface ExecOptions extends CallOptions {
+  readonly input?: string | Uint8Array | undefined;
+  /** Adds environment variables, also with `sudo`. An undefined value unsets the variable. */
+  readonly env?: { readonly [name: string]: string | undefined } | undefined;
+  /** A relative path starts in the login user's home. If the directory is unusable, the exit code is 125. */
+  readonly cwd?: string | undefined;
+  /** Runs the program as root. */
+  readonly sudo?: boolean | undefined;
+}
+
+export interface LogOptions extends CallOptions {
+  /** The console (the default), QEMU's own messages, or the output of provisioning steps. */
+  readonly source?: 'serial' | 'qemu' | 'provision' | undefined;
+  /** Defaults to 100. */
+  readonly lines?: number | undefined;
 }
 
 export interface CopyOptions extends CallOptions {

@@ -1,14 +1,12 @@
 // An open lab: its selection, the order of its calls, and its disposal.
 import { once } from 'node:events';
-// Node.js 12 has no `fs/promises`, and must be able to load the library to learn that it is too old.
-import { promises as fs } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import type { SelectedLab } from '../api/environment.ts';
 import type { OperationCall, WorkerRequest } from '../api/worker-protocol.ts';
 import { checkOptions } from './arguments.ts';
 import { attempt, localError } from './error.ts';
 import type { ApprovalOptions, OpenOptions } from './public-api.ts';
+import { createDirectory, removeDirectory, type TemporaryDirectory } from './temporary-directory.ts';
 import { callWorker } from './worker-client.ts';
 
 export interface Call extends OperationCall, Omit<ApprovalOptions, 'yes'> {
@@ -16,11 +14,14 @@ export interface Call extends OperationCall, Omit<ApprovalOptions, 'yes'> {
   /** The call takes no lock, so it does not wait for earlier calls. */
   readonly concurrent?: true;
   readonly input?: string | Uint8Array | undefined;
+  /** The lab that a clone fills. */
+  readonly target?: Session;
 }
 
 interface Settings extends Pick<OpenOptions, 'file' | 'temporary' | 'onEvent'> {
   readonly location: Pick<WorkerRequest, 'cwd' | 'home' | 'lab' | 'labInferred' | 'remote'>;
   readonly env: NodeJS.ProcessEnv;
+  readonly disposeOnExit: boolean;
   readonly manifest: string | undefined;
 }
 
@@ -29,8 +30,8 @@ export async function openSession(options: OpenOptions): Promise<Session> {
   const settings = await readSettings(options);
   const { env, file, temporary } = settings;
   const { cwd, remote } = settings.location;
-  const directory = temporary === true ? await createDirectory(cwd, env) : null;
-  const location = { ...settings.location, home: directory ?? settings.location.home };
+  const directory = temporary === true ? await createDirectory(settings) : null;
+  const location = { ...settings.location, home: directory?.home ?? settings.location.home };
   const { signal = new AbortController().signal } = options;
   try {
     const request = { ...location, call: null, file };
@@ -41,7 +42,7 @@ export async function openSession(options: OpenOptions): Promise<Session> {
       selectedBy === 'home'
         ? { cwd, remote, home, lab: null }
         : { cwd, remote, home: null, lab, labInferred: selectedBy === 'directory' };
-    return new Session(home, { ...settings, location: selected });
+    return new Session(home, { ...settings, location: selected }, directory);
   } catch (error) {
     if (directory !== null) await removeDirectory(directory);
     throw error;
@@ -49,12 +50,28 @@ export async function openSession(options: OpenOptions): Promise<Session> {
 }
 
 async function readSettings(options: OpenOptions): Promise<Settings> {
-  checkOptions('openLab', options, ['file', 'manifest', 'image', 'lab', 'home', 'remote', 'temporary', 'cwd', 'env']);
-  const { file, manifest, lab = null, home = null, remote = null, temporary, onEvent } = options;
+  checkOptions('openLab', options, [
+    'file',
+    'manifest',
+    'image',
+    'lab',
+    'home',
+    'remote',
+    'temporary',
+    'disposeOnExit',
+    'cwd',
+    'env',
+  ]);
+  const { file, manifest, lab = null, home = null, remote = null, temporary, disposeOnExit = false, onEvent } = options;
   if (file !== undefined && manifest !== undefined)
     throw localError('usage_error', 'openLab takes file or manifest, not both');
   if ([lab, home, temporary].filter(Boolean).length > 1)
     throw localError('usage_error', 'openLab takes only one of lab, home and temporary');
+  if (disposeOnExit && temporary !== true)
+    throw localError(
+      'usage_error',
+      'disposeOnExit needs temporary: true; for the clones of another lab, pass it to clone',
+    );
   const image = options.image !== undefined && { PADDOCK_IMAGE: options.image };
   // The caller's loaders and debugger flags are not meant for the worker.
   const env = { ...process.env, NODE_OPTIONS: undefined, ...options.env, ...image };
@@ -70,6 +87,7 @@ async function readSettings(options: OpenOptions): Promise<Settings> {
     file: text === undefined ? file : '-',
     manifest: text,
     temporary,
+    disposeOnExit,
     onEvent,
   };
 }
@@ -77,11 +95,13 @@ async function readSettings(options: OpenOptions): Promise<Settings> {
 export class Session {
   readonly home: string;
   readonly #settings: Settings;
+  readonly #directory: TemporaryDirectory | null;
   readonly #unfinished = new Map<AbortController, Promise<unknown>>();
   #isOpen = true;
   #disposal: Promise<void> | null = null;
 
-  constructor(home: string, settings: Settings) {
+  constructor(home: string, settings: Settings, directory: TemporaryDirectory | null) {
+    this.#directory = directory;
     this.home = home;
     this.#settings = settings;
   }
@@ -104,14 +124,14 @@ export class Session {
   }
 
   /** Opens an empty temporary lab with the same manifest, environment and listener. */
-  async openTemporary(): Promise<Session> {
-    const { location, env } = this.#settings;
-    const home = await createDirectory(location.cwd, env);
-    return new Session(home, {
-      ...this.#settings,
-      temporary: true,
-      location: { cwd: location.cwd, remote: location.remote, home, lab: null },
-    });
+  async openTemporary({
+    disposeOnExit = this.#settings.disposeOnExit,
+  }: Pick<OpenOptions, 'disposeOnExit'>): Promise<Session> {
+    const settings = { ...this.#settings, temporary: true, disposeOnExit };
+    const directory = await createDirectory(settings);
+    const { home } = directory;
+    const { cwd, remote } = settings.location;
+    return new Session(home, { ...settings, location: { cwd, remote, home, lab: null } }, directory);
   }
 
   /** Idempotent. After a failed purge the directory remains, and the next call tries again. */
@@ -127,24 +147,25 @@ export class Session {
   async #close(): Promise<void> {
     for (const stop of this.#unfinished.keys()) stop.abort();
     await Promise.allSettled(this.#unfinished.values());
-    const { temporary, location, env } = this.#settings;
-    if (temporary !== true) return;
+    const { location, env } = this.#settings;
+    if (this.#directory === null) return;
     // The purge has no listeners, because a listener that throws would interrupt it.
     const request = { ...location, call: { operation: 'purge', request: { yes: true } } } as const;
     await callWorker(request, { env, signal: new AbortController().signal });
-    await removeDirectory(this.home);
+    await removeDirectory(this.#directory);
   }
 
   #run(call: Call, signal: AbortSignal): Promise<unknown> {
-    const { location, env, file, manifest, temporary, onEvent } = this.#settings;
-    const { operation, request } = call;
+    const { location, env, file, manifest, temporary, disposeOnExit, onEvent } = this.#settings;
+    const { operation, request, target } = call;
+    const pipes = [this.#directory, target && target.#directory].flatMap((directory) => directory?.reaper?.pipe ?? []);
     const [message, input] =
       call.readsManifest === true
         ? [{ call: { operation, request: { ...request, file, ignoresProtection: temporary } }, file }, manifest]
         : [{ call: { operation, request } }, call.input];
     return callWorker(
-      { ...location, ...message },
-      { env, signal, input, approve: call.approve, listeners: [onEvent, call.onEvent] },
+      { ...location, ...message, disposeOnExit },
+      { env, signal, input, pipes, approve: call.approve, listeners: [onEvent, call.onEvent] },
     );
   }
 }
@@ -168,17 +189,4 @@ function enqueue(home: string, signal: AbortSignal, run: () => Promise<unknown>)
   });
   queues.set(home, end);
   return result;
-}
-
-function createDirectory(cwd: string, env: NodeJS.ProcessEnv): Promise<string> {
-  const parent = resolve(cwd, env['TMPDIR'] || tmpdir());
-  return attempt('path_unusable', 'cannot create a temporary lab', () =>
-    fs.mkdtemp(join(parent, 'paddock-temporary-')),
-  );
-}
-
-function removeDirectory(path: string): Promise<void> {
-  return attempt('path_unusable', 'cannot delete the temporary lab', () =>
-    fs.rm(path, { recursive: true, force: true }),
-  );
 }

@@ -2,11 +2,14 @@
 // dead, so each call needs its own. The worker also keeps the engine's umask, V8 flags and exit handlers from the caller.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import type { Writable } from 'node:stream';
 import { join } from 'node:path';
 import type { CallerMessage, WorkerMessage, WorkerReply, WorkerRequest } from '../api/worker-protocol.ts';
 import type { DisplayEvent } from '../core/events.ts';
 import { attempt, interruptedError, localError, PaddockError } from './error.ts';
 import type { ApprovalOptions, CallOptions, LabEvent } from './public-api.ts';
+
+export const workerPath = join(import.meta.dirname, 'worker.cjs');
 
 const maxStderrLength = 2000;
 
@@ -14,6 +17,8 @@ interface WorkerOptions {
   readonly env: NodeJS.ProcessEnv;
   readonly signal: AbortSignal;
   readonly input?: string | Uint8Array | undefined;
+  /** The pipes of the reapers that must wait for this worker. */
+  readonly pipes?: readonly Writable[];
   readonly approve?: ApprovalOptions['approve'];
   readonly listeners?: readonly CallOptions['onEvent'][];
 }
@@ -46,11 +51,11 @@ export async function callWorker(request: Omit<WorkerRequest, 'canApprove'>, opt
 }
 
 async function runWorker(request: WorkerRequest, options: WorkerOptions): Promise<WorkerOutput & { exit: string }> {
-  const { env, signal, input } = options;
-  const child = spawn(process.execPath, [join(import.meta.dirname, 'worker.cjs')], {
+  const { env, signal, input, pipes = [] } = options;
+  const child = spawn(process.execPath, [workerPath], {
     cwd: '/',
     env,
-    stdio: ['pipe', 'ignore', 'pipe', 'ipc'],
+    stdio: ['pipe', 'ignore', 'pipe', 'ipc', ...pipes.filter((pipe) => pipe.writable)],
     // The caller decides what Ctrl-C means.
     detached: true,
   });

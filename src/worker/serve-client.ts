@@ -26,6 +26,7 @@ import {
 import { mapStrings } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { readyLine } from '../core/remote/scripts.ts';
+import { abandonCall, abandoned } from './abandon.ts';
 import { CallerLink } from './caller-link.ts';
 import { ask, type ClientSession, openClientContext } from './client-context.ts';
 
@@ -52,7 +53,8 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
       return result;
     },
     abort: (reason) => {
-      stop.abort(reason);
+      if (reason === abandoned) abandonCall(stop);
+      else stop.abort(reason);
     },
     labExists: async (lab) => ok((await labRegistry.contents(serverLabDirectory(env, lab))) !== 'nothing'),
     async readLabId(lab) {

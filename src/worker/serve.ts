@@ -1,29 +1,11 @@
 // Runs one library call, with an IPC channel in place of the terminal.
-import type { Environment } from '../api/environment.ts';
-import { chooseLab } from '../api/selection/lab-choice.ts';
-import { describeException, finishCall, openContext } from '../api/open-context.ts';
-import { suggestedManifest } from '../api/operations.ts';
-import { findManifestConflict } from '../api/selection/project-conflict.ts';
-import { locateLab, requestedServer } from '../api/remote/locate.ts';
-import { selectLab } from '../api/selection/select-lab.ts';
-import type {
-  CallerMessage,
-  OperationCall,
-  WorkerMessage,
-  WorkerReply,
-  WorkerRequest,
-} from '../api/worker-protocol.ts';
-import { failure, type Failure } from '../core/errors/result.ts';
-import type { Event } from '../core/events.ts';
-import { repeatedImage } from '../core/manifest/image-override.ts';
-import { readsManifest } from '../core/traits.ts';
+import { describeException } from '../api/open-context.ts';
+import type { CallerMessage, WorkerMessage } from '../api/worker-protocol.ts';
+import { failure } from '../core/errors/result.ts';
 import type { Answer, Confirmation } from '../ports/host.ts';
-import { commandFailureJson, type InvocationOptions } from '../ui/errors.ts';
-import { failedOutcomeJson, failureOptions } from '../ui/outcomes.ts';
-import { otherProjectOf, withLabDetails } from '../ui/results.ts';
-import { toDisplayEvent } from '../ui/warnings.ts';
+import { abandonCall } from './abandon.ts';
 import { CallerLink } from './caller-link.ts';
-import { callOperation } from './calls.ts';
+import { failed, runCall } from './run-call.ts';
 
 const caller = new CallerLink(process.channel);
 
@@ -37,83 +19,21 @@ export async function serveCall(stop: AbortController): Promise<void> {
   const message = await receive('request', stop.signal);
   if (message === null) return;
   const { request } = message;
+  if (request.disposeOnExit === true)
+    process.prependListener('disconnect', () => {
+      abandonCall(stop);
+    });
+  const { signal } = stop;
   try {
-    const reply = request.call === null ? select(request) : run(request.call, request, stop.signal);
+    const reply = runCall(request, {
+      signal,
+      notify: (event) => send({ kind: 'event', event }),
+      ...(request.canApprove && { approver: { confirm: (question) => confirm(question, signal) } }),
+    });
     await send(await caller.awaitOperation(reply));
   } catch (error) {
     await send(failed([failure('internal_error', { problem: describeException(error).problem })]));
   }
-}
-
-/**
- * Selects the lab. Fails if PADDOCK_HOME overrides the requested lab, or if the lab belongs to another project. The CLI
- * mostly only warns in these cases, but a program would not notice a warning.
- */
-async function select({ cwd, home, lab, remote, file }: WorkerRequest): Promise<WorkerReply> {
-  const query = { env: process.env, cwd, home, lab, file: file ?? null, allowNew: true };
-  const selected = await selectLab(query);
-  if (!selected.ok) return failed(selected.failures);
-  const { ignoredName } = selected.value;
-  if (ignoredName !== undefined) {
-    const problem = `PADDOCK_HOME selects ${selected.value.home} instead of lab ${ignoredName}; unset it or omit the lab option`;
-    return failed([failure('usage_error', { problem })]);
-  }
-  const conflict = selected.value.selectedBy === 'directory' ? await findManifestConflict(selected.value, query) : null;
-  // A new directory at the owner's path may be a later checkout. The guard decides when a call would discard data.
-  if (conflict === null || conflict.directory === conflict.owner) {
-    const server = requestedServer(remote, process.env);
-    const located = server.ok ? await locateLab(selected.value, { ...query, server: server.value }) : server;
-    return located.ok ? { kind: 'result', json: located.value } : failed(located.failures);
-  }
-  const problem = `lab ${conflict.name} belongs to ${conflict.owner}; pass lab: '${conflict.suggestedName}', lab: '.' or temporary: true`;
-  return failed([failure('usage_error', { problem })]);
-}
-
-async function run(call: OperationCall, request: WorkerRequest, signal: AbortSignal): Promise<WorkerReply> {
-  const { home, lab, remote, cwd, file = null } = request;
-  const command = call.operation;
-  const needsManifest = readsManifest(command);
-  const repeated = { file, home, image: needsManifest ? repeatedImage(process.env) : undefined };
-  const location = { env: process.env, cwd, home, signal, streams: process };
-  const notify = (event: Event): Promise<void> => sendEvent(event, repeated);
-  const choice = await chooseLab({
-    ...location,
-    command,
-    lab,
-    labInferred: request.labInferred === true,
-    remote,
-    file,
-    needsManifest,
-    interactive: false,
-    notify,
-  });
-  if (!choice.ok) return { kind: 'failed', error: commandFailureJson(choice.failures, repeated) };
-
-  const otherProject = otherProjectOf(choice.value, repeated);
-  const commandOptions = { ...repeated, lab: choice.value.labOption, otherProject };
-  const selected = choice.value.lab;
-  const environment: Environment = {
-    ...location,
-    selected,
-    openEvents: () => Promise.resolve({ emit: (event) => void sendEvent(event, commandOptions) }),
-    ...(request.canApprove && { approver: { confirm: (question) => confirm(question, signal) } }),
-  };
-  const context = openContext(choice, environment);
-  const view = { commandOptions, findManifest: () => suggestedManifest(context) };
-  const outcome = withLabDetails(await callOperation(call, context, view), {
-    command,
-    lab: selected,
-    otherProject,
-  });
-  for (const event of await finishCall(command, context)) await notify(event);
-  if (outcome.kind === 'result') return { kind: 'result', json: outcome.json };
-  const options =
-    outcome.commandOptions ?? (await failureOptions(outcome.failures, { ...view, readsManifest: needsManifest }));
-  return { kind: 'failed', error: failedOutcomeJson(outcome, options) };
-}
-
-async function sendEvent(event: Event, options: InvocationOptions): Promise<void> {
-  await send({ kind: 'event', event: toDisplayEvent(event, options) });
 }
 
 async function confirm({ command, lines }: Confirmation, signal: AbortSignal): Promise<Answer> {
@@ -122,10 +42,6 @@ async function confirm({ command, lines }: Confirmation, signal: AbortSignal): P
     send({ kind: 'confirm', command, lines }),
   ]);
   return answer?.approved === true ? { kind: 'approved' } : { kind: 'declined', typed: null };
-}
-
-function failed(failures: readonly Failure[]): WorkerReply {
-  return { kind: 'failed', error: commandFailureJson(failures, { file: null, home: null }) };
 }
 
 /** Waits for the next message of a kind. Returns null on abort. */

@@ -3,6 +3,7 @@ import { basename, join, resolve } from 'node:path';
 import { describeFailure } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { CopyRequest } from '../../core/guest/commands.ts';
+import { type ExecOptions, withExecOptions } from '../../core/guest/exec-options.ts';
 import { type Lockout, lockoutOf } from '../../core/guest/lockout.ts';
 import { type Forwarding, outwardOptions } from '../../core/guest/session.ts';
 import { sshErrorStatus } from '../../core/guest/ssh.ts';
@@ -80,10 +81,13 @@ export function overview(_request: EmptyRequest, context: OperationContext): Pro
 }
 
 /** Runs a command on one node and captures its output. */
-export function exec({ node, argv }: GuestCommand, context: OperationContext): Promise<Result<CapturedOutput>> {
+export function exec(
+  { node, argv, ...options }: GuestCommand & ExecOptions,
+  context: OperationContext,
+): Promise<Result<CapturedOutput>> {
   return withGuest({ node, command: 'exec' }, context, async (ports, guest) => {
     const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
-    return captureCommand(ports, guest, { argv, signal: context.signal });
+    return captureCommand(ports, guest, { argv: withExecOptions(argv, options), signal: context.signal });
   });
 }
 

@@ -1,0 +1,104 @@
+// Chooses the lab of a library call, runs its operation and builds the reply.
+import type { Environment } from '../api/environment.ts';
+import { chooseLab } from '../api/selection/lab-choice.ts';
+import { finishCall, openContext } from '../api/open-context.ts';
+import { suggestedManifest } from '../api/operations.ts';
+import { findManifestConflict } from '../api/selection/project-conflict.ts';
+import { locateLab, requestedServer } from '../api/remote/locate.ts';
+import { selectLab } from '../api/selection/select-lab.ts';
+import type { OperationCall, WorkerReply, WorkerRequest } from '../api/worker-protocol.ts';
+import { failure, type Failure } from '../core/errors/result.ts';
+import type { DisplayEvent, Event } from '../core/events.ts';
+import { repeatedImage } from '../core/manifest/image-override.ts';
+import { readsManifest } from '../core/traits.ts';
+import { commandFailureJson } from '../ui/errors.ts';
+import { failedOutcomeJson, failureOptions } from '../ui/outcomes.ts';
+import { otherProjectOf, withLabDetails } from '../ui/results.ts';
+import { toDisplayEvent } from '../ui/warnings.ts';
+import { callOperation } from './calls.ts';
+
+type CallRequest = Omit<WorkerRequest, 'canApprove'>;
+
+interface Caller extends Pick<Environment, 'signal' | 'approver'> {
+  readonly notify: (event: DisplayEvent) => Promise<unknown>;
+}
+
+export function runCall(request: CallRequest, caller: Caller): Promise<WorkerReply> {
+  return request.call === null ? select(request) : run(request.call, request, caller);
+}
+
+/**
+ * Selects the lab. Fails if PADDOCK_HOME overrides the requested lab, or if the lab belongs to another project. The CLI
+ * mostly only warns in these cases, but a program would not notice a warning.
+ */
+async function select({ cwd, home, lab, remote, file }: CallRequest): Promise<WorkerReply> {
+  const query = { env: process.env, cwd, home, lab, file: file ?? null, allowNew: true };
+  const selected = await selectLab(query);
+  if (!selected.ok) return failed(selected.failures);
+  const { ignoredName } = selected.value;
+  if (ignoredName !== undefined) {
+    const problem = `PADDOCK_HOME selects ${selected.value.home} instead of lab ${ignoredName}; unset it or omit the lab option`;
+    return failed([failure('usage_error', { problem })]);
+  }
+  const conflict = selected.value.selectedBy === 'directory' ? await findManifestConflict(selected.value, query) : null;
+  // A new directory at the owner's path may be a later checkout. The guard decides when a call would discard data.
+  if (conflict === null || conflict.directory === conflict.owner) {
+    const server = requestedServer(remote, process.env);
+    const located = server.ok ? await locateLab(selected.value, { ...query, server: server.value }) : server;
+    return located.ok ? { kind: 'result', json: located.value } : failed(located.failures);
+  }
+  const problem = `lab ${conflict.name} belongs to ${conflict.owner}; pass lab: '${conflict.suggestedName}', lab: '.' or temporary: true`;
+  return failed([failure('usage_error', { problem })]);
+}
+
+async function run(
+  call: OperationCall,
+  request: CallRequest,
+  { notify: send, ...caller }: Caller,
+): Promise<WorkerReply> {
+  const { home, lab, remote, cwd, file = null } = request;
+  const command = call.operation;
+  const needsManifest = readsManifest(command);
+  const repeated = { file, home, image: needsManifest ? repeatedImage(process.env) : undefined };
+  const location = { ...caller, env: process.env, cwd, home, streams: process };
+  const notify = async (event: Event): Promise<void> => {
+    await send(toDisplayEvent(event, repeated));
+  };
+  const choice = await chooseLab({
+    ...location,
+    command,
+    lab,
+    labInferred: request.labInferred === true,
+    remote,
+    file,
+    needsManifest,
+    interactive: false,
+    notify,
+  });
+  if (!choice.ok) return { kind: 'failed', error: commandFailureJson(choice.failures, repeated) };
+
+  const otherProject = otherProjectOf(choice.value, repeated);
+  const commandOptions = { ...repeated, lab: choice.value.labOption, otherProject };
+  const selected = choice.value.lab;
+  const environment: Environment = {
+    ...location,
+    selected,
+    openEvents: () => Promise.resolve({ emit: (event) => void send(toDisplayEvent(event, commandOptions)) }),
+  };
+  const context = openContext(choice, environment);
+  const view = { commandOptions, findManifest: () => suggestedManifest(context) };
+  const outcome = withLabDetails(await callOperation(call, context, view), {
+    command,
+    lab: selected,
+    otherProject,
+  });
+  for (const event of await finishCall(command, context)) await notify(event);
+  if (outcome.kind === 'result') return { kind: 'result', json: outcome.json };
+  const options =
+    outcome.commandOptions ?? (await failureOptions(outcome.failures, { ...view, readsManifest: needsManifest }));
+  return { kind: 'failed', error: failedOutcomeJson(outcome, options) };
+}
+
+export function failed(failures: readonly Failure[]): WorkerReply {
+  return { kind: 'failed', error: commandFailureJson(failures, { file: null, home: null }) };
+}
