@@ -12,6 +12,7 @@ import * as changes from './operations/changes.ts';
 import { clone, removeIfEmpty } from './operations/clone.ts';
 import * as connections from './operations/connections.ts';
 import * as host from './operations/host.ts';
+import * as faults from './operations/faults.ts';
 import * as images from './operations/images.ts';
 import * as inspect from './operations/inspect.ts';
 import * as network from './operations/network.ts';
@@ -66,6 +67,9 @@ const table = {
   'network delay': network.delay,
   'network heal': network.heal,
   'network capture': network.capture,
+  'fault disk': faults.injectDiskFault,
+  'fault pause': faults.pause,
+  'fault heal': faults.heal,
   recover: changes.recover,
   adopt: changes.adopt,
   status: inspect.status,

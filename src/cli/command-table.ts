@@ -18,6 +18,7 @@ import { captureCommand } from './commands/capture.ts';
 import { cloneCommand } from './commands/clone.ts';
 import { hostsCommand, inventoryCommand, proxyCommand, sshConfigCommand } from './commands/connections.ts';
 import { diskCommands } from './commands/disk.ts';
+import { faultCommands } from './commands/fault.ts';
 import { groupsCommand } from './commands/groups.ts';
 import { imageCommands } from './commands/image.ts';
 import { historyCommand, historyShowCommand, recoverCommand, statusCommand } from './commands/inspect.ts';
@@ -89,6 +90,7 @@ const groups: Readonly<Record<string, readonly Command[]>> = {
     recoverCommand,
   ],
   'Manage the network': [...hostNetworkCommands, ...networkFaultCommands, captureCommand],
+  'Rehearse failures': faultCommands,
   'Manage labs': labCommands,
   'Manage disks and images': [...diskCommands, ...imageCommands],
   'Set up the host': [doctorCommand, setupCommand, completionCommand(() => commands)],

@@ -115,6 +115,10 @@ export const traits = {
   // It changes no state or disk, but takes the lock once if it must replace a switch that is too old to capture.
   'network capture': query,
 
+  'fault disk': labChange,
+  'fault pause': labChange,
+  'fault heal': labChange,
+
   recover: labChange,
   adopt: { ...labChange, reportedAs: 'recover' },
   status: query,

@@ -9,9 +9,10 @@ import type { ShareProcess, ShareServer } from '../core/spec/shares.ts';
 import type { NodeSpec, PortForward } from '../core/spec/spec.ts';
 import type { AcceleratorReport, DiskStall, KvmProblem, VmExit, VmSockets } from '../core/spec/vm.ts';
 import type { MachineRecord } from '../core/state/model.ts';
-import type { Running } from '../core/state/permits.ts';
+import type { LockCheck, Running } from '../core/state/permits.ts';
 import type { ProcessIdentity } from '../core/state/process-identity.ts';
 import type { SavedMemory, SavedVm } from '../core/state/saved-vm.ts';
+import type { DiskFault } from '../core/state/vm-faults.ts';
 
 /** A VM backend. Methods that change a lab take a `Running` permit, which proves that their step is committed. */
 export interface Hypervisor extends SavedVms<VmTarget> {
@@ -117,6 +118,8 @@ export interface Hypervisor extends SavedVms<VmTarget> {
     permit: Running<ActionOf<'set_memory'>>,
     target: VmTarget,
   ): Promise<Result<{ readonly memoryBytes: number }>>;
+  /** Gives the disks exactly these faults, whatever an interrupted call has left. The state must list them already. */
+  setFaults(lock: LockCheck, target: VmTarget, faults: VmFaultSettings): Promise<Result<void>>;
   /** Grows an image to the step's `sizeBytes`, online or offline, and returns its actual size. Never shrinks it. */
   growDisk(
     permit: Running<ActionOf<'grow_root_disk' | 'grow_data_disk'>>,
@@ -519,4 +522,10 @@ export interface SavedVmCondition {
   readonly missing: readonly string[];
   /** Disks that were written or resized since the save or revert. Meaningful only while the VM is stopped. */
   readonly changed: readonly string[];
+}
+
+export interface VmFaultSettings {
+  /** By the serial number of the disk. */
+  readonly disks: ReadonlyMap<string, DiskFault>;
+  readonly runState: 'paused' | 'running' | 'unchanged';
 }

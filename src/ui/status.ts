@@ -18,6 +18,7 @@ import { collapsePortRanges, describeShare, formatTable } from './format.ts';
 import { closedNodeLines, networkLines } from './network.ts';
 import { stepReportLines, countStepsRun } from './steps.ts';
 import { warningMessages, warningsJson } from './warnings.ts';
+import { describeVmFault } from '../core/state/vm-faults.ts';
 
 /** Renders a table of nodes, followed by per-node details, retained disks and orphaned files. */
 export function statusText(report: StatusReport, options: InvocationOptions): string {
@@ -70,7 +71,10 @@ function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly str
   const detail = (text: string): string => `${name}: ${text}`;
   const warning = (text: string): string => `warning: ${name}: ${text}`;
   const lines: string[] = [];
-  if (observed !== recorded) lines.push(detail(`${stateLabel(node)} (recorded ${recorded})`));
+  if (node.faults !== undefined)
+    lines.push(...vmFaultLines(node), `  next: ${formatCommand(['fault', 'heal', name], options)}`);
+  if (observed !== recorded && (node.faults === undefined || reason !== null))
+    lines.push(detail(`${stateLabel(node)} (recorded ${recorded})`));
   if (reason !== null) lines.push(detail(reason));
   if (ports.length > 0) lines.push(detail(`forwards ${collapsePortRanges(ports).join(', ')}`));
   lines.push(...shares.map(describeShare).map(detail));
@@ -84,6 +88,10 @@ function nodeDetails(node: NodeStatus, options: InvocationOptions): readonly str
     );
   if (guest?.answers === false) lines.push(warning(`guest is unreachable: ${guest.problem ?? 'unknown reason'}`));
   return [...lines, ...warningMessages(node.warnings, options).map(warning)];
+}
+
+export function vmFaultLines({ name, faults = [] }: Pick<NodeStatus, 'name' | 'faults'>): readonly string[] {
+  return faults.map((fault) => `fault: ${name}: ${describeVmFault(fault)}`);
 }
 
 function describeResize({ sizes }: NonNullable<NodeStatus['resize']>): string {

@@ -11,6 +11,8 @@ export interface ModelVm {
   memoryBytes: number;
   readonly config: VmConfig;
   awaitsMemory?: boolean;
+  /** The faults in effect, by the serial number of the disk. */
+  diskFaults?: ReadonlyMap<string, object>;
   /** Stands for the contents of the guest's memory. */
   memory?: string;
   /** The host ports that the VM listens on. */

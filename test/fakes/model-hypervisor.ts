@@ -40,6 +40,15 @@ export function modelHypervisor(host: ModelHost): Hypervisor {
         accelerator: config.machine.accelerator,
         hasInternet: config.internet !== false,
       })),
+    setFaults: async (_lock, target, { disks, runState }) => {
+      const failures = recordEffect(host, `faults ${target.name}`);
+      if (failures !== null) return fail(...failures);
+      const vm = host.vms.get(target.uuid);
+      if (vm === undefined) return fail(failure('vm_unreachable', { node: target.name, detail: 'no monitor' }));
+      vm.diskFaults = disks;
+      if (runState !== 'unchanged') vm.state = runState;
+      return ok(undefined);
+    },
     ...queryMethods(host),
     ...diskMethods(host),
     ...vmMethods(host),

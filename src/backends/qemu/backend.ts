@@ -4,6 +4,7 @@ import type { Hypervisor } from '../../ports/backend.ts';
 import { hotplugLimits } from './process/args.ts';
 import { detectFeatures, probeAccelerator, readCachedAccelerator } from './host/capabilities.ts';
 import { resumeVm, plugCpus, setMemory } from './monitor/control.ts';
+import { setFaults } from './monitor/faults.ts';
 import type { QemuHost } from './files.ts';
 import { routedSshPorts } from '../relay/supervisor.ts';
 import { forwardPorts, listForwards, unansweredPorts } from './network/forwards.ts';
@@ -59,6 +60,7 @@ export function qemuHypervisor(host: QemuHost): Hypervisor {
     cont: (permit, target, together) => runIfLockHeld(permit, () => resumeVm(target, together)),
     plugCpus: (permit, target) => runIfLockHeld(permit, () => plugCpus(target, permit.cpus)),
     setMemory: (permit, target) => runIfLockHeld(permit, () => setMemory(target, permit.memoryBytes, host)),
+    setFaults: (lock, target, faults) => runIfLockHeld(lock, () => setFaults(target, faults)),
     growDisk: (permit, disk) => runIfLockHeld(permit, () => growDisk({ ...disk, sizeBytes: permit.sizeBytes }, host)),
     takeSnapshot: (permit, disk) => runIfLockHeld(permit, () => takeSnapshot(disk, host)),
     restoreSnapshot: (permit, file) => runIfLockHeld(permit, () => restoreSnapshot({ ...permit, file }, host)),

@@ -26,15 +26,14 @@ const diskArguments: readonly ArgumentSpec[] = [
   },
 ];
 
-const anyDiskArguments: readonly ArgumentSpec[] = [
-  nodeArgument,
-  {
-    name: 'disk',
-    required: true,
-    variadic: false,
-    description: 'Mount path of a data disk, name of a raw disk, or / for the root disk',
-  },
-];
+export const anyDiskArgument: ArgumentSpec = {
+  name: 'disk',
+  required: true,
+  variadic: false,
+  description: 'Mount path of a data disk, name of a raw disk, or / for the root disk',
+};
+
+const anyDiskArguments: readonly ArgumentSpec[] = [nodeArgument, anyDiskArgument];
 
 const snapshotArgument: ArgumentSpec = {
   name: 'snapshot',

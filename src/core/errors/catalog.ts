@@ -15,6 +15,7 @@ import { cliTexts } from './cli.ts';
 import { cloneTexts } from './clone.ts';
 import { diskTexts, resizeTexts } from './disk.ts';
 import { engineTexts } from './engine.ts';
+import { faultTexts } from './fault.ts';
 import { guestTexts } from './guest.ts';
 import { hostTexts } from './host.ts';
 import { imageTexts } from './image.ts';
@@ -46,6 +47,7 @@ export const failureTexts = {
   ...resizeTexts,
   ...snapshotTexts,
   ...cloneTexts,
+  ...faultTexts,
   ...savedVmTexts,
   ...labTexts,
   ...remoteTexts,

@@ -6,6 +6,7 @@ import type { CliFailures } from './cli.ts';
 import type { CloneFailures } from './clone.ts';
 import type { DiskFailures, ResizeFailures } from './disk.ts';
 import type { EngineFailures } from './engine.ts';
+import type { FaultFailures } from './fault.ts';
 import type { GuestFailures } from './guest.ts';
 import type { HostFailures } from './host.ts';
 import type { ImageFailures } from './image.ts';
@@ -56,6 +57,7 @@ export function all<T>(results: readonly Result<T>[]): Result<readonly T[]> {
 export interface FailureFields
   extends ManifestFailures,
     PlanFailures,
+    FaultFailures,
     NodeSelectionFailures,
     StateFailures,
     HostFailures,

@@ -17,6 +17,7 @@ import type { SizeProgress } from '../state/resize.ts';
 import type { FailedCommand, StepState } from '../state/step-status.ts';
 import type { Warning } from '../warnings/catalog.ts';
 import type { RecreateRemainder } from './unfinished-recreate.ts';
+import type { VmFault } from '../state/vm-faults.ts';
 
 /** A report as it appears in JSON, where warnings are messages. */
 export type WithWarningText<Report extends { readonly nodes: readonly object[] }> = Omit<
@@ -104,6 +105,8 @@ export interface NodeStatus {
   /** An unfinished resize and the command that resumes it. */
   readonly resize: { readonly sizes: readonly SizeProgress[]; readonly next: NextCommand } | null;
   readonly failedSteps?: readonly string[];
+  /** The faults that were injected into the VM. Absent if there are none. */
+  readonly faults?: readonly VmFault[];
   /** Null if the guest was not probed. */
   readonly guest: GuestAnswer | null;
   readonly warnings: readonly Warning[];
@@ -448,4 +451,10 @@ export type FindingKind =
 /** True if nothing was adopted and no damaged state was replaced. */
 export function adoptedNothing({ damaged, adopted, retained }: AdoptReport): boolean {
   return damaged === null && adopted.length === 0 && retained.length === 0;
+}
+
+/** Every active fault of a lab. Nodes without a fault are omitted. */
+export interface FaultReport {
+  readonly nodes: readonly { readonly name: NodeName; readonly faults: readonly VmFault[] }[];
+  readonly network: Pick<NetworkReport, 'faults'>;
 }

@@ -37,7 +37,8 @@ export function reformatBlocker(
 ): string | null {
   // Check both: the user can delete the snapshot, and rebuilt state lacks the flag.
   const wasRestored = outputs.restored === true || snapshots.some(isFromRestore);
-  if (wasRestored) return 'it was restored from a snapshot, so you must repair it manually';
+  if (wasRestored)
+    return 'it was restored from a snapshot, was imported or had injected errors, so you must repair it manually';
   // The state calls a reformat a `reset`. `resetProof` is the damage that led to the last reformat.
   const { reset, resetProof } = outputs;
   // Each retry would fail again and add a snapshot.

@@ -34,6 +34,7 @@ import type { NodeProvisioning } from './step-records.ts';
 import type { NodeResources } from './resources.ts';
 import { labSnapshotSchema, snapshotNameSchema, type suspensionSchema } from './saved-vm.ts';
 import { stepErrorSchema, stepStateSchema } from './step-status.ts';
+import type { VmFaultRecord } from './vm-faults.ts';
 
 /**
  * Version of the state format. Newer state is read-only, and older state is upgraded by serialize.ts. A release takes an
@@ -216,6 +217,8 @@ export interface NodeRecord extends NodeResources {
   readonly hasImageOverride?: true;
   /** Set once `vm_ssh_port` has changed. Read it with `guestSshPorts`. */
   readonly guestSshPorts?: readonly number[];
+  /** It can outlast its process. Read it with `vmFaults`. */
+  readonly vmFaults?: VmFaultRecord;
 }
 
 /**

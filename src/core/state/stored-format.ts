@@ -44,6 +44,7 @@ import {
 import { snapshotNameSchema, suspensionSchema } from './saved-vm.ts';
 import { nodeProvisioningSchema } from './step-records.ts';
 import { stepErrorSchema, stepStateSchema } from './step-status.ts';
+import { vmFaultRecordSchema } from './vm-faults.ts';
 
 /** The outputs whose stored name differs from their name in the model. */
 const storedOutputNames = new Map<string, string>([
@@ -92,6 +93,7 @@ export const storedNodeSchema = z.strictObject({
   macSeed: uuid.exactOptional(),
   bootTimeoutSeconds: positiveInt.exactOptional(),
   hasImageOverride: z.literal(true).exactOptional(),
+  vmFaults: vmFaultRecordSchema.exactOptional(),
   guestSshPorts: z.array(positiveInt).exactOptional(),
 });
 

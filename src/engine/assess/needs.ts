@@ -32,6 +32,7 @@ import { observeNodes, runningVmWarnings, warnIfMonitorUnavailable } from '../in
 import { checkSpareMemory } from '../preflight/spare-memory.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { addedDiskRefusals } from './added-disks.ts';
+import { faultFailures } from '../../core/plan/vm-faults.ts';
 
 /**
  * - `set_up`: the VM runs, but its guest is not known to be ready.
@@ -190,6 +191,8 @@ function findRefusals(ports: EnginePorts, node: GrantedNode, { evidence }: Surve
     if (vm?.kind === 'unknown' && (needsKnownVm || isOutOfReach(vm))) failures.push(unknownVmFailure(name, vm));
   }
   if (record === null) return failures;
+  const overridesFaults = grant.kind === 'destroy' || (grant.kind === 'stop' && grant.force);
+  if (!overridesFaults) failures.push(...faultFailures(record, 'change', evidence.get(record.uuid)));
   // The rollback of a copy releases its layers with its root disk, so the creation cannot continue.
   if (grant.kind === 'create' && record.origin !== undefined && record.rootDisk.state === 'destroyed')
     failures.push(failure('destruction_unfinished', { nodes: [name] }));

@@ -8,6 +8,8 @@ import { preflightPlan } from '../preflight/preflight.ts';
 import { addedDiskRefusals } from './added-disks.ts';
 import { grantedNodes, type Need } from './needs.ts';
 import { type HostNeed, preflightRequest, type Workload } from './workload.ts';
+import { faultFailures } from '../../core/plan/vm-faults.ts';
+import type { Failure } from '../../core/errors/result.ts';
 
 type PlannedLab = Omit<Workload, 'needs'> & { readonly plan: Plan };
 
@@ -25,7 +27,7 @@ const workOfAction: Record<PlanAction, { readonly command: PlannedCommand; reado
 /** Adds the failures of preflight to the plan's blockers, and removes the suggestions that they would refuse. */
 export async function addPreflightBlockers(ports: PlanCheckPorts, lab: PlannedLab): Promise<Plan> {
   const check = async (needs: readonly HostNeed[], events = ports.events): Promise<readonly PredictedRefusal[]> => {
-    const refusals = needs.flatMap((node) => addedDiskRefusals(lab.state, node));
+    const refusals = needs.flatMap((node) => [...addedDiskRefusals(lab.state, node), ...faultRefusals(ports, node)]);
     const request = preflightRequest(ports, { ...lab, needs });
     const failures = request === null ? [] : await preflightPlan({ ...ports, events }, request);
     return [...refusals, ...failures].map(blockedBy);
@@ -44,6 +46,11 @@ export async function addPreflightBlockers(ports: PlanCheckPorts, lab: PlannedLa
   const refused = (failing.length > 0 ? failing : alone).map(({ name }) => name);
   const plan = withoutCommandsFor(lab.plan, refused);
   return { ...plan, blocked: [...plan.blocked, ...named] };
+}
+
+function faultRefusals({ processes }: PlanCheckPorts, { record }: HostNeed): readonly Failure[] {
+  if (record?.vmFaults === undefined || record.process === null) return [];
+  return processes.checkLiveness(record.process) === 'gone' ? [] : faultFailures(record, 'change');
 }
 
 function predictNeeds({ plan, state }: PlannedLab, node: PlanNode): readonly HostNeed[] {

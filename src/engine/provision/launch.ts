@@ -21,7 +21,7 @@ import { canonicalJson, namesOf } from '../../core/spec/spec.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { guestSshPorts } from '../../core/state/ssh-ports.ts';
 import type { Secrets } from './preflight.ts';
-import { guestTarget } from '../runtime/context.ts';
+import { guestTarget, sshEndpoint } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { evidenceKey } from './evidence.ts';
 import { inventoryInterface } from '../../core/guest/results.ts';
@@ -232,7 +232,7 @@ function actualNodes({ run, state }: JobContext): JobContext['run']['provisionin
 function ansibleHosts(context: JobContext, step: ProvisionStep): Promise<readonly AnsibleHost[]> {
   const hosts = actualNodes(context).map(async ({ name, hostKey, address }): Promise<AnsibleHost> => {
     const record = context.state.nodes[name];
-    const target = record === undefined || record.phase === 'destroyed' ? null : guestTarget(record);
+    const target = record === undefined || record.phase === 'destroyed' ? null : sshEndpoint(record);
     if (record === undefined || target?.ok !== true) return { hostKey, address, connection: null };
     // A silent node outside the step must not delay it.
     const privateInterface = await findPrivateInterface(context, record, step.digests.has(name));

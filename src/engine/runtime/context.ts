@@ -21,6 +21,7 @@ import type { Layout } from '../../ports/state.ts';
 import type { StateSession } from './state-session.ts';
 import type { EnginePorts, PlannedRequest, StateRequest } from './ports.ts';
 import type { StepUpdate, RecordUpdate } from './step-runner.ts';
+import { faultFailures } from '../../core/plan/vm-faults.ts';
 
 export interface NodeContext {
   readonly ports: EnginePorts;
@@ -126,8 +127,14 @@ export function vmTarget(layout: Layout, record: NodeRecord): VmTarget {
   };
 }
 
-/** Returns a node's SSH endpoint. Fails with `vm_not_running` if the node was never assigned a port. */
+/** Returns the SSH endpoint for Paddock's own work in a guest. Fails if that work would wait for an injected fault. */
 export function guestTarget(record: NodeRecord): Result<GuestTarget> {
+  const failures = faultFailures(record, 'script');
+  return failures.length > 0 ? fail(...failures) : sshEndpoint(record);
+}
+
+/** Returns a node's SSH endpoint. Fails with `vm_not_running` if the node was never assigned a port. */
+export function sshEndpoint(record: NodeRecord): Result<GuestTarget> {
   if (record.sshPort === null) return fail(notRunning(null, record, 'recorded'));
   const inherited = inheritedKeys(record);
   return ok({

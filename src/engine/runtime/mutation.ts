@@ -240,7 +240,7 @@ export function isIdle(state: LabState | null): boolean {
 export async function recoverInterrupted(
   ports: ResolvePorts & Pick<EnginePorts, 'events'>,
   session: StateSession,
-  command: MutatingCommand,
+  command: MutatingCommand | 'recover',
 ): Promise<Result<void>> {
   const resolved = await resolveInterrupted(ports, session, { by: command, accepts: () => false });
   if (!resolved.ok) return resolved;

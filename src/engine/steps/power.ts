@@ -42,6 +42,8 @@ import { moveBusySshPort, replaceRemovedMachineType } from './reconfigure.ts';
 import { discardUnloadedVm, terminateSuspendedVm, endSuspension, requireLoadableMemory } from './saved-vm.ts';
 import { observeBeforeStart } from './unfinished-shutdown.ts';
 import { selectAccelerator } from './vm-config.ts';
+import { vmFaults } from '../../core/plan/vm-faults.ts';
+import { removeVmFaults } from './vm-faults.ts';
 
 /** The time allowed to log in, flush the guest's buffers and begin the shutdown. */
 const shutdownRequestTimeoutMs = 60_000;
@@ -252,8 +254,10 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
     context.ports.events.emit({ kind: 'waiting', node: context.name, what: 'its guest to shut down', timeoutMs });
   };
   // A guest spends minutes trying to unmount a share whose server has exited, so a longer wait would not help.
+  // After disk errors, a guest may be unable to shut down at all.
+  const hasFaults = vmFaults(instance).length > 0;
   const onTimeout =
-    state.operation === null || shareServerWarnings(context.ports, instance).length > 0
+    state.operation === null || hasFaults || shareServerWarnings(context.ports, instance).length > 0
       ? 'ended'
       : shutdownTimeoutPolicy(state.operation, instance);
   const { command, steps = [] } = state.operation ?? {};
@@ -263,6 +267,10 @@ const stopVm: Effect<'stop_vm'> = async (context, permit, record) => {
     !retainsDisk &&
     leavesNoData(instance, { deletePersistent: true });
   const skipsShutdown = discardsAllData || (!permit.force && (await isStuckBeforeKernel(context.ports, instance)));
+  if (hasFaults && !skipsShutdown && !permit.force && (await removeVmFaults(context.ports, permit, instance)).ok) {
+    const text = `${context.name}: its faults were removed, so that the guest can write the data that is kept`;
+    context.ports.events.emit({ kind: 'note', text });
+  }
   const stopped = await context.ports.hypervisor.stop(permit, target, { skipsShutdown, shutDown, onWait, onTimeout });
   if (!stopped.ok) {
     const isShuttingDown = stopped.failures.some(

@@ -38,6 +38,18 @@ export function refused({ node }: Monitor, command: string, detail: string): Res
   return fail(failure('vm_refused', { node, command, detail }));
 }
 
+export async function query<T>(
+  monitor: Monitor,
+  schema: z.ZodType<T>,
+  command: string,
+  args?: object,
+): Promise<Result<T>> {
+  const reply = await monitor.run(command, args);
+  if (!reply.ok) return reply;
+  const parsed = schema.safeParse(reply.value);
+  return parsed.success ? ok(parsed.data) : refused(monitor, command, 'malformed QMP reply');
+}
+
 export async function queryRunState(monitor: Monitor): Promise<Result<string>> {
   const reply = await monitor.run('query-status');
   return reply.ok ? ok(readStatus(reply.value)?.status ?? 'in an unknown state') : reply;

@@ -31,6 +31,7 @@ import { stopWithRelay } from '../process/life-cycle.ts';
 import {
   cancelMigration,
   type Monitor,
+  query,
   queryRunState,
   refused,
   waitForMigration,
@@ -150,13 +151,6 @@ async function queryHardware(monitor: Monitor): Promise<Result<VmHardware>> {
     hotplugMemoryBytes: device?.maxBytes ?? 0,
     balloon: devices.value.some(({ name }) => name === 'balloon'),
   });
-}
-
-async function query<T>(monitor: Monitor, schema: z.ZodType<T>, command: string, args?: object): Promise<Result<T>> {
-  const reply = await monitor.run(command, args);
-  if (!reply.ok) return reply;
-  const parsed = schema.safeParse(reply.value);
-  return parsed.success ? ok(parsed.data) : refused(monitor, command, 'malformed QMP reply');
 }
 
 async function inspectSavedVm(files: SavedFiles, memory: SavedMemory | null): Promise<Result<SavedVmCondition>> {

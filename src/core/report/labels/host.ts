@@ -5,6 +5,7 @@ import type { NetworkFault } from '../../state/network-faults.ts';
 import type { BootStep, GuestFacts } from '../boot-check.ts';
 import type { HostFinding, HostLinkStatus, NetworkReport, SetUpHostReport, SwitchStatus } from '../reports.ts';
 import type { LabelSet } from './label-set.ts';
+import type { VmFault } from '../../state/vm-faults.ts';
 
 const checkStates: LabelSet<HostFinding['state']> = {
   title: 'doctor state',
@@ -113,6 +114,17 @@ const faults: LabelSet<NetworkFault['kind']> = {
   },
 };
 
+const vmFaults: LabelSet<VmFault['kind']> = {
+  title: 'fault of a VM',
+  shownIn: 'the faults that status lists for a node',
+  labels: {
+    pause: 'The VM is frozen. To continue it, run paddock fault heal.',
+    disk_stall: 'Reads and writes of the disk wait. To let them complete, run paddock fault heal.',
+    disk_errors: 'Reads and writes of the disk fail with an I/O error. To remove the fault, run paddock fault heal.',
+    disk_iops: 'The disk serves a limited number of requests per second. To remove the fault, run paddock fault heal.',
+  },
+};
+
 export const hostLabels: readonly LabelSet[] = [
   checkStates,
   bootCheckStatuses,
@@ -124,4 +136,5 @@ export const hostLabels: readonly LabelSet[] = [
   switchStates,
   hostLinks,
   faults,
+  vmFaults,
 ];

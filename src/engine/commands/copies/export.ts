@@ -18,6 +18,7 @@ import { converge } from '../nodes/apply.ts';
 import { requireOutsideLab } from '../disks/read.ts';
 import { freezeLab } from './freeze.ts';
 import { mayBeCommitted } from './image-commit.ts';
+import { observeFaultlessVms } from '../snapshots/snapshot.ts';
 
 type ExportPorts = EnginePorts & { readonly archives: Archives };
 
@@ -44,6 +45,8 @@ export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<R
     const outside = await requireOutsideLab(ports, [request.file]);
     const usable = outside.ok ? await ports.archives.prepareDestination(request.file) : outside;
     if (!usable.ok) return usable;
+    const faultless = await requireNoFaults(ports);
+    if (!faultless.ok) return faultless;
     const frozen = await freezeLab(ports, { ...request, command: 'export', scope: null, contents: 'disks', directory });
     if (!frozen.ok) return frozen;
     const problem = findLabProblem(frozen.value);
@@ -53,6 +56,16 @@ export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<R
     const replaced = await replaceControlKey(ports, request);
     return replaced.ok ? writeArchive(ports, frozen.value, { ...request, directory }) : replaced;
   });
+}
+
+/** Even the export of a snapshot needs the running guests, because they get a new control key. */
+async function requireNoFaults(ports: EnginePorts): Promise<Result<unknown>> {
+  const state = await ports.store.read();
+  const records = state.ok ? Object.values(state.value?.nodes ?? {}) : [];
+  return observeFaultlessVms(
+    ports,
+    records.flatMap((record) => (record.vmFaults === undefined ? [] : [{ record }])),
+  );
 }
 
 /** Names the data that the archive lacks, and the keys in it that this lab cannot replace. */

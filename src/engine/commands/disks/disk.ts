@@ -51,6 +51,7 @@ import { executeOperation, type OperationOutcome } from '../../runtime/operation
 import type { EnginePorts } from '../../runtime/ports.ts';
 import { nodeReport, operationReport, announceFailures } from '../../runtime/report.ts';
 import { inspectRootDisk } from '../../steps/disks.ts';
+import { observeFaultlessVms } from '../snapshots/snapshot.ts';
 
 export interface DiskRequest {
   readonly node: string;
@@ -345,6 +346,8 @@ async function reviewSnapshotChange(
   const idle =
     command === 'disk restore' ? await requireDiskIdle(ports, state, { ...disk, doing: 'restore it' }) : ok(undefined);
   if (!idle.ok) return idle;
+  const faultless = record.vmFaults === undefined ? idle : await observeFaultlessVms(ports, [disk]);
+  if (!faultless.ok) return faultless;
   // Both commands append to the file, which would hide that it was truncated.
   const file = ports.layout.absolute(labPaths.dataDisk(disk.diskUuid));
   if (await isDiskTruncated(ports, file, record)) {

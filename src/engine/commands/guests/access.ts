@@ -15,9 +15,10 @@ import type { SshConfigFiles } from '../../../ports/host.ts';
 import type { Layout, StateStore } from '../../../ports/state.ts';
 import { type BestEffortState, readBestEffortState, registrationStatus } from '../../inspect/state.ts';
 import { observeNodes, warnIfMonitorUnavailable } from '../../inspect/vms.ts';
-import { guestTarget, vmTarget } from '../../runtime/context.ts';
+import { sshEndpoint, vmTarget } from '../../runtime/context.ts';
 import { failWithoutLab } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
+import { faultFailures } from '../../../core/plan/vm-faults.ts';
 
 interface NodeQuery {
   /** Null selects the control node, or the only node. */
@@ -84,7 +85,7 @@ export async function findGuest(
   const failures = connectionFailures(found.value, found.value.evidence);
   if (failures.length > 0) return fail(...failures);
   await finishSkippedWork(ports, found.value.state, [found.value.record], query.signal);
-  return guestTarget(found.value.record);
+  return sshEndpoint(found.value.record);
 }
 
 /**
@@ -151,7 +152,7 @@ export async function findGuests(
   );
   if (failures.length > 0) return fail(...failures);
   await finishSkippedWork(ports, lab.value.state, records, query.signal);
-  return all(records.map(guestTarget));
+  return all(records.map(sshEndpoint));
 }
 
 async function finishSkippedWork(
@@ -183,6 +184,8 @@ function existingNodes(state: LabState | null): readonly NodeRecord[] {
 function connectionFailures({ state, record, registration }: FoundNode, vm: Evidence | undefined): readonly Failure[] {
   if (vm?.kind === 'not_running') return [notRunning(state, record, registration)];
   if (vm?.kind === 'unknown' && vm.why === 'other_home') return [unknownVmFailure(record.name, vm)];
+  const faults = faultFailures(record, 'login', vm);
+  if (faults.length > 0) return faults;
   if (vm?.kind !== 'running' || !vm.paused || vm.halt !== undefined) return haltFailures(record.name, vm);
   return [failure('vm_paused', { node: record.name, unfinished: findUnfinishedChange(state, record), registration })];
 }

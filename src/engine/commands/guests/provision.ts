@@ -20,6 +20,7 @@ import { requireState } from '../../runtime/mutation.ts';
 import type { EnginePorts, PlannedRequest, RunOptions } from '../../runtime/ports.ts';
 import { nodeReport, operationReport } from '../../runtime/report.ts';
 import type { Review } from '../../assess/needs.ts';
+import { faultFailures } from '../../../core/plan/vm-faults.ts';
 
 export type StepChoice = Pick<PlannedRequest, 'command' | 'wait' | 'provisioning' | 'provision'>;
 
@@ -101,6 +102,9 @@ export async function provisionSteps(
     const { findGuests } = await import('./access.ts');
     const guests = await findGuests(ports, { scope: busy, command, signal: request.signal });
     if (!guests.ok) return guests;
+    const records = busy.flatMap((name) => state.value.nodes[name] ?? []);
+    const faults = records.flatMap((record) => faultFailures(record, 'script'));
+    if (faults.length > 0) return fail(...faults);
   }
   const result = request.markDone
     ? await markDone(ports, selection.value, request.signal)

@@ -19,6 +19,7 @@ const reconnectTimeoutMs = 10 * 60_000;
 const temporaryReasons: ReadonlySet<Reason> = new Set([
   'node_suspended',
   'vm_paused',
+  'fault_active',
   'guest_not_ready',
   'remote_unreachable',
 ]);

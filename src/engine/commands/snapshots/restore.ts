@@ -36,6 +36,7 @@ import { flushGuest, savedFiles } from '../../steps/saved-vm.ts';
 import { withSwitchRepair } from '../network/faults.ts';
 import { executeSnapshotWork } from './operation.ts';
 import { observeVms, type RestoreSnapshotRequest, runSnapshotCommand, snapshotPrompt } from './snapshot.ts';
+import { faultFailures } from '../../../core/plan/vm-faults.ts';
 
 const command = 'snapshot restore';
 
@@ -122,7 +123,8 @@ async function prepareDetachment(
 ): Promise<void> {
   const { name: node } = grant.record;
   if (detachedDisks(grant).length === 0 || vm?.kind !== 'running') return;
-  if (vm.paused) ports.events.emit({ kind: 'warning', node, warning: warning('sync_failed', { timedOut: false }) });
+  if (vm.paused || faultFailures(grant.record, 'script').length > 0)
+    ports.events.emit({ kind: 'warning', node, warning: warning('sync_failed', { timedOut: false }) });
   else await flushGuest(ports, grant.record, signal);
 }
 

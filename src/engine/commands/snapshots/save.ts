@@ -21,7 +21,7 @@ import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
 import { inspectDisks } from '../../steps/disks.ts';
 import { flushGuest } from '../../steps/saved-vm.ts';
 import { executeSnapshotWork, type SnapshotWork } from './operation.ts';
-import { findPaused, observeVms, runSnapshotCommand } from './snapshot.ts';
+import { findPaused, observeFaultlessVms, runSnapshotCommand } from './snapshot.ts';
 
 /** Covers the snapshot's tables, and the clusters that the guest copies as soon as it writes again. */
 const bytesPerDisk = 16 * 2 ** 20;
@@ -66,7 +66,7 @@ export async function prepareSave(
   { grants, leftovers, replaced }: AuthorizedSave,
 ): Promise<Result<PreparedSave>> {
   const affected = [...grants, ...leftovers];
-  const evidence = await observeVms(ports, affected);
+  const evidence = await observeFaultlessVms(ports, affected);
   if (!evidence.ok) return evidence;
   const halted = grants.flatMap(({ record }) => haltFailures(record.name, evidence.value.get(record.uuid)));
   if (halted.length > 0) return fail(...halted);

@@ -28,6 +28,7 @@ import {
 } from '../../runtime/mutation.ts';
 import type { EnginePorts, RunOptions } from '../../runtime/ports.ts';
 import { executeSnapshotWork } from './operation.ts';
+import { faultFailures } from '../../../core/plan/vm-faults.ts';
 
 export interface SnapshotRequest extends RunOptions {
   readonly name: string;
@@ -77,7 +78,7 @@ function deletionMutation(
     review: (state) => authorizeDelete(state, name),
     discards: ({ grants }) => grants.flatMap(({ record }) => allDataOf(record)),
     prepare: async ({ snapshot, grants }) => {
-      const evidence = await observeVms(ports, grants);
+      const evidence = await observeFaultlessVms(ports, grants);
       if (!evidence.ok) return evidence;
       // Deleting appends to a disk file, which would hide that it was truncated.
       const problems = await Promise.all(grants.map(({ record }) => checkNodeFiles(ports, record)));
@@ -147,7 +148,7 @@ export function snapshotPrompt<Reviewed extends AuthorizedSnapshot<SnapshotGrant
 /** Fails unless each VM is proven to be running or stopped. */
 export async function observeVms(
   ports: EnginePorts,
-  grants: readonly SnapshotGrant[],
+  grants: readonly Pick<SnapshotGrant, 'record'>[],
 ): Promise<Result<ReadonlyMap<Uuid, Evidence>>> {
   const records = grants.map(({ record }) => record);
   const evidence = await observeNodes(ports, records, { retry: true });
@@ -156,6 +157,17 @@ export async function observeVms(
     return vm?.kind === 'unknown' ? [unknownVmFailure(name, vm)] : [];
   });
   return failures.length > 0 ? fail(...failures) : ok(evidence);
+}
+
+/** Also refuses injected faults, because QEMU releases stalled requests when it changes a snapshot. */
+export async function observeFaultlessVms(
+  ports: EnginePorts,
+  grants: readonly Pick<SnapshotGrant, 'record'>[],
+): Promise<Result<ReadonlyMap<Uuid, Evidence>>> {
+  const evidence = await observeVms(ports, grants);
+  if (!evidence.ok) return evidence;
+  const failures = grants.flatMap(({ record }) => faultFailures(record, 'change', evidence.value.get(record.uuid)));
+  return failures.length > 0 ? fail(...failures) : evidence;
 }
 
 /** Selects the guests that have run and are now paused, as an interrupted save leaves them. */

@@ -46,6 +46,7 @@ import { readBestEffortState, type BestEffortState } from '../../inspect/state.t
 import { observeNodes, shareWarnings } from '../../inspect/vms.ts';
 import { vmTarget } from '../../runtime/context.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
+import { vmFaults } from '../../../core/plan/vm-faults.ts';
 
 export interface StatusQuery {
   readonly scope: readonly string[] | null;
@@ -213,6 +214,9 @@ async function nodeStatus(
   const isClosed = !hasInternet(spec) && !openVms.includes(instance.uuid);
   const openWarnings = hasInternet(spec) || isClosed ? [] : [warning('closed_node_open', { node: record.name })];
   const failedSteps = failedStepNames(record.provisioning);
+  const faults = vmFaults(instance, evidence);
+  const isPausedByFault = observedState(evidence) === 'paused' && faults.some(({ kind }) => kind === 'pause');
+  const discrepancy = isPausedByFault ? null : describeDiscrepancy(record, evidence, details);
   const hasSsh = sshPort !== null && (state?.lab ?? null) !== null;
   return {
     name: record.name,
@@ -220,7 +224,7 @@ async function nodeStatus(
     recorded: recordedState(record),
     observed: observedNodeState(node),
     ended: exitKind(evidence, exitCause),
-    reason: instance === record ? describeDiscrepancy(record, evidence, details) : describeReplacementVm(evidence),
+    reason: instance === record ? discrepancy : describeReplacementVm(evidence),
     evidence,
     accelerator: machine === null ? null : { name: machine.accelerator, reason: machine.acceleratorReason },
     cpus: live?.cpus ?? spec.cpus,
@@ -233,6 +237,7 @@ async function nodeStatus(
     pid: evidence.kind === 'running' ? evidence.pid : null,
     resize: pendingResize(record),
     ...(failedSteps.length > 0 && { failedSteps }),
+    ...(faults.length > 0 && { faults }),
     guest,
     warnings: [...openWarnings, ...diskWarnings, ...(await nodeWarnings(ports, state, node))],
   };

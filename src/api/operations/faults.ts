@@ -1,0 +1,59 @@
+// Operations that inject faults into VMs, and that heal faults.
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { FaultReport } from '../../core/report/reports.ts';
+import type { DiskFault, VmFault } from '../../core/state/vm-faults.ts';
+import { type OperationContext, withPorts } from '../context.ts';
+import { type NodesRequest, selectNodes } from './nodes.ts';
+
+const maxIops = 1_000_000;
+
+interface DiskFaultRequest {
+  /** A node or a group. */
+  readonly node: string;
+  readonly disk: string;
+  readonly stall?: boolean | undefined;
+  readonly errors?: boolean | undefined;
+  readonly iops?: number | undefined;
+}
+
+export async function injectDiskFault(
+  request: DiskFaultRequest,
+  context: OperationContext,
+): Promise<Result<FaultReport>> {
+  const fault = readDiskFault(request);
+  return fault.ok ? inject(fault.value, [request.node], context) : fault;
+}
+
+function readDiskFault({ disk: path, stall, errors, iops }: DiskFaultRequest): Result<DiskFault> {
+  const disk = path.replace(/(?<=.)\/+$/u, '');
+  if ([stall, errors, iops !== undefined].filter(Boolean).length !== 1)
+    return fail(failure('usage_error', { problem: 'a disk fault needs exactly one of --stall, --errors and --iops' }));
+  if (iops === undefined) return ok({ kind: stall === true ? 'disk_stall' : 'disk_errors', disk });
+  if (Number.isInteger(iops) && iops >= 1 && iops <= maxIops) return ok({ kind: 'disk_iops', disk, iops });
+  return fail(failure('usage_error', { problem: `--iops ${iops}: expected a whole number from 1 to ${maxIops}` }));
+}
+
+export function pause(
+  { nodes }: { readonly nodes: readonly string[] },
+  context: OperationContext,
+): Promise<Result<FaultReport>> {
+  return inject({ kind: 'pause' }, nodes, context);
+}
+
+async function inject(
+  fault: VmFault,
+  nodes: readonly string[],
+  context: OperationContext,
+): Promise<Result<FaultReport>> {
+  const scope = await selectNodes({ nodes }, context);
+  if (!scope.ok) return scope;
+  const { injectFault } = await import('../../engine/commands/nodes/faults.ts');
+  return withPorts(context, (ports) => injectFault(ports, fault, { scope: scope.value, signal: context.signal }));
+}
+
+export async function heal(request: NodesRequest, context: OperationContext): Promise<Result<FaultReport>> {
+  const scope = await selectNodes(request, context);
+  if (!scope.ok) return scope;
+  const { healAllFaults } = await import('../../engine/commands/nodes/faults.ts');
+  return withPorts(context, (ports) => healAllFaults(ports, { scope: scope.value, signal: context.signal }));
+}
