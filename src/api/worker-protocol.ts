@@ -16,6 +16,7 @@ export type WorkerOperation =
   | 'restart'
   | 'suspend'
   | 'resume'
+  | `fault ${'disk' | 'pause' | 'heal'}`
   | 'destroy'
   | 'purge'
   | 'exec'

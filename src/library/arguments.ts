@@ -9,6 +9,7 @@ const text: Rule = ['a non-empty string', (value) => isText(value) && value !== 
 const flag: Rule = ['true or false', (value) => typeof value === 'boolean'];
 const callback: Rule = ['a function', (value) => typeof value === 'function'];
 const amount: Rule = ['a number of at least 0', (value) => Number.isFinite(value) && Number(value) >= 0];
+const count: Rule = ['a whole number of at least 1', (value) => Number.isSafeInteger(value) && Number(value) >= 1];
 const list: Rule = [
   'a non-empty array of strings',
   (value) => Array.isArray(value) && value.length > 0 && Array.from(value).every(isText),
@@ -21,12 +22,14 @@ const rules = {
   cwd: text,
   delayMs: amount,
   deletePersistent: flag,
+  disk: text,
   diskOnly: flag,
   disposeOnExit: flag,
   env: [
     'an object with string values',
     (value) => isRecord(value) && Object.values(value).every((each) => each === undefined || isText(each)),
   ],
+  errors: flag,
   expectPlan: text,
   file: ['a path', (value) => isText(value) && value !== '' && value !== '-'],
   force: flag,
@@ -35,6 +38,7 @@ const rules = {
   home: text,
   image: text,
   input: ['a string or a Uint8Array', (value) => typeof value === 'string' || types.isUint8Array(value)],
+  iops: count,
   keepClock: flag,
   lab: text,
   lines: [
@@ -52,7 +56,7 @@ const rules = {
   onEvent: callback,
   oneWay: flag,
   options: ['an object', isRecord],
-  parallel: ['a whole number of at least 1', (value) => Number.isSafeInteger(value) && Number(value) >= 1],
+  parallel: count,
   path: text,
   preserve: flag,
   protocol: ['tcp or udp', (value) => value === 'tcp' || value === 'udp'],
@@ -65,6 +69,7 @@ const rules = {
   signal: ['an AbortSignal', (value) => isRecord(value) && 'aborted' in value && 'addEventListener' in value],
   snapshot: text,
   source: ['serial, qemu or provision', (value) => value === 'serial' || value === 'qemu' || value === 'provision'],
+  stall: flag,
   step: text,
   sudo: flag,
   temporary: flag,

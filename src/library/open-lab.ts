@@ -50,6 +50,9 @@ const commands = {
   'network partition': { accepts: ['network', 'linkDown', 'from', 'oneWay'] },
   'network delay': { accepts: ['lossPercent', 'network'] },
   'network heal': { accepts: ['nodes', 'network'] },
+  'fault disk': { accepts: ['stall', 'errors', 'iops'] },
+  'fault pause': { accepts: [] },
+  'fault heal': { accepts: ['nodes'] },
 } satisfies { [Name in WorkerOperation]: ManifestUse<Name> & Pick<Call, 'concurrent'> & { accepts: ArgumentName[] } };
 
 /** The library loads no other layer, so the compiler checks its copy of this trait. */
@@ -100,6 +103,7 @@ function labMethods(session: Session): Public.Lab {
     node: (name) => nodeMethods(session, checked('node', name)),
     snapshots: snapshotMethods(session),
     network: networkMethods(session),
+    faults: faultMethods(session),
     dispose: () => session.dispose(),
     [Symbol.asyncDispose]: () => session.dispose(),
   };
@@ -170,6 +174,15 @@ function networkMethods(session: Session): Public.Lab['network'] {
       return (await run(session, 'network delay', options, args)).faults;
     },
     heal: async (options) => (await run(session, 'network heal', options)).faults,
+  };
+}
+
+function faultMethods(session: Session): Public.Lab['faults'] {
+  return {
+    disk: async (node, disk, options) =>
+      run(session, 'fault disk', options, { node: checked('node', node), disk: checked('disk', disk) }),
+    pause: async (nodes, options) => run(session, 'fault pause', options, { nodes: checked('nodes', nodes) }),
+    heal: (options) => run(session, 'fault heal', options),
   };
 }
 

@@ -187,6 +187,18 @@ export interface Lab extends AsyncDisposable {
     ): Promise<readonly NetworkFault[]>;
     heal(options?: NodeOptions & NetworkOptions): Promise<readonly NetworkFault[]>;
   };
+  /** A disk fault or a pause ends with its VM. */
+  readonly faults: {
+    /** `disk` is a mount path, the name of a raw disk, or `/`. Replaces the disk's earlier fault. */
+    disk(
+      node: string,
+      disk: string,
+      options: CallOptions & ({ readonly stall: true } | { readonly errors: true } | { readonly iops: number }),
+    ): Promise<ActiveFaults>;
+    pause(nodes: readonly string[], options?: CallOptions): Promise<ActiveFaults>;
+    /** Also heals the network. */
+    heal(options?: NodeOptions): Promise<ActiveFaults>;
+  };
   /** Interrupts unfinished calls. Purges a temporary lab, and leaves any other lab as it is. */
   dispose(): Promise<void>;
 }
@@ -307,6 +319,8 @@ export interface Status {
     readonly internet?: false | undefined;
     /** The provisioning steps whose last run failed. Absent if there are none. */
     readonly failedSteps?: readonly string[] | undefined;
+    /** Absent if the VM has no injected fault. */
+    readonly faults?: readonly NodeFault[] | undefined;
     readonly warnings: readonly string[];
   }[];
   /** The ways out of the closed nodes. Absent if there are none. */
@@ -400,6 +414,18 @@ export type NetworkFault =
       readonly lossPercent: number;
       readonly network?: string;
     };
+
+/** Later versions may add kinds. */
+export type NodeFault =
+  | { readonly kind: 'pause' }
+  | { readonly kind: 'disk_stall' | 'disk_errors'; readonly disk: string }
+  | { readonly kind: 'disk_iops'; readonly disk: string; readonly iops: number };
+
+/** Nodes without a fault are omitted. */
+export interface ActiveFaults {
+  readonly nodes: readonly { readonly name: string; readonly faults: readonly NodeFault[] }[];
+  readonly network: { readonly faults: readonly NetworkFault[] };
+}
 
 /** Later versions may add kinds. */
 export type LabEvent =

@@ -42,6 +42,9 @@ const renderers: { readonly [Name in WorkerOperation]: Renderer<Name> } = {
   'network partition': unchanged,
   'network delay': unchanged,
   'network heal': unchanged,
+  'fault disk': unchanged,
+  'fault pause': unchanged,
+  'fault heal': unchanged,
 };
 
 export async function callOperation<Name extends WorkerOperation>(
