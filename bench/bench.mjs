@@ -28,6 +28,7 @@ const suites = [
   { groups: ['simulation'], measure: simulationRows },
   { groups: ['up', 'noop-up'], measure: upRows, bootsGuests: true },
   { groups: ['exec', 'restore', 'resume', 'clone', 'vagrant-up', 'vagrant'], measure: debianRows, bootsGuests: true },
+  { groups: ['library'], measure: libraryRows, bootsGuests: true },
   { groups: ['restore-scale'], measure: restoreScaleRows, bootsGuests: true },
   { groups: ['provision'], measure: provisionRows, bootsGuests: true },
   { groups: ['cache'], measure: cacheRows, bootsGuests: true },
@@ -190,6 +191,11 @@ function vagrantRows(paddock, vagrant) {
     row('restore --no-wait until answer', paddock.noWait, vagrant.restore),
     row('restore --no-wait until exit', paddock.noWaitExit, vagrant.restoreExit, targets.noWaitAgainstVagrant),
   ];
+}
+
+async function libraryRows() {
+  const { exec: samples, ssh: baseline } = await runProgram('library', rounds);
+  return [ratioRow('repeated exec in the library', { samples, baseline, target: targets.libraryExec })];
 }
 
 async function restoreScaleRows() {

@@ -12,6 +12,7 @@ export const targets = {
   up: { goal: 1.1, limit: 1.35 },
   noopUp: { goal: 0.9, limit: 1.25 },
   exec: { goal: 0.25, limit: 0.5 },
+  libraryExec: { goal: 1.2, limit: 2 },
   firstExec: { goal: 1.2, limit: 2 },
   restoreOrResume: { goal: 0.05, limit: 0.12 },
   clone: { goal: 0.05, limit: 0.12 },

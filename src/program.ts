@@ -15,8 +15,8 @@ export async function runWorker(): Promise<void> {
     const { reapLab } = await import('./worker/reap.ts');
     return reapLab(JSON.parse(argument) as ReapRequest, handleSignals().signal);
   }
-  const { serveCall } = await import('./worker/serve.ts');
-  await serveCall(handleSignals());
+  const { serveCalls } = await import('./worker/serve.ts');
+  await serveCalls(handleSignals());
 }
 
 /** Serves a client on another machine over the standard streams of this process. */

@@ -1,4 +1,4 @@
-// The entry point of dist/worker.cjs, which the library starts for each call.
+// The entry point of dist/worker.cjs, which the library starts for its calls.
 import { exitAfter, loadProgram } from './load-program.ts';
 import { requireSupportedNode } from './require-node.ts';
 

@@ -33,6 +33,7 @@ export { readHostsFile, rewriteScript } from '../host/network/hosts-file.ts';
 export { dropPrivileges, type RootShell, rootShell } from '../host/system/privileges.ts';
 
 export { inspectPath, listNames, runRuby, withEmptyDirectory } from '../host/files/ruby.ts';
+export { hasRequestedLock } from '../host/state/wait-queue.ts';
 export { listLinks } from '../host/files/links.ts';
 export { openCaptureFile } from '../host/network/capture-file.ts';
 export { isLeftover, newScratchPath, type ScratchLocation } from '../host/files/scratch-directory.ts';

@@ -67,6 +67,8 @@ export interface Environment extends LabLocation {
   readonly openEvents: () => Promise<EnginePorts['events']>;
   /** Defaults to a prompt on the terminal. */
   readonly approver?: EnginePorts['approver'];
+  /** The next call of this process has the same signal, and may use the same worker on a server. */
+  readonly keepsConnection?: boolean;
 }
 
 export interface Streams {

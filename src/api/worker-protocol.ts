@@ -1,4 +1,4 @@
-// The messages between the library and the worker process that runs one of its calls.
+// The messages between the library and a worker process, which runs one call at a time.
 import type { DisplayEvent } from '../core/events.ts';
 import type { RequestOf } from './operations.ts';
 
@@ -46,6 +46,8 @@ export interface WorkerRequest {
   readonly labInferred?: boolean;
   /** True if the caller answers `confirm` messages. */
   readonly canApprove: boolean;
+  /** The worker may stay for another call. */
+  readonly isShared?: boolean;
   /** The lab is purged if the caller exits. */
   readonly disposeOnExit?: boolean;
 }
@@ -64,7 +66,7 @@ export type CallerMessage =
 export type WorkerMessage =
   | { readonly kind: 'event'; readonly event: DisplayEvent }
   | { readonly kind: 'confirm'; readonly command: string; readonly lines: readonly string[] }
-  | WorkerReply;
+  | (WorkerReply & { readonly stays: boolean });
 
 export type WorkerReply =
   | { readonly kind: 'result'; readonly json: unknown }

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
 import type { ReapRequest } from '../api/worker-protocol.ts';
-import { workerPath } from './worker-client.ts';
+import { workerPath } from './worker-process.ts';
 
 export interface Reaper {
   /** The purge waits until every process that holds this pipe has exited. */

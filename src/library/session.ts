@@ -8,6 +8,10 @@ import { attempt, localError } from './error.ts';
 import type { ApprovalOptions, OpenOptions } from './public-api.ts';
 import { createDirectory, removeDirectory, type TemporaryDirectory } from './temporary-directory.ts';
 import { callWorker } from './worker-client.ts';
+import { WorkerPool } from './worker-pool.ts';
+
+/** A larger input goes through the stdin of a separate worker. */
+const maxInlineInputLength = 2 ** 20;
 
 export interface Call extends OperationCall, Omit<ApprovalOptions, 'yes'> {
   readonly readsManifest?: true;
@@ -97,6 +101,7 @@ export class Session {
   readonly #settings: Settings;
   readonly #directory: TemporaryDirectory | null;
   readonly #unfinished = new Map<AbortController, Promise<unknown>>();
+  readonly #pool = new WorkerPool();
   #isOpen = true;
   #disposal: Promise<void> | null = null;
 
@@ -147,6 +152,7 @@ export class Session {
   async #close(): Promise<void> {
     for (const stop of this.#unfinished.keys()) stop.abort();
     await Promise.allSettled(this.#unfinished.values());
+    this.#pool.clear();
     const { location, env } = this.#settings;
     if (this.#directory === null) return;
     // The purge has no listeners, because a listener that throws would interrupt it.
@@ -157,16 +163,18 @@ export class Session {
 
   #run(call: Call, signal: AbortSignal): Promise<unknown> {
     const { location, env, file, manifest, temporary, disposeOnExit, onEvent } = this.#settings;
-    const { operation, request, target } = call;
+    const { operation, request, target, input = '' } = call;
     const pipes = [this.#directory, target && target.#directory].flatMap((directory) => directory?.reaper?.pipe ?? []);
-    const [message, input] =
-      call.readsManifest === true
-        ? [{ call: { operation, request: { ...request, file, ignoresProtection: temporary } }, file }, manifest]
-        : [{ call: { operation, request } }, call.input];
-    return callWorker(
-      { ...location, ...message, disposeOnExit },
-      { env, signal, input, pipes, approve: call.approve, listeners: [onEvent, call.onEvent] },
-    );
+    const lab = { ...location, disposeOnExit };
+    const options = { env, signal, pipes, approve: call.approve, listeners: [onEvent, call.onEvent] };
+    if (call.readsManifest === true) {
+      const withManifest = { operation, request: { ...request, file, ignoresProtection: temporary } };
+      return callWorker({ ...lab, call: withManifest, file }, { ...options, input: manifest });
+    }
+    if (call.concurrent !== true || operation === 'clone' || input.length > maxInlineInputLength)
+      return callWorker({ ...lab, call: { operation, request } }, { ...options, input });
+    const inline = operation === 'exec' ? { ...request, inputBase64: Buffer.from(input).toString('base64') } : request;
+    return callWorker({ ...lab, call: { operation, request: inline } }, { ...options, pool: this.#pool });
   }
 }
 

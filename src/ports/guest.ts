@@ -154,8 +154,8 @@ export interface GuestRunOptions {
 export interface CaptureRequest {
   /** Runs in the home directory, and omits what the login shell's start-up files write to stdout. */
   readonly isInternal?: true;
-  /** Gives the command no input, instead of this process's stdin. */
-  readonly stdin?: 'none';
+  /** Gives the command no input or these bytes, instead of this process's stdin. */
+  readonly stdin?: 'none' | Uint8Array;
   readonly command: readonly string[];
   readonly signal: AbortSignal;
   readonly onOutput: (output: GuestOutput) => Promise<void>;

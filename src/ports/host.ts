@@ -65,7 +65,7 @@ export interface RelayRequest extends Omit<ProgramRequest, 'maxStdoutBytes' | 'o
   /** Sends no EOF after `stdin`. The pipe stays open until either process exits. */
   readonly keepsStdinOpen?: true;
   /** With `keepsStdinOpen`: sent once it resolves, and followed by EOF. */
-  readonly finalInput?: Promise<string>;
+  readonly finalInput?: Promise<string | Uint8Array>;
   readonly inheritsStdin?: true;
   readonly onOutput: (chunk: { readonly from: 'stdout' | 'stderr'; readonly text: string }) => Promise<void>;
   /** Receives stdout as bytes. `onOutput` then receives only stderr. */

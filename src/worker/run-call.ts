@@ -83,20 +83,25 @@ async function run(
   const environment: Environment = {
     ...location,
     selected,
+    keepsConnection: request.isShared === true,
     openEvents: () => Promise.resolve({ emit: (event) => void send(toDisplayEvent(event, commandOptions)) }),
   };
   const context = openContext(choice, environment);
   const view = { commandOptions, findManifest: () => suggestedManifest(context) };
-  const outcome = withLabDetails(await callOperation(call, context, view), {
-    command,
-    lab: selected,
-    otherProject,
-  });
-  for (const event of await finishCall(command, context)) await notify(event);
-  if (outcome.kind === 'result') return { kind: 'result', json: outcome.json };
-  const options =
-    outcome.commandOptions ?? (await failureOptions(outcome.failures, { ...view, readsManifest: needsManifest }));
-  return { kind: 'failed', error: failedOutcomeJson(outcome, options) };
+  try {
+    const outcome = withLabDetails(await callOperation(call, context, view), {
+      command,
+      lab: selected,
+      otherProject,
+    });
+    for (const event of await finishCall(command, context)) await notify(event);
+    if (outcome.kind === 'result') return { kind: 'result', json: outcome.json };
+    const options =
+      outcome.commandOptions ?? (await failureOptions(outcome.failures, { ...view, readsManifest: needsManifest }));
+    return { kind: 'failed', error: failedOutcomeJson(outcome, options) };
+  } finally {
+    await context.remote?.close();
+  }
 }
 
 export function failed(failures: readonly Failure[]): WorkerReply {

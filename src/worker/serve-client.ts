@@ -8,6 +8,7 @@ import { describeException } from '../api/open-context.ts';
 import { localOperations } from '../api/operations.ts';
 import {
   type ChunkSource,
+  hasRequestedLock,
   openChannel,
   readBanner,
   readLabKeys,
@@ -48,7 +49,10 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
     run(call) {
       const result = caller
         .awaitOperation(run(call, session))
-        .catch((error: unknown) => fail(failure('internal_error', { problem: describeException(error).problem })));
+        .catch((error: unknown) => fail(failure('internal_error', { problem: describeException(error).problem })))
+        .finally(() => {
+          if (hasRequestedLock()) client.send('retire');
+        });
       running = result;
       return result;
     },

@@ -1,6 +1,6 @@
-// Runs one library call, with an IPC channel in place of the terminal.
+// Runs library calls, with an IPC channel in place of the terminal.
 import { describeException } from '../api/open-context.ts';
-import type { CallerMessage, WorkerMessage } from '../api/worker-protocol.ts';
+import type { CallerMessage, WorkerMessage, WorkerReply, WorkerRequest } from '../api/worker-protocol.ts';
 import { failure } from '../core/errors/result.ts';
 import type { Answer, Confirmation } from '../ports/host.ts';
 import { abandonCall } from './abandon.ts';
@@ -9,31 +9,50 @@ import { failed, runCall } from './run-call.ts';
 
 const caller = new CallerLink(process.channel);
 
-/** Resolves once the reply is sent. If the caller exits, the command stops as it does after Ctrl-C. */
-export async function serveCall(stop: AbortController): Promise<void> {
-  const abort = (): void => {
-    stop.abort();
-  };
-  process.on('disconnect', abort);
-  void receive('abort', stop.signal).then(abort);
-  const message = await receive('request', stop.signal);
-  if (message === null) return;
-  const { request } = message;
-  if (request.disposeOnExit === true)
-    process.prependListener('disconnect', () => {
-      abandonCall(stop);
-    });
+/** Limits the memory that finished calls can leave attached to the signal of the process. */
+const maxCalls = 2000;
+
+/** Resolves once the last reply is sent. If the caller exits, the command stops as it does after Ctrl-C. */
+export async function serveCalls(stop: AbortController): Promise<void> {
   const { signal } = stop;
+  let request: WorkerRequest | undefined;
+  process.on('disconnect', () => {
+    if (request?.disposeOnExit === true) abandonCall(stop);
+    else stop.abort();
+  });
+  void receive('abort', signal).then(() => {
+    stop.abort();
+  });
+  let next = receive('request', signal);
+  for (let count = 1; ; count += 1) {
+    request = (await next)?.request;
+    if (request === undefined) return;
+    const reply = await answerRequest(request, signal);
+    const stays = request.isShared === true && count < maxCalls && (await isReusable(reply)) && !signal.aborted;
+    // The next request can arrive before `send` resolves.
+    next = receive('request', signal);
+    await send({ ...reply, stays });
+    if (!stays) return;
+  }
+}
+
+async function answerRequest(request: WorkerRequest, signal: AbortSignal): Promise<WorkerReply> {
   try {
     const reply = runCall(request, {
       signal,
       notify: (event) => send({ kind: 'event', event }),
       ...(request.canApprove && { approver: { confirm: (question) => confirm(question, signal) } }),
     });
-    await send(await caller.awaitOperation(reply));
+    return await caller.awaitOperation(reply);
   } catch (error) {
-    await send(failed([failure('internal_error', { problem: describeException(error).problem })]));
+    return failed([failure('internal_error', { problem: describeException(error).problem })]);
   }
+}
+
+/** The first login after `wait: false` takes the lock. */
+async function isReusable(reply: WorkerReply): Promise<boolean> {
+  const { hasRequestedLock } = await import('../api/adapters.ts');
+  return !hasRequestedLock() && (reply.kind === 'result' || reply.error.reason !== 'internal_error');
 }
 
 async function confirm({ command, lines }: Confirmation, signal: AbortSignal): Promise<Answer> {
@@ -50,13 +69,18 @@ function receive<Kind extends CallerMessage['kind']>(
   signal: AbortSignal,
 ): Promise<Extract<CallerMessage, { kind: Kind }> | null> {
   return new Promise((resolve) => {
-    if (signal.aborted) resolve(null);
-    signal.addEventListener('abort', () => {
-      resolve(null);
-    });
-    process.on('message', (message: CallerMessage) => {
-      if (message.kind === kind) resolve(message as Extract<CallerMessage, { kind: Kind }>);
-    });
+    const finish = (message: CallerMessage | null): void => {
+      if (message !== null && message.kind !== kind) return;
+      process.off('message', finish);
+      signal.removeEventListener('abort', onAbort);
+      resolve(message as Extract<CallerMessage, { kind: Kind }> | null);
+    };
+    const onAbort = (): void => {
+      finish(null);
+    };
+    process.on('message', finish);
+    signal.addEventListener('abort', onAbort);
+    if (signal.aborted) onAbort();
   });
 }
 

@@ -31,6 +31,11 @@ interface GuestCommand {
   readonly argv: readonly string[];
 }
 
+interface ExecRequest extends GuestCommand, ExecOptions {
+  /** Replaces the stdin of this process. */
+  readonly inputBase64?: string;
+}
+
 interface SessionRequest extends GuestCommand {
   /** Only `ssh` allocates a terminal. */
   readonly command: 'ssh' | 'exec';
@@ -82,12 +87,13 @@ export function overview(_request: EmptyRequest, context: OperationContext): Pro
 
 /** Runs a command on one node and captures its output. */
 export function exec(
-  { node, argv, ...options }: GuestCommand & ExecOptions,
+  { node, argv, inputBase64, ...options }: ExecRequest,
   context: OperationContext,
 ): Promise<Result<CapturedOutput>> {
   return withGuest({ node, command: 'exec' }, context, async (ports, guest) => {
     const { captureCommand } = await import('../../engine/commands/guests/exec.ts');
-    return captureCommand(ports, guest, { argv: withExecOptions(argv, options), signal: context.signal });
+    const input = inputBase64 !== undefined && { stdin: Buffer.from(inputBase64, 'base64') };
+    return captureCommand(ports, guest, { ...input, argv: withExecOptions(argv, options), signal: context.signal });
   });
 }
 

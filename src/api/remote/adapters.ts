@@ -32,6 +32,7 @@ export { retireConnection, type ServerAccess, startWorker } from '../../host/rem
 export { type ChunkSource, receiveFile, withChunkSource, withNewFile } from '../../host/remote/transfer.ts';
 export { openTunnel, type Tunnel } from '../../host/remote/tunnel.ts';
 export { readBanner } from '../../host/ssh/banner.ts';
+export { hasRequestedLock } from '../../host/state/wait-queue.ts';
 
 type Env = Environment['env'];
 

@@ -18,14 +18,30 @@ type Query = 'labExists' | 'readLabId' | 'readKeys' | 'readBanner' | 'readHistor
 
 type Answer<Name extends Query> = Awaited<ReturnType<ServerFunctions[Name]>>;
 
+type ConnectionSettings = Pick<Environment, 'env' | 'signal' | 'streams' | 'keepsConnection'>;
+
+/** Short, because sshd allows only a few sessions on one connection. */
+const keepMs = 3000;
+
+let kept: ServerConnection | undefined;
+
+export function connectTo(server: string, environment: ConnectionSettings): ServerConnection {
+  if (environment.keepsConnection !== true) return new ServerConnection(server, environment);
+  if (kept?.access.server !== server || !kept.isOpen) kept = new ServerConnection(server, environment);
+  return kept;
+}
+
 export class ServerConnection {
   readonly access: ServerAccess;
   /** The functions of the current call. The channel looks each up when the server calls it. */
   readonly #functions = new Map<string, unknown>();
   #worker: Worker | null = null;
   #hasFailed = false;
+  #isReusable: boolean;
+  #closeTimer: NodeJS.Timeout | undefined;
 
-  constructor(server: string, environment: Pick<Environment, 'env' | 'signal' | 'streams'>) {
+  constructor(server: string, environment: ConnectionSettings) {
+    this.#isReusable = environment.keepsConnection === true;
     this.access = accessTo(server, environment);
   }
 
@@ -43,6 +59,7 @@ export class ServerConnection {
   }
 
   async open(): Promise<Result<Worker>> {
+    clearTimeout(this.#closeTimer);
     if (this.#worker !== null && this.isOpen) return ok(this.#worker);
     const prepared = prepareSockets(this.access);
     if (!prepared.ok) return prepared;
@@ -82,6 +99,9 @@ export class ServerConnection {
     if (signal.aborted) abort();
     signal.addEventListener('abort', abort);
     for (const [name, implementation] of Object.entries(functions)) this.#functions.set(name, implementation);
+    this.#functions.set('retire', () => {
+      this.#isReusable = false;
+    });
     try {
       const result = (await worker.call('run', call))?.answer ?? null;
       this.#hasFailed ||= result === null;
@@ -97,7 +117,10 @@ export class ServerConnection {
     return fail(failure('remote_unreachable', { server: this.access.server, detail: 'the connection was lost' }));
   }
 
+  /** A reusable worker ends only if no further call follows soon. */
   close(): void {
-    this.#worker?.close();
+    clearTimeout(this.#closeTimer);
+    if (this.#isReusable) this.#closeTimer = setTimeout(() => this.#worker?.close(), keepMs);
+    else this.#worker?.close();
   }
 }

@@ -9,7 +9,7 @@ import { localOperations, type OperationName, type RequestOf, type ResultOf } fr
 import { installSshConfig, userSshConfig } from '../operations/connections.ts';
 import { removeKeys, retireConnection } from './adapters.ts';
 import { callServer } from './call.ts';
-import { ServerConnection } from './connection.ts';
+import { connectTo } from './connection.ts';
 import { clone, importLab, up } from './creation.ts';
 import { readInventory, readSshConfig, refreshSshConfig, withRemoteGuests } from './guests.ts';
 import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from './lab.ts';
@@ -46,7 +46,7 @@ export function openRemoteCalls(environment: Environment): RemoteCalls {
   if (selected?.remote === undefined) throw new Error('the lab is not remote');
   const record = selected.remote;
   let events: Promise<EventSink> | undefined;
-  const connection = new ServerConnection(record.server, environment);
+  const connection = connectTo(record.server, environment);
   const lab = { environment, selected, record, connection, events: () => (events ??= environment.openEvents()) };
   return {
     async run(name, request, context) {

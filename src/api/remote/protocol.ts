@@ -117,5 +117,14 @@ export interface TransferFunctions {
   download(sizeBytes: number): Promise<Result<void>>;
 }
 
+interface ConnectionFunctions {
+  /** The worker must not be kept for a later command. */
+  retire(): void;
+}
+
 /** A call offers only the functions that its operation needs. */
-export type ClientFunctions = ProjectFunctions & UserFunctions & ConsoleFunctions & TransferFunctions;
+export type ClientFunctions = ConnectionFunctions &
+  ProjectFunctions &
+  UserFunctions &
+  ConsoleFunctions &
+  TransferFunctions;

@@ -22,7 +22,8 @@ const accessFiles = [
 ];
 
 const marker = 'paddock: login files';
-const list = `LC_ALL=C exec ls -niL --full-time ${[...sessionFiles, ...accessFiles].join(' ')} 2>/dev/null`;
+const ls = `ls -niL --full-time ${[...sessionFiles, ...accessFiles].join(' ')} 2>/dev/null`;
+const list = `LC_ALL=C exec ${ls}`;
 
 /** Shell text that lists the inode, size and time of each login file, and ends the shell. */
 export const listLoginFiles = `echo '${marker}'; ${list}`;
@@ -36,6 +37,18 @@ export function withLoginFiles(script: string): readonly string[] {
 export function splitLoginFiles(stdout: string): { readonly output: string; readonly listing: string } | null {
   const [output = '', listing] = stdout.split(`${marker}\n`);
   return listing === undefined ? null : { output, listing };
+}
+
+/**
+ * Text for the login shell that lists the login files, and exits unless it then reads a line. The command follows on its
+ * own line, so that the shell still executes it without a fork.
+ */
+export const loginGate = `echo '${marker}'; LC_ALL=C ${ls}; echo '${marker}'; read paddock_gate || exit\n`;
+
+/** Splits the output of `loginGate` from that of the start-up files. Returns null until the listing is complete. */
+export function splitLoginGate(stdout: string): ReturnType<typeof splitLoginFiles> {
+  const [before = '', listing = '', after] = stdout.split(`${marker}\n`);
+  return after === undefined ? null : { output: before + after, listing };
 }
 
 /** Shell text that runs a script, and then prints the login files as they were before it and as they are after it. */

@@ -38,6 +38,8 @@ interface SshSession {
   readonly command: readonly string[] | null;
   /** One of Paddock's own commands. It starts in the home directory, and a marker precedes its output. */
   readonly isInternal?: boolean;
+  /** Shell text that precedes a user's command. */
+  readonly prelude?: string;
   /** Allocates a pseudo-terminal. */
   readonly terminal: boolean;
   readonly connectTimeoutSeconds: number;
@@ -54,7 +56,7 @@ const keepAlive = ['-o', 'ServerAliveInterval=15', '-o', 'ServerAliveCountMax=4'
  * connection, but login shells do not.
  */
 export function sshArgv(connection: SshConnection, files: SshFiles, session: SshSession): readonly string[] {
-  const prefix = session.isInternal === true ? `${endStartup}; exec ` : '';
+  const prefix = session.isInternal === true ? `${endStartup}; exec ` : (session.prelude ?? '');
   return [
     ...connectionArgs(connection, files),
     '-o',

@@ -27,6 +27,7 @@ import {
   toCheckFailure,
   verifyCheckOutput,
 } from './exec.ts';
+import type { GatedRun } from './gated-session.ts';
 import {
   createTicket,
   deleteFile,
@@ -72,6 +73,8 @@ interface PooledCommand {
   /** With this handler, the command falls back to a spare connection. */
   readonly onFailedLogin?: GuestRunOptions['onFailedLogin'];
   readonly run: (target: GuestTarget & SshConnection) => Promise<Result<number>>;
+  /** Tried before `run`, if a connection is idle. */
+  readonly runGated?: GatedRun | null;
 }
 
 /** Runs a command over a pooled connection. Returns its exit status, or 255 if the connection failed. */
@@ -82,6 +85,8 @@ export async function runPooled(
 ): Promise<Result<number>> {
   const prefix = poolPrefix(deps, target.uuid);
   if (prefix === null) return command.run(target);
+  const gated = await runThroughGate(deps, { target, prefix }, command);
+  if (gated !== null) return gated;
   const { signal } = command;
   const { result, connection } = await acquire(deps, {
     target,
@@ -96,9 +101,7 @@ export async function runPooled(
     const listing = command.listing?.();
     if (listing !== undefined && loginFingerprint(deps, target, listing) === connection.stamp)
       listedAtMs.set(connection.socket, deps.clock.monotonicMs());
-    // After a signal, the command may still be running in the guest.
-    if (exit.ok && exit.value < 128) await release(deps, prefix, connection);
-    else await close(deps, connection.socket);
+    await releaseAfter(deps, prefix, connection, exit);
     return exit;
   }
   if (signal.aborted && command.streams === 'inherited') return ok(exitStatusAfterAbort(signal));
@@ -108,6 +111,39 @@ export async function runPooled(
   if (!result.ok || result.value.exitStatus !== sshErrorStatus) return command.run(target);
   await command.onError(`${result.value.stderr.trimEnd()}\n`, 'no_login');
   return ok(sshErrorStatus);
+}
+
+/** Returns null if the command has not run. A separate probe then decides about a connection that is still open. */
+async function runThroughGate(
+  deps: GuestDependencies,
+  { target, prefix }: Pick<Probe, 'target' | 'prefix'>,
+  command: PooledCommand,
+): Promise<Result<number> | null> {
+  const { runGated = null } = command;
+  if (runGated === null) return null;
+  const connection = takeIdle(prefix);
+  if (connection === null) return null;
+  const { socket, stamp } = connection;
+  listedAtMs.delete(socket);
+  const unusable = new AbortController();
+  const gate = {
+    isCurrent: (listing: string) => loginFingerprint(deps, target, listing) === stamp,
+    timeoutMs: reuseTimeoutMs,
+    maxOutputLength: maxProbeOutputBytes,
+    giveUp: () => {
+      unusable.abort();
+    },
+    signal: AbortSignal.any([command.signal, unusable.signal]),
+  };
+  const connected = { ...target, control: { socket, mode: 'reuse' } } as const;
+  const exit = await closeOnAbort(deps, socket, gate.signal, () => runGated(connected, gate));
+  if (exit === null) {
+    await release(deps, prefix, connection);
+    return null;
+  }
+  await reportIfLost(deps, { target, socket }, command, exit);
+  await releaseAfter(deps, prefix, connection, exit);
+  return exit;
 }
 
 /** Reports a failed login, and runs the command over a spare connection. Returns null if it has not run. */
@@ -249,9 +285,18 @@ async function runOnSocket(
     commandResult,
     command.streams === 'inherited' ? closeIfKilled(deps, socket, commandResult) : null,
   ]);
+  await reportIfLost(deps, { target, socket }, command, exit);
+  return exit;
+}
+
+async function reportIfLost(
+  deps: GuestDependencies,
+  { target, socket }: { readonly target: GuestTarget; readonly socket: string },
+  command: PooledCommand,
+  exit: Result<number>,
+): Promise<void> {
   if (exit.ok && exit.value === sshErrorStatus && !(await sendControl(deps, socket, 'check')))
     await command.onError(`The connection to ${target.name} was lost.\n`, 'lost');
-  return exit;
 }
 
 /** The connection's process holds a session's streams open even after the session's own ssh has been killed. */
@@ -403,6 +448,16 @@ function readKeyFile(
   } catch {
     return null;
   }
+}
+
+/** After a signal, the command may still be running in the guest. */
+function releaseAfter(
+  deps: GuestDependencies,
+  prefix: string,
+  connection: PooledConnection,
+  exit: Result<number>,
+): Promise<void> {
+  return exit.ok && exit.value < 128 ? release(deps, prefix, connection) : close(deps, connection.socket);
 }
 
 async function release(deps: GuestDependencies, prefix: string, connection: PooledConnection): Promise<void> {

@@ -126,7 +126,8 @@ export async function captureInGuest(
   const request: RelayRequest = {
     ...sshRequest(deps, target, command, { isInternal }),
     timeoutMs: sessionTimeoutMs,
-    ...(deps.terminal.stdin || run.stdin === 'none' ? {} : { inheritsStdin: true }),
+    ...(deps.terminal.stdin || run.stdin !== undefined ? {} : { inheritsStdin: true }),
+    ...(typeof run.stdin === 'object' && { stdin: run.stdin }),
     signal,
     onOutput,
   };
@@ -342,11 +343,11 @@ export function sshRequest(
   deps: GuestDependencies,
   target: GuestTarget,
   command: readonly string[],
-  { connectTimeoutSeconds = defaultConnectTimeoutSeconds, isInternal = true } = {},
+  { connectTimeoutSeconds = defaultConnectTimeoutSeconds, isInternal = true, prelude = '' } = {},
 ): Pick<ProgramRequest, 'executable' | 'arguments' | 'packages' | 'cwd' | 'accept'> {
   return {
     executable: 'ssh',
-    arguments: sshArgv(target, sshFiles, { command, isInternal, terminal: false, connectTimeoutSeconds }),
+    arguments: sshArgv(target, sshFiles, { command, isInternal, prelude, terminal: false, connectTimeoutSeconds }),
     packages: 'openssh-client',
     cwd: deps.keysDirectory,
     accept: anyExitStatus,

@@ -6,6 +6,7 @@ import { searchPath } from '../system/exec.ts';
 import { checkPooled, type ConnectionDependencies, disconnect, keepOldConnection, runPooled } from './connections.ts';
 import { copyFiles } from './copy.ts';
 import { assembleScript, captureInGuest, checkGuestTools, provisionGuest, runGuestScript, runInGuest } from './exec.ts';
+import { gatedCapture } from './gated-session.ts';
 import { ensureControlKey, ensureLoginKey, pinHostKeys } from './keys.ts';
 import { tryNewLogin } from './new-login.ts';
 import { proxyThroughGuest } from './proxy.ts';
@@ -43,6 +44,7 @@ export function createGuest(deps: ConnectionDependencies): Guest {
           return run.onOutput({ from: 'stderr', text });
         },
         run: (connected) => captureInGuest(deps, connected, run),
+        runGated: gatedCapture(deps, run),
       }),
     disconnect: (uuid) => disconnect(deps, uuid),
     runScript: (target, run) => runGuestScript(deps, target, run),

@@ -10,10 +10,18 @@ import { limitHeapGrowth } from '../system/resources.ts';
 /** The shortest refresh interval that proper-lockfile allows. */
 const refreshMs = 1000;
 
+let hasRequested = false;
+
+/** Such a process must exit after its command, because only that frees a lock whose release has failed. */
+export function hasRequestedLock(): boolean {
+  return hasRequested;
+}
+
 export function createWaitQueue(layout: Pick<Layout, 'absolute'>): LockQueue {
   const directory = layout.absolute(labDirectories.waiting);
   return {
     async tryEnter(epoch) {
+      hasRequested = true;
       // A command that asks for the lock changes the lab and may run for a long time, so cap its memory from here on.
       limitHeapGrowth();
       try {

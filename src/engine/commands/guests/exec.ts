@@ -147,14 +147,14 @@ export interface CapturedOutput {
 export async function captureCommand(
   { guest }: Pick<EnginePorts, 'guest'>,
   target: GuestTarget,
-  { argv, signal }: { readonly argv: readonly string[]; readonly signal: AbortSignal },
+  { argv, ...request }: { readonly argv: readonly string[] } & Pick<CaptureRequest, 'stdin' | 'signal'>,
 ): Promise<Result<CapturedOutput>> {
   const tail = new OutputTail(maxCapturedCharacters);
   const onOutput = (output: GuestOutput): Promise<void> => {
     tail.add(output);
     return Promise.resolve();
   };
-  const exit = await runCommand({ guest }, target, { command: argv, signal, onOutput });
+  const exit = await runCommand({ guest }, target, { ...request, command: argv, onOutput });
   return exit.ok ? ok({ node: target.name, argv, exitStatus: exit.value, ...tail.finish() }) : exit;
 }
 
