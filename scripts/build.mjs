@@ -3,7 +3,7 @@
 // (worker.cjs), the worker for servers (remote-worker.cjs), and the lazily loaded chunks for the live view and the HTTP client.
 // THIRD-PARTY-NOTICES.txt covers the bundled packages.
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, existsSync, readFileSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import { existsSync, readFileSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { chmod, writeFile } from 'node:fs/promises';
 import { basename, join, dirname } from 'node:path';
 import { root } from './lib/checkout.mjs';
@@ -194,7 +194,10 @@ async function build() {
   const metafiles = bundles.map(({ metafile }) => metafile);
   await writeFile(join(dirname(loader), 'metafiles.json'), JSON.stringify(metafiles));
   await writeFile(join(root, 'dist', notices), renderNotices(root, metafiles));
-  copyFileSync(join(root, 'src', 'library', 'public-api.ts'), join(root, 'dist', 'library.d.cts'));
+  const declarations = ['public-api.ts', 'generated-types.ts'].map((name) =>
+    readFileSync(join(root, 'src', 'library', name), 'utf8'),
+  );
+  await writeFile(join(root, 'dist', 'library.d.cts'), declarations.join('\n'));
   for (const { name } of executables) await chmod(join(root, 'dist', `${name}.cjs`), 0o755);
   compile(loader);
   linkForNpx();

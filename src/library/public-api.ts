@@ -1,4 +1,4 @@
-// The public interface of the library. This file is also the package's declaration file, so it imports nothing.
+// The public interface of the library. With generated-types.ts, it forms the declaration file, so it imports nothing.
 /// <reference lib="esnext.disposable" />
 
 /** Selects a lab, as the CLI does. Starts no nodes. */
@@ -7,7 +7,7 @@ export declare function openLab(options?: OpenOptions): Promise<Lab>;
 /** The error of every failed call. `reason` belongs to the most severe of its failures. */
 export declare class PaddockError extends Error {
   private constructor();
-  /** A reason code of the CLI, such as `confirmation_required`. */
+  /** A {@link ReasonCode}, such as `confirmation_required`. */
   readonly reason: string;
   readonly failures: readonly Failure[];
   /** Suggested command lines. */
@@ -27,7 +27,7 @@ export interface Failure {
 export interface OpenOptions {
   /** The path of the manifest. */
   readonly file?: string | undefined;
-  /** The manifest itself, as YAML text or an object. */
+  /** The manifest itself, as YAML text or an object. To check an object, give it the type {@link Manifest}. */
   readonly manifest?: string | object | undefined;
   /** Replaces the manifest's default `vm_image`. Defaults to PADDOCK_IMAGE. */
   readonly image?: string | undefined;

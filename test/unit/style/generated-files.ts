@@ -3,6 +3,7 @@ import { failureTexts } from '../../../src/core/errors/catalog.ts';
 import { publishedSchemas } from '../../../src/core/report/schemas.ts';
 import { codeReference } from './code-reference.ts';
 import { commandReference } from './command-reference.ts';
+import { libraryTypes } from './library-types.ts';
 
 /** The contents of the committed generated files, by path. `npm run generate` writes them. */
 export function generatedFiles(): ReadonlyMap<string, string> {
@@ -11,6 +12,7 @@ export function generatedFiles(): ReadonlyMap<string, string> {
     ['schemas/reasons.md', reasons()],
     ['docs/commands.md', commandReference()],
     ['docs/codes.md', codeReference()],
+    ['src/library/generated-types.ts', libraryTypes()],
   ]);
 }
 
