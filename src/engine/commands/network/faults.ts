@@ -18,7 +18,6 @@ import {
 import { warning } from '../../../core/warnings/catalog.ts';
 import { labTransport, switchConfig } from '../../inspect/network.ts';
 import { type LockRequest, withLock } from '../../runtime/lock.ts';
-import type { StateSession } from '../../runtime/state-session.ts';
 import { verifyState } from '../../runtime/mutation.ts';
 import type { EnginePorts } from '../../runtime/ports.ts';
 
@@ -42,7 +41,10 @@ export type FaultChange = { readonly network?: string | undefined } & (
   | { readonly kind: 'heal'; readonly nodes: readonly string[] | null }
 );
 
-/** Commits the change, waits until the switch has applied it, and returns all active faults. */
+/**
+ * Waits until the switch has applied the change, and returns all active faults. A fault is recorded before it takes
+ * effect and until it has been removed, so `status` lists it after any interruption.
+ */
 export async function changeFaults(
   ports: EnginePorts,
   change: FaultChange,
@@ -57,13 +59,23 @@ export async function changeFaults(
     // Only a change that involves a carrier fails when a VM does not answer.
     const involved = [...(session.state.lab?.networkFaults ?? []), ...faults.value];
     const purpose = involved.some((fault) => 'linkDown' in fault) ? 'carrier' : undefined;
-    const committed = await session.commit((labState) => ({
+    const update = (labState: LabState): LabState => ({
       ...labState,
       lab: labState.lab && updateFaults(labState.lab, () => faults.value),
-    }));
-    const applied = committed.ok ? await connectSwitch(ports, session, purpose) : committed;
-    return applied.ok ? ok({ faults: faults.value }) : applied;
+    });
+    const commit = (): Promise<Result<unknown>> => session.commit(update);
+    const apply = (): Promise<Result<void>> =>
+      ports.labSwitch.connect(session, switchConfig(ports, update(session.state)), purpose);
+    for (const step of isRemoval(change) ? [apply, commit] : [commit, apply]) {
+      const done = await step();
+      if (!done.ok) return done;
+    }
+    return ok({ faults: faults.value });
   });
+}
+
+function isRemoval(change: FaultChange): boolean {
+  return change.kind === 'heal' || (change.kind === 'delay' && change.delayMs === 0 && change.lossPercent === 0);
 }
 
 function planFaults(ports: EnginePorts, state: LabState | null, change: FaultChange): Result<readonly NetworkFault[]> {
@@ -166,13 +178,15 @@ interface Repair {
   readonly lacksHost: boolean;
 }
 
-async function repairSwitch(ports: EnginePorts, request: LockRequest): Promise<Result<Repair>> {
+export async function repairSwitch(ports: EnginePorts, request: LockRequest): Promise<Result<Repair>> {
   const before = await inspectSwitch(ports);
   const broken = before?.pending ?? [];
   const hadNoGateway = before?.gateway?.connected === false ? before.gateway.nodes : [];
   if (broken.length + hadNoGateway.length === 0 && before?.hostConnected !== false)
     return ok({ broken, hadNoGateway, remaining: [], lacksHost: false });
-  const connected = await withLock(ports, request, (session) => connectSwitch(ports, session, 'gateway'));
+  const connected = await withLock(ports, request, (session) =>
+    ports.labSwitch.connect(session, switchConfig(ports, session.state), 'gateway'),
+  );
   if (!connected.ok) return connected;
   const after = await inspectSwitch(ports);
   return ok({ broken, hadNoGateway, remaining: after?.pending ?? [], lacksHost: after?.hostConnected === false });
@@ -184,12 +198,4 @@ async function inspectSwitch(ports: EnginePorts): Promise<SwitchStatus | null> {
   const config = switchConfig(ports, state.value);
   // A command that holds the lock may be about to connect its own nodes.
   return ports.labSwitch.inspect({ ...config, members: config.members.filter(({ isStarting }) => !isStarting) });
-}
-
-function connectSwitch(
-  ports: EnginePorts,
-  session: StateSession,
-  purpose?: 'carrier' | 'gateway',
-): Promise<Result<void>> {
-  return ports.labSwitch.connect(session, switchConfig(ports, session.state), purpose);
 }

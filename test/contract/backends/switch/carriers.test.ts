@@ -27,7 +27,9 @@ test('a carrier is set only when it may differ, and until the VM has confirmed i
   expect((await json('network heal')).reason).toBe('vm_refused');
   expect(await pending()).toEqual(['meta']);
   tell({});
-  expect(await linksSetBy('up')).toEqual(['meta nic-private up']);
+  expect((await json('status')).network.faults).toMatchObject([{ nodes: ['meta'], linkDown: true }]);
+  expect(await linksSetBy('up')).toEqual(['meta nic-private down']);
+  expect(await linksSetBy('network heal')).toEqual(['meta nic-private up']);
 
   // The link goes down without a confirmation, and the state then returns to its earlier value.
   tell({ resetOn: ['set_link'] });
