@@ -65,6 +65,7 @@ const changes = {
     plugCpus: true,
     setMemory: true,
     growDisk: true,
+    setFaults: true,
     takeSnapshot: true,
     restoreSnapshot: true,
     deleteSnapshot: true,

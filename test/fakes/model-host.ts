@@ -1,6 +1,7 @@
 import type { Uuid } from '../../src/core/base/primitives.ts';
 import type { Failure } from '../../src/core/errors/result.ts';
 import type { StepEnd } from '../../src/core/provision/launch.ts';
+import type { LinkConditions } from '../../src/core/state/network-faults.ts';
 import type { ProcessIdentity } from '../../src/core/state/process-identity.ts';
 import type { VmConfig } from '../../src/ports/backend.ts';
 
@@ -13,6 +14,8 @@ export interface ModelVm {
   awaitsMemory?: boolean;
   /** The faults in effect, by the serial number of the disk. */
   diskFaults?: ReadonlyMap<string, object>;
+  /** Absent until the switch applies a fault to the inventory NIC. */
+  link?: LinkConditions;
   /** Stands for the contents of the guest's memory. */
   memory?: string;
   /** The host ports that the VM listens on. */

@@ -9,6 +9,7 @@ import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import type { Answer, Approver } from '../../src/ports/host.ts';
 import type { LabDirectory, Layout, NodeFiles, NodeDirectory, StateStore } from '../../src/ports/state.ts';
 import { modelImages } from './model-images.ts';
+import { modelSwitch } from './model-switch.ts';
 import { createMemoryLockQueue } from './memory-lock-queue.ts';
 import { modelFrozenFiles } from './model-frozen.ts';
 import { modelGuest } from './model-guest.ts';
@@ -74,13 +75,7 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
     home: modelHome(host),
     frozen: modelFrozenFiles(host, modelLayout.absolute('bases')),
     hypervisor: modelHypervisor(host),
-    labSwitch: {
-      isMulticastInUse: () => [...host.vms.values()].some(({ config }) => config.nics[0].transport === 'multicast'),
-      inspect: async () => null,
-      connect: async () => ok(undefined),
-      stopIfUnused: async () => ok(undefined),
-      capture: async () => false,
-    },
+    labSwitch: modelSwitch(host),
     hostNetwork: {
       inspect: async () =>
         ok({

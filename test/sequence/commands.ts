@@ -1,12 +1,15 @@
 // The commands that a sequence draws from. Each has its effect on the model next to its real execution.
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { involves } from '../fakes/fault-labels.ts';
+import { faultCommands, refuseVmFaults } from './faults.ts';
 import {
   blockBytes,
   createNode,
   dataOffsets,
   deleteRetained,
   destroyNode,
+  endVm,
   hasNodes,
   isEmpty,
   type Lab,
@@ -62,7 +65,8 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: null,
     weight: 6,
     choices: (model) => ({ lab, image: image(model), nodes: [1, 2], cache: flag }),
-    apply(command, { model, lab }) {
+    apply(command, { model, lab, refuse }) {
+      refuseVmFaults({ lab, refuse });
       for (const name of node.slice(0, command.nodes))
         if (lab.nodes[name] === undefined) createNode(model, lab, name, command.image);
       for (const [name, each] of Object.entries(lab.nodes)) {
@@ -77,7 +81,8 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: 'life cycle',
     weight: 2,
     choices: () => ({ lab, node: [null, ...node], verb: ['stop', 'start', 'suspend'] }),
-    apply(command, { lab }) {
+    apply(command, { lab, refuse }) {
+      refuseVmFaults({ lab, refuse }, selected(lab, command.node));
       const nodes = selected(lab, command.node).map((name) => lab.nodes[name]);
       if (nodes.length === 0 || nodes.some(({ power }) => (power === 'running') === (command.verb === 'start')))
         return null;
@@ -109,6 +114,7 @@ export const commandKinds: Record<string, CommandKind> = {
         resized.disks[path].sizeMiB += command.byMiB;
         if (resized.disks[path].sizeMiB < model.images[path === '/' ? resized.image : 'base'].sizeMiB) return null;
       }
+      refuseVmFaults({ lab, refuse }, [command.node]);
       if (command.byMiB < 0) refuse('recreate_required');
       if (resized.power === 'suspended') refuse('node_suspended');
       return (world) => world.paddock(command.lab, `resize ${command.node}`);
@@ -122,6 +128,7 @@ export const commandKinds: Record<string, CommandKind> = {
       const extended = lab.nodes[command.node];
       const paths = command.disk === null ? added : [command.disk];
       if (extended === undefined || paths.some((path) => path in extended.disks)) return null;
+      refuseVmFaults({ lab, refuse }, [command.node]);
       if (extended.power === 'suspended') refuse('node_suspended');
       for (const path of paths) extended.disks[path] = takeDisk(lab, command.node, path);
       if (command.growsAll) for (const each of Object.values(extended.disks)) each.sizeMiB += 1;
@@ -137,6 +144,7 @@ export const commandKinds: Record<string, CommandKind> = {
     apply(command, { model, lab, refuse }) {
       const reduced = lab.nodes[command.node];
       if (reduced?.disks[command.disk] === undefined) return null;
+      refuseVmFaults({ lab, refuse }, [command.node]);
       if (reduced.power === 'suspended') refuse('node_suspended');
       lab.retained[command.node] = { ...lab.retained[command.node], [command.disk]: reduced.disks[command.disk] };
       Reflect.deleteProperty(reduced.disks, command.disk);
@@ -149,7 +157,8 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: 'copies',
     weight: 2,
     choices: () => ({ lab, node }),
-    apply(command, { model, lab }) {
+    apply(command, { model, lab, refuse }) {
+      refuseVmFaults({ lab, refuse }, [command.node]);
       const toggled = lab.nodes[command.node];
       if (toggled === undefined || toggled.power === 'suspended') return null;
       toggled.isClosed = !toggled.isClosed;
@@ -189,8 +198,12 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: 'snapshots',
     weight: 1,
     choices: (model) => ({ lab, snapshot: snapshots(model) }),
-    apply(command, { lab }) {
+    apply(command, { lab, refuse }) {
       if (!(command.snapshot in lab.snapshots)) return null;
+      refuseVmFaults(
+        { lab, refuse },
+        node.filter((name) => lab.snapshots[command.snapshot][name]),
+      );
       if (Object.values(lab.snapshots[command.snapshot]).includes(null)) lab.unlisted.push(command.snapshot);
       Reflect.deleteProperty(lab.snapshots, command.snapshot);
       return (world) => world.paddock(command.lab, `snapshot delete ${command.snapshot} --yes`);
@@ -232,6 +245,7 @@ export const commandKinds: Record<string, CommandKind> = {
     apply(command, context) {
       const nodes = readNodes(command, context);
       if (nodes === null) return null;
+      refuseVmFaults(context);
       const file = `../output/${nextNumber(context.model)}.tar.gz`;
       context.model.archive = { file, nodes };
       return (world) => world.paddock(command.lab, `export ${file} ${option('snapshot', command.snapshot)}`);
@@ -287,8 +301,9 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: 'life cycle',
     weight: 1,
     choices: (model) => ({ lab, node, image: image(model) }),
-    apply(command, { model, lab }) {
+    apply(command, { model, lab, refuse }) {
       if (!(command.node in lab.nodes)) return null;
+      refuseVmFaults({ lab, refuse }, [command.node]);
       destroyNode(lab, command.node);
       createNode(model, lab, command.node, command.image);
       provision(model, lab, command.node);
@@ -299,8 +314,9 @@ export const commandKinds: Record<string, CommandKind> = {
     feature: 'cache',
     weight: 5,
     choices: () => ({ lab, node: [null, ...node], deletePersistent: [false, true, true] }),
-    apply(command, { model, lab }) {
+    apply(command, { model, lab, refuse }) {
       const names = selected(lab, command.node);
+      refuseVmFaults({ lab, refuse }, names);
       // The manifest always has db, so a recreate of the whole lab would create it.
       if (names.length === 0 || (command.node === null && !names.includes('db'))) return null;
       for (const name of names) {
@@ -326,6 +342,7 @@ export const commandKinds: Record<string, CommandKind> = {
       const names = selected(lab, command.node);
       if (names.length === 0) return null;
       for (const name of names) destroyNode(lab, name);
+      lab.faults = lab.faults.filter((label) => !names.some((name) => involves(label, name)));
       if (!hasNodes(lab)) forgetSnapshots(lab);
       return (world) => world.paddock(command.lab, `destroy ${command.node ?? ''} --yes`);
     },
@@ -388,10 +405,12 @@ export const commandKinds: Record<string, CommandKind> = {
       for (const [name, { nodes }] of directory === 'home' ? Object.entries(model.labs) : []) {
         const names = Object.keys(nodes).filter((each) => nodes[each].power === 'running');
         for (const each of names) nodes[each].power = 'stopped';
-        if (names.length > 0) running.push([name, names.join(' ')]);
+        const force = option('force', model.labs[name].faults.length > 0);
+        for (const each of names) endVm(model.labs[name], each);
+        if (names.length > 0) running.push([name, `stop ${names.join(' ')} ${force}`]);
       }
       return async (world) => {
-        for (const [name, nodes] of running) await world.paddock(name, `stop ${nodes}`);
+        for (const [name, line] of running) await world.paddock(name, line);
         world.move(directory);
         if (directory === 'project')
           for (const name of world.createdLabs()) await world.paddock(null, `attach ${name}`);
@@ -410,13 +429,20 @@ export const commandKinds: Record<string, CommandKind> = {
         each.wasAdopted = true;
         if (each.power === 'suspended') each.power = 'stopped';
       }
-      return (world) => {
+      // The records of faults are lost with the state, and `fault heal` must work without them.
+      // Only a pause then looks like any other, which `resume` ends.
+      const paused = node.filter((name) => lab.faults.includes(`${name} vm: pause`));
+      const hadFaults = lab.faults.splice(0).length > 0;
+      return async (world) => {
         world.log.push(`# delete the state of lab ${command.lab}`);
         rmSync(join(world.labDirectory(command.lab), 'state'), { recursive: true });
-        return world.paddock(command.lab, 'recover --adopt --yes');
+        await world.paddock(command.lab, 'recover --adopt --yes');
+        if (hadFaults) await world.paddock(command.lab, 'fault heal');
+        if (paused.length > 0) await world.paddock(command.lab, `resume ${paused.join(' ')}`);
       };
     },
   },
+  ...faultCommands,
 };
 
 /** Predicts a command without changing `before`. Null if the command does not apply. */
@@ -457,6 +483,7 @@ function readNodes({ snapshot, node = null }, { lab, refuse }: Context): Nodes |
   if (entries.some(([, each]) => each === null)) refuse('snapshot_unusable');
   if (entries.some(([, each]) => each?.lacksDisk)) refuse('snapshot_damaged');
   if (entries.some(([, each]) => each?.power === 'suspended')) refuse('node_suspended');
+  if (snapshot === null) refuseVmFaults({ lab, refuse }, selected(lab, node));
   if (entries.length === 0) return null;
   const nodes = structuredClone(Object.fromEntries(entries.filter(([, each]) => each !== null)));
   // A node that is closed now is closed in its snapshots too.

@@ -12,6 +12,7 @@ import {
   statSync,
 } from 'node:fs';
 import { join, relative } from 'node:path';
+import { checkFaultsInEffect, checkListedFaults } from './faults.ts';
 import { isEmpty, type Lab, labNames, type Model } from './model.ts';
 import type { World } from './world.ts';
 
@@ -27,14 +28,20 @@ export async function checkLabs(world: World, model: Model, checked: Set<string>
   for (const [name, lab] of Object.entries(model.labs)) {
     const nodes = Object.keys(lab.nodes).sort();
     const running = nodes.filter((node) => lab.nodes[node].power === 'running');
-    const vms = world
-      .vmsOf(name)
-      .map(({ config, state }) => (state === 'running' ? config.name : `${config.name} (paused)`));
+    const vms = world.vmsOf(name).map(({ config }) => config.name);
     assert.deepEqual(vms.sort(), running, `lab ${name} runs [${vms}] instead of [${running}]`);
+    checkFaultsInEffect(world, name, lab);
     const directory = world.labDirectory(name);
     if (isEmpty(lab) || !isNew(checked, [lab, listFiles(directory).map(stamp), listFiles(world.paths.cache)])) continue;
-    const check = () => checkDisks(world, name, lab, checked);
-    await (running.length === nodes.length ? check() : whileStarted(world, name, check));
+    await checkListedFaults(world, name, lab);
+    const check = () => {
+      checkFaultsInEffect(world, name, lab);
+      return checkDisks(world, name, lab, checked);
+    };
+    const stopped = nodes.filter((node) => !running.includes(node));
+    // A start refuses a node whose VM has a fault.
+    const line = lab.faults.length === 0 ? 'start' : `start ${stopped.join(' ')}`;
+    await (stopped.length === 0 ? check() : whileStarted(world, name, line, check));
   }
 }
 
@@ -67,13 +74,13 @@ async function checkDisks(world: World, name: string, lab: Lab, checked: Set<str
 }
 
 /** A start repairs a lab, which would hide faults from later commands. It therefore acts on a copy at the same path. */
-async function whileStarted(world: World, lab: string, check: () => Promise<void>): Promise<void> {
+async function whileStarted(world: World, lab: string, line: string, check: () => Promise<void>): Promise<void> {
   const directory = world.labDirectory(lab);
   const original = join(world.root, 'original');
   const vms = new Map(world.host.vms);
   renameSync(directory, original);
   copyDirectory(original, directory);
-  await world.paddock(lab, 'start');
+  await world.paddock(lab, line);
   await check();
   world.log.pop();
   world.host.vms = vms;

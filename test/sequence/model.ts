@@ -1,4 +1,5 @@
 // What the manual promises about labs, as plain data. It shares no code with the source, and knows no layer or template.
+import { involves, isVmFault } from '../fakes/fault-labels.ts';
 
 export const blockBytes = 4096;
 const minSizeMiB = 16;
@@ -70,6 +71,8 @@ export interface Lab {
   unlisted: string[];
   /** After an adoption, Paddock may ask for guest setup before it saves a running node or commits an image. */
   awaitsSetup: boolean;
+  /** The sorted labels of its faults. */
+  faults: string[];
 }
 
 export interface Model {
@@ -108,6 +111,7 @@ export function newLab(nodes: Nodes = {}): Lab {
     snapshots: {},
     unlisted: [],
     awaitsSetup: false,
+    faults: [],
   };
 }
 
@@ -138,6 +142,11 @@ export function restoreNode(lab: Lab, name: string, saved: Node): void {
   lab.retained[name] = { ...lab.retained[name], ...lab.nodes[name].disks };
   for (const path of Object.keys(saved.disks)) takeDisk(lab, name, path);
   lab.nodes[name] = saved;
+  endVm(lab, name);
+}
+
+export function endVm(lab: Lab, name: string): void {
+  lab.faults = lab.faults.filter((label) => !(isVmFault(label) && involves(label, name)));
 }
 
 export function destroyNode(lab: Lab, name: string): void {

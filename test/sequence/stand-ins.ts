@@ -14,6 +14,7 @@ import { system } from '../../src/host/system/platform.ts';
 import { modelGuest } from '../fakes/model-guest.ts';
 import { type ModelHost, modelHost } from '../fakes/model-host.ts';
 import { modelHypervisor } from '../fakes/model-hypervisor.ts';
+import { modelSwitch } from '../fakes/model-switch.ts';
 import type { QemuIo } from './qemu-io.ts';
 
 /** Above the largest pid of Linux, so that no stand-in can be mistaken for a process. */
@@ -33,12 +34,7 @@ export function installStandIns(io: QemuIo): ModelHost {
     const real = qemuHypervisor({ ...qemuHost, programs: withCachedInfo(qemuHost.programs, answers) });
     return standInHypervisor(real, host, processes.self());
   });
-  replace(supervisor, 'createLabSwitch', () => ({
-    isMulticastInUse: () => false,
-    inspect: async () => null,
-    connect: async () => ok(undefined),
-    stopIfUnused: async () => ok(undefined),
-  }));
+  replace(supervisor, 'createLabSwitch', () => modelSwitch(host));
   return host;
 }
 
@@ -82,7 +78,7 @@ function withCachedInfo(programs, answers) {
 const processMethods =
   `features probeAccelerator cachedAccelerator checkNameServer listVms replacedDisks observe inspectVm
   readExitCause discard cont stop pause terminate forwardPorts listForwards routedSshPorts memoryBlockers plugCpus setMemory
-  shareServer launchShare stopShares servedShares`.split(/\s+/u);
+  shareServer launchShare stopShares servedShares setFaults`.split(/\s+/u);
 
 function standInHypervisor(real, host, self) {
   const model = modelHypervisor(host);
@@ -130,6 +126,8 @@ function standInGuest(real, host, io) {
   async function callGuest(method, target, ...args) {
     const vm = host.vms.get(target.uuid);
     assert.equal(vm?.state, 'running', `${method} is called on ${target.name}, which is not running`);
+    const isBlocked = [...(vm.diskFaults?.values() ?? [])].some(({ kind }) => kind !== 'disk_iops');
+    assert(!isBlocked, `${method} is called on ${target.name}, which has a stalled or failing disk`);
     const before = (await io.readDocument(vm.config.rootDisk)) ?? { marker: [], evidence: [] };
     const guests = new Map([[target.uuid, before.marker]]);
     const steps = {

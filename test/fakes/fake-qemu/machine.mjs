@@ -44,6 +44,8 @@ export class Machine {
         return [{ name: 'quit' }];
       case 'query-chardev':
         return [this.#consoleFacts()];
+      case 'query-block':
+        return [];
       case 'set_link':
         journal({ event: 'link', name: this.name, device: given.name, up: given.up });
         return {};

@@ -32,6 +32,13 @@ test('a fault affects one network', async () => {
   expect(await reaches('192.168.1.2')).toBe(true);
 });
 
+test('a cut separates a pair', async () => {
+  await check('network partition a --from b --one-way --network dmz');
+  expect([await reaches('10.10.10.11'), await reaches('192.168.1.2')]).toEqual([true, false]);
+  await check('network heal b');
+  expect(await reaches('192.168.1.2')).toBe(true);
+});
+
 test('a link goes down and up', async () => {
   const isDown = async () => (await runGuest('b', 'ip -o link')).stdout.includes('NO-CARRIER');
   await check('network partition b --network dmz --link-down');

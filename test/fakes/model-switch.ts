@@ -1,0 +1,29 @@
+// The switch of a model host. Each VM keeps the conditions that its inventory NIC was last given, as `link`.
+import { isDeepStrictEqual } from 'node:util';
+import { ok } from '../../src/core/errors/result.ts';
+import type { LabSwitch, SwitchConfig } from '../../src/ports/network.ts';
+import type { ModelHost, ModelVm } from './model-host.ts';
+
+const faultless = { partition: 0, delayMs: 0, lossPercent: 0 };
+const linkOf = (vm: ModelVm) => vm.link ?? faultless;
+
+export function modelSwitch(host: ModelHost): LabSwitch {
+  const outdated = ({ members }: SwitchConfig) =>
+    members
+      .map(({ vm, conditionsOn }) => ({ vm: host.vms.get(vm.uuid), link: conditionsOn('inventory') }))
+      .filter(({ vm, link }) => vm !== undefined && !isDeepStrictEqual(linkOf(vm), link));
+  return {
+    isMulticastInUse: () => [...host.vms.values()].some(({ config }) => config.nics[0].transport === 'multicast'),
+    /** The model has no process to report, unless a link needs a repair. */
+    async inspect(config) {
+      const pending = outdated(config).map(({ vm }) => vm.config.name);
+      return pending.length === 0 ? null : { state: 'running', pid: 1, pending };
+    },
+    async connect(_lock, config) {
+      for (const { vm, link } of outdated(config)) vm.link = link;
+      return ok(undefined);
+    },
+    stopIfUnused: async () => ok(undefined),
+    capture: async () => false,
+  };
+}
