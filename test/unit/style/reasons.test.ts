@@ -16,6 +16,7 @@ import { nodeSelectionTexts } from '../../../src/core/errors/node-selection.ts';
 import { planTexts } from '../../../src/core/errors/plan.ts';
 import { qemuTexts } from '../../../src/core/errors/backend.ts';
 import { cloneTexts } from '../../../src/core/errors/clone.ts';
+import { faultTexts } from '../../../src/core/errors/fault.ts';
 import { remoteTexts } from '../../../src/core/errors/remote.ts';
 import { shareTexts } from '../../../src/core/errors/share.ts';
 import { savedVmTexts, snapshotTexts } from '../../../src/core/errors/snapshot.ts';
@@ -24,6 +25,7 @@ import { stateTexts } from '../../../src/core/errors/state.ts';
 const stages = [
   cliTexts,
   cloneTexts,
+  faultTexts,
   diskTexts,
   engineTexts,
   guestTexts,
