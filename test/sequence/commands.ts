@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { involves } from '../fakes/fault-labels.ts';
-import { faultCommands, refuseVmFaults } from './faults.ts';
+import { faultCommands, hasVmFault, refuseVmFaults } from './faults.ts';
 import {
   blockBytes,
   createNode,
@@ -200,6 +200,8 @@ export const commandKinds: Record<string, CommandKind> = {
     choices: (model) => ({ lab, snapshot: snapshots(model) }),
     apply(command, { lab, refuse }) {
       if (!(command.snapshot in lab.snapshots)) return null;
+      // The model does not know whether a kept disk of a recreated node still holds the snapshot.
+      if (node.some((name) => lab.snapshots[command.snapshot][name] === null && hasVmFault(lab, name))) return null;
       refuseVmFaults(
         { lab, refuse },
         node.filter((name) => lab.snapshots[command.snapshot][name]),

@@ -103,7 +103,11 @@ function addFaults(lab: Lab, labels: readonly string[]): void {
 
 /** Predicts the refusal of a command that needs or saves these guests. */
 export function refuseVmFaults({ lab, refuse }, names = node): void {
-  if (lab.faults.some((label) => isVmFault(label) && names.includes(nodeOf(label)))) refuse('fault_active');
+  if (names.some((name) => hasVmFault(lab, name))) refuse('fault_active');
+}
+
+export function hasVmFault(lab: Lab, name: string): boolean {
+  return lab.faults.some((label) => isVmFault(label) && nodeOf(label) === name);
 }
 
 /** The VMs and the switch have exactly the predicted faults. */

@@ -65,9 +65,11 @@ function relay(client: Socket, qemu: Socket, plan: Plan): void {
     qemu.destroy();
   };
   for (const socket of [client, qemu]) socket.on('error', hangUp).on('close', hangUp);
+  // readline emits the errors of its input again.
+  const linesOf = (input: Socket) => createInterface({ input }).on('error', hangUp);
   /** The commands that QEMU has not answered yet, by their ids. */
   const pending = new Map<string, MonitorFault | null>();
-  createInterface({ input: client }).on('line', (line) => {
+  linesOf(client).on('line', (line) => {
     const { id = '', execute } = JSON.parse(line) as Message;
     const isMeant = execute === plan.command;
     const trouble = isMeant ? (plan.troubles.shift() ?? null) : null;
@@ -76,7 +78,7 @@ function relay(client: Socket, qemu: Socket, plan: Plan): void {
     else qemu.write(`${line}\n`);
     if (isMeant && trouble !== 'hold' && trouble !== 'refuse') pending.set(id, trouble);
   });
-  createInterface({ input: qemu }).on('line', (line) => {
+  linesOf(qemu).on('line', (line) => {
     const { id = '', return: done } = JSON.parse(line) as Message;
     const trouble = pending.get(id);
     if (trouble !== undefined && done !== undefined) plan.carriedOut += 1;
