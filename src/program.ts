@@ -1,6 +1,5 @@
 // Connects the CLI to the signals and streams of the process.
 import { setMaxListeners } from 'node:events';
-import type { ReapRequest } from './api/worker-protocol.ts';
 import { runCli } from './cli/run.ts';
 
 /** Runs a command line in this process and returns its exit status. This is the entry point of dist/program.cjs. */
@@ -13,7 +12,7 @@ export async function runWorker(): Promise<void> {
   const [argument] = process.argv.slice(2);
   if (argument !== undefined) {
     const { reapLab } = await import('./worker/reap.ts');
-    return reapLab(JSON.parse(argument) as ReapRequest, handleSignals().signal);
+    return reapLab(argument, handleSignals().signal);
   }
   const { serveCalls } = await import('./worker/serve.ts');
   await serveCalls(handleSignals());

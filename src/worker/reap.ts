@@ -9,7 +9,8 @@ const pollMs = 200;
 /** A server may be unreachable for a moment. After the last attempt, the lab directory remains for `paddock purge`. */
 const attemptDelaysMs = [0, 1000, 5000, 30_000];
 
-export async function reapLab({ ownerPid, ...location }: ReapRequest, signal: AbortSignal): Promise<void> {
+export async function reapLab(requestJson: string, signal: AbortSignal): Promise<void> {
+  const { ownerPid, ...location } = JSON.parse(requestJson) as ReapRequest;
   // The end of a worker thread also closes the pipe. This process gets a new parent only when the whole owner is gone.
   while (process.ppid === ownerPid) {
     if (signal.aborted || !existsSync(location.home)) return;

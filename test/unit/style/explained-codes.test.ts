@@ -47,7 +47,9 @@ describe('explain knows', () => {
       const text = read(path).replaceAll(/protocol\?: .*|\b(?:Pick|Omit|Record)<[^>]*>/gu, '');
       const names = [...captures(text, /'([\w-]+)'\s+\|/gu), ...captures(text, /\| '([\w-]+)'/gu)];
       expect(names.length).toBeGreaterThan(5);
-      expect(unexplained(names, 'label', 'outcome')).toEqual([]);
+      // The sources of `logs` are options, and appear in no result.
+      const reported = names.filter((name) => name !== 'serial' && name !== 'qemu');
+      expect(unexplained(reported, 'label', 'outcome')).toEqual([]);
     },
   );
 

@@ -7,8 +7,8 @@ import { checkout } from '../../lab/checkout.ts';
 /** Released codes that no command raises any more. */
 const neverRaised = ['command_not_available', 'not_supported_yet'];
 
-/** These directories list codes without provoking them. */
-const listsOfCodes = /^(compat\/golden|unit\/style)\//u;
+/** These paths list codes without provoking them. */
+const listsOfCodes = /^(compat\/golden|unit\/style)\/|^library\/generated-types\.ts$/u;
 
 function textOf(directory: string): string {
   return readdirSync(join(checkout, directory), { recursive: true, encoding: 'utf8' })
