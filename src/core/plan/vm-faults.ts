@@ -34,7 +34,7 @@ function diskOf(fault: VmFault): string | null {
 }
 
 const prevents = {
-  /** The user's own session, which may use a faulty data disk on purpose. */
+  /** A check that needs only the root disk, or the user's session, which may use a faulty data disk on purpose. */
   login: (fault) => fault.kind === 'pause' || (fault.kind !== 'disk_iops' && fault.disk === rootDiskPath),
   /** Paddock's scripts and the user's steps, which can touch every disk. */
   script: (fault) => fault.kind !== 'disk_iops',

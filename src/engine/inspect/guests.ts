@@ -60,7 +60,7 @@ async function probeGuest(
 ): Promise<GuestAnswer> {
   const { guest } = ports;
   if (state === null || state.lab === null) return unreachable([]);
-  const target = guestTarget(record);
+  const target = guestTarget(record, 'login');
   if (!target.ok) return unreachable(target.failures);
   let observed = await guest.check(target.value);
   if (

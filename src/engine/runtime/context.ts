@@ -128,8 +128,8 @@ export function vmTarget(layout: Layout, record: NodeRecord): VmTarget {
 }
 
 /** Returns the SSH endpoint for Paddock's own work in a guest. Fails if that work would wait for an injected fault. */
-export function guestTarget(record: NodeRecord): Result<GuestTarget> {
-  const failures = faultFailures(record, 'script');
+export function guestTarget(record: NodeRecord, work: 'script' | 'login' = 'script'): Result<GuestTarget> {
+  const failures = faultFailures(record, work);
   return failures.length > 0 ? fail(...failures) : sshEndpoint(record);
 }
 

@@ -119,6 +119,7 @@ async function healVm(
     if (vm?.kind === 'unknown') return fail(unknownVmFailure(record.name, vm));
     const removed = await removeVmFaults(ports, session, record);
     if (!removed.ok) return removed;
+    noteFailedFileSystems(ports, record);
   } else if (vm?.kind === 'running' && vm.qmp === 'ours') {
     // A state that was rebuilt has lost its records of faults.
     const removed = await removeVmFaults(ports, session, withoutVmFaults(record));
@@ -127,6 +128,14 @@ async function healVm(
   return record.vmFaults === undefined
     ? ok(undefined)
     : session.commitOutcome(updateNode(record.name, withoutVmFaults));
+}
+
+function noteFailedFileSystems({ events }: EnginePorts, record: NodeRecord): void {
+  for (const fault of vmFaults(record)) {
+    if (fault.kind !== 'disk_errors' || !fault.disk.startsWith('/')) continue;
+    const text = `${record.name}: the errors may have made ${fault.disk} read-only or shut it down. If so, restart the node`;
+    events.emit({ kind: 'note', text });
+  }
 }
 
 /** Refuses a wrong name without waiting for the lock. */

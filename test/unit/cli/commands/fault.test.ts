@@ -66,7 +66,8 @@ describe.each(['fault pause meta', 'fault disk meta /data --stall', 'fault disk 
           reason: 'fault_active',
           next: ['paddock fault heal meta'],
         });
-      expect((await cli.run('status meta --check')).answer.nodes[0].guest.problem).toContain('fault heal');
+      const { problem } = (await cli.run('status meta --check')).answer.nodes[0].guest;
+      expect(problem).toEqual(fault.includes('/data') ? null : expect.stringContaining('fault heal'));
       expect([cli.host.effects, await faultsAfter()]).toEqual([[], faults]);
     });
 
