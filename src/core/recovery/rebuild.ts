@@ -193,7 +193,8 @@ export function rebuildNodeRecord(
     const known: Resource = {
       ...resource,
       state: exists(resource) || isCommitted ? 'complete' : 'pending',
-      outputs: {},
+      // The lost state may have forbidden a reformat of the disk.
+      outputs: resource.kind === 'data_disk' && isCommitted ? { restored: true } : {},
     };
     if (resource.kind === 'host_key' && publicKey !== null) return { ...known, outputs: { publicKey } };
     return !isCommitted && mayBeReattached(created, known) ? { ...known, outputs: { reattached: true } } : known;

@@ -35,10 +35,10 @@ export function reformatBlocker(
   proof: string,
   snapshots: readonly { readonly name: string }[],
 ): string | null {
-  // Check both: the user can delete the snapshot, and rebuilt state lacks the flag.
+  // Check both: the user can delete the snapshot, and a state that an earlier release rebuilt lacks the flag.
   const wasRestored = outputs.restored === true || snapshots.some(isFromRestore);
   if (wasRestored)
-    return 'it was restored from a snapshot, was imported or had injected errors, so you must repair it manually';
+    return 'it was restored from a snapshot, imported or adopted, or had injected errors, so you must repair it manually';
   // The state calls a reformat a `reset`. `resetProof` is the damage that led to the last reformat.
   const { reset, resetProof } = outputs;
   // Each retry would fail again and add a snapshot.

@@ -22,7 +22,7 @@ export type ResourceOutputs = FileOutputs & DiskOutputs & VmOutputs & GuestOutpu
 /** Metadata about the contents of a data disk. It follows the disk from one instance to the next. */
 export type DiskMarks = Infer<typeof diskMarksSchema>;
 export const diskMarksSchema = z.strictObject({
-  /** The user restored or imported the disk, or injected errors into it, so it is never reformatted automatically. */
+  /** The user restored, imported or adopted the disk, or injected errors into it, so it is never reformatted. */
   restored: flag.exactOptional(),
   /** The file system has not been grown to fill the disk. */
   growthDue: flag.exactOptional(),

@@ -47,6 +47,16 @@ test('a link goes down and up', async () => {
   await expect.poll(() => reaches('192.168.1.2'), { timeout: 30_000 }).toBe(true);
 });
 
+test('a pause and a disk fault refuse logins until they are healed', async () => {
+  for (const line of ['fault pause b', 'fault disk b / --stall']) {
+    await check(line);
+    expect((await runJson('status b')).json.nodes[0].faults).toHaveLength(1);
+    expect((await runGuest('b', 'true')).stderr).toContain('fault heal b');
+    await check('fault heal');
+    expect((await runGuest('b', 'sync')).exit).toBe(0);
+  }
+});
+
 test('a capture reaches a file or stdout on the client', async () => {
   const captures = [
     start('network capture --network dmz -w file.pcap'),

@@ -16,6 +16,7 @@ import { modelPorts } from '../../../fakes/model-ports.ts';
 import { bringUp, lab, type Lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 import { withDocuments } from '../with-documents.ts';
 import { withProcesses } from '../../../fakes/with-processes.ts';
+import { injectFault } from '../../../../src/engine/commands/nodes/faults.ts';
 
 const guarded = oneNode.replace(
   'nodename: meta',
@@ -36,6 +37,19 @@ test('rebuilt state has the applied specs, so the next up does nothing', async (
   expect(newest(fixture)?.lab?.applied).toEqual(before?.applied);
   expect(newest(fixture)?.lab?.control).toBe(before?.control);
   expect(reasonsOf(await destroy(fixture.ports, stateRequest()))).toEqual(['node_protected']);
+});
+
+test('a damaged disk is not reformatted after the record of its injected errors was lost', async () => {
+  const made = lab();
+  await bringUp(made, oneNode);
+  valueOf(await injectFault(made.ports, { kind: 'disk_errors', disk: '/data' }, stateRequest()));
+  const fixture = withDocuments(made, []);
+  valueOf(await adopt(fixture.ports, yes));
+  fixture.host.damaged.add('data');
+  fixture.host.guests.clear();
+  const { nodes } = await bringUp(fixture, oneNode);
+  expect(nodes[0].warnings.map(({ reason }) => reason)).toContain('disk_not_reformatted');
+  expect(fixture.host.effects).not.toContain('script reset-disk meta');
 });
 
 const forwardSources = {
