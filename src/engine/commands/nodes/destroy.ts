@@ -10,7 +10,7 @@ import { readModificationTimes } from '../../inspect/disks.ts';
 import { preferOrphanFailure, requireCurrentState } from '../../inspect/orphans.ts';
 import { expectedAnswer } from '../../runtime/confirmation.ts';
 import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
-import { repairSwitch } from '../network/faults.ts';
+
 import { warnOfHostDevices } from '../network/host-link.ts';
 import {
   previewNeeds,
@@ -22,15 +22,8 @@ import {
 type DestroyCommand = 'destroy' | 'purge';
 
 /** Prompts, then deletes the selected nodes. Persistent disks are retained by default. */
-export async function destroy(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
-  const before = await ports.store.read();
-  const confirm = promptBuilder(ports, 'destroy', request);
-  const destroyed = await runLifecycleCommand(ports, { command: 'destroy', request, confirm });
-  // A node's network faults end with it, which changes the ports of its peers. `status` reports a failed update.
-  const hadFaults = before.ok && before.value?.lab?.networkFaults !== undefined;
-  if (hadFaults && destroyed.ok && !request.signal.aborted)
-    await repairSwitch(ports, { command: 'destroy', signal: request.signal });
-  return destroyed;
+export function destroy(ports: EnginePorts, request: StateRequest): Promise<Result<OperationReport>> {
+  return runLifecycleCommand(ports, { command: 'destroy', request, confirm: promptBuilder(ports, 'destroy', request) });
 }
 
 /** Prompts, then deletes all nodes, retained disks, keys, history and state. The image cache is not affected. */

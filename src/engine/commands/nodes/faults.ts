@@ -133,7 +133,9 @@ async function healVm(
 function noteFailedFileSystems({ events }: EnginePorts, record: NodeRecord): void {
   for (const fault of vmFaults(record)) {
     if (fault.kind !== 'disk_errors' || !fault.disk.startsWith('/')) continue;
-    const text = `${record.name}: the errors may have made ${fault.disk} read-only or shut it down. If so, restart the node`;
+    // A guest without a working root file system cannot shut down.
+    const repair = fault.disk === rootDiskPath ? 'stop the node with --force, and start it' : 'restart the node';
+    const text = `${record.name}: the errors may have made ${fault.disk} read-only or unusable. If so, ${repair}`;
     events.emit({ kind: 'note', text });
   }
 }

@@ -28,7 +28,7 @@ import type { StateSession } from '../../runtime/state-session.ts';
 import { type Mutation, runMutation, verifyState } from '../../runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../../runtime/ports.ts';
 import { tryEmergencyStop } from './emergency-stop.ts';
-import { withSwitchRepair } from '../network/faults.ts';
+import { repairSwitch, withSwitchRepair } from '../network/faults.ts';
 
 interface LifecycleChange {
   readonly command: StateCommand;
@@ -85,7 +85,12 @@ export async function runLifecycleCommand(
   };
   const run = (): Promise<Result<OperationReport>> => runMutation(ports, initial, mutation);
   const startsNodes = command === 'start' || command === 'restart' || command === 'resume';
-  return startsNodes ? withSwitchRepair(ports, mutation.lock, run) : run();
+  if (startsNodes) return withSwitchRepair(ports, mutation.lock, run);
+  const report = await run();
+  // A node's network faults end with it, which changes the ports of its peers. `status` reports a failed update.
+  const endsFaults = command === 'destroy' && initial.lab?.networkFaults !== undefined;
+  if (endsFaults && report.ok && !request.signal.aborted) await repairSwitch(ports, mutation.lock);
+  return report;
 }
 
 /** Starts stopped nodes with their applied settings. */
