@@ -28,8 +28,11 @@ let source: Lab;
 beforeAll(async () => {
   source = await openLab({ cwd: import.meta.dirname, file: 'paddock.yml', temporary: true, disposeOnExit: true });
   await source.up({ cache: true });
-  await healthyCluster(source);
-  await source.snapshots.save('healthy');
+  const { leader, standby } = await healthyCluster(source);
+  // Patroni recognizes PostgreSQL by its start time, and can lose track of it after the clock jumps. A clone's clock
+  // jumps to the present, so Patroni starts afterwards. The time service would cause another jump after a pause.
+  for (const node of [standby, leader]) await run(source, node, 'systemctl', 'stop', 'patroni', 'systemd-timesyncd');
+  await source.snapshots.save('ready');
   // Clones need only the snapshot.
   await source.stop({ force: true });
 });
@@ -42,13 +45,12 @@ afterAll(async () => {
 /** Gives each drill a healthy cluster under writes. Prints Patroni's logs if the drill fails. */
 const test = baseTest.extend<{ cluster: Cluster }>({
   cluster: async ({ signal, task }, use) => {
-    const lab = await source.clone({ snapshot: 'healthy', signal });
+    const lab = await source.clone({ snapshot: 'ready', signal });
     try {
+      await Promise.all(servers.map((node) => run(lab, node, 'systemctl', 'start', 'patroni')));
       const cluster = await healthyCluster(lab);
       await startWriter(cluster);
       await expectWrites(cluster, cluster.leader);
-      // Setting the clone's clocks can time out replication, and Patroni promotes only a synchronous standby.
-      expect((await healthyCluster(lab)).leader).toBe(cluster.leader);
       await use(cluster);
       if (task.result?.state === 'fail') await printLogs(lab);
     } finally {
