@@ -1,9 +1,10 @@
 #!/bin/sh
-# Usage: build-stock-image.sh debian|debian11|rocky|ubuntu OUTPUT.qcow2
+# Usage: build-stock-image.sh debian|generic|debian11|rocky|ubuntu OUTPUT.qcow2
 #
 # Builds an image from Debian packages that stands in for a publisher's cloud image. It must have none of the
 # tuning of the images in qemu/images, and no setting that exists for Paddock's sake.
 #   debian   The disk layout, GRUB and services of Debian's genericcloud image; boots under UEFI and BIOS
+#   generic  The same with the kernel of Debian's generic image, which has 9p
 #   debian11 Debian 11 with cloud-init 20.4, ifupdown, resolvconf and DHCP on every unconfigured NIC; UEFI only
 #   rocky    SELinux enforcing, NetworkManager, chrony, an XFS root and GRUB; UEFI only
 #   ubuntu   sudo-rs, uutils, dracut, socket-activated SSH, a separate /boot and GRUB; UEFI only
@@ -12,7 +13,7 @@ set -eu
 umask 022
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
 
-COMMON_PACKAGES='systemd-sysv libpam-systemd dbus udev kmod linux-image-cloud-amd64 zstd cloud-init cloud-guest-utils
+COMMON_PACKAGES='systemd-sysv libpam-systemd dbus udev kmod zstd cloud-init cloud-guest-utils
   openssh-server python3 acl e2fsprogs xfsprogs fdisk iproute2 iputils-ping procps'
 NETPLAN_PACKAGES='netplan.io systemd-resolved systemd-timesyncd'
 IFUPDOWN_PACKAGES='ifupdown isc-dhcp-client resolvconf netbase'
@@ -26,8 +27,9 @@ SELINUX_PACKAGES='selinux-policy-default policycoreutils auditd python3-selinux'
 ROOT_MIB=1900
 
 main() {
-  usage='usage: build-stock-image.sh debian|debian11|rocky|ubuntu OUTPUT.qcow2'
-  variant=${1:?$usage} output=${2:?$usage} suite=trixie
+  usage='usage: build-stock-image.sh debian|generic|debian11|rocky|ubuntu OUTPUT.qcow2'
+  variant=${1:?$usage} output=${2:?$usage} suite=trixie kernel_package=linux-image-cloud-amd64
+  [ "$variant" != generic ] || variant=debian kernel_package=linux-image-amd64
   case $variant in
     debian) packages="$NETPLAN_PACKAGES $GENERICCLOUD_PACKAGES sudo initramfs-tools btrfs-progs" ;;
     debian11) suite=bullseye packages="$IFUPDOWN_PACKAGES chrony sudo initramfs-tools grub-efi-amd64-bin" ;;
@@ -43,7 +45,7 @@ main() {
 
   mkdir "$work/early"
   [ "$variant" != ubuntu ] || configure_dracut "$work/early"
-  install_system "$COMMON_PACKAGES $packages"
+  install_system "$kernel_package $COMMON_PACKAGES $packages"
   configure_system
   "configure_$variant"
   "write_${variant}_disk"

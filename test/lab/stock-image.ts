@@ -7,7 +7,7 @@ import { imageCache } from './mini-image.ts';
 const script = join(import.meta.dirname, 'build-stock-image.sh');
 
 /** The distribution whose cloud image a stand-in resembles. All but `debian11` consist of Debian 13 packages. */
-export type StockVariant = 'debian' | 'debian11' | 'rocky' | 'ubuntu';
+export type StockVariant = 'debian' | 'generic' | 'debian11' | 'rocky' | 'ubuntu';
 
 /** Returns the path of an untuned image. Building a missing or outdated image needs root. */
 export function stockImage(variant: StockVariant = 'debian'): string {
